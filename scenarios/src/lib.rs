@@ -18,6 +18,7 @@ pub mod study;
 pub mod sweep;
 pub mod text;
 pub mod threads;
+pub mod trial;
 mod unit;
 
 pub use registry::{Registry, RunPlan};

@@ -50,6 +50,11 @@ impl RunPlan {
     pub fn run(&self, seed: u64, options: &RunOptions) -> RunOutput {
         execute::run(self.protocol, &self.scenario, seed, options)
     }
+
+    /// The names of the history checks of the protocol's service.
+    pub(crate) fn service_checks(&self) -> Vec<&'static str> {
+        self.protocol.service().checks().into_iter().map(|(name, _)| name).collect()
+    }
 }
 
 impl Registry {

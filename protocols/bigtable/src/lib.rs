@@ -138,7 +138,7 @@ options! {
     /// The options of Bigtable.
     pub struct BigtableParams {
         /// The number of tablets at the start. With 3, they hold `k1`, `k2` and `k3`.
-        #[range("1..100000", usual = "1..1000")]
+        #[range("1..10000", usual = "1..1000")]
         pub tablets: u32 = 1,
         /// The number of mutations after which a tablet writes its memtable to an SSTable.
         #[range("1..1000000000", usual = "1..100000")]
@@ -286,9 +286,8 @@ impl Protocol for Bigtable {
             let message = "`gfs.chunk` must be at least 64KiB, so that a batch of the log fits";
             return Err(OptionsError::new("gfs", message));
         }
-        Gfs::check_params(&params.gfs).map_err(|error| OptionsError::new("gfs", error.message))?;
-        Chubby::check_params(&params.chubby)
-            .map_err(|error| OptionsError::new("chubby", error.message))
+        Gfs::check_params(&params.gfs).map_err(|error| error.inside("gfs"))?;
+        Chubby::check_params(&params.chubby).map_err(|error| error.inside("chubby"))
     }
 
     fn check_roles(_: &BigtableParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {

@@ -192,7 +192,7 @@ impl Protocol for Chubby {
                 format!("`lease` is {lease}, but must be at least {least}: ten times `retry`");
             return Err(OptionsError::new("lease", message));
         }
-        Raft::check_params(&params.raft).map_err(|error| OptionsError::new("raft", error.message))
+        Raft::check_params(&params.raft).map_err(|error| error.inside("raft"))
     }
 
     fn guarantees(_: &ChubbyParams) -> Vec<&'static str> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::journal;
 use seedbed_common::services::files::{self, FileSystem, INPUT, StorageCosts, StoredPiece};
 use seedbed_common::{
@@ -126,16 +127,7 @@ impl Protocol for Gfs {
     }
 
     fn check_params(params: &GfsParams) -> Result<(), OptionsError> {
-        // The master would declare a healthy chunkserver dead between two of its heartbeats.
-        let GfsParams { heartbeat, dead_after, .. } = params;
-        if heartbeat >= dead_after {
-            let message = format!(
-                "`heartbeat` is {heartbeat}, but must be shorter than `dead_after`, which is \
-                 {dead_after}"
-            );
-            return Err(OptionsError::new("heartbeat", message));
-        }
-        Ok(())
+        check_interval("heartbeat", params.heartbeat, "`dead_after`", params.dead_after)
     }
 
     /// All hosts may crash if their disks survive. Bit rot must spare `SPARED_REPLICAS` of each

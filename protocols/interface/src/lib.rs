@@ -8,6 +8,7 @@ pub mod path;
 mod protocol;
 pub mod ranges;
 pub mod schema;
+pub mod timing;
 mod tolerance;
 pub mod units;
 
@@ -16,8 +17,8 @@ pub use encode::{encode, encode_readable};
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
 pub use protocol::{
-    AnyParams, AnyProtocol, AnyRun, AnyService, Availability, BugInfo, CLIENTS_FINISHED,
-    CleanupOps, ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout,
-    OptionsError, RoleKind, Setup, Status, TargetedOp, Verdict, Vocabulary,
+    AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,
+    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError,
+    RoleKind, Setup, Status, TargetedOp, Verdict, Vocabulary,
 };
 pub use tolerance::{FaultClass, Tolerance};

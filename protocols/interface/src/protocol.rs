@@ -149,7 +149,7 @@ pub struct BugInfo {
 }
 
 /// The liveness property of every service: after the heal, every client completes its final
-/// operations in time.
+/// operations.
 pub const CLIENTS_FINISHED: &str = "clients-finished";
 
 /// The input of a simulation.
@@ -182,6 +182,8 @@ pub trait AnyParams {
     fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String>;
     /// The history checks that the protocol claims to pass.
     fn guarantees(&self) -> Vec<&'static str>;
+    /// Whether the guarantees hold only for clients that stay with one host.
+    fn needs_sticky_clients(&self) -> bool;
     /// The faults that the protocol tolerates.
     fn tolerance(&self, hosts: usize) -> Tolerance;
     /// Chooses a random core: hosts that can make progress regardless of the others. Returns `None`
@@ -191,9 +193,9 @@ pub trait AnyParams {
     fn place_inputs(&self, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile>;
     /// Whether a property still holds when faults of this class exceed the tolerance.
     fn holds_beyond_tolerance(&self, fault_class: FaultClass, property: &str) -> bool;
-    /// The maximum time for hosts to converge after the heal.
+    /// The usual time for hosts to converge after the heal.
     fn convergence_bound(&self, hosts: usize) -> Duration;
-    /// The time that clients get for their final operations, after the convergence bound.
+    /// The usual time that clients need for their final operations, after the convergence bound.
     fn liveness_bound(&self, hosts: usize) -> Duration;
 }
 
@@ -260,6 +262,8 @@ pub trait AnyService: Sync {
     fn final_operations(&self, members: &[NodeId]) -> Vec<TargetedOp>;
     /// The history checkers.
     fn checks(&self) -> Vec<NameAndAbout>;
+    /// The checkers whose violation may go away if the final operations run later.
+    fn eventual_checks(&self) -> Vec<&'static str>;
     /// The verdicts of these checkers on a history; `None` for an unknown checker.
     fn judge(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>>;
     /// The measures that can be computed from a history.
@@ -270,8 +274,6 @@ pub trait AnyService: Sync {
         history: &ClientHistory,
         is_wanted: &dyn Fn(&str) -> bool,
     ) -> Vec<(&'static str, f64)>;
-    /// The availability that clients observed.
-    fn availability(&self, history: &ClientHistory) -> Option<Availability>;
     /// A history as JSON Lines.
     fn history_text(&self, history: &ClientHistory) -> String;
     /// Parses an operation from a script.
@@ -308,6 +310,8 @@ pub struct ClientPlan {
     /// The operations that undo the workload's changes. Each client runs them after the heal,
     /// before its final operations.
     pub cleanup: CleanupOps,
+    /// Whether each client stays with one host.
+    pub is_sticky: bool,
 }
 
 /// The verdict of a history checker.
@@ -319,15 +323,6 @@ pub enum Verdict {
     Fail(String, Subject),
     /// The checker could not decide, with the reason.
     Unknown(String),
-}
-
-/// The availability that clients observed. Final operations do not count.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Availability {
-    /// The share of operations that ended `ok`, from 0 to 1.
-    pub share: f64,
-    /// The longest time without an answer, in nanoseconds.
-    pub longest_silence_ns: u64,
 }
 
 /// An error in the options of a protocol or workload.
@@ -351,6 +346,14 @@ impl OptionsError {
     /// An error at a path within the options.
     pub fn new(path: impl Into<String>, message: impl Into<String>) -> Self {
         OptionsError { path: path.into(), message: message.into(), cause: None }
+    }
+
+    /// The same error, for options that are nested under `key`.
+    #[must_use]
+    pub fn inside(self, key: &str) -> Self {
+        let path =
+            if self.path.is_empty() { key.to_owned() } else { format!("{key}.{}", self.path) };
+        OptionsError { path, ..self }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The options of Kafka. Their names and defaults are Kafka's, unless a comment says otherwise.
 
+use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::Nanos;
 use seedbed_common::{OptionsError, Schema, options};
 use seedbed_raft::RaftParams;
@@ -181,23 +182,15 @@ impl KafkaParams {
 
     /// A session would expire between two heartbeats of a healthy host.
     fn check_heartbeats(&self) -> Result<(), OptionsError> {
-        let broker_session = self.broker_session_timeout;
-        if self.broker_heartbeat_interval >= broker_session {
-            let text = format!(
-                "`broker_heartbeat_interval` ({}) must be less than `broker_session_timeout` \
-                 ({broker_session})",
-                self.broker_heartbeat_interval
-            );
-            return Err(OptionsError::new("broker_heartbeat_interval", text));
-        }
+        let (interval, session) = (self.broker_heartbeat_interval, self.broker_session_timeout);
+        check_interval("broker_heartbeat_interval", interval, "`broker_session_timeout`", session)?;
         let session = self.session_timeout;
-        if self.heartbeat_interval >= session {
-            let text = format!(
-                "`heartbeat_interval` ({}) must be less than `session_timeout` ({session})",
-                self.heartbeat_interval
-            );
-            return Err(OptionsError::new("heartbeat_interval", text));
-        }
+        check_interval(
+            "heartbeat_interval",
+            self.heartbeat_interval,
+            "`session_timeout`",
+            session,
+        )?;
         // A consumer sends a heartbeat at the first tick at which it is due.
         let period = Nanos(self.heartbeat_interval.0.next_multiple_of(self.retry_backoff.0));
         if period >= session {

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::services::files::{self, FileSystem};
 use seedbed_common::{
     BugInfo, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile, Measure, OptionsError,
@@ -97,16 +98,8 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     }
 
     fn check_params(params: &Self::Params) -> Result<(), OptionsError> {
-        // The coordinator would declare a healthy worker dead between two of its heartbeats.
-        let MapReduceParams { heartbeat, worker_timeout, .. } = params;
-        if heartbeat >= worker_timeout {
-            let message = format!(
-                "`heartbeat` is {heartbeat}, but must be shorter than `worker_timeout`, which is \
-                 {worker_timeout}"
-            );
-            return Err(OptionsError::new("heartbeat", message));
-        }
-        F::check_params(&params.files).map_err(|error| OptionsError::new("files", error.message))
+        check_interval("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout)?;
+        F::check_params(&params.files).map_err(|error| error.inside("files"))
     }
 
     fn tolerance(params: &Self::Params, hosts: usize) -> Tolerance {

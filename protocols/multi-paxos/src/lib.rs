@@ -96,6 +96,7 @@ mod storage;
 use std::time::Duration;
 
 use seedbed_common::parts;
+use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
@@ -183,7 +184,8 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         if params.shortest_timeout() > params.longest_timeout() {
             return Err(OptionsError::new("election_timeout", "the lower bound must come first"));
         }
-        Ok(())
+        let [shortest, _] = params.election_timeout;
+        check_interval("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
     }
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {

@@ -251,6 +251,7 @@ impl Protocol for SharedMemory {
     const NAME: &'static str = "shared-memory";
     const ABOUT: &'static str = "local reads with sequential, causal or PRAM consistency";
     const OPTIONS: fn() -> Schema = MemoryParams::schema;
+    const NEEDS_STICKY_CLIENTS: bool = true;
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![Milestone::reported("write-held-back", "a write has arrived before its predecessors")]

@@ -171,9 +171,10 @@ mod terms;
 
 use std::time::Duration;
 
+use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::{
-    AnyProtocol, CLIENTS_FINISHED, FaultClass, FileRange, Measure, Protocol, RoleKind, Schema,
-    Selector, Status, Tolerance, entry,
+    AnyProtocol, CLIENTS_FINISHED, FaultClass, FileRange, Measure, OptionsError, Protocol,
+    RoleKind, Schema, Selector, Status, Tolerance, entry,
 };
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
@@ -201,6 +202,11 @@ impl Protocol for Raft {
     const ABOUT: &'static str =
         "a replicated log with a strong leader (Ongaro and Ousterhout 2014)";
     const OPTIONS: fn() -> Schema = RaftParams::schema;
+
+    fn check_params(params: &RaftParams) -> Result<(), OptionsError> {
+        let [shortest, _] = params.election_timeout;
+        check_interval("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
+    }
 
     fn progress(&self) -> Vec<u64> {
         vec![self.term(), self.commit(), self.log().last_index()]

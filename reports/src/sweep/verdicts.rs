@@ -214,6 +214,9 @@ fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
         @for finding in &judgement.findings {
             em { (abridge(&finding.text, MESSAGE_MAX)) }
         }
+        @for warning in &judgement.warnings {
+            em { (abridge(warning, MESSAGE_MAX)) }
+        }
     };
     let (tallies, judgements) = (&overview.tallies[unit..=unit], &overview.judgements[unit..=unit]);
     fold(line, false, &coverage::lines(Overview { tallies, judgements }))

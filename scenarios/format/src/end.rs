@@ -16,7 +16,7 @@ pub struct End {
     /// The time at which all faults end. No fault fires after it.
     pub heal_at: Option<Nanos>,
     /// How long the run continues after `heal_at`. Must be at least the protocol's liveness
-    /// bound.
+    /// bound. The run continues further while clients are slow to finish.
     pub settle: Option<Nanos>,
     /// Heals only the clients and a random core. A core is a set of hosts that is enough for
     /// progress, such as a Raft majority. Faults on links and hosts outside the core stay

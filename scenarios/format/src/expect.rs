@@ -177,23 +177,30 @@ pub struct Measure {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MeasurePart {
-    /// The measure: `availability`, `latency_p50_ns` or `latency_p99_ns`. Latency counts from
-    /// the actual start of an operation, even if its client was behind schedule.
+    /// The measure: `availability`, `latency_p50_ns`, `latency_p99_ns`, `service_time_p50_ns` or
+    /// `service_time_p99_ns`.
     pub of: String,
     /// The clients, such as `["c1", "c2"]`. Defaults to all.
     pub clients: Option<Targets>,
-    /// Counts the operations that start at this time or later.
+    /// Counts the operations that are due at this time or later. For a service time, the time of
+    /// sending decides.
     #[schemars(extend("range" = Ranges { valid: "0s..87600h", usual: "0s..24h" }))]
     #[serde(default, skip_serializing_if = "is_default")]
     pub from: Nanos,
-    /// Counts the operations that start before this time.
+    /// Counts the operations that are due before this time.
     #[schemars(extend("range" = Ranges { valid: "1ns..87600h", usual: "1ms..24h" }))]
     pub until: Option<Nanos>,
 }
 
 impl MeasurePart {
     /// The measures that a part can have.
-    pub const MEASURES: [&str; 3] = ["availability", "latency_p50_ns", "latency_p99_ns"];
+    pub const MEASURES: [&str; 5] = [
+        "availability",
+        "latency_p50_ns",
+        "latency_p99_ns",
+        "service_time_p50_ns",
+        "service_time_p99_ns",
+    ];
 
     /// Whether an operation of this client that starts at this time belongs to the part.
     #[must_use]

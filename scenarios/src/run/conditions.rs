@@ -1,12 +1,15 @@
 //! Facts about a failing run that are not faults, but often explain the failure.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use seedbed_sim::{NodeId, SimTime};
 use serde_json::Value;
 
+use super::CLIENTS_FINISHED;
 use super::director::{join_cut, list};
 use super::judge::measure_names;
+use super::liveness::slowest_round_trip;
 use super::topology::Topology;
 use super::world::{ParamChange, World};
 use crate::format::{Bandwidth, Nanos, Scenario};
@@ -17,6 +20,8 @@ use crate::text::count_of;
 const SATURATION: u64 = 10;
 /// Round trips are compared only in clusters up to this size, because there are n^2 of them.
 const COMPARED_HOSTS_MAX: usize = 200;
+/// The default timeouts of most protocols assume a shorter round trip than this.
+const SLOW_ROUND_TRIP: Duration = Duration::from_millis(40);
 /// The most periods of mixed configurations that a failure lists.
 const PERIODS_MAX: usize = 3;
 
@@ -44,6 +49,9 @@ impl FailedRun<'_> {
         if about.is_some() && self.property.starts_with("latency") {
             lines.extend(self.slow_hosts());
             lines.extend(self.uneven_links().unwrap_or_default());
+        }
+        if self.property == CLIENTS_FINISHED {
+            lines.extend(self.slow_network());
         }
         lines.extend(self.mixed_configurations());
         lines.extend(self.spare_hosts());
@@ -87,6 +95,15 @@ impl FailedRun<'_> {
             [(counts.lost, "the network lost"), (counts.queue_dropped, "full queues dropped")];
         let causes = causes.into_iter().filter(|(count, _)| *count > 0 && !self.has_active_faults);
         causes.map(|(count, cause)| format!("{cause} {count} of {sent}")).collect()
+    }
+
+    /// A protocol whose timeouts are shorter than a round trip gets stuck without any bug.
+    fn slow_network(&self) -> Option<String> {
+        let round_trip = slowest_round_trip(self.world);
+        (round_trip >= SLOW_ROUND_TRIP).then(|| {
+            let time = Nanos(round_trip.as_nanos() as u64).approximate();
+            format!("slow network: a round trip takes {time}; timeouts must be well above that")
+        })
     }
 
     /// Describes the `hosts` entries that set the CPU of only some hosts.

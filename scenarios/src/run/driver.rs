@@ -1,15 +1,13 @@
 //! The main loop of a run: passes wake-ups to the director, checks deadlines, and detects the end.
 
-use std::fmt::Display;
 use std::time::Duration;
 
-use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, Violation};
+use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, VecMap, Violation};
 
 use super::director::{Director, Reminder};
-
 use super::world::World;
-use super::{CLIENTS_FINISHED, RunOptions};
-use crate::format::{Check, EndShape, Limits, MilestoneCheck, Nanos, Scenario, Since, Size};
+use super::{RunOptions, Warning};
+use crate::format::{Check, EndShape, MilestoneCheck, Scenario, Since};
 
 /// The reason why a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,30 +20,12 @@ pub(crate) enum RunEnd {
     InSearch(String),
     /// A property was violated.
     Violation,
-    /// It has reached a limit. The text names the limit, and says what to do.
-    Limit(String),
+    /// It has reached a limit.
+    Limit(Limit),
+    /// Its script has reached a limit. The text names the limit, and says what to do.
+    ScriptLimit(String),
     /// It reached `--until`.
     Early,
-}
-
-impl RunEnd {
-    pub(crate) fn at_limit(limit: Limit, scenario: &Scenario) -> RunEnd {
-        let Limits { events, events_per_instant: instant, memory } = scenario.limits;
-        let raise = |name: &str, value: &dyn Display, higher: &dyn Display| {
-            format!("`limits.{name}` is {value}. Raise it with `--set limits.{name}={higher}`")
-        };
-        RunEnd::Limit(match limit {
-            Limit::Events => raise("events", &events, &(events * 10)),
-            Limit::EventsPerInstant => raise("events_per_instant", &instant, &(instant * 10)),
-            Limit::Memory => raise("memory", &memory, &Size(memory.0 * 2)),
-            Limit::Queue => "the event queue holds 8,388,608 messages and as many timers. This \
-                             limit is fixed: use longer periods, lower rates or fewer hosts"
-                .to_owned(),
-            Limit::Time => "simulated time ends after 584 years. This limit is fixed: use shorter \
-                            durations"
-                .to_owned(),
-        })
-    }
 }
 
 /// A run in progress.
@@ -56,9 +36,15 @@ pub(crate) struct Driver<'a> {
     options: &'a RunOptions,
     /// Violations found outside the kernel: liveness, milestones and script expectations.
     pub(crate) violations: Vec<Violation>,
-    end_at: SimTime,
-    /// The time after the heal within which clients must finish. `None` if liveness is not checked.
-    liveness_bound: Option<Duration>,
+    pub(crate) warnings: VecMap<Warning, String>,
+    pub(super) end_at: SimTime,
+    /// The time after the heal within which clients should finish. `None` if liveness is not
+    /// checked.
+    pub(super) liveness_bound: Option<Duration>,
+    /// Whether a client was unfinished at that time.
+    pub(super) were_clients_late: bool,
+    /// The milestone checks that have begun, with their deadlines.
+    milestone_checks: Vec<(SimTime, &'a MilestoneCheck)>,
     /// The watch id and the name of the milestone that ends the run.
     end_watch: Option<(u64, String)>,
     end_reached: bool,
@@ -80,8 +66,11 @@ impl<'a> Driver<'a> {
             scenario,
             options,
             violations: Vec::new(),
+            warnings: VecMap::new(),
             end_at: SimTime::MAX,
             liveness_bound,
+            were_clients_late: false,
+            milestone_checks: Vec::new(),
             end_watch: None,
             end_reached: false,
             in_script: !scenario.script.is_empty(),
@@ -110,7 +99,7 @@ impl<'a> Driver<'a> {
         self.remind_of_milestones(Since::Start);
     }
 
-    fn remind(&mut self, at: SimTime, due: Reminder) {
+    pub(super) fn remind(&mut self, at: SimTime, due: Reminder) {
         self.director.remind_at(self.world, at, due);
     }
 
@@ -122,6 +111,7 @@ impl<'a> Driver<'a> {
             {
                 let at = self.world.now().saturating_add(Duration::from_nanos(check.within.0));
                 self.remind(at, Reminder::Milestone(check.clone()));
+                self.milestone_checks.push((at, check));
             }
         }
     }
@@ -163,7 +153,7 @@ impl<'a> Driver<'a> {
                         return Err(RunEnd::Violation);
                     }
                 }
-                Stop::Limit(limit) => return Err(RunEnd::at_limit(limit, self.scenario)),
+                Stop::Limit(limit) => return Err(RunEnd::Limit(limit)),
             }
         }
     }
@@ -174,7 +164,7 @@ impl<'a> Driver<'a> {
             Reminder::Healed => {
                 if let Some(bound) = self.liveness_bound {
                     let at = self.world.now().saturating_add(bound).min(self.end_at);
-                    self.remind(at, Reminder::Clients(Nanos(bound.as_nanos() as u64)));
+                    self.remind(at, Reminder::Clients);
                 }
                 self.remind_of_milestones(Since::Heal);
             }
@@ -183,11 +173,7 @@ impl<'a> Driver<'a> {
                 self.world.reseed(seed);
                 self.director.reseed(seed, self.world);
             }
-            Reminder::Clients(bound) => {
-                if let Some(client) = self.world.unfinished_client() {
-                    self.violated(CLIENTS_FINISHED, format!("{bound} after the heal, {client}"))?;
-                }
-            }
+            Reminder::Clients => self.look_at_clients()?,
             Reminder::EndMilestone => {
                 if let Some((_, name)) = self.end_watch.clone().filter(|_| !self.end_reached) {
                     let message = format!("`{name}` was not reached by {}", self.world.now());
@@ -199,16 +185,23 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    fn judge_milestone(&mut self, check: &MilestoneCheck) -> Result<(), RunEnd> {
+    fn is_reached(&self, check: &MilestoneCheck) -> bool {
         let found = self.world.milestones().find(|(name, _, _)| *name == check.name);
         let (_, first, after_heal) = found.unwrap_or_default();
-        let (reached, since) = match check.after {
-            Since::Start => (first, "the start"),
-            Since::Heal => (after_heal, "heal"),
-        };
-        if reached.is_some() {
+        match check.after {
+            Since::Start => first.is_some(),
+            Since::Heal => after_heal.is_some(),
+        }
+    }
+
+    fn judge_milestone(&mut self, check: &MilestoneCheck) -> Result<(), RunEnd> {
+        if self.is_reached(check) {
             return Ok(());
         }
+        let since = match check.after {
+            Since::Start => "the start",
+            Since::Heal => "heal",
+        };
         let message =
             format!("`{}` was not reached within {} of {since}", check.name, check.within);
         self.violated(&check.name, message)
@@ -230,13 +223,34 @@ impl<'a> Driver<'a> {
     }
 
     /// Advances to the end of the run.
-    pub(crate) fn finish(&mut self) -> RunEnd {
-        if self.scenario.end.is_none() {
-            return RunEnd::End;
+    pub(crate) fn finish(&mut self) -> Result<(), RunEnd> {
+        if self.scenario.end.is_some() {
+            self.run_to_end()?;
         }
+        // A milestone check may be due after the end. Without this, it could never fail.
+        self.milestone_checks.sort_by_key(|(deadline, _)| *deadline);
+        for (deadline, check) in self.milestone_checks.clone() {
+            if deadline > self.world.now() && !self.is_reached(check) {
+                self.extend(deadline)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Continues a run that has ended, at least until this time.
+    pub(super) fn extend(&mut self, until: SimTime) -> Result<(), RunEnd> {
+        self.end_at = until;
+        self.end_watch = None;
+        self.end_reached = false;
+        self.run_to_end()
+    }
+
+    fn run_to_end(&mut self) -> Result<(), RunEnd> {
         loop {
-            if let Err(over) = self.advance(SimTime::MAX) {
-                return over;
+            match self.advance(SimTime::MAX) {
+                Ok(()) => {}
+                Err(RunEnd::End) => return Ok(()),
+                Err(over) => return Err(over),
             }
         }
     }

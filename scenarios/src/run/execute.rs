@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
+use std::time::Duration;
 
 use seedbed_interface::{AnyParams, AnyProtocol, CLIENTS_FINISHED, Verdict as Judged};
 use seedbed_sim::{
-    CLIENT_REPLY, CLIENT_REQUEST, MessageCounts, NodeId, SimTime, VecMap, VecSet, Violation,
-    panic_message,
+    CLIENT_REPLY, CLIENT_REQUEST, MessageCounts, NODE_PANICKED, NodeId, SimTime, VecMap, VecSet,
+    Violation, panic_message,
 };
 use serde_json::Value;
 
@@ -16,18 +17,22 @@ use super::build::build;
 use super::conditions::FailedRun;
 use super::director::Director;
 use super::driver::{Driver, RunEnd};
-use super::judge::{OPERATIONS_COMMITTED, judge, measures, open_operations};
+use super::judge::{
+    CLIENTS_FINISHED_TIME, CheckResult, OPERATIONS_COMMITTED, check_history, measures,
+    open_operations,
+};
+use super::latency::Demand;
 use super::ledger::{IN_ORDER, Ledger, attach_ledger};
 use super::meter::Meter;
 use super::received::received_in;
-use super::record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict};
+use super::record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
 use super::recording::TraceLevel;
 use super::script::Script;
 use super::search::{Findings, SEARCH, SEARCH_DELIVERIES, SEARCH_STATES, Search};
 use super::situations::StateSampler;
 use super::tracer::{Recorder, SharedRecorder};
 use super::world::World;
-use super::{RUN_PANICKED, RunOptions, RunOutput, ViolationPoint};
+use super::{RUN_PANICKED, RunOptions, RunOutput, ViolationPoint, limits, panics};
 use crate::format::{Contract, Expect, Scenario};
 
 /// A milestone's name, when it was first reached, and when it was first reached after the heal.
@@ -48,6 +53,17 @@ struct FinishedRun<'a> {
     /// Violations found outside the kernel.
     violations: Vec<Violation>,
     findings: Findings,
+    ending: Ending,
+    warnings: VecMap<Warning, String>,
+}
+
+/// What the driver learns at the end of a complete run.
+#[derive(Default)]
+struct Ending {
+    /// The results of `checks`. `None` if the history is not checked yet.
+    checked: Option<Vec<CheckResult>>,
+    /// The time from the heal until the clients had finished for the first time.
+    clients_finished: Option<Duration>,
 }
 
 /// Runs a validated scenario for one of its protocols. A panic becomes the verdict of the run.
@@ -58,33 +74,39 @@ pub(crate) fn run(
     options: &RunOptions,
 ) -> RunOutput {
     let run = AssertUnwindSafe(|| simulate(protocol, scenario, seed, options));
-    catch_unwind(run).unwrap_or_else(|payload| {
+    panics::observed(|| catch_unwind(run)).unwrap_or_else(|payload| {
         let message = format!("the run panicked outside a handler: {}", panic_message(&*payload));
+        let message = panics::with_location(&message);
         let record =
             RunRecord::aborted(&scenario.name, protocol.name(), seed, RUN_PANICKED, message);
         RunOutput { record: RunRecord { verdict: Verdict::Fail, ..record }, ..RunOutput::default() }
     })
 }
 
-/// Runs the search, the script, and then the rest of the run.
+/// Runs the search, the script, and then the rest of the run. Fails if the run ends early.
 fn drive(
     driver: &mut Driver<'_>,
     search: Option<&mut Search>,
     ledger: &Rc<RefCell<Ledger>>,
-) -> RunEnd {
-    if let Some(Err(over)) = search.map(|search| search.follow(driver)) {
-        return over;
+    ending: &mut Ending,
+) -> Result<(), RunEnd> {
+    if let Some(search) = search {
+        search.follow(driver)?;
     }
     driver.start();
     if driver.in_script {
         let script = Script::new(driver, ledger);
         match script.run() {
-            Err(RunEnd::End) => return RunEnd::InScript(script.at()),
-            Err(over) => return over,
+            Err(RunEnd::End) => return Err(RunEnd::InScript(script.at())),
+            Err(over) => return Err(over),
             Ok(()) => driver.in_script = false,
         }
     }
-    driver.finish()
+    driver.finish()?;
+    driver.warn_of_slow_recovery();
+    ending.clients_finished = driver.clients_finished_after();
+    ending.checked = Some(driver.check_until_converged()?);
+    Ok(())
 }
 
 fn simulate(
@@ -100,13 +122,18 @@ fn simulate(
     let params = built.params.clone();
     let is_judged =
         |property: &str| !scenario.is_without(property) && judges(scenario, &*params, property);
-    let mut search = Search::plan(scenario, seed, &built.topology, protocol.service(), &|checks| {
-        built.simulation(protocol, &|name| checks && is_judged(name), &|_| false)
-    });
+    let factory =
+        |checks| built.simulation(protocol, &|name| checks && is_judged(name), &|_| false);
+    let interrupt = options.interrupt.as_ref();
+    let mut search =
+        Search::plan(scenario, seed, &built.topology, protocol.service(), &factory, interrupt);
     let mut run = built.simulation(protocol, &is_judged, &|name| scenario.wants_measure(name));
     let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service(), is_judged(IN_ORDER));
     if options.keep_going {
         run.kernel_mut().keep_going();
+    }
+    if let Some(interrupt) = options.interrupt.clone() {
+        run.kernel_mut().set_interrupt(Box::new(move || (interrupt.0)()));
     }
     let recorder = (options.trace != TraceLevel::Off).then(|| {
         let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));
@@ -128,12 +155,16 @@ fn simulate(
     let mut driver = Driver::new(&mut world, director, scenario, options, bound);
     // The director and the script call the kernel between events. Those calls can also reach a
     // kernel limit.
-    let over = catch_unwind(AssertUnwindSafe(|| drive(&mut driver, search.as_mut(), &ledger)));
-    let over = over.unwrap_or_else(|payload| match payload.downcast_ref() {
-        Some(limit) => RunEnd::at_limit(*limit, scenario),
-        None => resume_unwind(payload),
-    });
-    let Driver { director, violations, .. } = driver;
+    let mut ending = Ending::default();
+    let driven = AssertUnwindSafe(|| drive(&mut driver, search.as_mut(), &ledger, &mut ending));
+    let over = match catch_unwind(driven) {
+        Ok(result) => result.err().unwrap_or(RunEnd::End),
+        Err(payload) => match payload.downcast_ref() {
+            Some(limit) => RunEnd::Limit(*limit),
+            None => resume_unwind(payload),
+        },
+    };
+    let Driver { director, violations, warnings, .. } = driver;
     let committed = (!scenario.script.is_empty()).then(|| ledger.borrow().operations());
     let findings = search.map(|search| search.findings).unwrap_or_default();
     let run = FinishedRun {
@@ -146,6 +177,8 @@ fn simulate(
         committed,
         violations,
         findings,
+        ending,
+        warnings,
     };
     run.into_output(protocol.name(), recorder)
 }
@@ -170,7 +203,8 @@ fn judges(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
 impl FinishedRun<'_> {
     fn into_output(mut self, protocol: &str, recorder: Option<Rc<RefCell<Recorder>>>) -> RunOutput {
         self.director.count_open(&self.world);
-        let (mut record, violation) = self.judge(protocol);
+        let demand = Demand::of(&self.world);
+        let (mut record, violation) = self.judge(protocol, &demand);
         let (world, options) = (&mut self.world, self.options);
         let (meter, sampler) = (world.meter.take(), world.sampler.take());
         let run = &*world.run;
@@ -205,6 +239,7 @@ impl FinishedRun<'_> {
             history: options.history.then(|| world.service.history_text(world.records())),
             faults_active,
             conditions,
+            backlog: demand.describe_backlog(),
             shown: options.show.iter().map(|name| (name.clone(), show(world, name))).collect(),
             files: if options.files { run.outputs() } else { Vec::new() },
             drawn: self.director.drawn,
@@ -215,23 +250,14 @@ impl FinishedRun<'_> {
     }
 
     /// Builds the record, which has no series yet. Also returns the first violation.
-    fn judge(&self, protocol: &str) -> (RunRecord, Option<Violation>) {
+    fn judge(&self, protocol: &str, demand: &Demand) -> (RunRecord, Option<Violation>) {
         let (sim, director) = (self.world.run.kernel(), &self.director);
         let messages = messages_of(sim.kinds(), sim.messages());
         let ended = sim.operations();
         // The outcome of operations in flight at the end of the run is unknown.
         let info = ended.info + open_operations(sim.records());
         let operations = Operations { ok: ended.ok, fail: ended.fail, info };
-        let mut measures = measures(&self.world, self.scenario, &messages, &operations);
-        let committed = self.committed.map(|count| (OPERATIONS_COMMITTED.to_owned(), count as f64));
-        measures.extend(committed);
-        let Findings { states, deliveries, .. } = self.findings;
-        let searched = [(SEARCH_STATES, states), (SEARCH_DELIVERIES, deliveries)].into_iter();
-        measures.extend(
-            searched.filter(|count| count.1 > 0).map(|count| (count.0.to_owned(), count.1 as f64)),
-        );
-        let taken = self.world.run.measures().into_iter();
-        measures.extend(taken.map(|(name, number)| (name.to_owned(), number)));
+        let measures = self.measures(&messages, &operations, demand);
         let (violations, unknown) = self.violations(&measures);
         let (verdict, found) = match violations.first() {
             Some(first) => (Verdict::Fail, Some((first.property.clone(), first.message.clone()))),
@@ -242,6 +268,10 @@ impl FinishedRun<'_> {
             },
         };
         let (property, message) = found.unzip();
+        let mut warnings = self.warnings.clone();
+        if let (Verdict::Pass, Some(message)) = (verdict, demand.describe_few_successes()) {
+            warnings.insert(Warning::FewSuccesses, message);
+        }
         let first = |(name, first, _): Reached| Some((name.to_owned(), first?.nanos()));
         let heal_at = director.heal_at.filter(|at| *at <= sim.now());
         let after_heal =
@@ -259,6 +289,7 @@ impl FinishedRun<'_> {
             property,
             message,
             also: further_properties(&violations),
+            warnings,
             digest: format!("{:016x}", sim.digest()),
             events: sim.events(),
             virtual_time_ns: sim.now().nanos(),
@@ -276,6 +307,34 @@ impl FinishedRun<'_> {
         (record, violations.into_iter().next())
     }
 
+    fn measures(
+        &self,
+        messages: &Messages,
+        operations: &Operations,
+        demand: &Demand,
+    ) -> VecMap<String, f64> {
+        let mut measures = measures(&self.world, self.scenario, messages, operations, demand);
+        let mut set = |name: &str, number: f64| measures.insert(name.to_owned(), number);
+        if let Some(count) = self.committed {
+            set(OPERATIONS_COMMITTED, count as f64);
+        }
+        let Findings { states, deliveries, .. } = self.findings;
+        for (name, count) in [(SEARCH_STATES, states), (SEARCH_DELIVERIES, deliveries)] {
+            if count > 0 {
+                set(name, count as f64);
+            }
+        }
+        if let Some(time) = self.ending.clients_finished
+            && self.scenario.wants_measure(CLIENTS_FINISHED_TIME)
+        {
+            set(CLIENTS_FINISHED_TIME, time.as_nanos() as f64);
+        }
+        for (name, number) in self.world.run.measures() {
+            set(name, number);
+        }
+        measures
+    }
+
     /// The violations in order, and the reason for an unknown verdict, if any.
     fn violations(&self, measures: &VecMap<String, f64>) -> (Vec<Violation>, VerdictReason) {
         let sim = self.world.run.kernel();
@@ -283,14 +342,24 @@ impl FinishedRun<'_> {
         let mut violations = [sim.violations(), &self.violations].concat();
         // The sort is stable, so within an event the kernel's violations come first.
         violations.sort_by_key(|violation| violation.event);
+        for panic in violations.iter_mut().filter(|found| found.property == NODE_PANICKED) {
+            panic.message = panics::with_location(&panic.message);
+        }
         let found = |what: &str, message| Some((what.to_owned(), message));
         let mut unknown = match &self.over {
-            // The history is incomplete, so checkers and bounds could report false violations.
+            // In these cases the history is incomplete, so checkers and bounds could report false
+            // violations.
             RunEnd::Limit(limit) => {
-                let message = format!("the run reached a limit at {time}: {limit}");
-                return (violations, found("limits", message));
+                let message = limits::describe(*limit, &self.scenario.limits, sim);
+                return (violations, found(limits::property_of(*limit), message));
             }
-            RunEnd::Early => found("until", format!("the run was stopped at {time}")),
+            RunEnd::ScriptLimit(limit) => {
+                let message = format!("the run reached a limit at {time}: {limit}");
+                return (violations, found(limits::LIMITS, message));
+            }
+            RunEnd::Early => {
+                return (violations, found("until", format!("the run was stopped at {time}")));
+            }
             RunEnd::InScript(at) => {
                 found("script", format!("the run ended at {time}, when the script was at {at}"))
             }
@@ -298,7 +367,10 @@ impl FinishedRun<'_> {
             RunEnd::End | RunEnd::Violation => None,
         };
         if violations.is_empty() || self.options.keep_going {
-            for (property, verdict) in judge(&self.world, self.scenario, measures) {
+            let unchecked = self.ending.checked.is_none();
+            let late = unchecked.then(|| check_history(&self.world, self.scenario));
+            for result in self.ending.checked.iter().chain(&late).flatten() {
+                let (property, verdict) = result.conclude(measures);
                 match verdict {
                     Judged::Pass => {}
                     Judged::Fail(message, subject) => {

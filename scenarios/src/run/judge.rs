@@ -1,19 +1,18 @@
 //! Measures, history checks and bounds, evaluated at the end of a run.
 
-use std::collections::BTreeSet;
-
 use seedbed_interface::{ClientHistory, Verdict};
-use seedbed_sim::{
-    CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, NodeId, OpId, SimTime, Subject, VecMap,
-};
+use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, Subject, VecMap};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::latency::{
+    AVAILABILITY, Demand, LATENCY_P50, LATENCY_P99, LONGEST_SILENCE, SERVICE_TIME_P50,
+    SERVICE_TIME_P99,
+};
 use super::record::{Messages, Operations};
 use super::search::{SEARCH_DELIVERIES, SEARCH_STATES};
 use super::world::World;
-use crate::format::{Band, Check, MeasurePart, Named, Nanos, Scenario};
-use crate::quantile::percentile;
+use crate::format::{Band, Check, Named, Scenario};
 use crate::text::{format_measure, is_time_measure};
 
 /// The measure that counts committed operations. Only runs with a script have it.
@@ -23,16 +22,21 @@ pub const OPERATIONS_COMMITTED: &str = "operations_committed";
 pub const PROMISED: &str = "promised";
 
 const OPERATIONS_INFO: &str = "operations_info";
-const AVAILABILITY: &str = "availability";
-const LONGEST_SILENCE: &str = "longest_silence_ns";
+/// The measure of the time from the heal until the clients have finished.
+pub(super) const CLIENTS_FINISHED_TIME: &str = "clients_finished_ns";
 
 /// The name and summary of each measure that all protocols share. A scenario can set bounds on them
 /// in `checks`.
 pub fn measure_names() -> &'static [(&'static str, &'static str)] {
     &[
         ("messages_per_operation", "messages between hosts per successful operation"),
-        ("latency_p50_ns", "the median latency of successful operations"),
-        ("latency_p99_ns", "the 99th percentile latency of successful operations"),
+        (LATENCY_P50, "the median time from when an operation is due until it ends"),
+        (
+            LATENCY_P99,
+            "the 99th percentile of the time from when an operation is due until it ends",
+        ),
+        (SERVICE_TIME_P50, "the median time from sending until an operation ends; only on request"),
+        (SERVICE_TIME_P99, "the 99th percentile of that time; only on request"),
         ("messages_sent", "messages sent, including client traffic"),
         ("bytes_sent", "bytes sent, including client traffic"),
         ("operations_ok", "successful operations"),
@@ -40,17 +44,19 @@ pub fn measure_names() -> &'static [(&'static str, &'static str)] {
         (SEARCH_STATES, "the states that a search has visited"),
         (SEARCH_DELIVERIES, "the messages that the adversary of a search has delivered"),
         (OPERATIONS_INFO, "operations with an unknown outcome; only on request"),
-        (AVAILABILITY, "the share of successful operations, from 0 to 1; only on request"),
+        (AVAILABILITY, "the share of due operations that succeed, from 0 to 1; only on request"),
         (LONGEST_SILENCE, "the longest time without a reply; only on request"),
+        (CLIENTS_FINISHED_TIME, "the time from the heal until clients finish; only on request"),
     ]
 }
 
 /// Computes the standard measures and those of the service.
-pub(crate) fn measures(
+pub(super) fn measures(
     world: &World,
     scenario: &Scenario,
     messages: &Messages,
     operations: &Operations,
+    demand: &Demand,
 ) -> VecMap<String, f64> {
     let (service, history) = (world.service, world.records());
     let mut measures = VecMap::new();
@@ -63,21 +69,22 @@ pub(crate) fn measures(
         let by_clients: u64 = by_clients.into_iter().flatten().sum();
         set("messages_per_operation", (messages.sent - by_clients) as f64 / operations.ok as f64);
     }
-    for (name, latency) in latency_measures(history) {
-        set(name, latency);
+    let on_request = [SERVICE_TIME_P50, SERVICE_TIME_P99, AVAILABILITY, LONGEST_SILENCE];
+    let requested = on_request.into_iter().filter(|name| scenario.wants_measure(name));
+    for name in [LATENCY_P50, LATENCY_P99].into_iter().chain(requested) {
+        if let Some(value) = demand.measure(name) {
+            set(name, value);
+        }
     }
     for measure in &scenario.measures {
-        let value = measure.part.as_ref().and_then(|part| measure_part(world, part));
-        value.map(|value| set(&measure.name, value));
+        if let Some(part) = &measure.part
+            && let Some(value) = Demand::of_part(world, part).measure(&part.of)
+        {
+            set(&measure.name, value);
+        }
     }
     if scenario.wants_measure(OPERATIONS_INFO) {
         set(OPERATIONS_INFO, operations.info as f64);
-    }
-    if [AVAILABILITY, LONGEST_SILENCE].iter().any(|name| scenario.wants_measure(name))
-        && let Some(availability) = service.availability(history)
-    {
-        set(AVAILABILITY, availability.share);
-        set(LONGEST_SILENCE, availability.longest_silence_ns as f64);
     }
     for (name, number) in service.read(history, &|name| scenario.wants_measure(name)) {
         set(name, number);
@@ -85,72 +92,93 @@ pub(crate) fn measures(
     measures
 }
 
-fn latency_measures(history: &ClientHistory) -> impl Iterator<Item = (&'static str, f64)> {
-    let mut latencies: Vec<u64> = latencies(history).iter().map(|(_, latency)| *latency).collect();
-    latencies.sort_unstable();
-    let percentiles = [("latency_p50_ns", 50), ("latency_p99_ns", 99)].into_iter();
-    percentiles.filter_map(move |(name, at)| Some((name, percentile(&latencies, at)? as f64)))
+/// The result of one entry of `checks`.
+pub(crate) struct CheckResult {
+    check: Named,
+    /// `None` for an invariant, or for a bound on a measure.
+    verdict: Option<Verdict>,
+    /// Whether a violation may go away if the final operations run later.
+    pub(super) is_eventual: bool,
 }
 
-fn measure_part(world: &World, part: &MeasurePart) -> Option<f64> {
-    let (mut chosen, mut history) = (BTreeSet::new(), Vec::new());
-    for record in world.records() {
-        let is_start = matches!(record.event, HistoryEvent::Invoke { .. });
-        if is_start && part.includes(record.op.client, Nanos(record.time.nanos())) {
-            chosen.insert(record.op);
-        }
-        let mut record = record.clone();
-        // Other operations may have delayed the start, and they need not belong to the part.
-        if let HistoryEvent::Invoke { intended, .. } = &mut record.event {
-            *intended = record.time;
-        }
-        history.extend(chosen.contains(&record.op).then_some(record));
+impl CheckResult {
+    pub(super) fn has_failed(&self) -> bool {
+        matches!(self.verdict, Some(Verdict::Fail(..)))
     }
-    match part.of.as_str() {
-        AVAILABILITY => world.service.availability(&history).map(|availability| availability.share),
-        of => latency_measures(&history).find(|(name, _)| *name == of).map(|(_, value)| value),
+
+    /// The property and its verdict.
+    pub(super) fn conclude(&self, measures: &VecMap<String, f64>) -> (String, Verdict) {
+        let verdict = match &self.verdict {
+            Some(verdict) => verdict.clone(),
+            // A bound always has options, so this is an invariant. The kernel has checked it.
+            None if self.check.options.is_null() => Verdict::Pass,
+            None => judge_bound(&self.check, measures),
+        };
+        (self.check.name.clone(), verdict)
     }
 }
 
-/// Checks the history and the bounds. Returns a verdict per property, in the order of `checks`.
-pub(crate) fn judge(
-    world: &World,
-    scenario: &Scenario,
-    measures: &VecMap<String, f64>,
-) -> Vec<(String, Verdict)> {
-    let named = scenario.checks.iter().filter_map(|check| match check {
-        Check::Checker(named) => Some(named),
-        Check::Milestone(_) | Check::Without(_) => None,
-    });
-    let promised = |name: &&str| Named { name: (*name).to_owned(), options: Value::Null };
-    let named =
-        named.flat_map(|named| match named.name == PROMISED && !world.promises.is_empty() {
-            true => world.promises.iter().map(promised).collect(),
-            false => vec![named.clone()],
-        });
-    let named: Vec<Named> = named.collect();
-    let names: Vec<&str> = named.iter().map(|named| &*named.name).collect();
-    let verdicts = match names.is_empty() {
-        true => Vec::new(),
-        false => world.service.judge(world.records(), &names),
+/// Checks the history. Returns one result per property, in the order of `checks`.
+pub(crate) fn check_history(world: &World, scenario: &Scenario) -> Vec<CheckResult> {
+    let mut results = Vec::new();
+    for check in &scenario.checks {
+        let Check::Checker(named) = check else { continue };
+        let result = |check, verdict| CheckResult { check, verdict, is_eventual: false };
+        if named.name != PROMISED {
+            results.push(result(named.clone(), None));
+        } else if let Some(why) = missing_promise(world) {
+            results.push(result(named.clone(), Some(Verdict::Unknown(why.to_owned()))));
+        } else {
+            let promised = |name: &&str| Named { name: (*name).to_owned(), options: Value::Null };
+            results.extend(world.promises.iter().map(|name| result(promised(name), None)));
+        }
+    }
+    if results.is_empty() {
+        return results;
+    }
+
+    let eventual = world.service.eventual_checks();
+    for result in &mut results {
+        result.is_eventual = eventual.contains(&result.check.name.as_str());
+    }
+    let Some(last_round) = world.last_round else {
+        judge_on(world, world.records(), results.iter_mut().collect());
+        return results;
     };
-    let judged = named.iter().zip(verdicts).filter_map(|(named, verdict)| {
-        // A bound always has options. The kernel has already checked the invariants.
-        let is_invariant = verdict.is_none() && named.options.is_null() && named.name != PROMISED;
-        if is_invariant {
-            return None;
+    // An eventual check must not see the final reads that came too early.
+    let (earlier, latest) = world.records().split_at(last_round);
+    let kept = earlier.iter().filter(|record| !record.last).chain(latest);
+    let (eventual, others) = results.iter_mut().partition(|result| result.is_eventual);
+    judge_on(world, &kept.cloned().collect::<Vec<_>>(), eventual);
+    judge_on(world, world.records(), others);
+    results
+}
+
+/// Says why the check `promised` has nothing to check, if that is so.
+fn missing_promise(world: &World) -> Option<&'static str> {
+    if world.promises.is_empty() {
+        Some("with these options, the protocol promises no check: name the checks")
+    } else if world.lacks_sticky_clients {
+        Some(
+            "the protocol promises its checks only to sticky clients: set `sticky` in the workload",
+        )
+    } else {
+        None
+    }
+}
+
+/// Fills in the verdicts of the history checkers among `results`.
+fn judge_on(world: &World, history: &ClientHistory, results: Vec<&mut CheckResult>) {
+    let names: Vec<&str> = results.iter().map(|result| result.check.name.as_str()).collect();
+    let verdicts = world.service.judge(history, &names);
+    for (result, verdict) in results.into_iter().zip(verdicts) {
+        if verdict.is_some() {
+            result.verdict = verdict;
         }
-        Some((named.name.clone(), verdict.unwrap_or_else(|| judge_bound(named, measures))))
-    });
-    judged.collect()
+    }
 }
 
 fn judge_bound(named: &Named, measures: &VecMap<String, f64>) -> Verdict {
-    if named.name == PROMISED {
-        return Verdict::Unknown(
-            "with these options, the protocol promises no check: name the checks".to_owned(),
-        );
-    }
     let band = match Band::deserialize(&named.options) {
         Ok(band) => band,
         // Validation rejects such a scenario.
@@ -179,31 +207,6 @@ pub(crate) fn describe_miss(name: &str, value: f64, band: Band) -> String {
     let show = |number: f64| if is_close { format!("{number}{unit}") } else { rounded(number) };
     let bounds: Vec<String> = bounds.into_iter().map(show).collect();
     format!("`{name}` is {}, but must be {relation} {}", show(value), bounds.join(" and "))
-}
-
-/// The completion time and latency of each successful operation, except final operations. Latency
-/// counts from the intended start, in nanoseconds.
-pub(crate) fn latencies(records: &ClientHistory) -> Vec<(SimTime, u64)> {
-    // Search each client's list from the back, where its few operations in flight are. Unsuccessful
-    // operations accumulate at the front.
-    let mut begun: VecMap<NodeId, Vec<(OpId, u64)>> = VecMap::new();
-    let mut latencies = Vec::new();
-    for record in records.iter().filter(|record| !record.last) {
-        match &record.event {
-            HistoryEvent::Invoke { intended, .. } => {
-                begun.entry(record.op.client).or_default().push((record.op, intended.nanos()));
-            }
-            HistoryEvent::Ok(_) => {
-                let of_client = begun.entry(record.op.client).or_default();
-                if let Some(place) = of_client.iter().rposition(|(op, _)| *op == record.op) {
-                    let (_, intended) = of_client.remove(place);
-                    latencies.push((record.time, record.time.nanos() - intended));
-                }
-            }
-            HistoryEvent::Fail | HistoryEvent::Info => {}
-        }
-    }
-    latencies
 }
 
 /// The number of operations that never completed.

@@ -3,13 +3,15 @@
 //! The run pauses at the end of each bin, between events, and the meter reads the kernel's
 //! counters. So series cost nothing unless they are requested, and they never change a run.
 
+use seedbed_interface::timing::Latency;
 use seedbed_interface::{AnyRun, ClientHistory};
 use seedbed_sim::{
     CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, NodeId, SimTime, VecMap, VecSet,
 };
 
 use super::director::Span;
-use super::judge::{latencies, open_operations};
+use super::judge::open_operations;
+use super::latency::Demand;
 use super::series::{LatencyByBin, Series, SeriesOptions, bins_together};
 use crate::format::{EndShape, Scenario};
 use crate::quantile::percentile;
@@ -166,14 +168,14 @@ impl Meter {
             times.sort_unstable();
             ((*name).to_owned(), times.into_iter().collect())
         });
-        let took = latencies(sim.records());
+        let took = Demand::of(sim).latencies();
         Series {
             bin_ns: width_ns,
             sent,
             bytes,
             flows: self.flows.into_iter().map(|row| (row.name.to_owned(), row.bins)).collect(),
             operations: ended(sim.records(), width_ns, sim.now()),
-            latency: took.iter().map(|(_, latency)| *latency).collect(),
+            latency: took.iter().map(|latency| latency.total.as_nanos() as u64).collect(),
             latency_by_bin: latency_by_bin(&took, width_ns),
             faults: spans.iter().map(|span| span.interval(sim.now())).collect(),
             host_milestones: host_milestones.collect(),
@@ -222,12 +224,12 @@ fn ended(records: &ClientHistory, width_ns: u64, end: SimTime) -> VecMap<String,
 }
 
 /// Computes latency quantiles per bin. An operation belongs to the bin in which it ended.
-fn latency_by_bin(took: &[(SimTime, u64)], width_ns: u64) -> LatencyByBin {
+fn latency_by_bin(took: &[Latency], width_ns: u64) -> LatencyByBin {
     let mut bins: Vec<Vec<u64>> = Vec::new();
-    for (at, latency) in took {
-        let bin = bin_of(*at, width_ns);
+    for latency in took {
+        let bin = bin_of(latency.ended, width_ns);
         bins.resize(bins.len().max(bin + 1), Vec::new());
-        bins[bin].push(*latency);
+        bins[bin].push(latency.total.as_nanos() as u64);
     }
     for bin in bins.iter_mut() {
         bin.sort_unstable();

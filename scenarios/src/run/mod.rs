@@ -10,9 +10,13 @@ mod director;
 mod driver;
 pub(crate) mod execute;
 pub(crate) mod judge;
+mod latency;
 mod ledger;
+mod limits;
+mod liveness;
 mod meter;
 mod network;
+mod panics;
 mod received;
 mod record;
 mod recording;
@@ -29,9 +33,10 @@ use seedbed_sim::Subject;
 
 pub use director::Decision;
 pub use judge::{OPERATIONS_COMMITTED, PROMISED, measure_names};
+pub use limits::{INTERRUPTED, Interrupt};
 pub(crate) use received::add_received;
 pub use received::{KindSet, Received};
-pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict};
+pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
 pub use recording::{Change, FaultInterval, FaultSource, Recording, TraceLevel, TraceLine};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
@@ -48,7 +53,7 @@ pub const INVARIANTS: &[(&str, &str)] =
 pub const PROPERTIES: &[(&str, &str)] = &[
     (seedbed_sim::NODE_PANICKED, "a handler of a node panicked"),
     (RUN_PANICKED, "a workload, a checker, an invariant or the simulator panicked"),
-    (CLIENTS_FINISHED, "after the heal, every client completes its final operations in time"),
+    (CLIENTS_FINISHED, "after the heal, every client completes its final operations"),
     ("submit", "a script's submission gets the expected reply"),
     ("ask", "a script's request gets the expected reply in time"),
     ("answered", "hosts answer a script's submission in time"),
@@ -87,6 +92,8 @@ pub struct RunOptions {
     pub files: bool,
     /// Samples the state of the cluster for novelty search.
     pub situations: bool,
+    /// Lets the caller end the run early.
+    pub interrupt: Option<Interrupt>,
 }
 
 /// The result of a run.
@@ -104,6 +111,8 @@ pub struct RunOutput {
     pub faults_active: Vec<String>,
     /// Facts about a failing run other than faults, such as a saturated link.
     pub conditions: Vec<String>,
+    /// Explains the latency, if operations waited long for their busy clients.
+    pub backlog: Option<String>,
     /// The state of each requested host. `null` if the host is down or does not exist.
     pub shown: Vec<(String, serde_json::Value)>,
     /// The output files by name, if requested.

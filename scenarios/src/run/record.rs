@@ -1,5 +1,7 @@
 //! The record of a run, as written by `run --format json` and to `results.jsonl`.
 
+use std::fmt;
+
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
@@ -32,6 +34,9 @@ pub struct RunRecord {
     pub message: Option<String>,
     /// Further properties that were violated at the same event, or afterwards with `--keep-going`.
     pub also: Vec<String>,
+    /// Findings that do not change the verdict, each with its explanation.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub warnings: VecMap<Warning, String>,
     /// The digest of the whole run, 16 hex digits.
     pub digest: String,
     /// How many events were handled.
@@ -86,6 +91,12 @@ impl RunRecord {
         }
     }
 
+    /// Whether an [`Interrupt`](super::Interrupt) has ended the run.
+    #[must_use]
+    pub fn is_interrupted(&self) -> bool {
+        self.verdict == Verdict::Unknown && self.property.as_deref() == Some(super::INTERRUPTED)
+    }
+
     /// Whether any of the run's violations concerns this property.
     #[must_use]
     pub fn violates(&self, property: &str) -> bool {
@@ -131,6 +142,28 @@ pub enum Verdict {
     Unknown,
     /// A property was violated.
     Fail,
+}
+
+/// A finding that does not change the verdict of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Warning {
+    /// The clients finished later than the protocol's bounds expect.
+    SlowRecovery,
+    /// The hosts converged later than the protocol's bound expects.
+    SlowConvergence,
+    /// Fewer than a tenth of the operations succeeded.
+    FewSuccesses,
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Warning::SlowRecovery => "slow recovery",
+            Warning::SlowConvergence => "slow convergence",
+            Warning::FewSuccesses => "few successes",
+        })
+    }
 }
 
 /// The message counters of a run. `sent + duplicated` equals the sum of all outcomes.

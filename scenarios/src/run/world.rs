@@ -44,6 +44,8 @@ pub(crate) struct World {
     pub(crate) service: &'static dyn AnyService,
     /// The checks that `promised` stands for.
     pub(crate) promises: Vec<&'static str>,
+    /// Whether the promises need sticky clients, which the scenario does not have.
+    pub(crate) lacks_sticky_clients: bool,
     /// The time that hosts get to converge. It starts at the heal and ends with the final
     /// operations.
     pub(crate) convergence: Duration,
@@ -57,6 +59,10 @@ pub(crate) struct World {
     selectors: Vec<&'static str>,
     /// The cleanup operations of each workload, which clients run after the heal.
     cleanup: Vec<CleanupOps>,
+    /// The hosts that get the final operations.
+    final_hosts: Vec<NodeId>,
+    /// The length of the history when the clients last began to repeat their final operations.
+    pub(crate) last_round: Option<usize>,
     /// Each host's params, as the scenario sets them. A fault may override single fields.
     params: Vec<Rc<Value>>,
     pub(crate) param_changes: Vec<ParamChange>,
@@ -89,6 +95,10 @@ impl World {
             run,
             service: protocol.service(),
             promises: built.params.guarantees(),
+            lacks_sticky_clients: built.params.needs_sticky_clients()
+                && built.workloads.iter().any(|plan| !plan.is_sticky),
+            final_hosts: Vec::new(),
+            last_round: None,
             convergence: built.params.convergence_bound(built.topology.members.len()),
             meter: None,
             sampler: None,
@@ -191,8 +201,20 @@ impl World {
         // A host that has left does not reply, and a host with bit rot may refuse to start.
         let mut asked = hosts.to_vec();
         asked.retain(|host| !self.has_left(*host) && !self.disk(*host).has_bit_rot());
-        let cleanup = self.cleanup.iter().flat_map(|of_workload| of_workload(&asked)).collect();
-        let (wait, finals) = (self.convergence, self.service.final_operations(&asked));
+        self.final_hosts = asked;
+        self.begin_final_operations(self.convergence);
+    }
+
+    /// Makes the clients, which have finished, repeat their final operations after `wait`.
+    pub(crate) fn repeat_final_operations(&mut self, wait: Duration) {
+        self.last_round = Some(self.records().len());
+        self.begin_final_operations(wait);
+    }
+
+    fn begin_final_operations(&mut self, wait: Duration) {
+        let hosts = &self.final_hosts;
+        let cleanup = self.cleanup.iter().flat_map(|of_workload| of_workload(hosts)).collect();
+        let finals = self.service.final_operations(hosts);
         self.run.kernel_mut().finish_clients(cleanup, wait, finals);
     }
 

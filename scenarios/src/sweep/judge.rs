@@ -1,11 +1,11 @@
 //! Checks `expect`, `sometimes` and `measures` over all runs of a scenario.
 
 use super::plan::UnitInfo;
-use super::tally::{InconclusiveRun, UnitTally};
+use super::tally::{InconclusiveRun, UnitTally, WarningTally};
 use crate::format::{Expect, Statistic};
 use crate::quantile::percentile;
-use crate::run::RUN_PANICKED;
 use crate::run::judge::describe_miss;
+use crate::run::{RUN_PANICKED, Warning};
 use crate::text::count_of;
 use crate::unit::{Criteria, point_plants_bug};
 
@@ -18,6 +18,8 @@ pub struct Judgement {
     pub runs: u64,
     /// The unmet criteria.
     pub findings: Vec<Finding>,
+    /// One line for each kind of warning. Warnings do not affect the result.
+    pub warnings: Vec<String>,
     /// Whether all criteria are met. `None` if too few runs are available, as in a shard.
     pub as_expected: Option<bool>,
     /// For an expected violation: the number of seeds that found it, and the first such seed.
@@ -92,8 +94,16 @@ pub fn judge(slot: &UnitInfo, tally: &UnitTally, whole: bool) -> Judgement {
         runs: tally.runs,
         as_expected: decided.then_some(findings.is_empty()),
         findings,
+        warnings: describe_warnings(tally),
         shown,
     }
+}
+
+fn describe_warnings(tally: &UnitTally) -> Vec<String> {
+    let describe = |(warning, WarningTally { runs, seed, message }): (&Warning, &WarningTally)| {
+        format!("warning: {warning} in {}; seed {seed}: {message}", count_of(*runs, "run"))
+    };
+    tally.warnings.iter().map(describe).collect()
 }
 
 fn judge_runs(tally: &UnitTally, findings: &mut Vec<Finding>) {

@@ -62,7 +62,9 @@ pub use store::{
     read_header, read_rows,
 };
 pub use strategy::{NOVELTY_RUNS_MAX, NoveltySearch, Strategy};
-pub use tally::{FailureGroup, FaultTally, InconclusiveRun, Tally, Totals, UnitTally};
+pub use tally::{
+    FailureGroup, FaultTally, InconclusiveRun, Tally, Totals, UnitTally, WarningTally,
+};
 pub use timeline::Timeline;
 pub use unreached::{Unreached, UnreachedList, unreached};
 pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};

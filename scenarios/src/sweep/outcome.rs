@@ -24,6 +24,7 @@ use super::unreached::{Unreached, unreached};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::canonical;
 use crate::failure::Build;
+use crate::run::{RunRecord, Warning};
 use crate::unit::{Convergence, Runner};
 
 /// The result of a sweep.
@@ -41,6 +42,8 @@ pub struct SweepOutcome {
     pub written: Vec<WrittenFailure>,
     /// Non-deterministic runs.
     pub broken: Vec<DigestMismatch>,
+    /// The runs that the end of the sweep has interrupted. They count as not run.
+    pub interrupted: Vec<RunRecord>,
     /// The reason why the sweep ended.
     pub ended: SweepEnd,
     /// The digest of every run, if requested.
@@ -109,6 +112,7 @@ pub fn run_sweep(
         jobs: Mutex::new(Box::new(plan.jobs())),
         collected,
         begun,
+        interrupt: Arc::default(),
     };
     work.run_all()?;
     let took = begun.seconds();
@@ -117,7 +121,8 @@ pub fn run_sweep(
         return Err(StoreError::Stopped(Box::new(error)));
     }
     let ended = ending(plan, &collected, options);
-    let SweepState { tally, failures, store, seconds, broken, digests, .. } = collected;
+    let SweepState { tally, failures, store, seconds, broken, digests, interrupted, .. } =
+        collected;
     let (runs_now, events_now) = (tally.runs() - runs_before, tally.events - events_before);
     let host = HostSummary::new(took, runs_now, events_now, options.jobs);
     let written = failures.write(&options.failures, plan, runs, build)?;
@@ -131,7 +136,17 @@ pub fn run_sweep(
         write_summary(out, &summary)?;
     }
     let tallies = tally.units;
-    Ok(SweepOutcome { summary, judgements, tallies, seconds, written, broken, ended, digests })
+    Ok(SweepOutcome {
+        summary,
+        judgements,
+        tallies,
+        seconds,
+        written,
+        broken,
+        ended,
+        digests,
+        interrupted: interrupted.into_values().collect(),
+    })
 }
 
 /// Opens the results folder. Returns the failing runs that it already contains.
@@ -229,6 +244,9 @@ pub struct Summary {
     pub unknown: u64,
     /// Vacuous runs.
     pub vacuous: u64,
+    /// The number of runs with each warning.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub warnings: VecMap<Warning, u64>,
     /// Whether each scenario met its criteria. Undecided scenarios are omitted.
     pub as_expected: VecMap<String, bool>,
     /// Events of all runs.
@@ -324,6 +342,10 @@ impl Summary {
         let mut signatures: Vec<SignatureSummary> = tally.signatures.values().cloned().collect();
         // The sort is stable, so ties stay ordered by name.
         signatures.sort_by_key(|signature| Reverse(signature.seeds));
+        let mut warnings = VecMap::new();
+        for (warning, tally) in tally.units.iter().flat_map(|unit| &unit.warnings) {
+            *warnings.entry(*warning).or_default() += tally.runs;
+        }
         let sum = |count: fn(&UnitTally) -> u64| tally.units.iter().map(count).sum();
         Summary {
             seeds: tally.runs(),
@@ -331,6 +353,7 @@ impl Summary {
             fail: sum(|unit| unit.fail),
             unknown: sum(|unit| unit.unknown),
             vacuous: sum(|unit| unit.vacuous),
+            warnings,
             as_expected,
             events: tally.events,
             signatures,

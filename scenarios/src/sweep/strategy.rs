@@ -86,12 +86,16 @@ impl Runner for NoveltySearch<'_> {
     /// it.
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
         let mut map = Archive::default();
-        let noting = RunOptions { situations: true, ..RunOptions::default() };
+        let interrupt = options.interrupt.clone();
+        let noting = RunOptions { situations: true, interrupt, ..RunOptions::default() };
         let mut worst = (Verdict::Pass, unit.clone());
         for number in 0..NOVELTY_RUNS_MAX {
             let reseeds = map.reseeds(seed, number);
             let unit = with_reseeds(unit, &reseeds);
             let output = self.0.run(&unit, seed, &noting);
+            if output.record.is_interrupted() {
+                return output;
+            }
             map.learn(&reseeds, &output.situations, &unit.scenario);
             if output.record.verdict > worst.0 {
                 worst = (output.record.verdict, unit);

@@ -8,7 +8,9 @@ use super::plan::{Job, UnitInfo};
 use super::spread::Spread;
 use super::store::Row;
 use crate::format::Expect;
-use crate::run::{OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, add_received};
+use crate::run::{
+    OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, Warning, add_received,
+};
 use crate::sample::{Precision, Sample};
 use crate::unit::Criteria;
 
@@ -39,6 +41,8 @@ pub struct UnitTally {
     pub first_panic: Option<InconclusiveRun>,
     /// The first vacuous run.
     pub first_vacuous: Option<InconclusiveRun>,
+    /// The runs with each warning.
+    pub warnings: VecMap<Warning, WarningTally>,
     /// The summed counters.
     pub totals: Totals,
     /// The message kinds that hosts have handled in any run.
@@ -51,6 +55,17 @@ pub struct UnitTally {
     pub faults: VecMap<String, FaultTally>,
     /// The failing runs by signature.
     pub failures: VecMap<String, FailureGroup>,
+}
+
+/// The runs with one kind of warning.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WarningTally {
+    /// The number of runs.
+    pub runs: u64,
+    /// The lowest seed among them.
+    pub seed: u64,
+    /// The explanation of that run.
+    pub message: String,
 }
 
 /// Failing runs with one signature.
@@ -171,6 +186,14 @@ impl UnitTally {
                 keep_first(&mut self.first_unknown, position, record);
             }
             Verdict::Fail => self.fail += 1,
+        }
+        for (warning, message) in &record.warnings {
+            let tally = self.warnings.entry(*warning).or_default();
+            if tally.runs == 0 || record.seed < tally.seed {
+                tally.seed = record.seed;
+                tally.message.clone_from(message);
+            }
+            tally.runs += 1;
         }
         if record.violates(RUN_PANICKED) {
             keep_first(&mut self.first_panic, position, record);

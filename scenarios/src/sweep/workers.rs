@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::failures::{ShortestFailures, trace_failure};
@@ -15,12 +15,14 @@ use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;
 use crate::failure::{Build, FailureReport};
 use crate::replay::{digests_of, first_difference, run_with_digests};
-use crate::run::{RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
+use crate::run::{Interrupt, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::threads::STACK_BYTES;
 use crate::unit::{Criteria, Runner};
 
 /// The interval at which the watchdog checks the workers.
 const INTERVAL: Duration = Duration::from_millis(100);
+/// When a sweep must end, its current runs get this long to finish.
+const GRACE: Duration = Duration::from_secs(1);
 /// The property reported for a run that times out.
 const NEVER_ENDS: &str = "never-ends";
 
@@ -29,7 +31,7 @@ const NEVER_ENDS: &str = "never-ends";
 pub struct SweepOptions<'a> {
     /// The number of threads.
     pub jobs: usize,
-    /// No new run starts after this time.
+    /// No new run starts after this time. Runs that do not finish soon afterwards are interrupted.
     pub time_max: Option<Duration>,
     /// No new run starts after this many unexpected failures.
     pub fail_fast: Option<u64>,
@@ -41,7 +43,7 @@ pub struct SweepOptions<'a> {
     pub resume: bool,
     /// Adds series to the rows.
     pub series: Option<SeriesOptions>,
-    /// No new run starts once this flag is set.
+    /// Setting this flag has the same effect as reaching `time_max`.
     pub stop: &'a AtomicBool,
     /// The real time after which a run counts as stuck.
     pub patience: Duration,
@@ -98,6 +100,8 @@ pub(super) struct SweepState {
     pub(super) failures: ShortestFailures,
     pub(super) store: Option<PartStore>,
     pub(super) broken: Vec<DigestMismatch>,
+    /// The runs that were interrupted. They count as not run.
+    pub(super) interrupted: BTreeMap<Job, RunRecord>,
     /// The runs that have begun and not ended.
     running: BTreeMap<Job, Stopwatch>,
     /// Runs that were resumed or have timed out.
@@ -118,6 +122,8 @@ pub(super) struct Work<'a> {
     pub(super) jobs: Mutex<Box<dyn Iterator<Item = Job> + Send + 'a>>,
     pub(super) collected: Mutex<SweepState>,
     pub(super) begun: Stopwatch,
+    /// The watchdog sets this flag to end the current runs.
+    pub(super) interrupt: Arc<AtomicBool>,
 }
 
 impl Work<'_> {
@@ -152,10 +158,14 @@ impl Work<'_> {
         }
     }
 
-    fn is_over(&self) -> bool {
+    /// Whether the user has stopped the sweep, or its time is up.
+    fn must_stop(&self) -> bool {
         let is_late = |time_max: Duration| self.begun.seconds() >= time_max.as_secs_f64();
-        let stopped = self.options.stop.load(Ordering::Relaxed);
-        stopped || self.options.time_max.is_some_and(is_late) || {
+        self.options.stop.load(Ordering::Relaxed) || self.options.time_max.is_some_and(is_late)
+    }
+
+    fn is_over(&self) -> bool {
+        self.must_stop() || {
             let collected = self.locked();
             collected.error.is_some() || self.options.has_failed_enough(collected.failed)
         }
@@ -173,11 +183,20 @@ impl Work<'_> {
 
     fn run_one(&self, job: Job) {
         let unit = &self.plan.units[job.unit];
-        let options = RunOptions { series: self.options.series, ..RunOptions::default() };
+        let flag = self.interrupt.clone();
+        let interrupt = Some(Interrupt(Arc::new(move || flag.load(Ordering::Relaxed))));
+        let options =
+            RunOptions { series: self.options.series, interrupt, ..RunOptions::default() };
         self.begins(job);
         let watch = Stopwatch::start();
         let record = self.runs.run(unit, job.seed, &options).record;
         let seconds = watch.seconds();
+        if record.is_interrupted() {
+            let mut collected = self.locked();
+            collected.running.remove(&job);
+            collected.interrupted.insert(job, record);
+            return;
+        }
         let (mut failure_report, mut broken) = (None, None);
         if record.verdict == Verdict::Fail {
             self.begins(job);
@@ -214,7 +233,13 @@ impl Work<'_> {
     /// The watchdog loop. It ends when the workers have finished and the channel is closed.
     fn watchdog(&self, working: &Receiver<()>) {
         let patience = self.options.patience.as_secs_f64();
+        let mut stopping: Option<Stopwatch> = None;
         while working.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            if self.must_stop()
+                && stopping.get_or_insert_with(Stopwatch::start).seconds() >= GRACE.as_secs_f64()
+            {
+                self.interrupt.store(true, Ordering::Relaxed);
+            }
             // Hold the lock during the callbacks. If one exits the process, no row is half-written.
             let mut collected = self.locked();
             if let Some(store) = &mut collected.store {

@@ -16,7 +16,7 @@ fn each_side_of_a_partition_is_measured_separately() {
         |protocol: &str| passing("cap/partition", json!({ "protocol": protocol }), 0).measures;
     let (raft, dynamo, baseline) = (measures("kv"), measures("dynamo"), measures("primary-backup"));
     assert!(raft["majority_ok"] > 0.99 && raft["minority_ok"] == 0.0);
-    assert!(!raft.contains_key("minority_latency_ns"));
+    assert_eq!(raft["minority_latency_ns"], 500e6, "the timeout of the clients");
     assert_eq!((raft["consistency_level"], raft["staleness_ns"]), (5.0, 0.0));
     assert!(dynamo["majority_ok"] > 0.99 && dynamo["minority_ok"] > 0.99);
     assert!(dynamo["consistency_level"] < 5.0 && dynamo["staleness_ns"] > 10e9);
@@ -49,6 +49,8 @@ fn the_promise_follows_the_protocol_and_its_options() {
         assert_eq!(run(settings.clone()).verdict, Verdict::Pass);
         let mut roaming = settings;
         roaming["workloads[0].kv.sticky"] = json!(false);
+        assert_eq!(run(roaming.clone()).verdict, Verdict::Unknown, "{delivery}");
+        roaming["checks"] = json!(["pram"]);
         assert_eq!(run(roaming).verdict, Verdict::Fail, "{delivery}");
     }
     let none = json!({ "checks": ["promised"], "protocol": "primary-backup", "params": {} });

@@ -9,7 +9,10 @@ fn conditions(mut overrides: Value) -> Vec<String> {
     overrides["workloads"] = json!([{ "adds": { "clients": 1 } }]);
     overrides["checks"] = json!([{ "latency_p50_ns": { "at_most": "1ns" } }]);
     let mut lines = plan(overrides).run(7, &RunOptions::default()).conditions;
-    assert_eq!(lines.remove(0), "`latency_p50_ns`: the median latency of successful operations");
+    assert_eq!(
+        lines.remove(0),
+        "`latency_p50_ns`: the median time from when an operation is due until it ends"
+    );
     lines
 }
 

@@ -31,13 +31,13 @@ fn a_run_ends_when_it_has_settled_and_clients_have_finished() {
 }
 
 #[test]
-fn clients_that_do_not_finish_in_time_violate_liveness() {
+fn clients_that_are_stuck_violate_liveness() {
     let record = run(json!({ "workloads": clients(), "params": { "mute": true },
         "end": { "heal_at": "1s", "settle": "5s" } }));
     assert_eq!(record.verdict, Verdict::Fail);
     assert_eq!(record.property.as_deref(), Some("clients-finished"));
-    // The liveness bound of `tick` is 2 s.
-    assert_eq!(record.virtual_time_ns, 3_000_000_000);
+    // The liveness bound of `tick` is 2 s. The last operation of the workload times out at 1.03 s.
+    assert_eq!(record.virtual_time_ns / 100_000_000, 210);
 }
 
 #[test]
@@ -77,6 +77,14 @@ fn reaching_a_limit_gives_the_verdict_unknown() {
 }
 
 #[test]
+fn an_early_end_judges_no_incomplete_history() {
+    let checks = json!(["few", { "operations_ok": { "at_least": 1000 } }]);
+    let early = RunOptions { until_ns: Some(1_500_000_000), ..Default::default() };
+    let record = plan(json!({ "workloads": clients(), "checks": checks })).run(7, &early).record;
+    assert_eq!((record.verdict, record.property.as_deref()), (Verdict::Unknown, Some("until")));
+}
+
+#[test]
 fn a_violated_invariant_stops_the_run_by_default() {
     let calm = json!({ "params": { "calm": 50 }, "workloads": clients(), "checks": ["few"] });
     let output = plan(calm.clone()).run(7, &RunOptions::default());
@@ -101,7 +109,11 @@ fn a_panic_is_a_violation_that_overrides_keep_going() {
     let record = plan(panics).run(7, &options).record;
     assert_eq!(record.property.as_deref(), Some("node-panicked"));
     assert_eq!(record.virtual_time_ns, 300_000_000);
-    assert!(record.message.expect("a message").contains("tick 30 is too many"));
+    let message = record.message.expect("a message");
+    assert!(
+        message.contains("tick 30 is too many\nat ") && message.contains("tick.rs:"),
+        "{message}"
+    );
 }
 
 #[test]

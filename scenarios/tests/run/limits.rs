@@ -1,10 +1,11 @@
 //! A limit ends a run as unknown, and a scenario that cannot run is refused.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use seedbed_scenarios::format::load;
-use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
-use seedbed_scenarios::{Registry, RunPlan};
+use seedbed_scenarios::run::{Interrupt, RunOptions, RunRecord, TraceLevel, Verdict};
+use seedbed_scenarios::{Registry, RunPlan, trial};
 use serde_json::json;
 
 use super::run;
@@ -105,7 +106,7 @@ fn an_unfinished_client_is_described() {
     let plan = quickstart("raft", "network.loss=100% checks=[]").unwrap();
     let message = plan.run(0, &RunOptions::default()).record.message.unwrap();
     assert!(
-        message.contains("c1 still waits for `read the log`. It asked n1. Attempts: 0 refused"),
+        message.contains(" still waits for `read the log`. It asked n1. Attempts: 0 refused"),
         "{message}"
     );
     assert!(!message.contains(" 0 not answered"), "{message}");
@@ -117,4 +118,47 @@ fn a_host_with_pending_reads_is_shown() {
     let options = RunOptions { show, until_ns: Some(1_300_000_000), ..RunOptions::default() };
     let output = quickstart("kv", "faults=[]").unwrap().run(0, &options);
     assert!(output.shown[0].1["reads"].as_object().is_some_and(|reads| !reads.is_empty()));
+}
+
+#[test]
+fn a_limit_names_the_messages_that_grow() {
+    let plan = quickstart("raft", "params.heartbeat=1us limits.events=50000").unwrap();
+    let record = plan.run(0, &RunOptions::default()).record;
+    assert_limit(&record, " `append-entries`, growing: ");
+    assert!(!record.message.unwrap().contains("vote"));
+}
+
+#[test]
+fn an_interrupt_ends_a_run_and_a_search() {
+    let interrupt = |is_set: bool| RunOptions {
+        interrupt: Some(Interrupt(Arc::new(move || is_set))),
+        ..RunOptions::default()
+    };
+    let search = r#"workloads=[] faults=[] search=[{"ask":[{"op":1},{"op":2}]}]"#;
+    for plan in [quickstart("raft", "seeds=1").unwrap(), quickstart("paxos", search).unwrap()] {
+        let record = plan.run(0, &interrupt(true)).record;
+        assert!(record.is_interrupted() && record.events <= 1024, "{record:?}");
+    }
+    let plan = quickstart("raft", "seeds=1").unwrap();
+    assert_eq!(plan.run(0, &interrupt(false)).record, plan.run(0, &RunOptions::default()).record);
+}
+
+#[test]
+fn a_search_respects_the_memory_limit() {
+    let search = r#"workloads=[] faults=[] search=[{"ask":[{"op":1},{"op":2}],"restarts":2}]"#;
+    let plan = quickstart("paxos", &format!("{search} limits.memory=1MiB")).unwrap();
+    assert_limit(&plan.run(0, &RunOptions::default()).record, "`limits.memory` is 1MiB");
+}
+
+#[test]
+fn trials_find_options_and_checks_that_cannot_work() {
+    let warnings = |family: &str, settings: &str| {
+        let found = trial::warnings(&quickstart(family, settings).unwrap());
+        found.iter().map(ToString::to_string).collect::<String>()
+    };
+    assert_eq!(warnings("raft", "seeds=1"), "");
+    let slow = warnings("raft", "network.latency=400ms");
+    assert!(slow.starts_with("protocol: clients get stuck even without faults"), "{slow}");
+    let blind = warnings("kv", r#"checks=["linearizable","no-stale-reads"]"#);
+    assert!(blind.starts_with("checks[1]: ") && blind.contains("`put` or `delete`"), "{blind}");
 }

@@ -4,21 +4,20 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::format::{
-    Document, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting, load_document,
-    load_from, nearest_path,
+    Document, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting,
+    load_document, load_from, nearest_path,
 };
 use seedbed_scenarios::library::{DiskAndLibrary, ROOT, is_built_in};
 use seedbed_scenarios::run::{RunOptions, RunOutput};
 use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
 use seedbed_scenarios::sweep::{Point, Reachable, Runner, Unit, grid_points, plan_units};
+use seedbed_scenarios::{Registry, trial};
 use seedbed_sim::panic_message;
 use serde_json::Value;
 
 use crate::files::expect_kind;
-use crate::panics::without_panic_output;
 use crate::{CommandError, Exit};
 
 /// The protocols of this binary.
@@ -158,6 +157,18 @@ impl Laboratory {
         Err(loaded.document.error(&place, error.message, None).into())
     }
 
+    /// Warns of what short trial runs find.
+    pub fn trial_warnings(&self, loaded: &LoadedScenario) -> Vec<ErrorReport> {
+        let plans = self.bench.registry.plans(&loaded.scenario).unwrap_or_default();
+        let mut reports = Vec::new();
+        for warning in plans.iter().flat_map(trial::warnings) {
+            let place = ScenarioPath::parse(&warning.path).unwrap_or_default();
+            let error = loaded.document.error(&place, warning.message, None);
+            reports.extend(Errors::from(error).reports());
+        }
+        reports
+    }
+
     /// Loads the unit from the scenario embedded in a failure file.
     pub fn unit_of_failure(&self, path: &Path, failure: &Failure) -> Result<Unit, CommandError> {
         let (json, protocol) = (&failure.scenario, &failure.protocol);
@@ -205,7 +216,7 @@ impl ScenarioLoader for Laboratory {
 
 impl Runner for Laboratory {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
-        without_panic_output(|| self.bench.run(unit, seed, options))
+        self.bench.run(unit, seed, options)
     }
 
     fn reachable(&self, protocol: &str) -> Option<Reachable> {

@@ -8,16 +8,22 @@ use signal_hook::flag;
 
 use crate::Exit;
 
-/// Set by Ctrl-C and SIGTERM: no new run starts.
+/// Set by Ctrl-C and SIGTERM: no new run starts, and the current ones end soon.
 pub static STOP: AtomicBool = AtomicBool::new(false);
 /// Set by SIGUSR1.
 pub static STATUS_WANTED: AtomicBool = AtomicBool::new(false);
 
-/// Installs the handlers. The first Ctrl-C sets [`STOP`], a second one ends the process.
-pub fn catch() -> io::Result<()> {
+/// Makes the first Ctrl-C set [`STOP`], and a second one end the process.
+pub fn catch_ctrl_c() -> io::Result<()> {
     // Handlers run in this order, so the first Ctrl-C finds `STOP` not yet set.
     flag::register_conditional_shutdown(SIGINT, Exit::Interrupted as i32, &STOP)?;
     flag::register(SIGINT, &STOP)?;
+    Ok(())
+}
+
+/// Installs the handlers of a sweep.
+pub fn catch() -> io::Result<()> {
+    catch_ctrl_c()?;
     // A second SIGTERM must not end the process. `timeout` sends the signal twice, once to the
     // process and once to its group.
     flag::register(SIGTERM, &STOP)?;

@@ -21,7 +21,7 @@ use crate::pages::{has_page, write_page};
 use crate::progress::Reporter;
 use crate::signals::STOP;
 use crate::text::{panic_help, push_field, replay_command, shell_path};
-use crate::{CommandError, Console, Exit, Laboratory, panics};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The variable that overrides the seeds of all tests.
 const SEEDS: &str = "SEEDBED_SEEDS";
@@ -141,7 +141,6 @@ impl TestSweep {
     }
 
     fn plan(&self) -> Result<(Laboratory, SweepPlan), CommandError> {
-        panics::silence_runs();
         let laboratory = Laboratory::new(self.registry.clone(), self.commit, Vec::new());
         let mut units = match &self.scenario {
             ScenarioSource::File(path) => laboratory.load_units(path, &self.settings)?,

@@ -58,10 +58,10 @@ pub fn failure_block(
     text
 }
 
-/// Says how to find the source line of a panic. Empty for other failures.
+/// Says how to get the backtrace of a panic. Empty for other failures.
 pub fn panic_help(failure: &Failure) -> &'static str {
     let is_panic = [NODE_PANICKED, RUN_PANICKED].contains(&failure.property.as_str());
-    if is_panic { "replay with RUST_BACKTRACE=1 to see the file and line" } else { "" }
+    if is_panic { "replay with RUST_BACKTRACE=1 to see the backtrace" } else { "" }
 }
 
 /// The command that replays a failure file.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::kernel::Kernel;
 use crate::kernel::core::InternalEvent;
+use crate::kernel::final_operations::{FinalProgress, FinalStep};
 use crate::kernel::messages::{Body, ClientMessage, InFlight};
 use crate::kernel::trace::TraceEvent;
 use crate::node::client::{
@@ -16,25 +17,20 @@ use crate::util::rng::{Purpose, Rng};
 use crate::util::time::SimTime;
 use crate::util::value::Value;
 
-/// After every `EQUAL_TRIES` failures, a final operation's timeout grows by `attempt_timeout`.
-const EQUAL_TRIES: u32 = 4;
-
 /// One client: its program, and the operation that it is waiting for.
 pub(crate) struct Client {
     program: Box<dyn AnyWorkload>,
-    config: ClientConfig,
+    pub(super) config: ClientConfig,
     generation: u32,
     /// The number of operations invoked so far.
     begun: u64,
-    current: Option<PendingOperation>,
-    last: Option<(Value, Outcome<Value>)>,
+    pub(super) current: Option<PendingOperation>,
+    pub(super) last: Option<(Value, Outcome<Value>)>,
     /// The backlog of start times that the open loop has scheduled.
     pub(super) due: VecDeque<SimTime>,
     believed_leader: Option<NodeId>,
-    state: ClientState,
-    /// The number of times the current final operation has ended without `ok`.
-    given_up: u32,
-    attempts: Attempts,
+    pub(super) state: ClientState,
+    pub(super) attempts: Attempts,
     /// Incremented to invalidate earlier wake-ups.
     wake: u32,
     /// True while the program has asked to wait.
@@ -45,41 +41,36 @@ pub(crate) struct Client {
 
 /// Counts the attempts of a client's operation, across all repetitions of a final operation.
 #[derive(Default)]
-struct Attempts {
+pub(super) struct Attempts {
     /// The first [`HOSTS_NAMED`] hosts that were asked.
-    hosts: Vec<NodeId>,
-    sent: u64,
-    refused: u64,
+    pub(super) hosts: Vec<NodeId>,
+    pub(super) sent: u64,
+    pub(super) refused: u64,
     /// The number of answers that left the outcome unknown.
-    undecided: u64,
+    pub(super) undecided: u64,
 }
 
 /// The maximum number of hosts listed in the report about an unfinished client.
 const HOSTS_NAMED: usize = 9;
 
-enum ClientState {
+pub(super) enum ClientState {
     /// The client runs its program.
     Working,
     /// The program has ended.
     Done,
-    /// The client repeats the final operation with this index until it ends `ok`.
-    Finishing(usize),
+    /// The client repeats each final operation until it ends `ok`.
+    Finishing(FinalProgress),
     /// The client has completed all final operations.
     Finished,
 }
 
-/// The final operations of a client, after the heal.
-pub(crate) enum FinalStep {
-    /// Repeats the operation until it is `ok`.
-    Ask(Value, Target),
-    /// Gives the hosts time to agree.
-    Wait(SimTime),
-}
-
 /// The operation that a client is waiting for.
-struct PendingOperation {
+pub(super) struct PendingOperation {
     id: OpId,
-    op: Value,
+    pub(super) op: Value,
+    invoked: SimTime,
+    /// How long the client waits for a host before it sends the operation again.
+    attempt_timeout: Duration,
     target: Target,
     asked: NodeId,
     /// True once an attempt has an unknown outcome. The operation can then end only `ok` or `info`.
@@ -87,7 +78,7 @@ struct PendingOperation {
     /// True while an attempt awaits its reply.
     waiting: bool,
     attempt: u32,
-    last: bool,
+    pub(super) last: bool,
 }
 
 impl Client {
@@ -102,13 +93,17 @@ impl Client {
             due: VecDeque::new(),
             believed_leader: None,
             state: ClientState::Working,
-            given_up: 0,
             attempts: Attempts::default(),
             wake: 0,
             waits: false,
             rng: None,
             network: None,
         }
+    }
+
+    /// Whether the current final operation has already ended without `ok`.
+    pub(super) fn is_repeating(&self) -> bool {
+        matches!(&self.state, ClientState::Finishing(progress) if progress.is_repeating)
     }
 
     /// Drops the random streams, so they are reopened with the new seed.
@@ -144,7 +139,7 @@ impl Kernel {
         self.core.push_internal(at, InternalEvent::ClientArrival { client: number });
     }
 
-    fn wake_client_at(&mut self, number: u32, at: SimTime) {
+    pub(super) fn wake_client_at(&mut self, number: u32, at: SimTime) {
         let client = &mut self.clients[number as usize];
         client.wake += 1;
         let wake = client.wake;
@@ -182,7 +177,7 @@ impl Kernel {
         }
         match &mut client.state {
             ClientState::Working => self.ask_program(number),
-            ClientState::Finishing(next) => match self.finals.get(*next) {
+            ClientState::Finishing(progress) => match self.finals.get(progress.step) {
                 Some(FinalStep::Ask(op, target)) => {
                     let (op, target) = (op.clone(), *target);
                     self.invoke(number, op, target, self.core.now, true);
@@ -191,7 +186,7 @@ impl Kernel {
                     self.wake_client_at(number, until);
                 }
                 Some(FinalStep::Wait(_)) => {
-                    *next += 1;
+                    progress.step += 1;
                     self.advance(number);
                 }
                 None => client.state = ClientState::Finished,
@@ -222,7 +217,10 @@ impl Kernel {
                 let at = self.core.now + time;
                 self.wake_client_at(number, at);
             }
-            Next::Done => client.state = ClientState::Done,
+            Next::Done => {
+                client.due.clear();
+                client.state = ClientState::Done;
+            }
         }
     }
 
@@ -230,23 +228,24 @@ impl Kernel {
         let now = self.core.now;
         let client = &mut self.clients[number as usize];
         client.begun += 1;
-        if client.given_up == 0 {
+        if !client.is_repeating() {
             let Attempts { hosts, sent, refused, undecided } = &mut client.attempts;
             hosts.clear();
             (*sent, *refused, *undecided) = (0, 0, 0);
         }
         let id = OpId { client: NodeId::client(number), number: client.begun };
-        // The client repeats a final operation until it succeeds, so the first timeout can be
-        // short. Later timeouts grow, because every reply might exceed `attempt_timeout`.
-        let timeout_factor = 1 + client.given_up / EQUAL_TRIES;
-        let config = &client.config;
-        let deadline =
-            now + if last { config.attempt_timeout * timeout_factor } else { config.timeout };
+        let (timeout, attempt_timeout) = match &client.state {
+            ClientState::Finishing(progress) => (progress.timeout, progress.timeout),
+            _ => (client.config.timeout, client.config.attempt_timeout),
+        };
+        let deadline = now + timeout;
         self.record(id, last, HistoryEvent::Invoke { op: op.clone(), intended });
         let client = &mut self.clients[number as usize];
         client.current = Some(PendingOperation {
             id,
             op,
+            invoked: now,
+            attempt_timeout,
             target,
             asked: id.client,
             doubtful: false,
@@ -288,7 +287,7 @@ impl Kernel {
             hosts.push(host);
         }
         let (id, op, attempt) = (current.id, current.op.clone(), current.attempt);
-        let pause = client.config.attempt_timeout;
+        let pause = current.attempt_timeout;
         if self.retry == Retry::SameOperation {
             let retry = InternalEvent::ClientRetry { client: number, op: id.number, attempt };
             self.core.push_internal(self.core.now + pause, retry);
@@ -335,6 +334,9 @@ impl Kernel {
         let Some(&PendingOperation { doubtful, .. }) = current.filter(|current| current.id == id)
         else {
             self.operations.late_replies += 1;
+            if let ClientState::Finishing(progress) = &mut self.clients[number as usize].state {
+                progress.has_late_reply |= progress.is_repeating;
+            }
             return;
         };
         let attempts = &mut self.clients[number as usize].attempts;
@@ -442,8 +444,19 @@ impl Kernel {
             return;
         };
         let undecided = current.waiting || current.doubtful;
+        // If hosts have refused the operation, a longer timeout would not have helped.
+        let is_unanswered_final = current.last && current.waiting;
         self.core.event(tag::TIMEOUT | u64::from(number), op);
         self.end(number, if undecided { Outcome::Info } else { Outcome::Fail });
+        if let Some(completion) = self.history.last_mut() {
+            completion.timed_out = true;
+        }
+        let client = &mut self.clients[number as usize];
+        if let ClientState::Finishing(progress) = &mut client.state
+            && is_unanswered_final
+        {
+            progress.back_off(&client.config);
+        }
     }
 
     /// Completes the current operation and schedules the client's next action.
@@ -455,13 +468,17 @@ impl Kernel {
         self.record_end(current.id, current.last, outcome.clone());
         let client = &mut self.clients[number as usize];
         let mut pause = Duration::ZERO;
-        if let ClientState::Finishing(next) = &mut client.state {
-            if !matches!(outcome, Outcome::Ok(_)) {
+        if let ClientState::Finishing(progress) = &mut client.state {
+            let (now, is_ok) = (self.core.now, matches!(outcome, Outcome::Ok(_)));
+            if !current.last {
+                progress.since = now;
+            } else if is_ok {
+                progress.complete(now, now - current.invoked, &client.config);
+            } else {
+                progress.is_repeating = true;
+            }
+            if !is_ok {
                 pause = client.config.pause;
-                client.given_up += u32::from(current.last);
-            } else if current.last {
-                *next += 1;
-                client.given_up = 0;
             }
         }
         if let Outcome::Info = outcome {
@@ -491,7 +508,8 @@ impl Kernel {
         if self.core.tracer.is_some() {
             self.trace_record(op, &event);
         }
-        self.history.push(ClientRecord { time: self.core.now, op, generation, last, event });
+        let time = self.core.now;
+        self.history.push(ClientRecord { time, op, generation, last, timed_out: false, event });
     }
 
     #[cold]
@@ -511,57 +529,6 @@ impl Kernel {
             HistoryEvent::Fail | HistoryEvent::Info => op.to_string(),
         };
         self.core.trace(Some(op.client), what, &text);
-    }
-
-    /// Stops the workloads and starts the final operations. Each client completes its pending
-    /// operation and then runs the operations in `first`. Once the time `wait` has passed, it runs
-    /// those in `finals`. It repeats each operation of both lists until the outcome is `ok`.
-    pub fn finish_clients(
-        &mut self,
-        first: Vec<(Value, Target)>,
-        wait: Duration,
-        finals: Vec<(Value, Target)>,
-    ) {
-        let ask = |(op, target)| FinalStep::Ask(op, target);
-        let mut all: Vec<FinalStep> = first.into_iter().map(ask).collect();
-        if wait > Duration::ZERO {
-            all.push(FinalStep::Wait(self.core.now + wait));
-        }
-        all.extend(finals.into_iter().map(ask));
-        self.finals = all;
-        for number in 0..self.clients.len() as u32 {
-            let client = &mut self.clients[number as usize];
-            self.operations.dropped += client.due.len() as u64;
-            client.due.clear();
-            client.state = ClientState::Finishing(0);
-            if client.current.is_none() {
-                self.wake_client_at(number, self.core.now);
-            }
-        }
-    }
-
-    /// Describes the pending operation and the attempts of the first unfinished client.
-    pub fn unfinished_client(&self) -> Option<String> {
-        let mut clients = (0..).map(NodeId::client).zip(&self.clients);
-        let (id, client) =
-            clients.find(|(_, client)| !matches!(client.state, ClientState::Finished))?;
-        let repeated = client.last.as_ref().filter(|_| client.given_up > 0).map(|(op, _)| op);
-        let Some(op) = client.current.as_ref().map(|current| &current.op).or(repeated) else {
-            return Some(format!("{id} has not begun its next final operation"));
-        };
-        let Attempts { hosts, sent, refused, undecided } = &client.attempts;
-        let hosts = hosts.iter().map(NodeId::to_string).collect::<Vec<String>>().join(", ");
-        let unanswered = sent.saturating_sub(refused + undecided);
-        let op = self.nodes.op_text(op);
-        Some(format!(
-            "{id} still waits for `{op}`. It asked {hosts}. Attempts: {refused} refused, \
-             {unanswered} not answered in time, {undecided} with unknown outcome"
-        ))
-    }
-
-    /// Whether every client has done all its final operations.
-    pub fn clients_finished(&self) -> bool {
-        self.clients.iter().all(|client| matches!(client.state, ClientState::Finished))
     }
 }
 

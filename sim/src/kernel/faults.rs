@@ -288,7 +288,7 @@ impl Kernel {
         for host in self.current_members() {
             self.start(host);
         }
-        self.restart_milestones();
+        self.begin_healed_phase();
     }
 
     /// Heals only the hosts in `core`, the links between them, and their links with clients. Core
@@ -323,7 +323,7 @@ impl Kernel {
             }
         }
         self.asked_by_clients = Some(core.to_vec());
-        self.restart_milestones();
+        self.begin_healed_phase();
     }
 
     /// Restarts a host that is down or has left, or resumes a paused host. Also releases the holds

@@ -6,9 +6,15 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::kernel::config::Limits;
+use crate::kernel::counters::MessageCounts;
 use crate::kernel::{Kernel, Stop};
 use crate::node::client::HistoryEvent;
 use crate::util::limit::Limit;
+use crate::util::time::SimTime;
+
+/// The most events between two checks of the limits. It is small, so that an interrupt also ends a
+/// run whose events are slow.
+const CHECK_INTERVAL: u64 = 256;
 
 // Bytes for each item, rounded from the peak memory of runs on x86-64.
 const HOST_BYTES: u64 = 1_500;
@@ -28,6 +34,8 @@ impl Limits {
 /// The part of the estimate that is kept from one check to the next.
 #[derive(Debug, Default)]
 pub(super) struct MemoryCount {
+    /// The event count at which the next estimate is due.
+    next_estimate: u64,
     /// The event count at the last estimate, and the estimated bytes.
     last: Option<(u64, u64)>,
     /// The number of history records that `operation_bytes` already counts.
@@ -39,8 +47,38 @@ pub(super) struct MemoryCount {
     skips_nodes: bool,
 }
 
+/// The message counters at one point of a run.
+#[derive(Clone, Debug, Default)]
+pub struct TrafficSample {
+    /// The number of events so far.
+    pub events: u64,
+    /// The simulated time.
+    pub time: SimTime,
+    /// The counters.
+    pub counts: MessageCounts,
+}
+
+/// The last two samples. The kernel takes one whenever the number of events has doubled.
+#[derive(Debug, Default)]
+pub(super) struct TrafficSamples {
+    older: TrafficSample,
+    newer: TrafficSample,
+}
+
 impl Kernel {
-    /// Checks the event limit and the memory limit, and schedules the next check.
+    /// Ends the run with [`Limit::Interrupt`] soon after `is_interrupted` returns true. The
+    /// function has no other effect on the run.
+    pub fn set_interrupt(&mut self, is_interrupted: Box<dyn Fn() -> bool>) {
+        self.interrupt = Some(is_interrupted);
+    }
+
+    /// The counters after a quarter to a half of the events so far. A comparison with the present
+    /// counters shows which traffic grows.
+    pub fn earlier_traffic(&self) -> &TrafficSample {
+        &self.traffic.older
+    }
+
+    /// Checks the event limit, the interrupt and the memory limit, and schedules the next check.
     #[cold]
     #[inline(never)]
     pub(super) fn check_limits(&mut self) {
@@ -48,6 +86,23 @@ impl Kernel {
         if events >= limits.events {
             return self.core.pending_stops.push(Stop::Limit(Limit::Events));
         }
+        if self.interrupt.as_ref().is_some_and(|is_interrupted| is_interrupted()) {
+            return self.core.pending_stops.push(Stop::Limit(Limit::Interrupt));
+        }
+        if events >= 2 * self.traffic.newer.events {
+            let sample =
+                TrafficSample { events, time: self.core.now, counts: self.core.counts.clone() };
+            self.traffic.older = std::mem::replace(&mut self.traffic.newer, sample);
+        }
+        if events >= self.memory.next_estimate {
+            self.check_memory();
+        }
+        let next = self.memory.next_estimate.min(events + CHECK_INTERVAL);
+        self.core.next_check = next.min(limits.events);
+    }
+
+    fn check_memory(&mut self) {
+        let (events, limits) = (self.core.events, self.core.limits);
         let used = self.estimate_memory();
         let Some(free) = limits.memory.checked_sub(used) else {
             return self.core.pending_stops.push(Stop::Limit(Limit::Memory));
@@ -62,7 +117,7 @@ impl Kernel {
         let per_event = used.saturating_sub(used_before) / (events - events_before) + 1;
         let step = (free / 4 / per_event).max(events / 16).min(events * 4);
         let step = step.clamp(1, (used / 2048).max(1 << 16));
-        self.core.next_check = (events + step).min(limits.events);
+        self.memory.next_estimate = events + step;
     }
 
     /// Counts an operation that stays in memory until the run ends.

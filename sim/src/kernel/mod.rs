@@ -14,6 +14,7 @@ mod crash_points;
 mod device;
 mod erased_nodes;
 mod faults;
+mod final_operations;
 mod holds;
 mod host;
 mod lifecycle;
@@ -44,19 +45,23 @@ use crate::kernel::erased_nodes::Nodes;
 use crate::kernel::trace::Tracer;
 use crate::node::Retry;
 use crate::node::client::{AnyWorkload, ClientConfig, ClientRecord, OperationCounts};
+use crate::node::shared::Buggify;
 use crate::util::id::{HoldId, NodeId};
 use crate::util::limit::Limit;
 use crate::util::rng::Streams;
 use crate::util::time::SimTime;
 use crate::util::value::Value;
 
-use self::clients::{Client, FinalStep};
+use self::clients::Client;
 pub use self::clocks::ClockFault;
 pub use self::core::Condition;
 pub(crate) use self::core::Core;
 use self::core::{HostTimes, InternalEvent, Reached, Slot};
 pub use self::crash_points::{CrashPoint, CrashTiming};
 pub use self::faults::Fault;
+use self::final_operations::FinalStep;
+pub use self::final_operations::{UnfinishedClient, UnsentOperation};
+pub use self::limits::TrafficSample;
 pub(crate) use self::messages::ClientMessage;
 use self::operator::OperatorRequest;
 pub use self::operator::Submission;
@@ -70,6 +75,8 @@ pub struct Kernel {
     clients: Vec<Client>,
     /// The final operations of every client, after the heal.
     finals: Vec<FinalStep>,
+    /// When the clients stopped their workloads.
+    workloads_ended: Option<SimTime>,
     retry: Retry,
     /// The hosts that clients choose from. `None` means all members.
     asked_by_clients: Option<Vec<NodeId>>,
@@ -78,6 +85,9 @@ pub struct Kernel {
     operations: OperationCounts,
     holds: holds::Holds,
     memory: limits::MemoryCount,
+    traffic: limits::TrafficSamples,
+    /// Returns true once the caller wants the run to end.
+    interrupt: Option<Box<dyn Fn() -> bool>>,
     /// Hosts that have left, including spares.
     away: BTreeSet<NodeId>,
     /// Spare hosts that have joined at some time.
@@ -162,6 +172,7 @@ impl Kernel {
             config,
             clients: Vec::new(),
             finals: Vec::new(),
+            workloads_ended: None,
             retry,
             asked_by_clients: None,
             operator: Vec::new(),
@@ -169,6 +180,8 @@ impl Kernel {
             operations: OperationCounts::default(),
             holds: holds::Holds::default(),
             memory: limits::MemoryCount::default(),
+            traffic: limits::TrafficSamples::default(),
+            interrupt: None,
             away: BTreeSet::new(),
             joined: BTreeSet::new(),
             always_slow: false,
@@ -442,7 +455,9 @@ impl Kernel {
     }
 
     /// Starts the phase after the heal. Milestones that already hold are reached immediately.
-    fn restart_milestones(&mut self) {
+    fn begin_healed_phase(&mut self) {
+        // Buggify injects faults, so it ends with them. Otherwise it could prevent all progress.
+        self.core.shared.buggify = Buggify::OFF;
         self.core.healed_at = Some(self.core.now);
         let now_up = self.core.up;
         // Count restarting hosts as up, so that cluster-wide milestones wait for them. Hosts that

@@ -92,8 +92,8 @@ pub struct ClientConfig {
     pub interval: Option<Distribution>,
     /// The timeout of a whole operation.
     pub timeout: Duration,
-    /// The timeout of one attempt, if the service allows retries. A client also repeats an
-    /// unanswered final operation after this time.
+    /// The timeout of one attempt, if the service allows retries. It is also the first timeout of
+    /// a final operation. That timeout grows until the replies arrive in time.
     pub attempt_timeout: Duration,
     /// How long a client waits after a refusal before it tries the next host.
     pub pause: Duration,
@@ -121,6 +121,8 @@ pub struct ClientRecord<O, R> {
     pub generation: u32,
     /// Whether this is one of the service's final operations, after heal.
     pub last: bool,
+    /// Whether the client's timeout has ended the operation. False for an invocation.
+    pub timed_out: bool,
     /// The invocation or completion.
     pub event: HistoryEvent<O, R>,
 }
@@ -152,8 +154,6 @@ pub struct OperationCounts {
     pub fail: u64,
     /// Ended `info`.
     pub info: u64,
-    /// Scheduled by the open loop, but not started before the heal.
-    pub dropped: u64,
     /// Replies that came after their operation had ended.
     pub late_replies: u64,
 }
@@ -169,8 +169,8 @@ impl ClientRecord<Value, Value> {
             HistoryEvent::Fail => HistoryEvent::Fail,
             HistoryEvent::Info => HistoryEvent::Info,
         };
-        let ClientRecord { time, op, generation, last, .. } = *self;
-        ClientRecord { time, op, generation, last, event }
+        let ClientRecord { time, op, generation, last, timed_out, .. } = *self;
+        ClientRecord { time, op, generation, last, timed_out, event }
     }
 }
 

@@ -321,7 +321,7 @@ impl<N: Node> Context<'_, N> {
     }
 
     /// Returns true if the protocol should take an unusual but legal path, such as sending late or
-    /// giving up early. Always false unless the scenario enables buggify.
+    /// giving up early. Always false unless the scenario enables buggify, and after the heal.
     ///
     /// Each call site is enabled in a fraction of the runs. An enabled site fires on a fraction of
     /// its calls (Zhou et al., FoundationDB, SIGMOD 2021, section 4).

@@ -16,6 +16,8 @@ pub enum Limit {
     Queue,
     /// Simulated time ends after 2^64 ns, or 584 years.
     Time,
+    /// The function of [`crate::Kernel::set_interrupt`] returned true.
+    Interrupt,
 }
 
 impl Limit {

@@ -190,11 +190,11 @@ fn open_loop_queues_overdue_operations() {
             }
         }
     }
-    // `finish_clients` drops and counts the operations that have not started.
+    // The operations that have not started at `finish_clients` are never sent.
     world.stop_at(3000);
     world.sim.finish_clients(Vec::new());
     world.until(4000);
-    let dropped = world.sim.operations().dropped;
+    let dropped = world.sim.unsent_operations().count();
     assert!((130..270).contains(&dropped), "{dropped}");
     assert!(world.sim.clients_finished());
     assert!(starts(&world).len() <= begun.len() + 1);
@@ -471,8 +471,7 @@ fn reply_without_a_request_is_a_violation() {
     }
 }
 
-/// The timeout of a final operation grows until a slow reply arrives in time. The first four
-/// attempts wait 50 ms, the next four wait 100 ms, and so on.
+/// The timeout of a final operation doubles after each late reply, until a reply arrives in time.
 #[test]
 fn final_operation_timeout_backs_off() {
     let config =
@@ -490,8 +489,30 @@ fn final_operation_timeout_backs_off() {
     world.until(10_000);
     assert!(world.sim.clients_finished(), "{:?}", history(&world));
     let ends = world.sim.operations();
-    assert!((8..40).contains(&ends.info), "{ends:?}");
+    assert!((3..8).contains(&ends.info), "{ends:?}");
     assert_eq!(ends.ok, 1);
+}
+
+/// The client finds a sufficient timeout once, and keeps it for the following operations.
+#[test]
+fn a_slow_reply_sets_the_timeout_of_the_next_final_operation() {
+    let timeouts = |operations: usize| {
+        let config = ClientConfig { attempt_timeout: ms(50), ..ClientConfig::default() };
+        let mut world = client_world::<Once>(
+            config,
+            |_, _| Next::Done,
+            |ctx, id, op| {
+                ctx.busy(ms(118));
+                ctx.reply(id, op);
+            },
+        );
+        world.stop_at(100).finish_clients(vec![(7, Target::Host(N1)); operations]);
+        world.until(60_000);
+        assert!(world.sim.clients_finished());
+        world.sim.records().iter().filter(|record| record.timed_out).count()
+    };
+    assert!(timeouts(1) >= 3);
+    assert_eq!(timeouts(20), timeouts(1));
 }
 
 #[test]

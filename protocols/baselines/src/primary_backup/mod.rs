@@ -21,9 +21,10 @@ mod store;
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    FaultClass, Protocol, RoleKind, Schema, Selector, Status, Tolerance, options,
+    FaultClass, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance, options,
 };
 use seedbed_sim::{Milestone, View};
 
@@ -48,6 +49,10 @@ impl Protocol for PrimaryBackup {
     const NAME: &'static str = "primary-backup";
     const ABOUT: &'static str = "baseline: primary-backup replication without quorums";
     const OPTIONS: fn() -> Schema = PrimaryBackupParams::schema;
+
+    fn check_params(params: &PrimaryBackupParams) -> Result<(), OptionsError> {
+        check_interval("heartbeat", params.heartbeat, "`timeout`", params.timeout)
+    }
 
     fn progress(&self) -> Vec<u64> {
         self.store.iter().map(|store| store.applied).collect()

@@ -160,8 +160,7 @@ impl Protocol for Colossus {
                 "`blank_data` works only in `bigtable` itself",
             ));
         }
-        Bigtable::check_params(&params.bigtable)
-            .map_err(|error| OptionsError::new("bigtable", error.message))
+        Bigtable::check_params(&params.bigtable).map_err(|error| error.inside("bigtable"))
     }
 
     fn check_roles(params: &ColossusParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {

@@ -4,12 +4,13 @@
 //! |---|---|
 //! | storage | [`journal`] (write-ahead log), [`sstable`] (sorted files), [`lsm`] (durable map) |
 //! | order and time | [`causality`] (version vectors), [`lease`], [`numbering`] |
-//! | hosts | [`detector`] (failure detection), [`roles`], [`host_map`], [`host_set`] |
+//! | hosts | [`detector`] (failure detection), [`heartbeat`], [`roles`], [`host_map`], [`host_set`] |
 //! | selectors and measures | [`leader`], [`tally`] |
 //! | arithmetic without floats | [`logarithm`] |
 
 pub mod causality;
 pub mod detector;
+pub mod heartbeat;
 pub mod host_map;
 pub mod host_set;
 pub mod journal;

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::time::Duration;
 
 use seedbed_checkers::linearizable::{Rules, is_linearizable};
 use seedbed_checkers::models::Step;
 use seedbed_checkers::{Budget, Explanation, History, Model, Verdict};
+use seedbed_interface::timing::{latencies, timings};
 use seedbed_sim::{HistoryEvent, InvariantResult, OpId, Outcome, Service, SimTime, codec};
 use serde::Serialize;
 
@@ -43,19 +45,19 @@ impl<S: Service> Call<S> {
     }
 }
 
-/// The latency of the successful operations that `select` picks, at a quantile in thousandths.
+/// The latency of the operations that `select` picks, at a quantile in thousandths. Operations that
+/// timed out count as the slowest.
 pub(crate) fn latency_quantile<S: Service>(
     records: &[HistoryRecord<S>],
     thousandths: usize,
     select: &dyn Fn(&S::Op) -> bool,
 ) -> Option<f64> {
-    let calls = calls::<S>(records).into_iter();
-    let picked = calls.filter(|call| call.ret().is_some() && !call.is_final && select(&call.op));
-    let mut times: Vec<u64> =
-        picked.map(|call| call.ended.nanos() - call.invoked.nanos()).collect();
+    let timings = timings(records, records.last()?.time, select);
+    let mut times: Vec<Duration> =
+        latencies(&timings).iter().map(|latency| latency.total).collect();
     times.sort_unstable();
     let rank = (times.len() * thousandths).div_ceil(1000);
-    Some(times[rank.checked_sub(1)?] as f64)
+    Some(times[rank.checked_sub(1)?].as_nanos() as f64)
 }
 
 /// Pairs each invocation in a history with its completion.
@@ -306,7 +308,14 @@ mod tests {
             for event in [HistoryEvent::Invoke { op: *op, intended: SimTime::ZERO }, end.clone()] {
                 let time = SimTime::from_nanos(records.len() as u64);
                 let op = OpId { client: NodeId::client(client), number: 1 };
-                records.push(ClientRecord { time, op, generation: 0, last: false, event });
+                records.push(ClientRecord {
+                    time,
+                    op,
+                    generation: 0,
+                    last: false,
+                    timed_out: false,
+                    event,
+                });
             }
         }
         records

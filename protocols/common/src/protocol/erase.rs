@@ -11,10 +11,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_interface::{
-    AnyParams, AnyProtocol, AnyRun, AnyService, Availability, BugInfo, ClientHistory, ClientPlan,
-    DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout,
-    OptionsError, Setup, Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode,
-    encode_readable,
+    AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, ClientHistory, ClientPlan, DecodeError,
+    FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout, OptionsError, Setup,
+    Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode, encode_readable,
 };
 use seedbed_sim::{
     ClientRecord, Invariant, InvariantResult, Kernel, Message, NodeId, Observation, Retry, Rng,
@@ -22,7 +21,7 @@ use seedbed_sim::{
 };
 use serde_json::Value as Json;
 
-use crate::protocol::history::{availability_of, has_observation, subject_of};
+use crate::protocol::history::{has_observation, subject_of};
 use crate::{HistoryRecord, Measure, Protocol, RunTotals, Selector, TestableService};
 
 /// The registry entry of a protocol.
@@ -172,6 +171,10 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
 
     fn guarantees(&self) -> Vec<&'static str> {
         P::guarantees(&self.0)
+    }
+
+    fn needs_sticky_clients(&self) -> bool {
+        P::NEEDS_STICKY_CLIENTS
     }
 
     fn tolerance(&self, hosts: usize) -> Tolerance {
@@ -334,6 +337,7 @@ impl<S: TestableService> AnyService for Typed<S> {
         Some((kind.build)(options).map(|plan| ClientPlan {
             clients: plan.clients,
             config: plan.config,
+            is_sticky: plan.is_sticky,
             program: Box::new(move |number| Box::new((plan.program)(number))),
             cleanup: Box::new(move |members| erase_operations::<S>((plan.cleanup)(members))),
         }))
@@ -345,6 +349,10 @@ impl<S: TestableService> AnyService for Typed<S> {
 
     fn checks(&self) -> Vec<NameAndAbout> {
         S::checks().iter().map(|check| (check.name, check.about)).collect()
+    }
+
+    fn eventual_checks(&self) -> Vec<&'static str> {
+        S::checks().iter().filter(|check| check.is_eventual).map(|check| check.name).collect()
     }
 
     fn judge(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>> {
@@ -377,10 +385,6 @@ impl<S: TestableService> AnyService for Typed<S> {
         }
         let history = typed_history::<S>(history);
         wanted.iter().filter_map(|measure| Some((measure.name, (measure.of)(&history)?))).collect()
-    }
-
-    fn availability(&self, history: &ClientHistory) -> Option<Availability> {
-        availability_of(history)
     }
 
     fn history_text(&self, history: &ClientHistory) -> String {

@@ -1,14 +1,10 @@
 //! Converts the client history of a run to the checkers' format.
 
-use seedbed_checkers::scans::{AvailabilityDemand, availability};
 use seedbed_checkers::{Explanation, History, Process};
-use seedbed_interface::{Availability, ClientHistory};
-use seedbed_sim::{ClientRecord, HistoryEvent, OpId, Service, Subject, Value, VecMap, VecSet};
+use seedbed_interface::ClientHistory;
+use seedbed_sim::{ClientRecord, HistoryEvent, OpId, Service, Subject, VecMap};
 
 use crate::{HistoryRecord, TestableService};
-
-/// The width of the windows in which availability is counted.
-const WINDOW_NS: u64 = 1_000_000_000;
 
 /// The history of a run's clients. Operations that had not ended count as `info`.
 pub fn checker_history<S: Service>(records: &[HistoryRecord<S>]) -> History<S::Op, S::Ret> {
@@ -36,25 +32,6 @@ pub(crate) fn subject_of(explanation: &Explanation, records: &ClientHistory) -> 
             && explanation.operations.iter().any(|evidence| evidence.invocation == invocation)
     });
     Subject { hosts: Vec::new(), items: cited.map(|record| record.op.to_string()).collect() }
-}
-
-/// Computes the share of operations that succeeded, and the longest gap between two successes.
-/// Ignores final operations, because clients retry those until they succeed. Returns `None` if
-/// there are no operations.
-pub(crate) fn availability_of(records: &ClientHistory) -> Option<Availability> {
-    let final_ids: VecSet<OpId> =
-        records.iter().filter(|record| record.last).map(|record| record.op).collect();
-    let ask = |id, _: &Value| (!final_ids.contains(&id)).then_some("");
-    let history = translate_history(records, ask, |_| "");
-    let report = availability(&history, WINDOW_NS, AvailabilityDemand::default()).report;
-    let asked = report.total.invoked();
-    if asked == 0 {
-        return None;
-    }
-    Some(Availability {
-        share: report.total.ok as f64 / asked as f64,
-        longest_silence_ns: report.longest_gap_ns,
-    })
 }
 
 /// Translates a history to another model. Drops the operations for which `ask` returns `None`.

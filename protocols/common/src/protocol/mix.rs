@@ -124,10 +124,12 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
 
     /// A group of clients that choose from these operations.
     pub fn plan(self, clients: u32, config: ClientConfig) -> WorkloadPlan<S> {
+        let is_sticky = self.is_sticky;
         let mix = Rc::new(self);
-        WorkloadPlan::new(clients, config, move |_| {
+        let plan = WorkloadPlan::new(clients, config, move |_| {
             Box::new(MixClient { mix: mix.clone(), count: 0, kept: Vec::new() })
-        })
+        });
+        WorkloadPlan { is_sticky, ..plan }
     }
 }
 

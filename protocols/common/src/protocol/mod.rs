@@ -66,6 +66,9 @@ pub trait Protocol:
     const OPTIONS: fn() -> Schema = Schema::default;
     /// Whether a scenario may provide input files.
     const TAKES_INPUTS: bool = false;
+    /// Whether the [`Protocol::guarantees`] hold only for clients that stay with one host. With
+    /// other clients, the check `promised` is unknown.
+    const NEEDS_STICKY_CLIENTS: bool = false;
     /// The message kinds that a role must receive under `sweep --require-reached`, such as
     /// `&[("candidate", &["vote", "vote-reply"])]`. A role is the name of a [`Protocol::status`] or
     /// one of [`Protocol::roles`]. By default, it is enough that any host receives each kind.
@@ -205,15 +208,21 @@ pub trait Protocol:
     }
 
     /// The time that hosts may need to converge after heal. Clients wait this long before their
-    /// final operations, which must then reflect all acknowledged updates. Zero by default.
+    /// final operations, which should then reflect all acknowledged updates. Zero by default.
+    ///
+    /// An estimate is enough. Hosts that need longer cause a warning. They violate a check only if
+    /// they have not converged after ten times this bound.
     fn convergence_bound(params: &Self::Params, hosts: usize) -> Duration {
         let _ = (params, hosts);
         Duration::ZERO
     }
 
-    /// The time in which every client must complete its final operations, counted from the end of
+    /// The time in which every client should complete its final operations, counted from the end of
     /// [`Protocol::convergence_bound`]. Most services have one final operation per host.
     /// The default is 5 s.
+    ///
+    /// An estimate is enough. Clients that need longer cause a warning. A client is stuck only if
+    /// it completes no operation for ten times the sum of both bounds.
     fn liveness_bound(_params: &Self::Params, _hosts: usize) -> Duration {
         Duration::from_secs(5)
     }

@@ -261,6 +261,8 @@ pub struct WorkloadPlan<S: Service> {
     /// Operations that undo the workload's side effects, such as membership changes. Every client
     /// runs them after heal, before the final operations. Usually empty.
     pub cleanup: CleanupOps<S>,
+    /// Whether each client stays with one host. Some protocols promise more to such clients.
+    pub is_sticky: bool,
 }
 
 /// Returns the cleanup operations for the given members, in execution order.
@@ -273,7 +275,8 @@ impl<S: Service> WorkloadPlan<S> {
         config: ClientConfig,
         program: impl Fn(u32) -> Box<dyn Workload<S>> + 'static,
     ) -> Self {
-        WorkloadPlan { clients, config, program: Box::new(program), cleanup: |_| Vec::new() }
+        let program = Box::new(program);
+        WorkloadPlan { clients, config, program, cleanup: |_| Vec::new(), is_sticky: false }
     }
 }
 
@@ -287,6 +290,8 @@ pub struct CheckKind<S: Service> {
     pub about: &'static str,
     /// Judges a history.
     pub judge: JudgeFn<S>,
+    /// See [`CheckKind::eventual`].
+    pub is_eventual: bool,
 }
 
 impl<S: Service> CheckKind<S> {
@@ -297,7 +302,18 @@ impl<S: Service> CheckKind<S> {
         about: &'static str,
         judge: impl Fn(&[HistoryRecord<S>]) -> Verdict + 'static,
     ) -> Self {
-        CheckKind { name, about, judge: Box::new(judge) }
+        CheckKind { name, about, judge: Box::new(judge), is_eventual: false }
+    }
+
+    /// Marks a check that judges whether the hosts have converged by the final operations.
+    ///
+    /// If such a check fails, the hosts may only be slow. The clients therefore repeat their final
+    /// operations later, up to ten times the protocol's
+    /// [`convergence_bound`](crate::Protocol::convergence_bound) after the heal. The check sees
+    /// only the last round. Other checks see all rounds.
+    #[must_use]
+    pub fn eventual(self) -> Self {
+        CheckKind { is_eventual: true, ..self }
     }
 }
 

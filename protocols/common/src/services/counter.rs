@@ -92,8 +92,10 @@ impl TestableService for Counter {
                 "all-counted",
                 "every host ends up with the sum of all additions",
                 all_counted,
-            ),
-            CheckKind::new("replicas-equal", "all hosts end up with the same sum", replicas_equal),
+            )
+            .eventual(),
+            CheckKind::new("replicas-equal", "all hosts end up with the same sum", replicas_equal)
+                .eventual(),
             CheckKind::new(
                 "reads-sound",
                 "every read lies between the sums of the decrements and increments so far",

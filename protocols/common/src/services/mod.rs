@@ -86,7 +86,7 @@
 //!   and an enclosing protocol. Clients and history checks do not see these items.
 //! - **Final operations.** After the heal and the protocol's
 //!   [`convergence_bound`](crate::Protocol::convergence_bound), every client runs the service's
-//!   final operations. It repeats each until it succeeds, so a node must support them. They must
+//!   final operations. It repeats each until it succeeds, so a node must support them. They should
 //!   all succeed within [`liveness_bound`](crate::Protocol::liveness_bound).
 //! - **Checks.** A check runs only if the scenario names it. The check `promised` runs those that
 //!   the protocol lists in [`guarantees`](crate::Protocol::guarantees).

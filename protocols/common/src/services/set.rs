@@ -93,13 +93,16 @@ impl TestableService for Set {
                 "nothing-lost",
                 "every host ends up with all values that were added and not removed",
                 |records| final_reads(records).nothing_lost(),
-            ),
+            )
+            .eventual(),
             CheckKind::new("nothing-revived", "no host ends up with a removed value", |records| {
                 final_reads(records).nothing_revived()
-            }),
+            })
+            .eventual(),
             CheckKind::new("replicas-equal", "all hosts end up with the same values", |records| {
                 final_reads(records).replicas_equal()
-            }),
+            })
+            .eventual(),
             CheckKind::new("reads-sound", "reads return only values that were added", |records| {
                 final_reads(records).nothing_invented()
             }),

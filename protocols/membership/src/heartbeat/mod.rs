@@ -32,10 +32,11 @@ mod params;
 
 use std::time::Duration;
 
+use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::services::membership::no_resurrection;
-use seedbed_common::{FaultClass, Protocol, Schema, Tolerance};
+use seedbed_common::{FaultClass, OptionsError, Protocol, Schema, Tolerance};
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;
@@ -50,6 +51,13 @@ impl Protocol for Heartbeat {
     const NAME: &'static str = "heartbeat";
     const ABOUT: &'static str = "failure detection with gossiped heartbeats (van Renesse et al.)";
     const OPTIONS: fn() -> Schema = HeartbeatParams::schema;
+
+    fn check_params(params: &HeartbeatParams) -> Result<(), OptionsError> {
+        match params.detector {
+            Detector::After(timeout) => check_interval("period", params.period, "`after`", timeout),
+            Detector::Phi(_) | Detector::ExponentialPhi(_) => Ok(()),
+        }
+    }
 
     fn progress(&self) -> Vec<u64> {
         vec![self.live_peers().len() as u64]

@@ -129,7 +129,7 @@ impl TestableService for Orders {
 
     fn checks() -> Vec<CheckKind<Self>> {
         let about = "each sale is charged once, and gets its seats or a refund with a cause";
-        vec![CheckKind::from_calls("promises-kept", about, promises_kept)]
+        vec![CheckKind::from_calls("promises-kept", about, promises_kept).eventual()]
     }
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {

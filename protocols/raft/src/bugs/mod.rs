@@ -123,7 +123,7 @@ bugs! {
         about: "A follower acknowledges its whole log instead of the prefix known to match.",
         source: "rabbitmq/ra#637",
     }
-    BackUpIgnoresHint = "back-up-ignores-hint" breaks "clients-finished" {
+    BackUpIgnoresHint = "back-up-ignores-hint" breaks "clients_finished_ns" {
         about: "A leader backs up one entry at a time, ignoring the follower's conflict hint.",
         source: "openraft, change log 6d53aa12; RedisLabs/raft#58",
     }

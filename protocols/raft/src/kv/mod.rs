@@ -53,7 +53,7 @@ use std::time::Duration;
 
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    FaultClass, FileRange, Measure, Protocol, Schema, Selector, Status, Tolerance,
+    FaultClass, FileRange, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance,
 };
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
@@ -70,6 +70,10 @@ impl Protocol for Kv {
     const NAME: &'static str = "kv";
     const ABOUT: &'static str = "a key/value store on Raft, with sessions";
     const OPTIONS: fn() -> Schema = KvParams::schema;
+
+    fn check_params(params: &KvParams) -> Result<(), OptionsError> {
+        Raft::check_params(&params.raft).map_err(|error| error.inside("raft"))
+    }
 
     fn progress(&self) -> Vec<u64> {
         self.raft().progress()

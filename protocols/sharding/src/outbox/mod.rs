@@ -42,7 +42,9 @@ mod session;
 use std::time::Duration;
 
 use seedbed_common::units::Nanos;
-use seedbed_common::{Measure, Protocol, Schema, Selector, Status, Tolerance, options};
+use seedbed_common::{
+    Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+};
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
 use seedbed_sim::{Context, Invariant, Milestone};
@@ -74,6 +76,10 @@ impl Protocol for Outbox {
     const NAME: &'static str = "outbox";
     const ABOUT: &'static str = "reservations and messages instead of two-phase commit (Helland)";
     const OPTIONS: fn() -> Schema = OutboxParams::schema;
+
+    fn check_params(params: &OutboxParams) -> Result<(), OptionsError> {
+        Raft::check_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
+    }
 
     fn invariants(_: &OutboxParams) -> Vec<Box<dyn Invariant<Self>>> {
         vec![raft_safety(), invariants::activities_advance(), invariants::no_write_skew()]

@@ -128,7 +128,7 @@ impl Protocol for ShardedKv {
             let message = format!("`groups.count` is {count}, but must be at least {least}: {why}");
             return Err(OptionsError::new(if count > 1 { "joined" } else { "groups" }, message));
         }
-        Ok(())
+        Raft::check_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
     fn guarantees(_: &ShardedParams) -> Vec<&'static str> {

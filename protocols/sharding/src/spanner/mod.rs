@@ -221,7 +221,7 @@ impl Protocol for Spanner {
                 format!("`lease` is {lease}, but must be at least {least}: four times `retry`");
             return Err(OptionsError::new("lease", message));
         }
-        Ok(())
+        Raft::check_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
     fn guarantees(params: &SpannerParams) -> Vec<&'static str> {

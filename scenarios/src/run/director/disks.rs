@@ -20,6 +20,17 @@ use crate::text::count_of;
 /// The maximum number of pieces into which a byte range is split for bit rot.
 const PIECES_MAX: u64 = 4096;
 
+/// Whether the host sees this failure as an error of a disk operation.
+fn is_error(trouble: &FailureMode) -> bool {
+    matches!(
+        trouble,
+        FailureMode::WriteErrors(_)
+            | FailureMode::FailedSyncs(_)
+            | FailureMode::ReadErrors { .. }
+            | FailureMode::Full(_)
+    )
+}
+
 /// The possible effect of a fault on durable data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Damage {
@@ -247,8 +258,22 @@ impl Resolver<'_> {
             RandomKind::DiskSlow => FailureMode::Slow { percent, by: Duration::ZERO },
             _ => FailureMode::Stuck,
         };
+        // A host usually crashes at a disk error. If too many crashes lose data, the contract must
+        // count those too.
+        if self.director.are_crashes_unsafe && is_error(&trouble) && !self.allows_another_crash() {
+            return None;
+        }
         let target = self.target_disk_fault(&DiskFault::new(trouble, 0), None, &[host]);
         (!target.holds.is_empty()).then_some(target)
+    }
+
+    /// The host of each active fault that makes disk operations fail.
+    pub(super) fn hosts_with_disk_errors(&self) -> impl Iterator<Item = NodeId> {
+        let holds = self.director.active.values().flat_map(|active| active.holds.values());
+        holds.filter_map(|(_, hold)| match &hold.fault {
+            Fault::Disk(host, disk_fault) if is_error(&disk_fault.trouble) => Some(*host),
+            _ => None,
+        })
     }
 
     /// The limits that the contract sets for new damage. Lost copies also count as damaged ones.

@@ -20,7 +20,7 @@ mod waiting;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use seedbed_interface::Tolerance;
+use seedbed_interface::{CLIENTS_FINISHED, FaultClass, Tolerance};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{Condition, HoldId, NodeId, SimTime, VecMap, VecSet};
 
@@ -102,8 +102,8 @@ pub(crate) enum Reminder {
     Healed,
     /// The deadline of a milestone check.
     Milestone(MilestoneCheck),
-    /// The deadline for clients to finish, with the time since the heal.
-    Clients(Nanos),
+    /// The clients should have finished.
+    Clients,
     /// The milestone that ends the run must have been reached.
     EndMilestone,
     /// Switch to another seed.
@@ -147,6 +147,8 @@ pub(crate) struct Director {
     pub(crate) heal_at: Option<SimTime>,
     /// The limits of the contract. `None` if the scenario goes beyond the contract.
     tolerance: Option<Tolerance>,
+    /// Whether more crashes than the contract allows can do lasting harm.
+    are_crashes_unsafe: bool,
     /// The hosts to heal. `None` means all.
     core: Option<Vec<NodeId>>,
 }
@@ -178,6 +180,9 @@ impl Director {
             swarm_off,
             heal_at,
             tolerance: Some(tolerance).filter(|_| scenario.contract == Contract::Within),
+            are_crashes_unsafe: !built
+                .params
+                .holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED),
             core,
             ..Director::default()
         }

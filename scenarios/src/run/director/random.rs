@@ -322,19 +322,29 @@ impl Resolver<'_> {
         })
     }
 
-    /// Half of the random crashes happen during the host's next write.
-    fn draw_crash(&mut self, pool: &[NodeId]) -> Option<FaultTarget> {
-        let (director, world, rng) = (self.director, self.world, &mut *self.rng);
+    /// Whether the contract allows one more host to go down.
+    pub(super) fn allows_another_crash(&self) -> bool {
+        let (director, world) = (self.director, self.world);
         let hosts = &director.topology.hosts;
         let down =
             hosts.iter().filter(|host| world.takes_part(**host) && !world.is_up(**host)).count();
-        let mut awaited = director.awaited_crashes();
-        awaited.sort_unstable();
+        let mut expected = director.awaited_crashes().len();
+        if director.are_crashes_unsafe {
+            expected += self.hosts_with_disk_errors().filter(|host| world.is_up(*host)).count();
+        }
         let crashes_max =
             director.tolerance.map_or(director.topology.members.len(), |budget| budget.crashes);
-        if down + awaited.len() >= crashes_max {
+        down + expected < crashes_max
+    }
+
+    /// Half of the random crashes happen during the host's next write.
+    fn draw_crash(&mut self, pool: &[NodeId]) -> Option<FaultTarget> {
+        if !self.allows_another_crash() {
             return None;
         }
+        let (director, world, rng) = (self.director, self.world, &mut *self.rng);
+        let mut awaited = director.awaited_crashes();
+        awaited.sort_unstable();
         let free = |host: &NodeId| world.is_up(*host) && awaited.binary_search(host).is_err();
         let up: Vec<_> = pool.iter().copied().filter(free).collect();
         let host = *rng.pick(&up)?;

@@ -272,7 +272,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         if shared.programs > PROGRAMS_MAX {
             let limit =
                 format!("at most {PROGRAMS_MAX} programs run beside a script. Add a `finish`");
-            return Err(RunEnd::Limit(limit).into());
+            return Err(RunEnd::ScriptLimit(limit).into());
         }
         let steps: Rc<[Step]> = step.steps.clone().into();
         for program in 1..=step.programs {
@@ -437,9 +437,9 @@ impl SharedState<'_, '_> {
         }
         self.steps += count;
         if self.steps > scenario.limits.events {
-            Err(RunEnd::at_limit(Limit::Events, scenario))
+            Err(RunEnd::Limit(Limit::Events))
         } else if self.steps - self.instant.1 > scenario.limits.events_per_instant {
-            Err(RunEnd::at_limit(Limit::EventsPerInstant, scenario))
+            Err(RunEnd::Limit(Limit::EventsPerInstant))
         } else {
             Ok(())
         }

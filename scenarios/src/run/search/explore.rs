@@ -21,6 +21,13 @@ use super::moves::{EarlyEnd, ScheduleStep, Simulator};
 /// The search varies this many random words of a step. Later words have their lowest value.
 pub(super) const DRAWS_MAX: u32 = 4;
 
+// Bytes for each item, rounded from the peak memory of searches on x86-64.
+const VISITED_BYTES: u64 = 200;
+const QUEUED_BYTES: u64 = 200;
+const HOST_BYTES: u64 = 32;
+const INPUT_BYTES: u64 = 48;
+const TRANSITION_BYTES: u64 = 400;
+
 /// The steps that a search may take.
 #[derive(Clone, Debug)]
 pub(super) struct Rules {
@@ -92,6 +99,7 @@ pub(super) struct Coverage {
 pub(super) enum SearchBound {
     Depth,
     States,
+    Memory,
 }
 
 /// Examines the simulation after a schedule. Returns true to end the search with that schedule.
@@ -109,6 +117,13 @@ struct State {
     depth: u32,
     /// The index of the last step in [`Explorer::tree`].
     last: Option<usize>,
+}
+
+impl State {
+    /// The estimated memory of the state while it is in the queue.
+    fn bytes(&self) -> u64 {
+        QUEUED_BYTES + self.hosts.len() as u64 * HOST_BYTES + self.pool.len() as u64 * INPUT_BYTES
+    }
 }
 
 #[derive(Clone)]
@@ -148,6 +163,8 @@ struct Explorer<'e, 's> {
     /// Each step with the index of the step before it.
     tree: Vec<(ScheduleStep, Option<usize>)>,
     queue: VecDeque<State>,
+    /// Invariant: the sum of [`State::bytes`] over `queue`.
+    queued_bytes: u64,
     coverage: Coverage,
 }
 
@@ -169,6 +186,7 @@ pub(super) fn explore(
             visited: BTreeSet::new(),
             tree: Vec::new(),
             queue: VecDeque::new(),
+            queued_bytes: 0,
             coverage: Coverage::default(),
         };
         let found = match explorer.run() {
@@ -202,8 +220,9 @@ impl Explorer<'_, '_> {
             State { hosts: hosts.collect(), pool, replies: VecSet::new(), depth: 0, last: None };
         self.visited.insert(self.digest_of(&root));
         self.coverage.states = 1;
-        self.queue.push_back(root);
+        self.enqueue(root)?;
         while let Some(state) = self.queue.pop_front() {
+            self.queued_bytes -= state.bytes();
             if state.depth == rules.depth {
                 self.coverage.bound = Some(SearchBound::Depth);
                 break;
@@ -257,7 +276,21 @@ impl Explorer<'_, '_> {
             }
             next.last = Some(self.tree.len());
             self.tree.push((step, state.last));
-            self.queue.push_back(next);
+            self.enqueue(next)?;
+        }
+        Ok(())
+    }
+
+    /// Queues a state, and checks the estimated memory of the search.
+    fn enqueue(&mut self, state: State) -> Result<(), Interruption> {
+        self.queued_bytes += state.bytes();
+        self.queue.push_back(state);
+        let used = self.queued_bytes
+            + self.visited.len() as u64 * VISITED_BYTES
+            + self.transitions.len() as u64 * TRANSITION_BYTES;
+        if used > self.simulator.memory.0 {
+            self.coverage.bound = Some(SearchBound::Memory);
+            return Err(Interruption::TooManyStates);
         }
         Ok(())
     }

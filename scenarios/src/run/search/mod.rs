@@ -11,11 +11,12 @@ mod stage;
 
 use seedbed_interface::AnyService;
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{Input, InputEvent, NodeId, Retry, Stop};
+use seedbed_sim::{Input, InputEvent, Limit, NodeId, Retry, Stop};
 
 use self::explore::Rules;
 use self::moves::{EarlyEnd, Factory, Move, ScheduleStep, Simulator};
 use self::stage::Stage;
+use super::Interrupt;
 use super::build::duration;
 use super::driver::{Driver, RunEnd};
 use super::topology::Topology;
@@ -65,9 +66,10 @@ impl Search {
         topology: &Topology,
         service: &'static dyn AnyService,
         factory: Factory<'_>,
+        interrupt: Option<&Interrupt>,
     ) -> Option<Search> {
         let last = scenario.search.len().checked_sub(1)?;
-        let mut simulator = Simulator::new(factory, scenario.limits.events);
+        let mut simulator = Simulator::new(factory, &scenario.limits, interrupt.cloned());
         let checks = scenario.checks.iter().filter_map(|check| match check {
             Check::Checker(named) => Some(named.name.as_str()),
             Check::Milestone(_) | Check::Without(_) => None,
@@ -82,7 +84,7 @@ impl Search {
             let stage = Stage { given, rules, topology, service, checks, is_last: index == last };
             let rng = Streams::new(seed).open(Purpose::Search, index as u64);
             stage.plan(&mut simulator, rng, &mut findings).map_err(|end| match end {
-                EarlyEnd::Stopped => end,
+                EarlyEnd::Stopped | EarlyEnd::Interrupted => end,
                 EarlyEnd::Failed(why) => EarlyEnd::Failed(format!("search[{index}]: {why}")),
                 EarlyEnd::Unknown(why) => EarlyEnd::Unknown(format!("search[{index}]: {why}")),
             })
@@ -95,7 +97,7 @@ impl Search {
         let scenario = driver.scenario;
         let check = |stop| match stop {
             Stop::Violation => Err(RunEnd::Violation),
-            Stop::Limit(limit) => Err(RunEnd::at_limit(limit, scenario)),
+            Stop::Limit(limit) => Err(RunEnd::Limit(limit)),
             _ => Ok(()),
         };
         check(driver.world.begin_schedule())?;
@@ -120,6 +122,7 @@ impl Search {
             Ok(()) => {}
             // The checks at the end of the run find the wrong history.
             Err(EarlyEnd::Stopped) => return Err(RunEnd::End),
+            Err(EarlyEnd::Interrupted) => return Err(RunEnd::Limit(Limit::Interrupt)),
             Err(EarlyEnd::Failed(why)) => driver.violated(SEARCH, why)?,
             Err(EarlyEnd::Unknown(why)) => return Err(RunEnd::InSearch(why)),
         }

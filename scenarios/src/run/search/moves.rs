@@ -6,6 +6,9 @@ use seedbed_interface::AnyRun;
 use seedbed_sim::rng::Draws;
 use seedbed_sim::{Input, Kernel, Stop, Taken, Value};
 
+use crate::format::{Limits, Size};
+use crate::run::Interrupt;
+
 /// One entry of a schedule.
 #[derive(Clone, Debug)]
 pub(super) enum Move {
@@ -53,6 +56,8 @@ pub(super) enum EarlyEnd {
     Failed(String),
     /// The search has no verdict.
     Unknown(String),
+    /// The caller of the run has interrupted it.
+    Interrupted,
 }
 
 /// Creates a simulation at time zero. The argument says whether it checks the invariants.
@@ -73,6 +78,9 @@ pub(super) struct Simulator<'a> {
     is_checking: bool,
     /// The steps that tries may still take, including replayed ones.
     steps_left: u64,
+    /// The memory that the states of a search may take.
+    pub(super) memory: Size,
+    interrupt: Option<Interrupt>,
 }
 
 fn boot(factory: Factory<'_>, is_checking: bool) -> Box<dyn AnyRun> {
@@ -82,9 +90,18 @@ fn boot(factory: Factory<'_>, is_checking: bool) -> Box<dyn AnyRun> {
 }
 
 impl<'a> Simulator<'a> {
-    pub(super) fn new(factory: Factory<'a>, steps_left: u64) -> Self {
+    pub(super) fn new(factory: Factory<'a>, limits: &Limits, interrupt: Option<Interrupt>) -> Self {
         let (settled, tried) = (boot(factory, true), boot(factory, true));
-        Simulator { factory, schedule: Vec::new(), settled, tried, is_checking: true, steps_left }
+        Simulator {
+            factory,
+            schedule: Vec::new(),
+            settled,
+            tried,
+            is_checking: true,
+            steps_left: limits.events,
+            memory: limits.memory,
+            interrupt,
+        }
     }
 
     pub(super) fn check_tries(&mut self, is_checking: bool) {
@@ -127,6 +144,9 @@ impl<'a> Simulator<'a> {
     }
 
     pub(super) fn spend(&mut self, steps: usize) -> Result<(), EarlyEnd> {
+        if self.interrupt.as_ref().is_some_and(|interrupt| (interrupt.0)()) {
+            return Err(EarlyEnd::Interrupted);
+        }
         self.steps_left = self.steps_left.checked_sub(steps as u64).ok_or_else(|| {
             let text = "the search took more steps than `limits.events` allows: raise that limit";
             EarlyEnd::Unknown(text.to_owned())

@@ -143,6 +143,11 @@ impl Stage<'_> {
             (_, Some(SearchBound::States)) => Err(EarlyEnd::Unknown(format!(
                 "the search ended after {covered}: raise `states`, or lower `depth` or `timeouts`"
             ))),
+            (_, Some(SearchBound::Memory)) => Err(EarlyEnd::Unknown(format!(
+                "the search ended after {covered}, because `limits.memory` is {}: raise it, or \
+                 lower `depth` or `timeouts`",
+                simulator.memory
+            ))),
             (Some(goal), Some(SearchBound::Depth)) => Err(EarlyEnd::Unknown(format!(
                 "in {covered}, it never happens that {}: raise `depth`",
                 describe(goal)
@@ -267,7 +272,7 @@ fn describe_coverage(Coverage { states, depth, bound, has_fixed_draws }: Coverag
     let text = match bound {
         None => format!("all {states} (the deepest after {})", count_of(depth.into(), "step")),
         Some(SearchBound::Depth) => format!("{states} (all schedules of up to {depth} steps)"),
-        Some(SearchBound::States) => {
+        Some(SearchBound::States | SearchBound::Memory) => {
             format!("{states} (all schedules of up to {} steps)", depth.saturating_sub(1))
         }
     };

@@ -133,7 +133,12 @@ const TESTER: &[(&str, &str)] = &[
 /// `(scenario, breaking setting, invariants, violated property)`. If `invariants` is false, only
 /// MIT's assertions are checked.
 const BROKEN: &[(&str, &str, bool, &str)] = &[
-    ("initial-election", "params.heartbeat=700ms", true, "expect-one-term"),
+    (
+        "initial-election",
+        r#"faults=[{"pause":{"at":"1500ms","select":"leader","for":"800ms"}}]"#,
+        true,
+        "expect-one-term",
+    ),
     ("re-election", "params.election_timeout=[\"6s\",\"7s\"]", true, "expect-leader"),
     ("count", "params.heartbeat=5ms", true, "measure"),
     ("fail-no-agree", "params.bug=applies-uncommitted", true, "not-committed"),

@@ -40,6 +40,7 @@ impl CheckArgs {
                     warnings.extend(unusual_values(&loaded, &laboratory.bench.catalog));
                     warnings.extend(zone_warnings(&loaded));
                     if named.contains(file) {
+                        warnings.extend(laboratory.trial_warnings(&loaded));
                         hosts.push(HostTable::of(&loaded.scenario));
                     }
                     wrong.extend(require_unique_name(&loaded, file, &mut names).err());

@@ -70,7 +70,9 @@ impl ExplainArgs {
             let record = laboratory.run(&unit, seed, &RunOptions::default()).record;
             if record.violates(RUN_PANICKED) {
                 let message = record.message.unwrap_or_default();
-                console.print_aside(&format!("{message}\nSet RUST_BACKTRACE=1 to see where.\n"));
+                console.print_aside(&format!(
+                    "{message}\nSet RUST_BACKTRACE=1 to see the backtrace.\n"
+                ));
                 return Ok(Exit::Violated);
             }
             console.print(&format!("{} seed {seed} violates no property\n", unit.scenario.name));

@@ -1,12 +1,14 @@
 //! `run`: one run of a scenario.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use clap::Args;
 use seedbed_scenarios::canonical;
 use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::run::{
-    RunOptions, RunOutput, RunRecord, SeriesOptions, TraceLevel, Verdict,
+    Interrupt, RunOptions, RunOutput, RunRecord, SeriesOptions, TraceLevel, Verdict,
 };
 use seedbed_scenarios::sweep::{Runner, Unit, trace_failure, write_failure};
 use seedbed_scenarios::text::format_measure;
@@ -15,6 +17,7 @@ use serde_json::json;
 
 use crate::files::write_file;
 use crate::pages::write_pages;
+use crate::signals::{self, STOP};
 use crate::text::{failure_block, glossary_hint, indented, push_field, seconds};
 use crate::{CommandError, Console, Exit, Laboratory};
 
@@ -64,6 +67,7 @@ impl RunArgs {
     ) -> Result<Exit, CommandError> {
         let units = laboratory.load_units(&self.scenario, &self.set)?;
         self.check_shown(&units)?;
+        signals::catch_ctrl_c().map_err(CommandError::disk(Path::new("signal handlers")))?;
         units.iter().try_fold(Exit::Success, |exit, unit| {
             Ok(exit.or(self.run_unit(laboratory, console, unit, units.len() > 1)?))
         })
@@ -109,6 +113,7 @@ impl RunArgs {
             show: self.show.clone(),
             files: folder.is_some(),
             situations: false,
+            interrupt: Some(Interrupt(Arc::new(|| STOP.load(Ordering::Relaxed)))),
         };
         let output = laboratory.run(unit, self.seed, &options);
         let record = &output.record;
@@ -125,7 +130,8 @@ impl RunArgs {
                 write_file(&folder.join(name), bytes)?;
             }
         }
-        let mut exit = exit_of(record.verdict);
+        let mut exit =
+            if record.is_interrupted() { Exit::Interrupted } else { exit_of(record.verdict) };
         let mut headline = None;
         if record.verdict == Verdict::Fail {
             let failures = folder.unwrap_or_default().join("failures");
@@ -250,6 +256,10 @@ fn details(output: &RunOutput) -> String {
     line("faults", pairs(&record.faults, |name, count| format!("{name} {count}")));
     line("swarm off", record.swarm_off.join(", "));
     line("measures", pairs(&record.measures, describe_measure));
+    line("latency", output.backlog.clone().unwrap_or_default());
+    for (warning, message) in &record.warnings {
+        line("warning", format!("{warning}: {message}"));
+    }
     for drawn in output.drawn.iter() {
         line("random", drawn.clone());
     }

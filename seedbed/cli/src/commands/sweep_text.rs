@@ -7,6 +7,7 @@ use std::path::Path;
 use seedbed_reports::align_columns;
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::format::units::Probability;
+use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
     DigestMismatch, Finding, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome,
     SweepPlan, Unit, UnitInfo, WrittenFailure,
@@ -206,7 +207,7 @@ fn judgement_lines(
             .map(|(runs, first)| format!(": violated in {runs}{counted} (first seed {first})"));
         let _ = writeln!(text, "{line}  {verdict}{}", shown.unwrap_or_default());
         let findings = judgement.findings.iter().map(|finding| finding.text.clone());
-        for below in findings.chain(example_of(index)) {
+        for below in findings.chain(judgement.warnings.clone()).chain(example_of(index)) {
             text += &indented(&below, indent);
         }
     }
@@ -343,13 +344,18 @@ pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
         SweepEnd::TimeUp => ("time limit reached", "with --resume"),
         // With the same --fail-fast limit, a resumed sweep would stop immediately.
         SweepEnd::FailFast => ("stopped by --fail-fast", "with --resume and without --fail-fast"),
-        SweepEnd::Interrupted => ("interrupted after finishing the current runs", "with --resume"),
+        SweepEnd::Interrupted => ("interrupted", "with --resume"),
     };
     let next = out.map(|out| {
         let out = shell_path(out);
         format!(": partial results are in {out}; to continue, repeat the command {how}")
     });
-    format!("{speed}{why}{}\n", next.unwrap_or_default())
+    let mut text = format!("{speed}{why}{}\n", next.unwrap_or_default());
+    for RunRecord { scenario, seed, message, .. } in &outcome.interrupted {
+        let message = message.as_deref().unwrap_or_default();
+        text += &indented(&format!("{scenario} seed {seed}: {message}"), 2);
+    }
+    text
 }
 
 /// The error for a run that gave two different digests.

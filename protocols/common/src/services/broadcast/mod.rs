@@ -142,12 +142,14 @@ impl TestableService for Broadcast {
                 "nothing-lost",
                 "every host ends up with all values that were published and not withdrawn",
                 |records| final_reads(records).nothing_lost(),
-            ),
+            )
+            .eventual(),
             CheckKind::new(
                 "nothing-revived",
                 "no host ends up with a withdrawn value",
                 |records| final_reads(records).nothing_revived(),
-            ),
+            )
+            .eventual(),
         ]
     }
 

@@ -169,7 +169,7 @@ fn as_set(records: &[HistoryRecord<Kv>]) -> FinalReads {
     let mut seen: BTreeMap<NodeId, BTreeSet<u64>> = BTreeMap::new();
     let mut open: BTreeMap<OpId, SetOp<u64>> = BTreeMap::new();
     let mut translated = Vec::new();
-    for &ClientRecord { time, op: id, generation, last, ref event } in records {
+    for &ClientRecord { time, op: id, generation, last, timed_out, ref event } in records {
         let seen = seen.entry(id.client).or_default();
         let event = match (event, open.remove(&id)) {
             (HistoryEvent::Invoke { op, intended }, _) => {
@@ -191,7 +191,7 @@ fn as_set(records: &[HistoryRecord<Kv>]) -> FinalReads {
             (HistoryEvent::Ok(_), _) => HistoryEvent::Ok(SetRet::Done),
             (HistoryEvent::Info, _) => HistoryEvent::Info,
         };
-        translated.push(ClientRecord { time, op: id, generation, last, event });
+        translated.push(ClientRecord { time, op: id, generation, last, timed_out, event });
     }
     FinalReads::of::<Set>(&translated, SetOp::clone, SetRet::clone)
 }
@@ -202,10 +202,12 @@ pub(super) fn checks() -> [CheckKind<Kv>; 3] {
             "nothing-lost",
             "the final cart has every acknowledged addition",
             |records| as_set(records).nothing_lost(),
-        ),
+        )
+        .eventual(),
         CheckKind::new("nothing-revived", "the final cart has no removed number", |records| {
             as_set(records).nothing_revived()
-        }),
+        })
+        .eventual(),
         CheckKind::new(
             "reads-sound",
             "the final cart has no number whose addition failed",

@@ -10,7 +10,6 @@ use seedbed_checkers::{
 };
 use seedbed_sim::{HistoryEvent, InvariantError, OpId, ensure};
 
-use super::staleness::compound_keys;
 use super::{Kv, KvOp, KvRet, Text};
 use crate::protocol::history::{has_observation, process_of};
 use crate::{CheckKind, HistoryMeasure, HistoryRecord, checker_history};
@@ -52,7 +51,7 @@ pub(super) fn sessions() -> CheckKind<Kv> {
 /// The levels below linearizability. All but convergence judge only `get`, `put` and `delete`.
 pub(super) fn weak_levels() -> Vec<CheckKind<Kv>> {
     let level = |level: Level| {
-        CheckKind::new(level.name(), level.about(), move |records| {
+        let check = CheckKind::new(level.name(), level.about(), move |records| {
             let keys = KeyUsage::of(records);
             match level {
                 Level::EventualConvergence => converged(records, keys),
@@ -67,10 +66,16 @@ pub(super) fn weak_levels() -> Vec<CheckKind<Kv>> {
                     verdict
                 }
             }
-        })
+        });
+        if matches!(level, Level::EventualConvergence) { check.eventual() } else { check }
     };
     let levels = ConsistencyLevel::ALL.map(Level::Weak).into_iter();
     levels.chain([Level::EventualConvergence]).map(level).collect()
+}
+
+/// The keys that see operations other than `get` and `put`.
+fn compound_keys<'a>(ops: impl Iterator<Item = &'a KvOp>) -> BTreeSet<&'a Text> {
+    ops.filter(|op| !matches!(op.plain(), KvOp::Put(..))).flat_map(KvOp::changes).collect()
 }
 
 /// The final reads agree. On keys with only `get` and `put`, they must also return a written value.

@@ -78,7 +78,7 @@
 //! | `monotonic-writes` | The writes of each process become visible in program order. |
 //! | `writes-follow-reads` | A write is ordered after the writes that its process had read. |
 //! | `eventual-convergence` | Reads after the last write of their key agree. |
-//! | `no-stale-reads` | No `Get` misses a newer `Put` that was acknowledged before it began. |
+//! | `no-stale-reads` | No `Get` misses a newer `Put` or `Delete`, acknowledged before it began. |
 //!
 //! The other checks each belong to one workload.
 //!

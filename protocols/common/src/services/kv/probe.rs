@@ -18,13 +18,16 @@ options! {
         /// The time from a read to the next write.
         #[range("1ns..1000h", usual = "1ms..10s")]
         pause: Nanos = Nanos::from_millis(100),
+        /// The client timeout for one operation.
+        #[range("1ns..1000h", usual = "50ms..10min")]
+        timeout: Nanos = Nanos::from_secs(2),
     }
 }
 
 pub(super) fn workload() -> WorkloadKind<Kv> {
     let about = "each client writes through the first host, waits, and reads through the second";
     WorkloadKind::new("write-then-read", about, |options: ProbeOptions| {
-        let mut config = client_config(options.clients, None, Nanos::from_secs(2));
+        let mut config = client_config(options.clients, None, options.timeout);
         config.attempt_timeout = config.timeout;
         Ok(WorkloadPlan::new(options.clients, config, move |_| {
             Box::new(Probe { options: options.clone(), step: 0 })

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_checkers::Verdict;
-use seedbed_sim::{InvariantError, InvariantResult, SimTime, violation};
+use seedbed_sim::{InvariantError, InvariantResult, Outcome, SimTime, violation};
 
 use super::{Kv, KvOp, KvRet, Text};
 use crate::protocol::checks::latency_quantile;
@@ -28,20 +28,50 @@ impl Staleness<'_> {
     }
 }
 
-/// The keys that see operations other than `get` and `put`.
-pub(super) fn compound_keys<'a>(ops: impl Iterator<Item = &'a KvOp>) -> BTreeSet<&'a Text> {
-    ops.filter(|op| !matches!(op.plain(), KvOp::Put(..))).flat_map(KvOp::changes).collect()
+/// The key and the value of a `put` or a `delete`. A deleted key reads as the empty string.
+fn as_write(op: &KvOp) -> Option<(&Text, &str)> {
+    match op.plain() {
+        KvOp::Put(key, value) => Some((key, value)),
+        KvOp::Delete(key) => Some((key, "")),
+        _ => None,
+    }
 }
 
+/// The writes of one value to one key that may have taken effect. Deletes all have the same value.
+#[derive(Default)]
+struct EqualWrites {
+    /// The time of each invocation, in order.
+    invoked: Vec<SimTime>,
+    /// For each write, the latest end of it and all earlier ones.
+    latest_ends: Vec<SimTime>,
+}
+
+impl EqualWrites {
+    fn push(&mut self, write: &Call<Kv>) {
+        let earlier = self.latest_ends.last().copied().unwrap_or(SimTime::ZERO);
+        self.invoked.push(write.invoked);
+        self.latest_ends.push(write.ended.max(earlier));
+    }
+
+    /// The end of the write that `read` returned. If several writes are possible, the one that ends
+    /// last makes the read the least stale.
+    fn end_seen_by(&self, read: &Call<Kv>) -> Option<SimTime> {
+        let possible = self.invoked.partition_point(|invoked| *invoked <= read.ended);
+        self.latest_ends[..possible].last().copied()
+    }
+}
+
+/// The successful reads of the keys whose writes are all `put` or `delete`.
 fn reads(calls: &[Call<Kv>]) -> Vec<Staleness<'_>> {
-    let compound = compound_keys(calls.iter().map(|call| &call.op));
+    let mut compound: BTreeSet<&Text> = BTreeSet::new();
     let mut acknowledged: BTreeMap<&Text, Vec<&Call<Kv>>> = BTreeMap::new();
-    // If a value repeats, the write that ends last makes a read of it the least stale.
-    let mut ends: BTreeMap<(&Text, &str), SimTime> = BTreeMap::new();
-    for call in calls {
-        let KvOp::Put(key, value) = call.op.plain() else { continue };
-        let end = ends.entry((key, value)).or_insert(call.ended);
-        *end = call.ended.max(*end);
+    let mut by_value: BTreeMap<(&Text, &str), EqualWrites> = BTreeMap::new();
+    for call in calls.iter().filter(|call| call.outcome != Outcome::Fail) {
+        let Some((key, value)) = as_write(&call.op) else {
+            compound.extend(call.op.changes());
+            continue;
+        };
+        by_value.entry((key, value)).or_default().push(call);
         if call.ret().is_some() {
             acknowledged.entry(key).or_default().push(call);
         }
@@ -58,7 +88,8 @@ fn reads(calls: &[Call<Kv>]) -> Vec<Staleness<'_>> {
             continue;
         }
         // `None` stands for the initial value, which is older than every write.
-        let written = ends.get(&(key, value.as_str())).copied();
+        let equal_writes = by_value.get(&(key, value.as_str()));
+        let written = equal_writes.and_then(|writes| writes.end_seen_by(read));
         // A missed write ended before the read began, and began after the returned write ended.
         let writes = acknowledged.get(key).map_or(&[][..], Vec::as_slice);
         let writes = &writes[..writes.partition_point(|write| write.ended <= read.invoked)];
@@ -70,7 +101,7 @@ fn reads(calls: &[Call<Kv>]) -> Vec<Staleness<'_>> {
 }
 
 pub(super) fn check() -> CheckKind<Kv> {
-    let about = "no `get` misses a newer `put` that was acknowledged before it began";
+    let about = "no `get` misses a newer `put` or `delete` that was acknowledged before it began";
     let name = "no-stale-reads";
     let judged = CheckKind::<Kv>::from_calls(name, about, |calls| {
         for read in reads(calls) {
@@ -84,7 +115,9 @@ pub(super) fn check() -> CheckKind<Kv> {
         let coverage = match calls.iter().filter(is_get).count() {
             0 => Verdict::unknown(format!("{name}: no `get` succeeded")),
             gets if gets == reads(&calls).len() => Verdict::Pass,
-            _ => Verdict::unknown(format!("{name} judges only keys whose writes are all `put`")),
+            _ => Verdict::unknown(format!(
+                "{name} judges only keys whose writes are `put` or `delete`"
+            )),
         };
         (judged.judge)(records).merge(coverage)
     })

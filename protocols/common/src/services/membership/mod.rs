@@ -237,11 +237,14 @@ impl TestableService for Membership {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind::new(
-            "rolls-agree",
-            "final member lists match the active members and mark no departed host dead",
-            rolls_agree,
-        )]
+        vec![
+            CheckKind::new(
+                "rolls-agree",
+                "final member lists match the active members and mark no departed host dead",
+                rolls_agree,
+            )
+            .eventual(),
+        ]
     }
 
     fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {

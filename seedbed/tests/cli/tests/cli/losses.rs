@@ -86,6 +86,18 @@ fn a_handler_that_never_returns_costs_its_seed() {
     assert!(results.matches("never-ends").count() >= stuck.len(), "{stuck:?}");
 }
 
+/// The run counts as not run, so `--resume` would repeat it.
+#[test]
+fn the_time_limit_ends_a_single_long_run() {
+    let lab = TestDir::new();
+    let end = json!({ "heal_at": "10000h", "settle": "1s" });
+    lab.scenario("long.json", "tiny", json!({ "end": end, "limits": { "events": 1_u64 << 36 } }));
+    let said = lab.run("sweep long.json --seeds 1 --for 100ms --out out");
+    assert!(said.stderr.contains("long seed 0: the run was interrupted at "), "{said:?}");
+    assert!(said.stdout.contains("1 of 1 seeds did not run"), "{said:?}");
+    assert_eq!(lab.read_json("out/summary.json")["seeds"], 0);
+}
+
 #[test]
 fn sigusr1_shows_what_is_running() {
     let lab = TestDir::new();

@@ -1,0 +1,141 @@
+//! Tells a stuck system from a slow one.
+//!
+//! A protocol's bounds are estimates: they know neither the network nor the clients. A run that
+//! exceeds one therefore goes on, and gets a warning. It fails only after [`PATIENCE`] times the
+//! bound. Bounds that a scenario states are not extended.
+
+use std::time::Duration;
+
+use seedbed_sim::{NodeId, SimTime};
+
+use super::director::Reminder;
+use super::driver::{Driver, RunEnd};
+use super::judge::{CheckResult, check_history};
+use super::world::World;
+use super::{CLIENTS_FINISHED, Warning};
+use crate::format::Nanos;
+
+/// A system is stuck if it needs this many times its bound.
+const PATIENCE: u32 = 10;
+/// On a slow network, a bound is at least this many round trips.
+const ROUND_TRIPS_MIN: u32 = 10;
+/// How often the driver looks at unfinished clients within one bound.
+const LOOKS_PER_BOUND: u32 = 4;
+
+/// The longest mean round trip from the first host or the first client. Comparing all pairs would
+/// take quadratic time.
+pub(super) fn slowest_round_trip(world: &World) -> Duration {
+    let round_trip = |one: NodeId, other: NodeId| {
+        world.mean_latency_ns(one, other).saturating_add(world.mean_latency_ns(other, one))
+    };
+    let clients: Vec<NodeId> =
+        (0..).map(NodeId::client).take(world.client_configs().count()).collect();
+    let hosts = world.members();
+    let mut slowest = 0;
+    for &from in hosts.first().into_iter().chain(clients.first()) {
+        let others = hosts.iter().chain(if from.is_client() { &[][..] } else { &clients });
+        for &to in others.filter(|to| **to != from) {
+            slowest = slowest.max(round_trip(from, to));
+        }
+    }
+    Duration::from_nanos(slowest)
+}
+
+fn network_bound(world: &World) -> Duration {
+    slowest_round_trip(world).saturating_mul(ROUND_TRIPS_MIN)
+}
+
+fn approximate(time: Duration) -> String {
+    Nanos(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)).approximate()
+}
+
+impl Driver<'_> {
+    /// Looks at the clients after their deadline. Reports one that is stuck, or extends the run for
+    /// another look.
+    pub(super) fn look_at_clients(&mut self) -> Result<(), RunEnd> {
+        let (Some(client), Some(bound)) = (self.world.unfinished_client(), self.liveness_bound)
+        else {
+            return Ok(());
+        };
+        self.were_clients_late = true;
+
+        // One lost message costs a client its attempt timeout.
+        let timeouts = self.world.client_configs().map(|config| config.attempt_timeout);
+        let bound = timeouts.fold(bound.max(network_bound(self.world)), Duration::max);
+        let now = self.world.now();
+        let stuck_at = client.since.saturating_add(bound.saturating_mul(PATIENCE));
+        if now >= stuck_at {
+            let after = approximate(now - self.heal_time());
+            let message = format!("{after} after the heal, {}", client.description);
+            return self.violated(CLIENTS_FINISHED, message);
+        }
+        let next = now.saturating_add(bound / LOOKS_PER_BOUND).min(stuck_at);
+        self.end_at = self.end_at.max(next);
+        self.remind(next, Reminder::Clients);
+        Ok(())
+    }
+
+    fn heal_time(&self) -> SimTime {
+        self.director.heal_at.unwrap_or(SimTime::ZERO)
+    }
+
+    /// Warns if the clients have finished, but only after their deadline.
+    pub(super) fn warn_of_slow_recovery(&mut self) {
+        let (Some(took), Some(bound)) = (self.clients_finished_after(), self.liveness_bound) else {
+            return;
+        };
+        if self.were_clients_late {
+            let (took, bound) = (approximate(took), approximate(bound));
+            let message =
+                format!("the clients finished {took} after the heal; the protocol expects {bound}");
+            self.warnings.insert(Warning::SlowRecovery, message);
+        }
+    }
+
+    /// The time from the heal until the last client completed its final operations.
+    pub(super) fn clients_finished_after(&self) -> Option<Duration> {
+        let has_finished = self.director.healed && self.world.clients_finished();
+        let last = self.world.records().iter().rfind(|record| !record.op.client.is_operator())?;
+        has_finished.then(|| last.time.max(self.heal_time()) - self.heal_time())
+    }
+
+    /// Checks the history. While only eventual checks fail, lets the hosts converge further and
+    /// repeats the final operations.
+    pub(super) fn check_until_converged(&mut self) -> Result<Vec<CheckResult>, RunEnd> {
+        let mut results = check_history(self.world, self.scenario);
+        let expected = self.world.convergence;
+        let is_slow = |results: &[CheckResult]| {
+            let mut failed = results.iter().filter(|result| result.has_failed()).peekable();
+            failed.peek().is_some() && failed.all(|result| result.is_eventual)
+        };
+        if expected.is_zero() || !is_slow(&results) || self.clients_finished_after().is_none() {
+            return Ok(results);
+        }
+
+        let longest = expected.max(network_bound(self.world)).saturating_mul(PATIENCE);
+        let mut waited = expected;
+        while waited < longest && is_slow(&results) && self.world.clients_finished() {
+            let elapsed = self.world.now() - self.heal_time();
+            waited = waited.saturating_mul(2).min(longest).max(elapsed);
+            self.repeat_final_operations(waited - elapsed)?;
+            results = check_history(self.world, self.scenario);
+        }
+        if !results.iter().any(CheckResult::has_failed) {
+            let (waited, expected) = (approximate(waited), approximate(expected));
+            let message = format!(
+                "the hosts had converged {waited} after the heal, but not after the {expected} \
+                 that the protocol expects"
+            );
+            self.warnings.insert(Warning::SlowConvergence, message);
+        }
+        Ok(results)
+    }
+
+    fn repeat_final_operations(&mut self, wait: Duration) -> Result<(), RunEnd> {
+        self.world.repeat_final_operations(wait);
+        let usual = self.liveness_bound.unwrap_or_default().saturating_sub(self.world.convergence);
+        let deadline = self.world.now().saturating_add(wait).saturating_add(usual);
+        self.remind(deadline, Reminder::Clients);
+        self.extend(deadline)
+    }
+}

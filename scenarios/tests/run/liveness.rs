@@ -1,0 +1,150 @@
+//! A slow system gets a warning. Only a stuck one fails, or one that misses a bound of the scenario.
+
+use seedbed_scenarios::run::{RunRecord, Verdict, Warning};
+use serde_json::{Value, json};
+
+use crate::consensus::{passing, try_run};
+use crate::run;
+
+const SECOND: u64 = 1_000_000_000;
+
+/// Raft on three regions, without faults.
+fn wide_area() -> Value {
+    json!({
+        "faults": [], "sometimes": {}, "checks": ["log-consistent"], "params": {}, "hosts": [],
+        "network": { "wan": "ec2" },
+        "zones": { "virginia": ["n1", "n2", "c1"], "oregon": ["n3", "n4"], "ireland": ["n5"] },
+        "end.heal_at": "5s",
+    })
+}
+
+/// `tick` expects its clients to finish 2 s after the heal.
+fn with_latency(latency: &str, checks: Value) -> RunRecord {
+    run(json!({ "workloads": [{ "adds": { "clients": 2 } }], "network": { "latency": latency },
+        "checks": checks }))
+}
+
+#[test]
+fn final_operations_wait_as_long_as_the_network_needs() {
+    for seed in 0..5 {
+        passing("raft/quickstart", wide_area(), seed);
+    }
+    for latency in ["2s", "30s"] {
+        let record = with_latency(latency, json!([]));
+        assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+        let warning = &record.warnings[&Warning::SlowRecovery];
+        assert!(warning.ends_with("after the heal; the protocol expects 2s"), "{warning}");
+    }
+    assert!(with_latency("1ms", json!([])).warnings.is_empty());
+}
+
+#[test]
+fn a_bound_of_the_scenario_is_not_extended() {
+    let bound = || json!([{ "clients_finished_ns": { "at_most": "3s" } }]);
+    assert!(with_latency("2s", bound()).violates("clients_finished_ns"));
+    assert_eq!(with_latency("1ms", bound()).verdict, Verdict::Pass);
+}
+
+#[test]
+fn a_milestone_that_is_due_after_the_end_is_still_checked() {
+    let check = |name: &str| {
+        let check = json!({ "name": name, "within": "5s", "after": "heal" });
+        run(json!({ "checks": [{ "milestone": check }] }))
+    };
+    assert!(check("never").violates("never"));
+    assert_eq!(check("never").virtual_time_ns, 7 * SECOND);
+    assert_eq!(check("heard").virtual_time_ns, 4 * SECOND);
+}
+
+#[test]
+fn a_patient_client_may_wait_for_its_own_timeout() {
+    let settings = json!({
+        "workloads[0].log.timeout": "2min",
+        "faults": [{ "loss": { "at": "4.9s", "chance": "100%" } }],
+        "end.heal_at": "5s", "checks": [],
+    });
+    let record = passing("raft/quickstart", settings, 0);
+    assert!(record.virtual_time_ns > 120 * SECOND);
+    assert!(record.warnings.contains_key(&Warning::SlowRecovery));
+}
+
+#[test]
+fn hosts_that_converge_late_get_a_warning() {
+    let settings = json!({
+        "protocol": "g-counter", "params": { "every": "10ms" }, "faults": [],
+        "network": { "latency": "1ms", "links": [{ "from": "n1", "to": "all", "latency": "2s" },
+            { "from": "n2", "to": "n1", "latency": "2s" }] },
+        "checks": ["all-counted", "replicas-equal", "reads-sound"],
+    });
+    let record = passing("crdt/quickstart", settings, 0);
+    assert!(record.warnings.contains_key(&Warning::SlowConvergence), "{:?}", record.warnings);
+}
+
+#[test]
+fn buggify_ends_at_the_heal() {
+    let settings = json!({
+        "buggify": { "on": 1, "fires": 1 }, "boot_spread": "0", "network": { "latency": "5ms" },
+        "hosts": [], "faults": [], "checks": ["log-consistent"], "end.heal_at": "1s",
+    });
+    let record = passing("raft/quickstart", settings, 0);
+    assert!(record.faults.keys().any(|kind| kind.starts_with("buggify:")));
+}
+
+#[test]
+fn a_run_with_few_successes_gets_a_warning() {
+    let settings = json!({ "protocol": "ramp", "params": {}, "checks": [], "sometimes": {} });
+    let record = passing("hat/quickstart", settings, 0);
+    assert!(record.warnings[&Warning::FewSuccesses].starts_with("only "), "{:?}", record.warnings);
+    assert!(passing("hat/quickstart", json!({}), 0).warnings.is_empty());
+}
+
+#[test]
+fn a_heartbeat_must_be_shorter_than_its_timeout() {
+    for (protocol, option) in [
+        ("raft", "heartbeat"),
+        ("kv", "raft.heartbeat"),
+        ("multi-paxos", "heartbeat"),
+        ("chubby", "raft.heartbeat"),
+        ("bigtable", "chubby.raft.heartbeat"),
+        ("colossus", "bigtable.gfs.heartbeat"),
+        ("sharded-kv", "groups.raft.heartbeat"),
+        ("spanner", "groups.raft.heartbeat"),
+        ("outbox", "groups.raft.heartbeat"),
+        ("kafka", "broker_heartbeat_interval"),
+    ] {
+        let settings = json!({ format!("params.{option}"): "5s" });
+        let result = try_run(&format!("{protocol}/quickstart"), settings, 0);
+        let error = result.map(drop).expect_err(protocol).to_string();
+        assert!(error.contains(option) && error.contains("must be shorter than"), "{error}");
+    }
+}
+
+#[test]
+fn paxos_commit_finishes_although_a_round_trip_exceeds_its_timeout() {
+    let settings = json!({ "network.latency": "60ms", "network.loss": "5%", "faults": [] });
+    for seed in 0..10 {
+        passing("paxos-commit/quickstart", settings.clone(), seed);
+    }
+}
+
+#[test]
+fn colossus_reads_from_slow_disks() {
+    let hosts = json!([{ "select": "all", "disk": { "latency": "10ms" } }]);
+    passing("colossus/quickstart", json!({ "hosts": hosts, "faults": [], "end.heal_at": "8s" }), 0);
+}
+
+/// A broker crashes at a disk error. Without syncs, too many such crashes lose records.
+#[test]
+fn random_disk_errors_count_as_crashes_where_crashes_lose_data() {
+    let settings = |replicas: u32| {
+        json!({ "params.replication_factor": replicas, "sometimes": {},
+            "faults[0].random.kinds": ["write_errors", "delay"],
+            "faults[1].random.optional": "one replica tolerates no crash" })
+    };
+    let errors = |replicas| {
+        let runs = (0..3).map(|seed| passing("kafka/quickstart", settings(replicas), seed));
+        runs.filter(|record| record.faults.get("write_errors") > Some(&0)).count()
+    };
+    assert_eq!(errors(1), 0);
+    assert!(errors(3) > 0);
+}

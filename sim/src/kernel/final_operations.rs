@@ -1,0 +1,174 @@
+//! The end of the clients' work: final operations, their timeouts, and clients that do not finish.
+
+use std::time::Duration;
+
+use crate::kernel::Kernel;
+use crate::kernel::clients::{Attempts, Client, ClientState};
+use crate::node::Retry;
+use crate::node::client::{ClientConfig, Target};
+use crate::util::id::NodeId;
+use crate::util::time::SimTime;
+use crate::util::value::Value;
+
+/// Without a late reply, the timeout of a final operation grows only after this many timeouts.
+const TIMEOUTS_PER_INCREASE: u32 = 4;
+
+/// One step of the list that every client executes after the heal.
+pub(crate) enum FinalStep {
+    /// Repeats the operation until it is `ok`.
+    Ask(Value, Target),
+    /// Gives the hosts time to agree.
+    Wait(SimTime),
+}
+
+/// A client's position in the list of final steps.
+pub(super) struct FinalProgress {
+    /// The index of the current step.
+    pub(super) step: usize,
+    /// When the client last completed an operation, or began its final steps.
+    pub(super) since: SimTime,
+    /// Whether the current operation has already ended without `ok`.
+    pub(super) is_repeating: bool,
+    /// The timeout of the next invocation.
+    pub(super) timeout: Duration,
+    /// The number of timeouts of the current operation.
+    timeouts: u32,
+    /// Whether a reply to an earlier invocation has arrived since the last timeout.
+    pub(super) has_late_reply: bool,
+}
+
+impl FinalProgress {
+    fn new(step: usize, since: SimTime, timeout: Duration) -> FinalProgress {
+        FinalProgress {
+            step,
+            since,
+            is_repeating: false,
+            timeout,
+            timeouts: 0,
+            has_late_reply: false,
+        }
+    }
+
+    /// Counts a timeout, and chooses the next one.
+    ///
+    /// A late reply proves that the timeout is too short, so it doubles. Silence more likely means
+    /// lost messages, and long timeouts would then leave the client few attempts. But a host may
+    /// answer only a client's latest request, so silence must also raise the timeout, if slowly.
+    pub(super) fn back_off(&mut self, config: &ClientConfig) {
+        self.timeouts += 1;
+        if std::mem::take(&mut self.has_late_reply) {
+            self.timeout = self.timeout.saturating_mul(2);
+        } else if self.timeouts.is_multiple_of(TIMEOUTS_PER_INCREASE) {
+            self.timeout = self.timeout.saturating_add(config.attempt_timeout);
+        }
+    }
+
+    /// Moves to the next step. The next operation probably takes as long as this one did.
+    pub(super) fn complete(&mut self, now: SimTime, took: Duration, config: &ClientConfig) {
+        let timeout = if took < config.attempt_timeout { config.attempt_timeout } else { took * 2 };
+        *self = FinalProgress::new(self.step + 1, now, timeout);
+    }
+}
+
+impl Kernel {
+    /// Stops the workloads and starts the final operations. Each client completes its pending
+    /// operation and then runs the operations in `first`. Once the time `wait` has passed, it runs
+    /// those in `finals`. It repeats each operation of both lists until the outcome is `ok`.
+    ///
+    /// A further call, after the clients have finished, starts another round.
+    pub fn finish_clients(
+        &mut self,
+        first: Vec<(Value, Target)>,
+        wait: Duration,
+        finals: Vec<(Value, Target)>,
+    ) {
+        let now = self.core.now;
+        let ask = |(op, target)| FinalStep::Ask(op, target);
+        let mut all: Vec<FinalStep> = first.into_iter().map(ask).collect();
+        if wait > Duration::ZERO {
+            all.push(FinalStep::Wait(now + wait));
+        }
+        all.extend(finals.into_iter().map(ask));
+        self.finals = all;
+        self.workloads_ended.get_or_insert(now);
+        for number in 0..self.clients.len() as u32 {
+            let client = &mut self.clients[number as usize];
+            let progress = FinalProgress::new(0, now, client.config.attempt_timeout);
+            client.state = ClientState::Finishing(progress);
+            if client.current.is_none() {
+                self.wake_client_at(number, now);
+            }
+        }
+    }
+
+    /// Whether every client has done all its final operations.
+    pub fn clients_finished(&self) -> bool {
+        self.clients.iter().all(|client| matches!(client.state, ClientState::Finished))
+    }
+
+    /// The unfinished client that has gone longest without progress. `None` if all have finished.
+    pub fn unfinished_client(&self) -> Option<UnfinishedClient> {
+        let clients = (0..).map(NodeId::client).zip(&self.clients);
+        let unfinished =
+            clients.filter(|(_, client)| !matches!(client.state, ClientState::Finished));
+        let (id, client) = unfinished.min_by_key(|(_, client)| self.waiting_since(client))?;
+        let description = self.describe_wait(id, client);
+        Some(UnfinishedClient { since: self.waiting_since(client), description })
+    }
+
+    fn waiting_since(&self, client: &Client) -> SimTime {
+        let ClientState::Finishing(progress) = &client.state else { return self.core.now };
+        // Without retries, the last operation of the workload may be lost. The client then only
+        // waits for its own timeout, however healthy the hosts are.
+        let is_in_workload = client.current.as_ref().is_some_and(|current| !current.last);
+        if is_in_workload && self.retry == Retry::Never { self.core.now } else { progress.since }
+    }
+
+    fn describe_wait(&self, id: NodeId, client: &Client) -> String {
+        let repeated = client.last.as_ref().filter(|_| client.is_repeating()).map(|(op, _)| op);
+        let Some(op) = client.current.as_ref().map(|current| &current.op).or(repeated) else {
+            return format!("{id} has not begun its next final operation");
+        };
+        let Attempts { hosts, sent, refused, undecided } = &client.attempts;
+        let hosts = hosts.iter().map(NodeId::to_string).collect::<Vec<String>>().join(", ");
+        let unanswered = sent.saturating_sub(refused + undecided);
+        let op = self.nodes.op_text(op);
+        format!(
+            "{id} still waits for `{op}`. It asked {hosts}. Attempts: {refused} refused, \
+             {unanswered} not answered in time, {undecided} with unknown outcome"
+        )
+    }
+
+    /// The settings of each client, in order.
+    pub fn client_configs(&self) -> impl Iterator<Item = &ClientConfig> {
+        self.clients.iter().map(|client| &client.config)
+    }
+
+    /// The operations that were due in an open loop, but that their busy client has not sent.
+    pub fn unsent_operations(&self) -> impl Iterator<Item = UnsentOperation> + '_ {
+        let until = self.workloads_ended.unwrap_or(self.core.now);
+        (0..).map(NodeId::client).zip(&self.clients).flat_map(move |(id, client)| {
+            client.due.iter().map(move |&due| UnsentOperation { client: id, due, until })
+        })
+    }
+}
+
+/// A client that has not completed its final operations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnfinishedClient {
+    /// Since when the client has waited for the hosts without completing an operation.
+    pub since: SimTime,
+    /// Names the client, its pending operation and the attempts so far.
+    pub description: String,
+}
+
+/// An operation that waited in the backlog of its client, and was never sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnsentOperation {
+    /// The client.
+    pub client: NodeId,
+    /// When the open loop scheduled the operation.
+    pub due: SimTime,
+    /// When the workload ended, or the present time.
+    pub until: SimTime,
+}
