@@ -98,7 +98,12 @@ impl<C: Crdt> Node for Replicated<C> {
             return ctx.reject(id);
         };
         let Some(delta) = delta else { return ctx.reply(id, reply) };
+        let size_before = ctx.disk().len(JOURNAL).unwrap_or(0);
         if journal::append(&mut ctx.disk(), JOURNAL, &delta).is_err() {
+            // A partial record would hide all later ones, and only recovery can remove it.
+            if ctx.disk().len(JOURNAL).unwrap_or(0) != size_before {
+                return ctx.crash();
+            }
             return ctx.try_elsewhere(id, None);
         }
         self.merge_delta(ctx, ctx.me(), delta);

@@ -30,6 +30,8 @@ pub struct Tolerance {
     /// Whether the protocol takes silence for a crash, so that it needs every message to arrive in
     /// time. It then tolerates crashes and duplicates, but no other fault.
     pub needs_synchrony: bool,
+    /// Whether the protocol has no recovery, so that it tolerates no restart at all.
+    pub lacks_recovery: bool,
 }
 
 impl Tolerance {
@@ -43,7 +45,7 @@ impl Tolerance {
     #[must_use]
     pub fn tolerates(&self, fault_class: FaultClass) -> bool {
         match fault_class {
-            FaultClass::Crashes => true,
+            FaultClass::Crashes => !self.lacks_recovery,
             FaultClass::Amnesia => self.amnesia,
             FaultClass::Corruption => self.corruption,
             FaultClass::Misdirection => self.misdirection,

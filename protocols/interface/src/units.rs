@@ -418,7 +418,11 @@ macro_rules! string_unit {
     ($type:ident, $expected:literal, $unit:literal) => {
         impl<'de> Deserialize<'de> for $type {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let scalar = Scalar::read(deserializer, $expected)?;
+                // The binary codec cannot tell the type of the next value.
+                let scalar = match deserializer.is_human_readable() {
+                    true => Scalar::read(deserializer, $expected)?,
+                    false => Scalar::Text(String::deserialize(deserializer)?),
+                };
                 scalar.parse($type::parse, $unit).map_err(de::Error::custom)
             }
         }
@@ -441,6 +445,9 @@ string_unit!(Throughput, "a throughput such as \"100MB/s\"", "MB/s");
 impl<'de> Deserialize<'de> for Amount {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         const EXPECTED: &str = "a whole number, or a size such as \"200kB\"";
+        if !deserializer.is_human_readable() {
+            return u64::deserialize(deserializer).map(Amount);
+        }
         match Scalar::read(deserializer, EXPECTED)? {
             Scalar::Whole(number) => Ok(Amount(number)),
             Scalar::Text(text) => {
@@ -470,5 +477,19 @@ impl<'de> Deserialize<'de> for Quantity {
 impl Serialize for Quantity {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_f64(self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use seedbed_sim::codec;
+
+    use super::*;
+
+    /// A protocol may keep a job's options in its journal, or send them in a message.
+    #[test]
+    fn units_survive_the_binary_codec() {
+        let values = (Nanos(1500), Some(Size(5000)), Rate { count: 3, per: Nanos(7) }, Amount(9));
+        assert_eq!(codec::decode(&codec::encode(&values)).ok(), Some(values));
     }
 }

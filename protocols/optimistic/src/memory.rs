@@ -266,6 +266,6 @@ impl Protocol for SharedMemory {
     }
 
     fn tolerance(_: &MemoryParams, _: usize) -> Tolerance {
-        Tolerance { clocks: true, ..Tolerance::default() }
+        Tolerance { clocks: true, lacks_recovery: true, ..Tolerance::default() }
     }
 }

@@ -52,6 +52,7 @@ impl FailedRun<'_> {
         }
         if self.property == CLIENTS_FINISHED {
             lines.extend(self.slow_network());
+            lines.extend(self.slow_hosts());
         }
         lines.extend(self.mixed_configurations());
         lines.extend(self.spare_hosts());

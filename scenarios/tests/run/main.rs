@@ -6,6 +6,7 @@ mod conditions;
 mod consensus;
 mod contract;
 mod disks;
+mod drawn;
 mod ends;
 mod faults;
 mod gallery;

@@ -73,11 +73,14 @@ pub fn checksum_of(payload: &[u8], seed: u64) -> u64 {
 }
 
 /// Adds a record to a file.
+///
+/// # Errors
+/// After an error, the file may end in a partial record, which would hide all later ones. Crash the
+/// host, or [`open`] the file again, before the next append.
 pub fn append<T: Serialize>(disk: &mut DiskHandle<'_>, path: &str, record: &T) -> DiskResult {
     let size_before = disk.len(path);
     disk.append(path, &encoded(record)).inspect_err(|_| {
-        // Remove the partial record, which would hide all later ones. If the truncation also fails,
-        // the disk accepts no further records anyway.
+        // Try to remove the partial record. The truncation may fail like the write.
         if let Some(size) = size_before {
             let _ = disk.truncate(path, size);
         }

@@ -136,6 +136,8 @@ impl Node for Directory {
                 let Some(server) = &mut self.server else { return };
                 if let Err(error) = server.on_durable(ctx, caller, id, ret) {
                     ctx.note(|| format!("cannot record the completed request: {error}"));
+                    // The journal may now end in a partial record, which only recovery removes.
+                    ctx.crash();
                 }
             }
             DirectoryMessage::Told { id, ret } => {

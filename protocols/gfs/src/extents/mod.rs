@@ -165,13 +165,7 @@ impl Extents {
         serial: u64,
     ) -> DiskResult {
         let records = encode_write(offset, content, serial);
-        // A failed write can leave a torn tail, which would make later records unreadable.
-        if let Err(error) = disk.append(path, &records) {
-            if disk.exists(path) {
-                disk.truncate(path, self.log_len)?;
-            }
-            return Err(error);
-        }
+        self.append_records(disk, path, &records)?;
         // Blank content is not stored, but takes the same time as real bytes.
         disk.charge_io(content.weight());
         let mut rest = &records[..];
@@ -189,10 +183,19 @@ impl Extents {
         version: Version,
     ) -> DiskResult {
         assert!(version >= self.version, "the version of {path} must not decrease");
-        disk.append(path, &encode_version(version))?;
+        self.append_records(disk, path, &encode_version(version))?;
         self.version = version;
         self.log_len += HEADER_BYTES as u64;
         Ok(())
+    }
+
+    fn append_records(&self, disk: &mut DiskHandle<'_>, path: &str, records: &[u8]) -> DiskResult {
+        // A failed write can leave a torn tail, which would make later records unreadable. It is
+        // cut off before the next write, because a truncation right after the error can fail too.
+        if disk.len(path).is_some_and(|len| len > self.log_len) {
+            disk.truncate(path, self.log_len)?;
+        }
+        disk.append(path, records)
     }
 
     /// Adds the log's next record to the index.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use seedbed_sim::VecMap;
 
+use seedbed_interface::FaultClass;
+
 use crate::faults::{CommonFields, Fault, RandomFaults};
 use crate::path::Path;
 use crate::placement::{Condition, Every};
@@ -54,7 +56,9 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     if let Some(params) = fault.params() {
         check_params_over(params, &at.key("params"));
     }
-    contract::check_tolerated(fault.fault_class(), at);
+    // A graceful restart loses no data, but the protocol must be able to recover.
+    let restarts = matches!(fault, Fault::RollingRestart(_)).then_some(FaultClass::Crashes);
+    contract::check_tolerated(fault.fault_class().or(restarts), at);
     for (index, inner) in fault.inner() {
         check_fault(inner, &at.key("steps").index(index), FaultContext::Inline);
     }

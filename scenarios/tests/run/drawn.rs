@@ -1,0 +1,93 @@
+//! Cases from scenarios drawn at random: invalid ones, and those that a healthy protocol once failed.
+
+use serde_json::json;
+
+use crate::consensus::{passing, try_run};
+
+#[test]
+fn a_heartbeat_must_be_shorter_than_its_timeout() {
+    for (protocol, option) in [
+        ("raft", "heartbeat"),
+        ("kv", "raft.heartbeat"),
+        ("multi-paxos", "heartbeat"),
+        ("chubby", "raft.heartbeat"),
+        ("bigtable", "chubby.raft.heartbeat"),
+        ("colossus", "bigtable.gfs.heartbeat"),
+        ("sharded-kv", "groups.raft.heartbeat"),
+        ("spanner", "groups.raft.heartbeat"),
+        ("outbox", "groups.raft.heartbeat"),
+        ("kafka", "broker_heartbeat_interval"),
+    ] {
+        let settings = json!({ format!("params.{option}"): "5s" });
+        let result = try_run(&format!("{protocol}/quickstart"), settings, 0);
+        let error = result.map(drop).expect_err(protocol).to_string();
+        assert!(error.contains(option) && error.contains("must be shorter than"), "{error}");
+    }
+}
+
+#[test]
+fn paxos_commit_finishes_although_a_round_trip_exceeds_its_timeout() {
+    let settings = json!({ "network.latency": "60ms", "network.loss": "5%", "faults": [] });
+    for seed in 0..10 {
+        passing("paxos-commit/quickstart", settings.clone(), seed);
+    }
+}
+
+#[test]
+fn colossus_reads_from_slow_disks() {
+    let hosts = json!([{ "select": "all", "disk": { "latency": "10ms" } }]);
+    passing("colossus/quickstart", json!({ "hosts": hosts, "faults": [], "end.heal_at": "8s" }), 0);
+}
+
+/// A broker crashes at a disk error. Without syncs, too many such crashes lose records.
+#[test]
+fn random_disk_errors_count_as_crashes_where_crashes_lose_data() {
+    let settings = |replicas: u32| {
+        json!({ "params.replication_factor": replicas, "sometimes": {},
+            "faults[0].random.kinds": ["write_errors"],
+            "faults[0].random.optional": "one replica tolerates no crash",
+            "faults[1].random.optional": "one replica tolerates no crash" })
+    };
+    let errors = |replicas| {
+        let runs = (0..3).map(|seed| passing("kafka/quickstart", settings(replicas), seed));
+        runs.filter(|record| record.faults.get("write_errors") > Some(&0)).count()
+    };
+    assert_eq!(errors(1), 0);
+    assert!(errors(3) > 0);
+}
+
+#[test]
+fn a_protocol_without_recovery_tolerates_no_restart() {
+    let crash = json!({ "crash": { "at": "1s", "select": "n1", "for": "1s" } });
+    let roll = json!({ "rolling_restart": { "at": "1s", "select": "all" } });
+    for fault in [crash, roll] {
+        let result = try_run("ladder/causal", json!({ "faults": [fault] }), 0);
+        let error = result.map(drop).expect_err("a restart").to_string();
+        assert!(error.contains("does not tolerate hosts that are down"), "{error}");
+    }
+}
+
+/// The truncation that removes a partial write can fail like the write itself.
+#[test]
+fn a_directory_stays_readable_after_many_failed_writes() {
+    let errors = json!({ "at": "2s", "select": "all", "chance": "50%", "for": "4s" });
+    for seed in 0..5 {
+        passing("baselines/directory", json!({ "faults": [{ "write_errors": errors }] }), seed);
+    }
+}
+
+#[test]
+fn a_coordinator_recovers_a_job_with_a_split_size() {
+    let crash = json!({ "at": "500ms", "select": "coordinator", "for": "100ms" });
+    passing("mapreduce/splits", json!({ "faults": [{ "crash": crash }] }), 0);
+}
+
+#[test]
+fn a_counter_keeps_its_additions_after_many_failed_writes() {
+    let errors = json!({ "at": "1s", "select": "all", "chance": "50%", "for": "2s" });
+    let crash = json!({ "at": "5s", "select": "all", "for": "1s" });
+    let faults = json!([{ "write_errors": errors }, { "crash": crash }]);
+    for seed in 0..5 {
+        passing("crdt/quickstart", json!({ "faults": faults }), seed);
+    }
+}
