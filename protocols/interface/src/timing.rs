@@ -35,6 +35,8 @@ pub enum Ending {
     Unanswered,
     /// The operation was still in flight at the end of the history.
     Pending,
+    /// The operation was due, but its busy client never sent it. `sent` equals `ended`.
+    Unsent,
 }
 
 /// The timings of the operations that `select` picks, in order of invocation. Final operations do
@@ -98,9 +100,13 @@ pub fn latencies(timings: &[Timing]) -> Vec<Latency> {
             Ending::Succeeded => waited,
             Ending::Unanswered => waited.max(slowest),
             Ending::Pending if waited > slowest => waited,
+            Ending::Unsent => Duration::ZERO,
             Ending::Pending | Ending::Refused => return None,
         };
-        let total = (timing.sent - timing.due) + service_time;
+        let mut total = timing.ended - timing.due;
+        if timing.ending != Ending::Succeeded {
+            total = total.max(slowest);
+        }
         Some(Latency { ended: timing.ended, total, service_time })
     };
     timings.iter().filter_map(latency_of).collect()
@@ -128,6 +134,6 @@ mod tests {
             timing(65, 65, 70, Ending::Pending),
         ]);
         let nanos = |latency: &Latency| [latency.total.as_nanos(), latency.service_time.as_nanos()];
-        assert!(found.iter().map(nanos).eq([[10, 10], [15, 10], [30, 30], [20, 20]]), "{found:?}");
+        assert!(found.iter().map(nanos).eq([[10, 10], [10, 10], [30, 30], [20, 20]]), "{found:?}");
     }
 }

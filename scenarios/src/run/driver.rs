@@ -9,6 +9,9 @@ use super::world::World;
 use super::{RunOptions, Warning};
 use crate::format::{Check, EndShape, MilestoneCheck, Scenario, Since};
 
+/// A run that waits for a milestone continues for this long, then for twice as long, and so on.
+const FIRST_EXTENSION: Duration = Duration::from_millis(100);
+
 /// The reason why a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RunEnd {
@@ -38,11 +41,14 @@ pub(crate) struct Driver<'a> {
     pub(crate) violations: Vec<Violation>,
     pub(crate) warnings: VecMap<Warning, String>,
     pub(super) end_at: SimTime,
-    /// The time after the heal within which clients should finish. `None` if liveness is not
-    /// checked.
-    pub(super) liveness_bound: Option<Duration>,
+    /// The time after the heal within which clients should finish.
+    pub(super) liveness_bound: Duration,
+    /// Whether the protocol promises that they finish.
+    pub(super) checks_liveness: bool,
     /// Whether a client was unfinished at that time.
     pub(super) were_clients_late: bool,
+    /// Why the run was extended. A run that then reaches a limit reports this.
+    pub(super) suspicion: Option<String>,
     /// The milestone checks that have begun, with their deadlines.
     milestone_checks: Vec<(SimTime, &'a MilestoneCheck)>,
     /// The watch id and the name of the milestone that ends the run.
@@ -58,7 +64,8 @@ impl<'a> Driver<'a> {
         director: Director,
         scenario: &'a Scenario,
         options: &'a RunOptions,
-        liveness_bound: Option<Duration>,
+        liveness_bound: Duration,
+        checks_liveness: bool,
     ) -> Driver<'a> {
         Driver {
             world,
@@ -69,7 +76,9 @@ impl<'a> Driver<'a> {
             warnings: VecMap::new(),
             end_at: SimTime::MAX,
             liveness_bound,
+            checks_liveness,
             were_clients_late: false,
+            suspicion: None,
             milestone_checks: Vec::new(),
             end_watch: None,
             end_reached: false,
@@ -162,8 +171,8 @@ impl<'a> Driver<'a> {
         match due {
             Reminder::Nothing => {}
             Reminder::Healed => {
-                if let Some(bound) = self.liveness_bound {
-                    let at = self.world.now().saturating_add(bound).min(self.end_at);
+                if self.checks_liveness {
+                    let at = self.world.now().saturating_add(self.liveness_bound).min(self.end_at);
                     self.remind(at, Reminder::Clients);
                 }
                 self.remind_of_milestones(Since::Heal);
@@ -230,8 +239,10 @@ impl<'a> Driver<'a> {
         // A milestone check may be due after the end. Without this, it could never fail.
         self.milestone_checks.sort_by_key(|(deadline, _)| *deadline);
         for (deadline, check) in self.milestone_checks.clone() {
-            if deadline > self.world.now() && !self.is_reached(check) {
-                self.extend(deadline)?;
+            let mut step = FIRST_EXTENSION;
+            while deadline > self.world.now() && !self.is_reached(check) {
+                self.extend(self.world.now().saturating_add(step).min(deadline))?;
+                step = step.saturating_mul(2);
             }
         }
         Ok(())

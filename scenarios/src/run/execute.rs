@@ -55,6 +55,8 @@ struct FinishedRun<'a> {
     findings: Findings,
     ending: Ending,
     warnings: VecMap<Warning, String>,
+    /// Why the run was extended, if it was.
+    suspicion: Option<String>,
 }
 
 /// What the driver learns at the end of a complete run.
@@ -150,9 +152,9 @@ fn simulate(
     world.meter = meter;
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
     world.sampler = options.situations.then(StateSampler::default);
-    let bound = judges(scenario, &*params, CLIENTS_FINISHED)
-        .then(|| world.convergence + params.liveness_bound(hosts));
-    let mut driver = Driver::new(&mut world, director, scenario, options, bound);
+    let bound = world.convergence + params.liveness_bound(hosts);
+    let checks_liveness = judges(scenario, &*params, CLIENTS_FINISHED);
+    let mut driver = Driver::new(&mut world, director, scenario, options, bound, checks_liveness);
     // The director and the script call the kernel between events. Those calls can also reach a
     // kernel limit.
     let mut ending = Ending::default();
@@ -164,7 +166,7 @@ fn simulate(
             None => resume_unwind(payload),
         },
     };
-    let Driver { director, violations, warnings, .. } = driver;
+    let Driver { director, violations, warnings, suspicion, .. } = driver;
     let committed = (!scenario.script.is_empty()).then(|| ledger.borrow().operations());
     let findings = search.map(|search| search.findings).unwrap_or_default();
     let run = FinishedRun {
@@ -179,6 +181,7 @@ fn simulate(
         findings,
         ending,
         warnings,
+        suspicion,
     };
     run.into_output(protocol.name(), recorder)
 }
@@ -350,7 +353,10 @@ impl FinishedRun<'_> {
             // In these cases the history is incomplete, so checkers and bounds could report false
             // violations.
             RunEnd::Limit(limit) => {
-                let message = limits::describe(*limit, &self.scenario.limits, sim);
+                let mut message = limits::describe(*limit, &self.scenario.limits, sim);
+                if let Some(suspicion) = &self.suspicion {
+                    message += &format!("\nthe run went on because {suspicion}");
+                }
                 return (violations, found(limits::property_of(*limit), message));
             }
             RunEnd::ScriptLimit(limit) => {
@@ -369,8 +375,10 @@ impl FinishedRun<'_> {
         if violations.is_empty() || self.options.keep_going {
             let unchecked = self.ending.checked.is_none();
             let late = unchecked.then(|| check_history(&self.world, self.scenario));
+            let heal_at = self.director.heal_at.filter(|_| self.director.healed);
+            let unfinished_for = heal_at.filter(|_| !sim.clients_finished()).map(|at| time - at);
             for result in self.ending.checked.iter().chain(&late).flatten() {
-                let (property, verdict) = result.conclude(measures);
+                let (property, verdict) = result.conclude(measures, unfinished_for);
                 match verdict {
                     Judged::Pass => {}
                     Judged::Fail(message, subject) => {

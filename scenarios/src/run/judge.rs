@@ -1,5 +1,7 @@
 //! Measures, history checks and bounds, evaluated at the end of a run.
 
+use std::time::Duration;
+
 use seedbed_interface::{ClientHistory, Verdict};
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, Subject, VecMap};
 use serde::Deserialize;
@@ -45,7 +47,7 @@ pub fn measure_names() -> &'static [(&'static str, &'static str)] {
         (SEARCH_DELIVERIES, "the messages that the adversary of a search has delivered"),
         (OPERATIONS_INFO, "operations with an unknown outcome; only on request"),
         (AVAILABILITY, "the share of due operations that succeed, from 0 to 1; only on request"),
-        (LONGEST_SILENCE, "the longest time without a reply; only on request"),
+        (LONGEST_SILENCE, "the longest time without a success; only on request"),
         (CLIENTS_FINISHED_TIME, "the time from the heal until clients finish; only on request"),
     ]
 }
@@ -106,13 +108,22 @@ impl CheckResult {
         matches!(self.verdict, Some(Verdict::Fail(..)))
     }
 
-    /// The property and its verdict.
-    pub(super) fn conclude(&self, measures: &VecMap<String, f64>) -> (String, Verdict) {
+    pub(super) fn name(&self) -> &str {
+        &self.check.name
+    }
+
+    /// The property and its verdict. `unfinished_for` is the time since the heal, if a client has
+    /// not finished.
+    pub(super) fn conclude(
+        &self,
+        measures: &VecMap<String, f64>,
+        unfinished_for: Option<Duration>,
+    ) -> (String, Verdict) {
         let verdict = match &self.verdict {
             Some(verdict) => verdict.clone(),
             // A bound always has options, so this is an invariant. The kernel has checked it.
             None if self.check.options.is_null() => Verdict::Pass,
-            None => judge_bound(&self.check, measures),
+            None => judge_bound(&self.check, measures, unfinished_for),
         };
         (self.check.name.clone(), verdict)
     }
@@ -178,12 +189,24 @@ fn judge_on(world: &World, history: &ClientHistory, results: Vec<&mut CheckResul
     }
 }
 
-fn judge_bound(named: &Named, measures: &VecMap<String, f64>) -> Verdict {
+fn judge_bound(
+    named: &Named,
+    measures: &VecMap<String, f64>,
+    unfinished_for: Option<Duration>,
+) -> Verdict {
     let band = match Band::deserialize(&named.options) {
         Ok(band) => band,
         // Validation rejects such a scenario.
         Err(error) => return Verdict::Unknown(error.to_string()),
     };
+    if let (Some(time), Band::AtMost(most) | Band::Between((_, most))) = (unfinished_for, band)
+        && named.name == CLIENTS_FINISHED_TIME
+        && time.as_nanos() as f64 > most.0
+    {
+        let most = format_measure(&named.name, most.0);
+        let message = format!("the clients must finish within {most} of the heal, but never did");
+        return Verdict::Fail(message, Subject::default());
+    }
     let Some(number) = measures.get(&named.name) else {
         return Verdict::Unknown(format!("this run did not measure `{}`", named.name));
     };

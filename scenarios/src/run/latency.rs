@@ -51,7 +51,7 @@ impl Demand {
         let mut demand = Demand { timings, backlog_max: timeouts.collect(), unsent: 0 };
         for unsent in kernel.unsent_operations() {
             let (client, due, ended) = (unsent.client, unsent.due, unsent.until);
-            let timing = Timing { client, due, sent: ended, ended, ending: Ending::Unanswered };
+            let timing = Timing { client, due, sent: ended, ended, ending: Ending::Unsent };
             if includes(&timing) && demand.is_overdue(&timing) {
                 demand.timings.push(timing);
                 demand.unsent += 1;
@@ -131,16 +131,18 @@ impl Demand {
         ))
     }
 
-    /// Describes a run in which fewer than a tenth of the sent operations succeeded.
+    /// Describes a run in which fewer than a tenth of the workloads' operations succeeded.
     pub(super) fn describe_few_successes(&self) -> Option<String> {
-        let count = |ending| self.sent().iter().filter(|timing| timing.ending == ending).count();
-        let ok = count(Ending::Succeeded);
-        let (refused, unanswered) = (count(Ending::Refused), count(Ending::Unanswered));
-        let ended = ok + refused + unanswered;
-        (ended >= 10 && ok * 10 < ended).then(|| {
+        let of_clients = self.timings.iter().filter(|timing| !timing.client.is_operator());
+        let count = |ending| of_clients.clone().filter(|timing| timing.ending == ending).count();
+        let (ok, refused) = (count(Ending::Succeeded), count(Ending::Refused));
+        let (unanswered, unsent) = (count(Ending::Unanswered), self.unsent);
+        let all = ok + refused + unanswered + unsent;
+        (ok * 10 < all).then(|| {
             format!(
-                "only {ok} of {ended} operations succeeded ({refused} refused, {unanswered} \
-                 unanswered), so the checks saw little"
+                "only {ok} of {} succeeded ({refused} refused, {unanswered} unanswered, {unsent} \
+                 never sent), so the checks saw little",
+                count_of(all as u64, "operation")
             )
         })
     }

@@ -53,10 +53,11 @@ impl Driver<'_> {
     /// Looks at the clients after their deadline. Reports one that is stuck, or extends the run for
     /// another look.
     pub(super) fn look_at_clients(&mut self) -> Result<(), RunEnd> {
-        let (Some(client), Some(bound)) = (self.world.unfinished_client(), self.liveness_bound)
-        else {
-            return Ok(());
-        };
+        if self.world.last_round.is_none() {
+            self.suspicion = None;
+        }
+        let Some(client) = self.world.unfinished_client() else { return Ok(()) };
+        let bound = self.liveness_bound;
         self.were_clients_late = true;
 
         // One lost message costs a client its attempt timeout.
@@ -69,6 +70,7 @@ impl Driver<'_> {
             let message = format!("{after} after the heal, {}", client.description);
             return self.violated(CLIENTS_FINISHED, message);
         }
+        self.suspicion.get_or_insert(client.description);
         let next = now.saturating_add(bound / LOOKS_PER_BOUND).min(stuck_at);
         self.end_at = self.end_at.max(next);
         self.remind(next, Reminder::Clients);
@@ -81,11 +83,8 @@ impl Driver<'_> {
 
     /// Warns if the clients have finished, but only after their deadline.
     pub(super) fn warn_of_slow_recovery(&mut self) {
-        let (Some(took), Some(bound)) = (self.clients_finished_after(), self.liveness_bound) else {
-            return;
-        };
-        if self.were_clients_late {
-            let (took, bound) = (approximate(took), approximate(bound));
+        if let Some(took) = self.clients_finished_after().filter(|_| self.were_clients_late) {
+            let (took, bound) = (approximate(took), approximate(self.liveness_bound));
             let message =
                 format!("the clients finished {took} after the heal; the protocol expects {bound}");
             self.warnings.insert(Warning::SlowRecovery, message);
@@ -103,28 +102,39 @@ impl Driver<'_> {
     /// repeats the final operations.
     pub(super) fn check_until_converged(&mut self) -> Result<Vec<CheckResult>, RunEnd> {
         let mut results = check_history(self.world, self.scenario);
-        let expected = self.world.convergence;
         let is_slow = |results: &[CheckResult]| {
             let mut failed = results.iter().filter(|result| result.has_failed()).peekable();
             failed.peek().is_some() && failed.all(|result| result.is_eventual)
         };
-        if expected.is_zero() || !is_slow(&results) || self.clients_finished_after().is_none() {
+        if !is_slow(&results) || self.clients_finished_after().is_none() {
             return Ok(results);
         }
 
-        let longest = expected.max(network_bound(self.world)).saturating_mul(PATIENCE);
+        // Many protocols state no time to converge, although they need some.
+        let expected = self.world.convergence;
+        let bound = if expected.is_zero() { self.liveness_bound } else { expected };
+        let longest = bound.max(network_bound(self.world)).saturating_mul(PATIENCE);
         let mut waited = expected;
-        while waited < longest && is_slow(&results) && self.world.clients_finished() {
+        while waited < longest && is_slow(&results) {
+            let failed = results.iter().find(|result| result.has_failed());
+            self.suspicion = failed.map(|result| {
+                let waited = approximate(waited);
+                format!("the final reads violated `{}` {waited} after the heal", result.name())
+            });
             let elapsed = self.world.now() - self.heal_time();
             waited = waited.saturating_mul(2).min(longest).max(elapsed);
             self.repeat_final_operations(waited - elapsed)?;
+            // An incomplete round cannot clear the hosts, so the previous one decides.
+            if !self.world.clients_finished() {
+                return Ok(results);
+            }
             results = check_history(self.world, self.scenario);
         }
         if !results.iter().any(CheckResult::has_failed) {
             let (waited, expected) = (approximate(waited), approximate(expected));
             let message = format!(
-                "the hosts had converged {waited} after the heal, but not after the {expected} \
-                 that the protocol expects"
+                "the final reads were correct only {waited} after the heal; the protocol expects \
+                 {expected}"
             );
             self.warnings.insert(Warning::SlowConvergence, message);
         }
@@ -133,9 +143,11 @@ impl Driver<'_> {
 
     fn repeat_final_operations(&mut self, wait: Duration) -> Result<(), RunEnd> {
         self.world.repeat_final_operations(wait);
-        let usual = self.liveness_bound.unwrap_or_default().saturating_sub(self.world.convergence);
+        let usual = self.liveness_bound.saturating_sub(self.world.convergence);
         let deadline = self.world.now().saturating_add(wait).saturating_add(usual);
-        self.remind(deadline, Reminder::Clients);
+        if self.checks_liveness {
+            self.remind(deadline, Reminder::Clients);
+        }
         self.extend(deadline)
     }
 }

@@ -91,3 +91,9 @@ fn a_counter_keeps_its_additions_after_many_failed_writes() {
         passing("crdt/quickstart", json!({ "faults": faults }), seed);
     }
 }
+
+/// One acknowledgement confirms both a hint and a row of the same key.
+#[test]
+fn a_row_that_was_handed_off_is_not_lost() {
+    passing("cassandra/join-and-leave", json!({}), 179);
+}

@@ -97,3 +97,48 @@ fn a_run_with_few_successes_gets_a_warning() {
     assert!(record.warnings[&Warning::FewSuccesses].starts_with("only "), "{:?}", record.warnings);
     assert!(passing("hat/quickstart", json!({}), 0).warnings.is_empty());
 }
+
+#[test]
+fn a_protocol_without_a_convergence_bound_gets_time_to_converge() {
+    let settings = |protocol: &str| {
+        json!({ "protocol": protocol, "params": {}, "faults": [], "sometimes": {},
+            "workloads[0].kv": { "mix": { "append": 0, "compare_and_set": 0 } },
+            "checks": ["eventual-convergence"], "end": { "heal_at": "2s", "settle": "5s" } })
+    };
+    for seed in 0..20 {
+        passing("kv/quickstart", settings("last-writer-wins"), seed);
+        // A final read may overlap another client's last write. That is not slow convergence.
+        assert!(passing("kv/quickstart", settings("kv"), seed).warnings.is_empty());
+    }
+}
+
+#[test]
+fn a_loss_is_reported_beyond_the_contract_and_named_at_a_limit() {
+    let wipe = json!({ "at": "5s", "select": "all", "for": "1s", "lose": "everything" });
+    let mut settings =
+        json!({ "contract": "beyond", "faults": [{ "crash": wipe }], "checks": ["all-counted"] });
+    let record = try_run("crdt/quickstart", settings.clone(), 0).expect("a scenario").record;
+    assert!(record.violates("all-counted"), "{:?}", record.message);
+
+    settings["limits.events"] = json!(record.events - 100);
+    let record = try_run("crdt/quickstart", settings, 0).expect("a scenario").record;
+    let message = record.message.expect("a limit");
+    assert!(message.contains("because the final reads violated `all-counted`"), "{message}");
+}
+
+#[test]
+fn clients_that_never_finish_miss_a_bound_even_beyond_the_contract() {
+    let record = run(json!({ "workloads": [{ "adds": { "clients": 2 } }],
+        "params": { "mute": true, "unpromised": ["clients-finished"] },
+        "faults": [{ "crash": { "at": "1s", "select": "n2" } }],
+        "checks": [{ "clients_finished_ns": { "at_most": "1s" } }] }));
+    assert!(record.violates("clients_finished_ns"), "{:?}", record.message);
+}
+
+#[test]
+fn a_run_waits_for_a_late_milestone_only_until_it_is_reached() {
+    let check = json!({ "name": "seasoned", "within": "24h", "after": "start" });
+    let record = run(json!({ "params": { "seasoned": 1000 }, "checks": [{ "milestone": check }] }));
+    assert_eq!(record.verdict, Verdict::Pass);
+    assert!((5 * SECOND..7 * SECOND).contains(&record.virtual_time_ns), "{record:?}");
+}

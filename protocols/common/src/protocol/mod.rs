@@ -211,7 +211,8 @@ pub trait Protocol:
     /// final operations, which should then reflect all acknowledged updates. Zero by default.
     ///
     /// An estimate is enough. Hosts that need longer cause a warning. They violate a check only if
-    /// they have not converged after ten times this bound.
+    /// they have not converged after ten times this bound, or ten times the
+    /// [`Protocol::liveness_bound`] if this bound is zero.
     fn convergence_bound(params: &Self::Params, hosts: usize) -> Duration {
         let _ = (params, hosts);
         Duration::ZERO

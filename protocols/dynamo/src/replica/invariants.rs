@@ -87,14 +87,14 @@ impl<S: RingStore> Obligations<S> {
             RingMessage::HandoffAck { digests, .. } => {
                 // A confirmation of an older version of a row does not cover later writes.
                 let is_confirmed = |key: &Text| {
-                    let Some((_, confirmed)) = digests.iter().find(|(other, _)| other == key)
-                    else {
-                        return false;
-                    };
                     let row = storage.rows.entries().get(key);
                     let hint =
                         storage.hints.entries().get(&HintKey { home: from, key: key.clone() });
-                    row.into_iter().chain(hint).any(|held| digest(held) == *confirmed)
+                    // A message lists a key twice if it confirms both a hint and a row.
+                    let mut confirmed = digests.iter().filter(|(other, _)| other == key);
+                    confirmed.any(|(_, confirmed)| {
+                        row.into_iter().chain(hint).any(|held| digest(held) == *confirmed)
+                    })
                 };
                 self.may_have_deleted = true;
                 self.unacknowledged.retain(|_, write| !is_confirmed(&write.key));

@@ -8,7 +8,7 @@ use seedbed_checkers::{
     Budget, History, HistoryError, KvOp as MapOp, KvRet as MapRet, OperationId, Process, Value,
     Verdict, VersionedKvOp as VersionedOp, VersionedKvRet as VersionedRet,
 };
-use seedbed_sim::{HistoryEvent, InvariantError, OpId, ensure};
+use seedbed_sim::{HistoryEvent, InvariantError, OpId, SimTime, ensure};
 
 use super::{Kv, KvOp, KvRet, Text};
 use crate::protocol::history::{has_observation, process_of};
@@ -81,7 +81,12 @@ fn compound_keys<'a>(ops: impl Iterator<Item = &'a KvOp>) -> BTreeSet<&'a Text> 
 /// The final reads agree. On keys with only `get` and `put`, they must also return a written value.
 fn converged(records: &[HistoryRecord<Kv>], mut keys: KeyUsage) -> Verdict {
     let agreement = CheckKind::<Kv>::from_calls(EVENTUAL_CONVERGENCE, "", |calls| {
-        let mut final_reads = calls.iter().filter(|call| call.is_final && call.ret().is_some());
+        // One client may begin its final reads while another still waits for its last write.
+        let writes = calls.iter().filter(|call| !call.op.is_read() && call.ret().is_some());
+        let quiet = writes.map(|write| write.ended).max().unwrap_or(SimTime::ZERO);
+        let mut final_reads = calls
+            .iter()
+            .filter(|call| call.is_final && call.ret().is_some() && call.invoked >= quiet);
         let Some(first) = final_reads.next() else { return Ok(()) };
         for call in final_reads {
             ensure(call.ret() == first.ret(), || {
@@ -113,7 +118,9 @@ fn judge_level(level: Level, records: &[HistoryRecord<Kv>], keys: &KeyUsage) -> 
             judge::consistent_kv(level, &history, Budget::default())
         }
         Level::EventualConvergence => {
-            let quiet = records.iter().find(|record| record.last);
+            // The quiet period begins with the first final read after all other operations.
+            let busy = records.iter().rposition(|record| !record.last).unwrap_or(0);
+            let quiet = records[busy..].iter().find(|record| record.last);
             judge::converged_kv(&all(), quiet.map_or(u64::MAX, |record| record.time.nanos()))
         }
         _ => judge::linearizable_kv(&all(), Budget::default()),
