@@ -32,6 +32,8 @@ enum Command {
     Pictures(pictures::PicturesArgs),
     /// Shrinks one failure of each planted bug, and writes docs/reference/gallery.md.
     Gallery(bugs::gallery::GalleryArgs),
+    /// Shrinks one failure of each planted bug, and checks that the result passes without the bug.
+    Shrinking(bugs::shrinking::ShrinkingArgs),
     /// Measures how many seeds find each planted bug, and writes docs/reference/NAME-bugs.md.
     PlantedBugs(bugs::planted::PlantedBugsArgs),
     /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
@@ -54,6 +56,7 @@ fn main() -> Result<()> {
         Command::Digests(args) => args.run(),
         Command::Pictures(args) => args.run(),
         Command::Gallery(args) => args.run(),
+        Command::Shrinking(args) => args.run(),
         Command::PlantedBugs(args) => args.run(),
         Command::BugTable(args) => args.run(),
         Command::Strategies(args) => args.run(),

@@ -114,6 +114,9 @@ pub struct Scenario {
     /// Numbers to measure in each run. A sweep checks their bounds, if any.
     #[serde(default, skip_serializing_if = "is_default")]
     pub measures: Vec<Measure>,
+    /// The seed that `run`, `explain` and `export` use without `--seed`. `shrink` writes this
+    /// field. `sweep` ignores it.
+    pub seed: Option<u64>,
     /// How many seeds `sweep` runs by default.
     #[serde(default = "default_seeds")]
     #[schemars(range(min = 1))]

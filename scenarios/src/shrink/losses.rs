@@ -7,7 +7,8 @@ use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
 use super::Case;
-use super::reductions::fault_entries;
+use super::edit::items;
+use super::noise::without_settings;
 use super::trials::Trials;
 use crate::run::TraceLine;
 
@@ -18,8 +19,8 @@ const LOST_MAX: usize = 2000;
 pub(super) fn named(case: &Case, trials: &Trials<'_>) -> Option<Case> {
     let is_loss = |fault: &Value| fault.get("loss").is_some();
     let loses = case.scenario["network"].get("loss").is_some()
-        || fault_entries(&case.scenario).iter().any(is_loss);
-    if !loses {
+        || items(&case.scenario, "/faults").iter().any(is_loss);
+    if !loses || !case.control.meets_expectations {
         return None;
     }
     let output = trials.traced(case)?;
@@ -27,20 +28,17 @@ pub(super) fn named(case: &Case, trials: &Trials<'_>) -> Option<Case> {
     if lost.is_empty() || lost.len() > LOST_MAX {
         return None;
     }
-    let mut scenario = case.scenario.clone();
-    if let Some(network) = scenario["network"].as_object_mut() {
-        network.remove("loss");
-    }
+    let mut scenario = without_settings(&case.scenario, &["loss", "correlation"]);
     let mut faults: Vec<Value> =
-        fault_entries(&case.scenario).iter().filter(|fault| !is_loss(fault)).cloned().collect();
+        items(&case.scenario, "/faults").iter().filter(|fault| !is_loss(fault)).cloned().collect();
     faults.extend(lost);
     scenario["faults"] = json!(faults);
-    trials.first(vec![scenario], &[case.seed])
+    trials.first(case, &[scenario], &[case.seed])
 }
 
 /// The number of `message` faults.
 pub(super) fn count(scenario: &Value) -> usize {
-    fault_entries(scenario).iter().filter(|fault| fault.get("message").is_some()).count()
+    items(scenario, "/faults").iter().filter(|fault| fault.get("message").is_some()).count()
 }
 
 /// A fault for each message that was lost.

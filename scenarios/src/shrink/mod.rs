@@ -1,12 +1,25 @@
 //! Shrinks a failing scenario to a small one that fails the same way.
 //!
-//! Shrinking removes or simplifies one part at a time, and keeps the change if the same property is
-//! still violated. This is delta debugging (Zeller and Hildebrandt, IEEE TSE 2002).
+//! Shrinking removes or simplifies one part at a time, and keeps the change if the run still fails
+//! the same way. This is delta debugging (Zeller and Hildebrandt, IEEE TSE 2002).
+//!
+//! The same violation can have another cause: a correct protocol also gets stuck if its hosts never
+//! restart. Three rules keep the cause, and none of them knows the protocol or its bug:
+//!
+//! 1. A reduction never makes the scenario harsher, and never changes an option.
+//! 2. A candidate fails with the same message, apart from numbers, and with no more events.
+//! 3. Without its faults, a candidate does no worse than the current scenario.
 //!
 //! ```text
-//! reductions.rs  removes or simplifies faults, clients, hosts and settings
-//! values.rs      simplifies numbers and times
+//! reductions.rs  lists the reductions, which are in the next six files
+//! faults.rs      removes and narrows faults
+//! noise.rs       removes loss, drift and similar settings
 //! losses.rs      replaces random loss by explicit faults
+//! script.rs      shortens the script
+//! hosts.rs       removes hosts
+//! values.rs      lowers the load, and heals earlier
+//! edit.rs        edits scenarios as JSON
+//! control.rs     describes the run without faults
 //! loader.rs      loads and runs scenarios from JSON values
 //! trials.rs      runs candidates in parallel
 //! ```
@@ -14,21 +27,31 @@
 //! Runs are cheap, so a candidate that passes with the current seed is also tried with other seeds.
 //! The result is a scenario and the lowest failing seed that was found.
 
+mod control;
+mod edit;
+mod faults;
+mod hosts;
 mod loader;
 mod losses;
+mod noise;
 mod reductions;
+mod script;
 mod trials;
 mod values;
+
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 
 pub use loader::{RegistryRunner, ScenarioLoader};
 
+use self::control::Control;
 use self::reductions::REDUCTIONS;
 use self::trials::Trials;
 use crate::failure::Failure;
+use crate::format::Scenario;
 use crate::reference::pretty;
-use crate::run::{Decision, RunRecord};
+use crate::run::{CLIENTS_FINISHED, Decision, RunRecord};
 
 /// The number of extra seeds per candidate, in each successive pass.
 const SEEDS: [u64; 3] = [0, 12, 100];
@@ -37,10 +60,14 @@ const NAMED_MAX: usize = 12;
 /// The search for the lowest failing seed tries this many seeds.
 const LOWEST_MAX: u64 = 500;
 
+/// The fields that do not affect a run.
+const SWEEP_FIELDS: [&str; 8] =
+    ["$schema", "$comment", "about", "sometimes", "unreachable", "seed", "seeds", "extends"];
+
 /// The order of fields in a written scenario.
 const ORDER: &str = "$schema format_version extends name about protocol params nodes spare zones \
                      hosts network boot_spread contract inputs workloads script faults end checks \
-                     sometimes unreachable measures limits swarm reseeds seeds expect";
+                     sometimes unreachable measures limits swarm reseeds seed seeds expect";
 
 /// The budget for shrinking.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +92,13 @@ pub struct Case {
     /// When the property was violated, in nanoseconds.
     pub violated_ns: u64,
     /// The random faults of the run.
-    pub(crate) decisions: Vec<Decision>,
+    decisions: Vec<Decision>,
+    /// The scenario, as the runner has read it.
+    parsed: Arc<Scenario>,
+    /// How many hosts may be down at once, if the protocol says so.
+    crashes_tolerated: Option<usize>,
+    /// The result of the scenario without its faults.
+    control: Control,
 }
 
 /// The size of a failing scenario and its run.
@@ -91,19 +124,29 @@ impl Case {
     pub fn extent(&self) -> Extent {
         let record = &self.record;
         let counts = record.operations;
-        let hosts = match &self.scenario["nodes"] {
-            Value::Array(names) => names.len() as u64,
-            Value::Object(roles) => roles.values().filter_map(Value::as_u64).sum(),
-            number => number.as_u64().unwrap_or_default(),
-        };
         Extent {
             events: record.events,
             virtual_time_ns: self.violated_ns,
-            hosts,
+            hosts: self.parsed.nodes.count(),
             faults: record.faults.values().sum(),
             operations: counts.ok + counts.fail + counts.info,
             lines: text_of(&self.scenario).lines().count(),
         }
+    }
+
+    fn expectations(&self) -> Vec<String> {
+        control::expectations(&self.scenario, &self.parsed)
+    }
+
+    /// Whether a step of the script has failed.
+    fn fails_in_script(&self) -> bool {
+        script::assertions(&self.scenario).iter().any(|property| self.record.violates(property))
+    }
+
+    /// Whether the violated property must hold in every scenario, as an invariant does.
+    fn is_safety_failure(&self) -> bool {
+        let is_expected = self.expectations().iter().any(|name| self.record.violates(name));
+        !is_expected && !self.record.violates(CLIENTS_FINISHED)
     }
 }
 
@@ -131,18 +174,20 @@ pub fn shrink(
     options: ShrinkOptions,
     watch: &mut dyn FnMut(&Case),
 ) -> Option<ShrinkOutcome> {
-    let trials = Trials::new(loader, failure, options);
     let own = single_protocol(&failure.scenario, &failure.protocol);
-    let before = trials.beginning(&own, failure.seed)?;
+    let (trials, before) = Trials::start(loader, failure, &own, options)?;
     let bare = || {
-        trials.first(vec![strip_sweep_fields(&before.scenario, &failure.property)], &[before.seed])
+        let bare = strip_sweep_fields(&own, &failure.property);
+        // A bound in `checks` may need one of the `measures`.
+        let candidates = [edit::without(&bare, &["/measures".to_owned()]), bare];
+        trials.first(&before, &candidates, &[before.seed])
     };
     let step = from.and_then(|(scenario, seed)| trials.beginning(&scenario, seed));
     let case = step.or_else(bare).unwrap_or_else(|| before.clone());
     let mut shrinker = Shrinker { trials, case, watch };
     shrinker.work();
     let Shrinker { trials, case, .. } = shrinker;
-    let after = Case { scenario: titled(&case, failure), ..case };
+    let after = titled(&case);
     Some(ShrinkOutcome { before, after, runs: trials.runs(), is_done: !trials.is_over() })
 }
 
@@ -161,8 +206,11 @@ impl Shrinker<'_> {
                 self.make_losses_explicit();
             }
         }
+        // A lower seed must not make the run longer.
+        self.trials.events_max = self.case.record.events;
         let lower: Vec<u64> = (0..self.case.seed.min(LOWEST_MAX)).collect();
-        if let Some(case) = self.trials.first(vec![self.case.scenario.clone()], &lower) {
+        let same = std::slice::from_ref(&self.case.scenario);
+        if let Some(case) = self.trials.first(&self.case, same, &lower) {
             self.accept(case);
         }
     }
@@ -170,7 +218,8 @@ impl Shrinker<'_> {
     /// Replaces random loss by explicit faults, if only a few are needed.
     fn make_losses_explicit(&mut self) {
         let Some(mut case) = losses::named(&self.case, &self.trials) else { return };
-        while let Some(fewer) = self.trials.first(reductions::fewer_faults(&case), &[case.seed]) {
+        while let Some(fewer) = self.trials.first(&case, &faults::fewer_faults(&case), &[case.seed])
+        {
             case = fewer;
         }
         if losses::count(&case.scenario) <= NAMED_MAX {
@@ -187,7 +236,8 @@ impl Shrinker<'_> {
             loop {
                 let others = (0..more_seeds).filter(|seed| *seed != self.case.seed);
                 let seeds: Vec<u64> = std::iter::once(self.case.seed).chain(others).collect();
-                let Some(case) = self.trials.first(reduction(&self.case), &seeds) else { break };
+                let candidates = reduction.propose(&self.case);
+                let Some(case) = self.trials.first(&self.case, &candidates, &seeds) else { break };
                 self.accept(case);
                 has_helped = true;
             }
@@ -196,7 +246,7 @@ impl Shrinker<'_> {
     }
 
     fn accept(&mut self, case: Case) {
-        (self.watch)(&case);
+        (self.watch)(&titled(&case));
         self.case = case;
     }
 }
@@ -219,25 +269,26 @@ fn single_protocol(scenario: &Value, protocol: &str) -> Value {
 fn strip_sweep_fields(scenario: &Value, property: &str) -> Value {
     let mut bare = scenario.clone();
     if let Some(fields) = bare.as_object_mut() {
-        for name in ["$schema", "about", "sometimes", "unreachable", "measures", "seeds", "extends"]
-        {
+        for name in SWEEP_FIELDS {
             fields.remove(name);
         }
     }
+    edit::remove_empty_fields(&mut bare);
     bare["expect"] = json!({ "violation": { "property": property, "within_seeds": 1 } });
     bare
 }
 
-/// Sets `name`, `about` and `expect` of the shrunk scenario.
-fn titled(case: &Case, failure: &Failure) -> Value {
+/// Sets `name`, `about`, `seed` and `expect` of the shrunk scenario.
+fn titled(case: &Case) -> Case {
     let mut scenario = case.scenario.clone();
     let message = case.record.message.as_deref().unwrap_or_default();
     let sentence = message.lines().next().unwrap_or_default();
     let name = scenario["name"].as_str().unwrap_or("failure").to_owned();
     scenario["name"] = json!(format!("{}-shrunk", name.trim_end_matches("-shrunk")));
     scenario["about"] = json!(format!("With seed {}: {sentence}.", case.seed));
+    scenario["seed"] = json!(case.seed);
     let within = case.seed.saturating_add(1);
-    let property = &failure.property;
+    let property = &case.record.property;
     // Beyond the contract, only `expect` turns the check of the property on.
     if within <= LOWEST_MAX || scenario["contract"] == "beyond" {
         scenario["expect"] =
@@ -245,7 +296,7 @@ fn titled(case: &Case, failure: &Failure) -> Value {
     } else if let Some(fields) = scenario.as_object_mut() {
         fields.remove("expect");
     }
-    scenario
+    Case { scenario, ..case.clone() }
 }
 
 /// Formats a scenario file, with its fields in the conventional order.

@@ -1,19 +1,28 @@
 //! Runs shrinking candidates in parallel.
 #![expect(clippy::disallowed_types, reason = "shrinking has a real-time limit")]
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use seedbed_sim::VecSet;
+use seedbed_sim::{VecMap, VecSet};
 use serde_json::Value;
 
-use super::reductions::with_faults;
-use super::{Case, ScenarioLoader, ShrinkOptions};
+use super::control::{Control, expectations, without_faults};
+use super::{Case, ScenarioLoader, ShrinkOptions, hosts};
 use crate::canonical;
-use crate::failure::Failure;
-use crate::run::{CLIENTS_FINISHED, RunOptions, RunOutput, TraceLevel, Verdict};
+use crate::failure::{Failure, signature};
+use crate::run::{CLIENTS_FINISHED, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict};
 use crate::threads::parallel_for;
+use crate::unit::Unit;
+
+/// The number of further seeds with which a control run may meet the expectations.
+const CONTROL_SEEDS: u64 = 8;
+/// A control run goes on after violations, so it needs a limit. It may have this many events more
+/// than the original failure.
+const CONTROL_EVENTS: u64 = 1_000_000;
+/// The event limit also counts the steps of a script, so a trial gets this many events more.
+const SCRIPT_STEPS: u64 = 1_000;
 
 /// Runs candidates and checks whether they fail the same way.
 pub(super) struct Trials<'a> {
@@ -24,26 +33,46 @@ pub(super) struct Trials<'a> {
     runs: AtomicU64,
     /// The hash and seed of each candidate that has passed or was already accepted.
     known: Mutex<VecSet<(u64, u64)>>,
-    /// Whether the failure is a liveness violation that disappears without faults.
-    needs_faults: bool,
+    /// The results of control runs, by hash and seed.
+    controls: Mutex<VecMap<(u64, u64), Control>>,
+    /// The [`signature`] of the original failure.
+    signature: String,
+    /// The most events that a candidate may have.
+    pub(super) events_max: u64,
 }
 
 /// A scenario and a seed.
 type Trial<'a> = (&'a Value, u64);
 
 impl<'a> Trials<'a> {
-    pub(super) fn new(
+    /// Repeats the original failure. Returns `None` if it no longer violates its property.
+    pub(super) fn start(
         loader: &'a dyn ScenarioLoader,
         failure: &'a Failure,
+        scenario: &Value,
         options: ShrinkOptions,
-    ) -> Trials<'a> {
-        let (begun, runs, known) = (Instant::now(), AtomicU64::new(0), Mutex::default());
-        let mut trials =
-            Trials { loader, failure, options, begun, runs, known, needs_faults: false };
-        let own = (&failure.scenario, failure.seed);
-        trials.needs_faults =
-            failure.property == CLIENTS_FINISHED && trials.run_without_faults(own).is_none();
-        trials
+    ) -> Option<(Trials<'a>, Case)> {
+        let begun = Instant::now();
+        let unit = loader.prepare(scenario, &failure.protocol)?;
+        let output = loader.run(&unit, failure.seed, &RunOptions::default());
+        let record = &output.record;
+        if record.verdict != Verdict::Fail || record.property.as_ref() != Some(&failure.property) {
+            return None;
+        }
+        let trials = Trials {
+            loader,
+            failure,
+            options,
+            begun,
+            runs: AtomicU64::new(1),
+            known: Mutex::default(),
+            controls: Mutex::default(),
+            signature: signature_of(record),
+            events_max: record.events,
+        };
+        let case = trials.case((scenario, failure.seed), &unit, output);
+        trials.mark_tried((canonical::hash_value(scenario), failure.seed));
+        Some((trials, case))
     }
 
     pub(super) fn runs(&self) -> u64 {
@@ -64,20 +93,20 @@ impl<'a> Trials<'a> {
         Some(case)
     }
 
-    /// Finds the first scenario that still fails. Tries all scenarios with the first seed before it
-    /// tries other seeds.
-    pub(super) fn first(&self, scenarios: Vec<Value>, seeds: &[u64]) -> Option<Case> {
+    /// Finds the first scenario that still fails like `current`. Tries all scenarios with the first
+    /// seed before it tries other seeds.
+    pub(super) fn first(&self, current: &Case, scenarios: &[Value], seeds: &[u64]) -> Option<Case> {
         let (own, others) = seeds.split_first()?;
         let tasks: Vec<Trial<'_>> = scenarios.iter().map(|scenario| (scenario, *own)).collect();
         let with_others = || {
             let task = |scenario| others.iter().map(move |seed| (scenario, *seed));
-            self.first_of(&scenarios.iter().flat_map(task).collect::<Vec<Trial<'_>>>())
+            self.first_of(current, &scenarios.iter().flat_map(task).collect::<Vec<Trial<'_>>>())
         };
-        self.first_of(&tasks).or_else(with_others)
+        self.first_of(current, &tasks).or_else(with_others)
     }
 
     /// The first failing trial in list order, so the result does not depend on the thread count.
-    fn first_of(&self, tasks: &[Trial<'_>]) -> Option<Case> {
+    fn first_of(&self, current: &Case, tasks: &[Trial<'_>]) -> Option<Case> {
         let best: Mutex<Option<(usize, Case)>> = Mutex::new(None);
         let is_late = |index: usize| {
             let best = best.lock().expect("the lock is not poisoned");
@@ -87,7 +116,7 @@ impl<'a> Trials<'a> {
             if self.is_over() || is_late(index) {
                 return false;
             }
-            if let Some(case) = self.fails(tasks[index]) {
+            if let Some(case) = self.fails(tasks[index]).filter(|case| keeps_cause(case, current)) {
                 let mut best = best.lock().expect("the lock is not poisoned");
                 if best.as_ref().is_none_or(|(found, _)| index < *found) {
                     *best = Some((index, case));
@@ -106,37 +135,74 @@ impl<'a> Trials<'a> {
         self.known.lock().expect("the lock is not poisoned").insert(run);
     }
 
-    fn fails(&self, task @ (scenario, seed): Trial<'_>) -> Option<Case> {
+    fn fails(&self, trial @ (scenario, seed): Trial<'_>) -> Option<Case> {
         let run = (canonical::hash_value(scenario), seed);
         if self.known.lock().expect("the lock is not poisoned").contains(&run) {
             return None;
         }
-        let mut case = self.run_trial(task);
-        // If clients now hang even without faults, the candidate shows a different failure.
-        if self.needs_faults && case.is_some() && self.run_without_faults(task).is_some() {
-            case = None;
-        }
+        let case = self.run_trial(trial);
         if case.is_none() {
             self.mark_tried(run);
         }
         case
     }
 
-    fn run_without_faults(&self, (scenario, seed): Trial<'_>) -> Option<Case> {
-        self.run_trial((&with_faults(scenario, Vec::new()), seed))
+    fn run_trial(&self, trial @ (scenario, seed): Trial<'_>) -> Option<Case> {
+        let unit = self.loader.prepare(scenario, &self.failure.protocol)?;
+        // A longer run would be discarded, so stop it early.
+        let limited = with_event_limit(&unit, self.events_max + SCRIPT_STEPS);
+        let output = self.run(&limited, seed, &RunOptions::default());
+        let record = &output.record;
+        let is_same = record.verdict == Verdict::Fail && signature_of(record) == self.signature;
+        (is_same && record.events <= self.events_max).then(|| self.case(trial, &unit, output))
     }
 
-    fn run_trial(&self, (scenario, seed): Trial<'_>) -> Option<Case> {
-        let unit = self.loader.prepare(scenario, &self.failure.protocol)?;
+    fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
         self.runs.fetch_add(1, Ordering::Relaxed);
-        let output = self.loader.run(&unit, seed, &RunOptions::default());
-        self.is_the_same(&output).then(|| Case {
+        self.loader.run(unit, seed, options)
+    }
+
+    fn case(&self, trial @ (scenario, seed): Trial<'_>, unit: &Unit, output: RunOutput) -> Case {
+        Case {
             scenario: scenario.clone(),
             seed,
             violated_ns: output.violation.as_ref().map_or(0, |at| at.time_ns),
             record: output.record,
             decisions: output.decisions,
-        })
+            parsed: Arc::clone(&unit.scenario),
+            crashes_tolerated: self.loader.crashes_tolerated(unit),
+            control: self.control(trial, &expectations(scenario, &unit.scenario)),
+        }
+    }
+
+    /// The result of a trial without its faults. Candidates that differ only in faults share it.
+    fn control(&self, (scenario, seed): Trial<'_>, expectations: &[String]) -> Control {
+        let calm = without_faults(scenario);
+        let hash = canonical::hash_value(&calm);
+        let controls = || self.controls.lock().expect("the lock is not poisoned");
+        if let Some(control) = controls().get(&(hash, seed)) {
+            return *control;
+        }
+        let unit = self.loader.prepare(&calm, &self.failure.protocol);
+        let unit = unit.map(|unit| with_event_limit(&unit, self.events_max + CONTROL_EVENTS));
+        let options = RunOptions { keep_going: true, ..RunOptions::default() };
+        let run = |seed| Some(self.run(unit.as_ref()?, seed, &options).record);
+        // A run that is invalid or reaches a limit shows nothing.
+        let holds = |record: &Option<RunRecord>, property: &str| {
+            record.as_ref().is_some_and(|record| {
+                !record.violates(property) && record.property.as_deref() != Some("limits")
+            })
+        };
+        let meets = |record: &_| expectations.iter().all(|property| holds(record, property));
+        let record = run(seed);
+        let control = Control {
+            hash,
+            violates: !holds(&record, &self.failure.property),
+            is_live: holds(&record, CLIENTS_FINISHED),
+            meets_expectations: meets(&record) || (0..CONTROL_SEEDS).any(|seed| meets(&run(seed))),
+        };
+        controls().insert((hash, seed), control);
+        control
     }
 
     /// Runs a case with a full trace.
@@ -145,17 +211,31 @@ impl<'a> Trials<'a> {
         let unit = self.loader.prepare(&case.scenario, &self.failure.protocol)?;
         Some(self.loader.run(&unit, case.seed, &options))
     }
+}
 
-    /// Whether the same property is violated. Panic messages must also match, except for digits.
-    fn is_the_same(&self, output: &RunOutput) -> bool {
-        let record = &output.record;
-        let words = |message: &str| -> String {
-            message.chars().filter(|letter| !letter.is_ascii_digit()).collect()
-        };
-        let is_panic = self.failure.property == seedbed_sim::NODE_PANICKED;
-        record.verdict == Verdict::Fail
-            && record.property.as_ref() == Some(&self.failure.property)
-            && (!is_panic
-                || record.message.as_deref().map(words) == Some(words(&self.failure.message)))
+/// Whether nothing suggests that `candidate` fails for another reason than `current`.
+fn keeps_cause(candidate: &Case, current: &Case) -> bool {
+    let hosts = candidate.parsed.nodes.hosts();
+    let is_smaller = (hosts.len() as u64) < current.parsed.nodes.count();
+    let crashed = || hosts::crashed(candidate, &Vec::from_iter(&hosts));
+    let is_too_small =
+        is_smaller && candidate.crashes_tolerated.is_some_and(|tolerated| tolerated < crashed());
+    !is_too_small && !candidate.control.is_worse_than(current.control, current.is_safety_failure())
+}
+
+/// Two failures are the same if a sweep would put them in one group.
+fn signature_of(record: &RunRecord) -> String {
+    let property = record.property.as_deref().unwrap_or_default();
+    signature(property, record.message.as_deref().unwrap_or_default())
+}
+
+/// A copy of `unit` that stops after at most `events` events.
+fn with_event_limit(unit: &Unit, events: u64) -> Unit {
+    let mut unit = unit.clone();
+    // A search plans its schedule in longer simulations, which have the same limits.
+    if unit.scenario.search.is_empty() {
+        let limits = &mut Arc::make_mut(&mut unit.scenario).limits;
+        limits.events = limits.events.min(events);
     }
+    unit
 }

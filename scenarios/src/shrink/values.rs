@@ -1,12 +1,12 @@
-//! Simpler numbers and times.
+//! Lowers the load, and heals earlier.
 
 use serde_json::{Value, json};
 
+use super::Case;
+use super::edit::{entries, items, shorter_lists, time_of, with};
+use super::faults::is_setup;
 use crate::format::Nanos;
 
-/// Fields to minimize: the length of the run, the size of the cluster, and the load.
-const SMALL: [&str; 8] =
-    ["nodes", "heal_at", "settle", "clients", "rate", "keys", "times", "at_most"];
 /// Round counts and rates.
 const COUNTS: [u64; 14] = [1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 50, 100, 200, 500];
 /// Round times, in milliseconds.
@@ -15,106 +15,56 @@ const TIMES: [u64; 19] = [
     45_000, 60_000, 90_000, 120_000,
 ];
 
-/// Candidates with one number reduced, smallest first.
-pub(super) fn smaller(scenario: &Value) -> Vec<Value> {
-    let names = |name: &str| SMALL.contains(&name);
-    replaced(scenario, &names, &|value| match value {
-        Value::Number(number) => {
-            let number = number.as_u64().unwrap_or_default();
-            COUNTS.iter().filter(|count| **count < number).map(|count| json!(count)).collect()
-        }
-        Value::String(text) => match text.split_once('/') {
-            Some((number, unit)) => {
-                let number: f64 = number.parse().unwrap_or_default();
-                let less = COUNTS.iter().filter(|count| (**count as f64) < number);
-                less.map(|count| json!(format!("{count}/{unit}"))).collect()
-            }
-            None => {
-                let time = time_of(value).map_or(0, |time| time.0);
-                let less = TIMES.iter().map(|time| Nanos::from_millis(*time));
-                less.filter(|less| less.0 < time).map(|less| json!(less)).collect()
-            }
-        },
-        _ => Vec::new(),
-    })
+/// The round numbers below `limit`, smallest first.
+pub(super) fn counts_below(limit: f64) -> impl Iterator<Item = u64> {
+    COUNTS.into_iter().filter(move |count| (*count as f64) < limit)
 }
 
-/// Proposes candidates that each round one time or replace one time range by a constant. The
-/// coarsest rounding comes first.
-pub(super) fn rounded(scenario: &Value) -> Vec<Value> {
-    replaced(scenario, &|_| true, &|value| match value {
-        Value::String(_) => {
-            let Some(Nanos(time)) = time_of(value).filter(|time| time.0 > 0) else {
-                return Vec::new();
-            };
-            let digits = time.ilog10();
-            let rounder = (1..=digits.min(4)).map(|kept| {
-                let unit = 10_u64.pow(digits + 1 - kept);
-                json!(Nanos((time + unit / 2) / unit * unit))
-            });
-            let is_shorter =
-                |candidate: &Value| candidate.to_string().len() < value.to_string().len();
-            rounder.filter(is_shorter).collect()
-        }
-        // Replace a uniform distribution by a constant.
-        Value::Object(fields) if fields.len() == 1 && fields.contains_key("uniform") => {
-            [1, 5, 10, 50].map(|time| json!(Nanos::from_millis(time))).to_vec()
-        }
-        _ => Vec::new(),
-    })
+pub(super) fn fewer_workloads(case: &Case) -> Vec<Value> {
+    shorter_lists(&case.scenario, "/workloads", 0)
 }
 
-fn time_of(value: &Value) -> Option<Nanos> {
-    serde_json::from_value(value.clone()).ok()
-}
-
-/// Proposes new values for the fields that match `names`. Each candidate changes one value.
-fn replaced(
-    scenario: &Value,
-    names: &dyn Fn(&str) -> bool,
-    proposals: &dyn Fn(&Value) -> Vec<Value>,
-) -> Vec<Value> {
-    let mut places = Vec::new();
-    collect(scenario, String::new(), names, false, &mut places);
+/// Lowers `clients` or `rate` of one workload. Any other option may decide a guarantee, as
+/// `"by": "compare-and-set"` does. Fewer `keys` would add contention.
+pub(super) fn less_load(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
-    for place in places {
-        let Some(value) = scenario.pointer(&place) else { continue };
-        for proposal in proposals(value) {
-            let mut scenario = scenario.clone();
-            if let Some(value) = scenario.pointer_mut(&place) {
-                *value = proposal;
+    for (index, workload) in items(&case.scenario, "/workloads").iter().enumerate() {
+        for (name, options) in workload.as_object().into_iter().flatten() {
+            for field in ["clients", "rate"] {
+                let place = format!("/workloads/{index}/{name}/{field}");
+                let values = lower(&options[field]).into_iter();
+                proposed.extend(values.map(|value| with(&case.scenario, &place, value)));
             }
-            proposed.push(scenario);
         }
     }
     proposed
 }
 
-/// Collects JSON pointers to the fields that match `names`, and to their list items.
-pub(super) fn collect(
-    value: &Value,
-    place: String,
-    names: &dyn Fn(&str) -> bool,
-    is_named: bool,
-    places: &mut Vec<String>,
-) {
-    if is_named {
-        places.push(place.clone());
+/// The round values below a count or a rate, smallest first.
+fn lower(value: &Value) -> Vec<Value> {
+    if let Some(count) = value.as_f64() {
+        return counts_below(count).map(Value::from).collect();
     }
-    match value {
-        Value::Object(fields) => {
-            for (name, value) in fields.iter().filter(|(name, _)| *name != "expect") {
-                let inner = format!("{place}/{}", name.replace('~', "~0").replace('/', "~1"));
-                collect(value, inner, names, names(name), places);
-            }
-        }
-        Value::Array(items) => {
-            for (index, value) in items.iter().enumerate() {
-                collect(value, format!("{place}/{index}"), names, is_named, places);
-            }
-        }
-        _ => {}
-    }
+    let Some((count, unit)) = value.as_str().and_then(|rate| rate.split_once('/')) else {
+        return Vec::new();
+    };
+    let counts = counts_below(count.parse().unwrap_or_default());
+    counts.map(|count| json!(format!("{count}/{unit}"))).collect()
+}
+
+/// Ends the faults and the load earlier. `settle` stays, because it is the time to recover.
+pub(super) fn earlier_heal(case: &Case) -> Vec<Value> {
+    let scenario = &case.scenario;
+    // An earlier heal could cut off a script, a change of configuration, or the `join` of a host
+    // that has left.
+    let has_plan = entries(scenario).iter().any(|entry| {
+        entry.is_within("/script") || entry.kind == "leave" || is_setup(entry, scenario)
+    });
+    let Some(heal_at) = time_of(&scenario["end"]["heal_at"]).filter(|_| !has_plan) else {
+        return Vec::new();
+    };
+    let earlier = TIMES.into_iter().map(Nanos::from_millis).filter(|time| *time < heal_at);
+    earlier.map(|time| with(scenario, "/end/heal_at", json!(time))).collect()
 }
 
 #[cfg(test)]
@@ -123,18 +73,8 @@ mod tests {
 
     #[test]
     fn the_least_comes_first_and_only_less_is_proposed() {
-        let proposed = smaller(&json!({ "nodes": 3, "load": { "rate": "3/s" }, "loss": "3%" }));
-        let told =
-            |candidate: &Value| format!("{} {}", candidate["nodes"], candidate["load"]["rate"]);
-        let told: Vec<String> = proposed.iter().map(told).collect();
-        assert_eq!(told, ["3 \"1/s\"", "3 \"2/s\"", "1 \"3/s\"", "2 \"3/s\""]);
-    }
-
-    #[test]
-    fn times_become_rounder_and_shorter_to_read() {
-        let proposed = rounded(&json!({ "at": "4273912831ns", "for": "2s" }));
-        let times: Vec<Value> =
-            proposed.into_iter().map(|candidate| candidate["at"].clone()).collect();
-        assert_eq!(times, [json!("4s"), json!("4300ms"), json!("4270ms"), json!("4274ms")]);
+        assert_eq!(lower(&json!(3)), [json!(1), json!(2)]);
+        assert_eq!(lower(&json!("3/s")), [json!("1/s"), json!("2/s")]);
+        assert!(lower(&Value::Null).is_empty());
     }
 }

@@ -212,6 +212,10 @@ impl ScenarioLoader for Laboratory {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
         self.bench.prepare(scenario, protocol)
     }
+
+    fn crashes_tolerated(&self, unit: &Unit) -> Option<usize> {
+        self.bench.crashes_tolerated(unit)
+    }
 }
 
 impl Runner for Laboratory {

@@ -2,8 +2,10 @@
 
 pub mod gallery;
 pub mod planted;
+mod scenarios;
 mod search;
 mod sections;
+pub mod shrinking;
 pub mod strategies;
 pub mod table;
 

@@ -1,13 +1,16 @@
 //! Records random faults, so that shrinking can omit them or replace them by explicit faults.
 
-use seedbed_sim::{ClockFault, Distribution, Fault, Links, NodeId, Shaping};
+use seedbed_sim::{
+    ClockFault, Distribution, FailureMode, Fault, Links, NodeId, Shaping, SpaceLimit,
+};
 use serde_json::{Value, json};
 
+use super::disks::operation_rate;
 use super::holds::FaultTarget;
 use super::network::effect_of;
 use super::random::Draw;
 use super::{Director, Firing};
-use crate::format::{Nanos, RandomKind, SignedNanos};
+use crate::format::{Nanos, SignedNanos, Size};
 use crate::run::world::World;
 
 /// A random fault that has been injected.
@@ -17,7 +20,8 @@ pub struct Decision {
     pub fault: usize,
     /// Its number within that entry, from 1, as used by `only`.
     pub number: u32,
-    /// Equivalent explicit faults in scenario syntax, best match first. Empty for some kinds.
+    /// Explicit faults that are no harsher, in scenario syntax, best match first.
+    /// Empty for some kinds.
     pub placed: Vec<Value>,
 }
 
@@ -43,7 +47,7 @@ impl Director {
 }
 
 /// Translates a resolved fault into scenario syntax.
-pub(super) fn bodies_of(kind: RandomKind, target: &FaultTarget, members: &[NodeId]) -> Vec<Value> {
+pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> {
     let Some(hold) = target.holds.first() else { return Vec::new() };
     let select = |host: NodeId| json!({ "select": host.to_string() });
     let with = |host: NodeId, key: &str, value: Value| {
@@ -72,16 +76,38 @@ pub(super) fn bodies_of(kind: RandomKind, target: &FaultTarget, members: &[NodeI
             vec![body]
         }
         Fault::Clock(host, _) => vec![select(*host)],
-        Fault::Disk(host, _) => match kind {
-            RandomKind::BitRot | RandomKind::DiskFull | RandomKind::DiskStuck => {
-                vec![select(*host)]
-            }
-            RandomKind::DiskSlow => vec![with(*host, "factor", json!(10))],
-            // The exact error rate is not recorded, so propose a low rate and a high rate.
-            _ => ["10%", "50%"].map(|often| with(*host, "chance", json!(often))).to_vec(),
-        },
+        Fault::Disk(host, fault) => {
+            let mut body = disk_settings(&fault.trouble);
+            body["select"] = json!(host.to_string());
+            vec![body]
+        }
         _ => Vec::new(),
     }
+}
+
+/// The fields that give a disk fault its severity.
+fn disk_settings(trouble: &FailureMode) -> Value {
+    let mut body = json!({});
+    if let Some((_, rate)) = operation_rate(trouble) {
+        body["chance"] = json!(rate.chance);
+        if let Some(times) = rate.times_max {
+            body["times"] = json!(times);
+        }
+    }
+    match trouble {
+        FailureMode::ReadErrors { sticky: true, .. } => body["sticky"] = json!(true),
+        FailureMode::BitRot { places, .. } if *places > 1 => body["places"] = json!(places),
+        FailureMode::Full(SpaceLimit::Free(size)) => body["free"] = json!(Size(*size)),
+        FailureMode::Full(SpaceLimit::Capacity(size)) => body["capacity"] = json!(Size(*size)),
+        FailureMode::Slow { percent, by } => {
+            body["factor"] = json!(f64::from(*percent) / 100.0);
+            if !by.is_zero() {
+                body["by"] = json!(Nanos(by.as_nanos() as u64));
+            }
+        }
+        _ => {}
+    }
+    body
 }
 
 /// The host that is an endpoint of all these links.
@@ -109,13 +135,17 @@ fn shaped(links: &Links, shaping: &Shaping, members: &[NodeId]) -> Vec<Value> {
         }
         _ => json!({ "chance": format!("{}%", effect_of(shaping).1.percent()) }),
     };
-    // An explicit fault covers only one direction of a host's links. Propose one fault per
-    // direction.
-    let Some(host) = host_of(links, members) else { return vec![body] };
-    let end = |end: &str| {
+    // Without `from` and `to`, the fault would also hit clients.
+    let between = |from: &str, to: &str| {
         let mut body = body.clone();
-        body[end] = json!(host.to_string());
+        body["from"] = json!(from);
+        body["to"] = json!(to);
         body
     };
-    vec![end("from"), end("to"), body.clone()]
+    // An explicit fault covers only one direction of a host's links. Propose one fault per
+    // direction.
+    match host_of(links, members).map(|host| host.to_string()) {
+        Some(host) => vec![between(&host, "all"), between("all", &host)],
+        None => vec![between("all", "all")],
+    }
 }

@@ -204,7 +204,7 @@ impl Director {
             }
             _ => {
                 let target = self.resolver(world, &mut draw.rng).target_random(draw.kind, pool)?;
-                let bodies = bodies_of(draw.kind, &target, &self.topology.members);
+                let bodies = bodies_of(&target, &self.topology.members);
                 let text = target.text.clone();
                 (self.take(firing, target, world), text, bodies)
             }

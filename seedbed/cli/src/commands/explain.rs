@@ -1,6 +1,6 @@
 //! `explain`: shows what led to a violation.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use seedbed_scenarios::causality::{Causality, CausalityOptions, MOMENTS_MAX, causality};
@@ -23,7 +23,7 @@ use super::replay::read_failure;
 pub struct RunSource {
     /// A failure file, or a scenario with a seed.
     file: PathBuf,
-    /// The seed to run, if FILE is a scenario.
+    /// The seed to run, if FILE is a scenario. Defaults to the scenario's `seed`.
     #[arg(long)]
     seed: Option<u64>,
 }
@@ -32,7 +32,7 @@ impl RunSource {
     /// The unit and the seed of the run.
     pub fn load(&self, laboratory: &Laboratory) -> Result<(Unit, u64), CommandError> {
         let path = &self.file;
-        let Some(seed) = self.seed else {
+        let Some(seed) = self.seed.or_else(|| seed_in_scenario(laboratory, path)) else {
             let failure = read_failure(laboratory, path, "add --seed")?;
             return Ok((laboratory.unit_of_failure(path, &failure)?, failure.seed));
         };
@@ -45,6 +45,14 @@ impl RunSource {
         let unit = laboratory.load_units(path, &[])?.into_iter().next();
         Ok((unit.ok_or_else(|| CommandError::new(Exit::NothingRan, path.display()))?, seed))
     }
+}
+
+/// The field `seed`, if the file is a valid scenario that has one.
+fn seed_in_scenario(laboratory: &Laboratory, path: &Path) -> Option<u64> {
+    if FileKind::of_file(path) != Some(FileKind::Scenario) {
+        return None;
+    }
+    laboratory.load_units(path, &[]).ok()?.first()?.scenario.seed
 }
 
 /// The arguments of `explain`.

@@ -26,9 +26,9 @@ use crate::{CommandError, Console, Exit, Laboratory};
 pub struct RunArgs {
     /// A scenario file, or a built-in name such as `raft/quickstart`.
     scenario: PathBuf,
-    /// The seed.
-    #[arg(long, default_value_t = 0)]
-    seed: u64,
+    /// The seed. Defaults to the scenario's `seed`, or 0.
+    #[arg(long)]
+    seed: Option<u64>,
     /// Sets a field of the scenario: `network.loss=2%`.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
@@ -73,6 +73,10 @@ impl RunArgs {
         })
     }
 
+    fn seed_of(&self, unit: &Unit) -> u64 {
+        self.seed.or(unit.scenario.seed).unwrap_or(0)
+    }
+
     fn check_shown(&self, units: &[Unit]) -> Result<(), CommandError> {
         let hosts = units.first().map(|unit| unit.scenario.nodes.hosts()).unwrap_or_default();
         let hosts: Vec<String> = hosts.iter().map(|host| format!("n{}", host.number)).collect();
@@ -115,7 +119,7 @@ impl RunArgs {
             situations: false,
             interrupt: Some(Interrupt(Arc::new(|| STOP.load(Ordering::Relaxed)))),
         };
-        let output = laboratory.run(unit, self.seed, &options);
+        let output = laboratory.run(unit, self.seed_of(unit), &options);
         let record = &output.record;
         if let (Some(path), Some(recording)) = (trace, &output.recording) {
             write_file(&path, recording.to_json_lines().as_bytes())?;
@@ -171,7 +175,8 @@ impl RunArgs {
         unit: &Unit,
         failures: &Path,
     ) -> Result<(String, Option<String>), CommandError> {
-        let (again, report) = trace_failure(laboratory, unit, self.seed, &laboratory.build()?);
+        let (again, report) =
+            trace_failure(laboratory, unit, self.seed_of(unit), &laboratory.build()?);
         if again.record.verdict != Verdict::Fail {
             return Ok((again.record.digest, None));
         }

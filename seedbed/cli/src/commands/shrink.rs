@@ -133,8 +133,8 @@ fn describe(shrunk: &ShrinkOutcome, output: &Path, console: &Console) -> String 
     if !shrunk.is_done {
         text += "Time limit reached. Run the same command again to continue.\n";
     }
-    let (program, file, seed) = (&console.program, shell_path(output), shrunk.after.seed);
+    let (program, file) = (&console.program, shell_path(output));
     let scenario = text_of(&shrunk.after.scenario);
     let inputs = allow_inputs(&shrunk.after.scenario);
-    text + &format!("\n{scenario}\n{program} run {file} --seed {seed}{inputs}\n")
+    text + &format!("\n{scenario}\n{program} run {file}{inputs}\n")
 }

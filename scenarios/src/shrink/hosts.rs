@@ -1,0 +1,148 @@
+//! Removes hosts.
+//!
+//! The same faults are harder to survive in a smaller cluster. So each role keeps a majority of
+//! hosts that never crash, and a cluster that loses data keeps all its hosts.
+
+use std::collections::BTreeSet;
+
+use seedbed_interface::FaultClass;
+use serde_json::{Value, json};
+
+use super::Case;
+use super::edit::{chunks, entries, with};
+use super::values::counts_below;
+use crate::format::{Contract, Fault, Host, SampleSize, Scenario, Selector};
+
+/// Larger clusters shrink only by count, because a list of their names would be too long.
+const NAMED_MAX: usize = 50;
+
+/// Proposes smaller clusters: first by count, and then by name.
+pub(super) fn fewer_hosts(case: &Case) -> Vec<Value> {
+    // If clients are stuck even without faults, the control run cannot reveal a missing host.
+    if !case.control.is_live || needs_all_hosts(&case.parsed) {
+        return Vec::new();
+    }
+    let hosts = case.parsed.nodes.hosts();
+    let roles: BTreeSet<&Option<String>> = hosts.iter().map(|host| &host.role).collect();
+    let names_hosts = names_a_host(&case.scenario);
+    let mut proposed = Vec::new();
+    for role in roles {
+        let group: Vec<&Host> = hosts.iter().filter(|host| host.role == *role).collect();
+        let least = hosts_needed(case, &group);
+        let place = role.as_ref().map_or("/nodes".to_owned(), |role| format!("/nodes/{role}"));
+        // A smaller role renumbers the later roles, so that a name would mean another host.
+        let is_counted = case.scenario.pointer(&place).is_some_and(Value::is_number);
+        if is_counted && (role.is_none() || !names_hosts) {
+            let counts = counts_below(group.len() as f64).filter(|count| *count >= least as u64);
+            proposed.extend(counts.map(|count| with(&case.scenario, &place, json!(count))));
+        }
+        if names_hosts && hosts.len() <= NAMED_MAX {
+            let ranges = chunks(group.len()).filter(|range| group.len() - range.len() >= least);
+            proposed.extend(ranges.map(|range| without_hosts(case, &hosts, &group[range])));
+        }
+    }
+    proposed
+}
+
+/// Whether the guarantees may depend on the number of copies, or on their placement.
+fn needs_all_hosts(scenario: &Scenario) -> bool {
+    let loses_data = scenario.fault_classes().iter().any(|fault_class| {
+        matches!(fault_class, FaultClass::Amnesia | FaultClass::Disks | FaultClass::Rot)
+    });
+    let changes_members = scenario.spare > 0 || scenario.fault_kinds().contains(&"leave");
+    let is_placed = !scenario.zones.is_empty();
+    loses_data || changes_members || is_placed || scenario.contract == Contract::Beyond
+}
+
+/// The smallest size of a role, given all its hosts.
+fn hosts_needed(case: &Case, group: &[&Host]) -> usize {
+    let mut down = crashed(case, group);
+    let is_cluster = group.len() as u64 == case.parsed.nodes.count();
+    if is_cluster && !case.parsed.all_faults().is_empty() {
+        // A pause or a partition also takes a host out.
+        down = down.max(1);
+    }
+    down.saturating_mul(2).saturating_add(1)
+}
+
+/// The most hosts of `group` that explicit crashes can take down at once. `random` needs no count,
+/// because it stays within the tolerance of any cluster.
+pub(super) fn crashed(case: &Case, group: &[&Host]) -> usize {
+    let mut named = BTreeSet::new();
+    let mut widest = 0;
+    for (_, fault) in case.parsed.all_faults() {
+        let Fault::Crash(crash) = fault else { continue };
+        let mut chosen = 0;
+        for selector in &crash.select.0 {
+            match selector {
+                Selector::Host(number) => named.extend([*number]),
+                Selector::Hosts(first, last) => named.extend(*first..=*last),
+                Selector::Random | Selector::Bound { .. } => chosen += 1,
+                Selector::Named { name, .. } if name == "leader" => chosen += 1,
+                Selector::Several(SampleSize::Count(count)) => chosen += *count as usize,
+                _ => chosen += group.len(),
+            }
+        }
+        widest = widest.max(chosen);
+    }
+    // A selector that depends on the run may choose other hosts each time that it fires.
+    let firings = case.record.faults.get("crash").map_or(1, |count| *count as usize);
+    let named = group.iter().filter(|host| named.contains(&host.number)).count();
+    named + widest * firings
+}
+
+/// Whether any text in `value` is a host name or a range of hosts.
+fn names_a_host(value: &Value) -> bool {
+    match value {
+        Value::String(text) => text
+            .strip_prefix('n')
+            .is_some_and(|rest| rest.starts_with(|letter: char| letter.is_ascii_digit())),
+        Value::Array(items) => items.iter().any(names_a_host),
+        Value::Object(fields) => fields.values().any(names_a_host),
+        _ => false,
+    }
+}
+
+/// Lists the remaining hosts by name, and removes the others from the targets of faults.
+fn without_hosts(case: &Case, hosts: &[Host], removed: &[&Host]) -> Value {
+    let name = |host: &Host| json!(format!("n{}", host.number));
+    let mut nodes = Value::Null;
+    for host in hosts.iter().filter(|host| !removed.contains(host)) {
+        let list = match &host.role {
+            Some(role) => &mut nodes[role],
+            None => &mut nodes,
+        };
+        match list {
+            Value::Array(names) => names.push(name(host)),
+            _ => *list = json!([name(host)]),
+        }
+    }
+    let names: Vec<Value> = removed.iter().copied().map(name).collect();
+    let mut scenario = with(&case.scenario, "/nodes", nodes);
+    for fault in entries(&case.scenario).iter().filter(|entry| entry.is_fault()) {
+        if let Some(body) = scenario.pointer_mut(&fault.inside()) {
+            remove_names(body, &names);
+        }
+    }
+    scenario
+}
+
+/// Removes `names` from all lists in `value` that have other items too.
+fn remove_names(value: &mut Value, names: &[Value]) {
+    match value {
+        Value::Array(items) => {
+            if items.iter().any(|item| !names.contains(item)) {
+                items.retain(|item| !names.contains(item));
+            }
+            for item in items {
+                remove_names(item, names);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                remove_names(field, names);
+            }
+        }
+        _ => {}
+    }
+}

@@ -1,0 +1,77 @@
+//! Removes noise: the settings of network and hosts that act like permanent faults.
+//!
+//! All other settings stay. `checksum` or `transport` protects the protocol, and the default of
+//! `latency` may be worse than the scenario's value.
+
+use serde_json::Value;
+
+use super::Case;
+use super::edit::{remove, remove_empty_fields};
+
+/// The fields of `network`, of its `links` and of `hosts` that only hurt. Each group goes at once
+/// and everywhere, because a later entry may undo an earlier one, as `"loss": "0%"` does.
+const NOISE: &[&[&str]] = &[
+    &["loss", "correlation"],
+    &["duplicate"],
+    &["reorder", "reorder_by"],
+    &["corrupt"],
+    &["misdirect"],
+    &["priorities"],
+    &["bandwidth", "queue", "cost", "port", "uplink"],
+    &["cpu", "step"],
+    &["clock/offset", "clock/drift"],
+    &["disk/throughput", "disk/capacity"],
+];
+
+/// Removes all noise, and then one kind at a time.
+pub(super) fn less_noise(case: &Case) -> Vec<Value> {
+    let scenario = &case.scenario;
+    let mut proposed = vec![without_noise(scenario)];
+    proposed.extend(NOISE.iter().map(|fields| without_settings(scenario, fields)));
+    let mut fields = vec!["/buggify", "/reseeds"];
+    // Without `swarm`, the kinds that it has switched off would return.
+    if case.record.swarm_off.is_empty() {
+        fields.push("/swarm");
+    }
+    for field in fields {
+        let mut plain = scenario.clone();
+        remove(&mut plain, field);
+        proposed.push(plain);
+    }
+    proposed.retain(|candidate| candidate != scenario);
+    proposed
+}
+
+pub(super) fn without_noise(scenario: &Value) -> Value {
+    let mut quiet = without_settings(scenario, &NOISE.concat());
+    remove(&mut quiet, "/buggify");
+    quiet
+}
+
+/// Removes `fields` from `network`, its `links` and `hosts`, and then the entries without settings.
+pub(super) fn without_settings(scenario: &Value, fields: &[&str]) -> Value {
+    let strip = |settings: &mut Value| {
+        for field in fields {
+            remove(settings, &format!("/{field}"));
+        }
+        remove_empty_fields(settings);
+    };
+    let has_settings = |entry: &Value| {
+        let mut keys = entry.as_object().into_iter().flatten().map(|(key, _)| key.as_str());
+        keys.any(|key| !["from", "to", "select"].contains(&key))
+    };
+    let mut scenario = scenario.clone();
+    for place in ["/network/links", "/hosts"] {
+        if let Some(Value::Array(list)) = scenario.pointer_mut(place) {
+            for entry in list.iter_mut() {
+                strip(entry);
+            }
+            list.retain(has_settings);
+        }
+    }
+    if let Some(network) = scenario.get_mut("network") {
+        strip(network);
+    }
+    remove_empty_fields(&mut scenario);
+    scenario
+}
