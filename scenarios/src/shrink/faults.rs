@@ -71,10 +71,16 @@ fn may_end(repair: &Entry<'_>, fault: &Entry<'_>, kept: &[&Entry<'_>]) -> bool {
     fault.time("at").zip(repair.time("at")).is_none_or(|(start, end)| start <= end)
 }
 
-/// The faults that shrinking may change. An assertion of a script describes what follows from the
-/// steps before it, so these steps stay if the assertion is the failure.
+/// The faults that shrinking may change.
 fn changeable<'a, 'b>(case: &Case, all: &'b [Entry<'a>]) -> Vec<&'b Entry<'a>> {
-    let is_fixed = |entry: &Entry<'_>| entry.is_within("/script") && case.fails_in_script();
+    // A correct protocol may overcome a lasting fault only with the help of another fault, such as
+    // a partition that forces an election.
+    if case.has_lasting_faults() {
+        return Vec::new();
+    }
+    // An assertion describes what follows from the steps before it.
+    let fails_in_script = case.fails_in_script();
+    let is_fixed = |entry: &Entry<'_>| fails_in_script && entry.is_within("/script");
     let is_free = |entry: &&Entry<'_>| !is_fixed(entry) && !changes_params(entry, all);
     all.iter().filter(|entry| entry.is_fault()).filter(is_free).collect()
 }
@@ -174,7 +180,7 @@ pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
 pub(super) fn unroll_repeats(case: &Case) -> Vec<Value> {
     let all = entries(&case.scenario);
     let mut proposed = Vec::new();
-    for fault in &all {
+    for fault in changeable(case, &all) {
         let Some(index) = fault.index_in("/faults") else { continue };
         let Ok(every) = Every::deserialize(&fault.body["every"]) else { continue };
         // Unrolling drops the later firings, and a repair may be needed then.

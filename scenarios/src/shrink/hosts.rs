@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use seedbed_interface::FaultClass;
 use serde_json::{Value, json};
 
-use super::Case;
+use super::{Case, losses};
 use super::edit::{chunks, entries, with};
 use super::values::counts_below;
-use crate::format::{Contract, Fault, Host, SampleSize, Scenario, Selector};
+use crate::format::{Contract, Fault, Host, SampleSize, Selector};
 
 /// Larger clusters shrink only by count, because a list of their names would be too long.
 const NAMED_MAX: usize = 50;
@@ -19,7 +19,7 @@ const NAMED_MAX: usize = 50;
 /// Proposes smaller clusters: first by count, and then by name.
 pub(super) fn fewer_hosts(case: &Case) -> Vec<Value> {
     // If clients are stuck even without faults, the control run cannot reveal a missing host.
-    if !case.control.is_live || needs_all_hosts(&case.parsed) {
+    if !case.control.is_live || needs_all_hosts(case) {
         return Vec::new();
     }
     let hosts = case.parsed.nodes.hosts();
@@ -45,13 +45,18 @@ pub(super) fn fewer_hosts(case: &Case) -> Vec<Value> {
 }
 
 /// Whether the guarantees may depend on the number of copies, or on their placement.
-fn needs_all_hosts(scenario: &Scenario) -> bool {
+fn needs_all_hosts(case: &Case) -> bool {
+    let scenario = &case.parsed;
     let loses_data = scenario.fault_classes().iter().any(|fault_class| {
         matches!(fault_class, FaultClass::Amnesia | FaultClass::Disks | FaultClass::Rot)
     });
     let changes_members = scenario.spare > 0 || scenario.fault_kinds().contains(&"leave");
     let is_placed = !scenario.zones.is_empty();
-    loses_data || changes_members || is_placed || scenario.contract == Contract::Beyond
+    let is_strained = case.has_lasting_faults() || scenario.contract == Contract::Beyond;
+    // A protocol that never retransmits relies on other hosts to make up for random loss.
+    let is_lossy = case.record.messages.lost > losses::count(&case.scenario) as u64;
+    let needs_other_paths = is_lossy && !case.is_invariant;
+    loses_data || changes_members || is_placed || is_strained || needs_other_paths
 }
 
 /// The smallest size of a role, given all its hosts.
@@ -61,6 +66,10 @@ fn hosts_needed(case: &Case, group: &[&Host]) -> usize {
     if is_cluster && !case.parsed.all_faults().is_empty() {
         // A pause or a partition also takes a host out.
         down = down.max(1);
+    }
+    if !case.is_invariant {
+        // Each lost message may cost the path through one host.
+        down += losses::count(&case.scenario);
     }
     down.saturating_mul(2).saturating_add(1)
 }

@@ -20,7 +20,7 @@ pub(super) fn named(case: &Case, trials: &Trials<'_>) -> Option<Case> {
     let is_loss = |fault: &Value| fault.get("loss").is_some();
     let loses = case.scenario["network"].get("loss").is_some()
         || items(&case.scenario, "/faults").iter().any(is_loss);
-    if !loses || !case.control.meets_expectations {
+    if !loses || case.has_lasting_faults() || !case.control.meets_expectations {
         return None;
     }
     let output = trials.traced(case)?;

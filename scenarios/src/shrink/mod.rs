@@ -46,7 +46,7 @@ use serde_json::{Value, json};
 pub use loader::{RegistryRunner, ScenarioLoader};
 
 use self::control::Control;
-use self::reductions::REDUCTIONS;
+use self::reductions::{REDUCTIONS, UNROLL};
 use self::trials::Trials;
 use crate::failure::Failure;
 use crate::format::Scenario;
@@ -57,6 +57,8 @@ use crate::run::{CLIENTS_FINISHED, Decision, RunRecord};
 const SEEDS: [u64; 3] = [0, 12, 100];
 /// With more lost messages than this, a loss rate is easier to read than explicit faults.
 const NAMED_MAX: usize = 12;
+/// With more firings than this, a schedule is easier to read than single faults.
+const UNROLLED_MAX: usize = 5;
 /// The search for the lowest failing seed tries this many seeds.
 const LOWEST_MAX: u64 = 500;
 
@@ -91,6 +93,8 @@ pub struct Case {
     pub record: RunRecord,
     /// When the property was violated, in nanoseconds.
     pub violated_ns: u64,
+    /// Whether an event violated the property. False for deadlines and history checks.
+    is_invariant: bool,
     /// The random faults of the run.
     decisions: Vec<Decision>,
     /// The scenario, as the runner has read it.
@@ -136,6 +140,11 @@ impl Case {
 
     fn expectations(&self) -> Vec<String> {
         control::expectations(&self.scenario, &self.parsed)
+    }
+
+    /// Whether faults outside a core outlast the heal.
+    fn has_lasting_faults(&self) -> bool {
+        self.parsed.end.as_ref().is_some_and(|end| end.core_only)
     }
 
     /// Whether a step of the script has failed.
@@ -202,6 +211,7 @@ impl Shrinker<'_> {
         // Start without extra seeds: a failure with the same seed most likely has the same cause.
         for seeds in SEEDS {
             while self.reduce(seeds) {}
+            self.unroll_repeats();
             if seeds > 0 {
                 self.make_losses_explicit();
             }
@@ -215,17 +225,37 @@ impl Shrinker<'_> {
         }
     }
 
+    /// Replaces a repeated fault by single firings, if only a few are needed.
+    fn unroll_repeats(&mut self) {
+        let unroll = |trials: &Trials<'_>, case: &Case| {
+            trials.first(case, &UNROLL.propose(case), &[case.seed])
+        };
+        while let Some(case) = unroll(&self.trials, &self.case) {
+            let case = self.with_fewest_faults(case);
+            let count = |case: &Case| edit::items(&case.scenario, "/faults").len();
+            if count(&case) < count(&self.case) + UNROLLED_MAX {
+                self.accept(case);
+                while self.reduce(0) {}
+            }
+        }
+    }
+
     /// Replaces random loss by explicit faults, if only a few are needed.
     fn make_losses_explicit(&mut self) {
-        let Some(mut case) = losses::named(&self.case, &self.trials) else { return };
-        while let Some(fewer) = self.trials.first(&case, &faults::fewer_faults(&case), &[case.seed])
-        {
-            case = fewer;
-        }
+        let Some(case) = losses::named(&self.case, &self.trials) else { return };
+        let case = self.with_fewest_faults(case);
         if losses::count(&case.scenario) <= NAMED_MAX {
             self.accept(case);
             while self.reduce(0) {}
         }
+    }
+
+    fn with_fewest_faults(&self, mut case: Case) -> Case {
+        while let Some(fewer) = self.trials.first(&case, &faults::fewer_faults(&case), &[case.seed])
+        {
+            case = fewer;
+        }
+        case
     }
 
     /// Applies the reductions until none shrinks the scenario further. Returns whether any

@@ -34,11 +34,11 @@ enum Effect {
 pub(super) const REDUCTIONS: &[Reduction] = &[
     Reduction { effect: Effect::Checks, candidates: fewer_checks },
     Reduction { effect: Effect::Checks, candidates: script::shorter_script },
+    Reduction { effect: Effect::Faults, candidates: heal_everything },
     Reduction { effect: Effect::Faults, candidates: faults::fewer_faults },
     Reduction { effect: Effect::Faults, candidates: faults::fewer_draws },
     Reduction { effect: Effect::Size, candidates: values::fewer_workloads },
     Reduction { effect: Effect::Faults, candidates: faults::make_explicit },
-    Reduction { effect: Effect::Faults, candidates: faults::unroll_repeats },
     Reduction { effect: Effect::Faults, candidates: faults::fewer_faults },
     Reduction { effect: Effect::Faults, candidates: noise::less_noise },
     Reduction { effect: Effect::Checks, candidates: script::fewer_operations },
@@ -48,6 +48,10 @@ pub(super) const REDUCTIONS: &[Reduction] = &[
     Reduction { effect: Effect::Faults, candidates: faults::narrower_faults },
     Reduction { effect: Effect::Faults, candidates: faults::rounder_times },
 ];
+
+/// This reduction makes a scenario longer, so it only prepares the removal of faults.
+pub(super) const UNROLL: Reduction =
+    Reduction { effect: Effect::Faults, candidates: faults::unroll_repeats };
 
 impl Reduction {
     /// The candidates, or none if the scenario's expectations may depend on the changed part.
@@ -59,6 +63,12 @@ impl Reduction {
         };
         if is_allowed { (self.candidates)(case) } else { Vec::new() }
     }
+}
+
+/// Lets the heal end all faults, and not only those of a core.
+fn heal_everything(case: &Case) -> Vec<Value> {
+    let place = ["/end/core_only".to_owned()];
+    Vec::from_iter(case.has_lasting_faults().then(|| without(&case.scenario, &place)))
 }
 
 /// Removes checks. `without` stays, because it switches invariants off.

@@ -167,6 +167,7 @@ impl<'a> Trials<'a> {
             scenario: scenario.clone(),
             seed,
             violated_ns: output.violation.as_ref().map_or(0, |at| at.time_ns),
+            is_invariant: output.violation.is_some_and(|at| at.is_invariant),
             record: output.record,
             decisions: output.decisions,
             parsed: Arc::clone(&unit.scenario),

@@ -60,7 +60,8 @@ pub(super) fn earlier_heal(case: &Case) -> Vec<Value> {
     let has_plan = entries(scenario).iter().any(|entry| {
         entry.is_within("/script") || entry.kind == "leave" || is_setup(entry, scenario)
     });
-    let Some(heal_at) = time_of(&scenario["end"]["heal_at"]).filter(|_| !has_plan) else {
+    let can_move = !has_plan && !case.has_lasting_faults();
+    let Some(heal_at) = time_of(&scenario["end"]["heal_at"]).filter(|_| can_move) else {
         return Vec::new();
     };
     let earlier = TIMES.into_iter().map(Nanos::from_millis).filter(|time| *time < heal_at);

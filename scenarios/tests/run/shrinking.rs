@@ -11,12 +11,17 @@ use seedbed_scenarios::shrink::{
     RegistryRunner, ScenarioLoader, ShrinkOptions, ShrinkOutcome, shrink, text_of,
 };
 use seedbed_scenarios::sweep::Runner;
+use serde_json::{Value, json};
 
 /// The first failure of a planted bug's scenario.
 fn failure(runner: &RegistryRunner, file: &str, protocol: &str) -> Failure {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(file);
     let loaded = load(&path, &[], &runner.catalog).expect("the library is valid");
-    let unit = runner.prepare(loaded.document.value(), protocol).expect("a valid scenario");
+    first_failure(runner, loaded.document.value(), protocol)
+}
+
+fn first_failure(runner: &RegistryRunner, scenario: &Value, protocol: &str) -> Failure {
+    let unit = runner.prepare(scenario, protocol).expect("a valid scenario");
     let fails = |seed: &u64| {
         runner.run(&unit, *seed, &RunOptions::default()).record.verdict == Verdict::Fail
     };
@@ -60,6 +65,56 @@ fn a_failure_shrinks_to_a_short_scenario() {
     }
 }
 
+fn shrunk_briefly(runner: &RegistryRunner, failure: &Failure) -> ShrinkOutcome {
+    let options = ShrinkOptions { seconds: f64::MAX, runs: 200, jobs: 1 };
+    shrink(runner, failure, None, options, &mut |_| ()).expect("a failure")
+}
+
+/// `cargo xtask shrinking` checks this for every planted bug. In each of these cases, some smaller
+/// scenario fails even without the bug.
+#[test]
+fn a_shrunk_scenario_passes_without_its_bug() {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+    let cases = [
+        // Only the first partition lets correct Raft overcome the second.
+        ("raft/bugs/stale-append-resets-timer.json", "raft"),
+        // The deadline of `end` must stay.
+        ("paxos/bugs/no-backoff.json", "paxos"),
+        // The milestone must still count from the heal.
+        ("dynamo/bugs/handoff-tried-once.json", "dynamo"),
+    ];
+    for (file, protocol) in cases {
+        let ShrinkOutcome { before, after, .. } =
+            shrunk_briefly(&runner, &failure(&runner, file, protocol));
+        assert!(after.record.events <= before.record.events, "{file}");
+        assert_eq!(after.scenario["params"], before.scenario["params"], "{file}");
+        assert_eq!(after.scenario["end"]["settle"], before.scenario["end"]["settle"], "{file}");
+        let mut correct = after.scenario.clone();
+        correct["params"]["bug"] = Value::Null;
+        let unit = runner.prepare(&correct, protocol).expect("a valid scenario");
+        let record = runner.run(&unit, after.seed, &RunOptions::default()).record;
+        assert_eq!(record.verdict, Verdict::Pass, "{}", text_of(&correct));
+    }
+}
+
+/// Without `by`, even a correct store loses updates, and violates the same property.
+#[test]
+fn an_option_that_decides_a_guarantee_stays() {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+    let scenario = json!({
+        "format_version": 1, "name": "cart", "protocol": "kv", "nodes": 3,
+        "params": { "bug": "BUGNAME" },
+        "workloads": [{ "cart": { "clients": 3, "rate": "30/s", "by": "compare-and-set" } }],
+        "network": { "checksum": true, "duplicate": "1%" },
+        "end": { "heal_at": "3s", "settle": "6s" },
+        "checks": ["nothing-lost"],
+    });
+    let after = shrunk_briefly(&runner, &first_failure(&runner, &scenario, "kv")).after;
+    assert_eq!(after.scenario["workloads"][0]["cart"]["by"], "compare-and-set");
+    assert_eq!(after.scenario["network"], json!({ "checksum": true }));
+    assert_eq!(after.scenario["seed"], after.seed);
+}
+
 #[test]
 fn the_result_is_independent_of_the_number_of_jobs_and_survives_a_resume() {
     let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
@@ -78,7 +133,7 @@ fn the_result_is_independent_of_the_number_of_jobs_and_survives_a_resume() {
 fn a_failure_that_does_not_reproduce_is_not_shrunk() {
     let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let mut failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
-    failure.scenario["params"]["bug"] = serde_json::Value::Null;
+    failure.scenario["params"]["bug"] = Value::Null;
     let options = ShrinkOptions { seconds: 60.0, runs: 3000, jobs: 1 };
     assert!(shrink(&runner, &failure, None, options, &mut |_| ()).is_none());
 }

@@ -79,13 +79,14 @@ impl ShrinkingArgs {
         let outcome = shrink(runner, &failure, None, options, &mut |_| ())?;
         let correct = without_bug(runner, &outcome.after);
         let own = correct(outcome.after.seed);
-        let problem = match own.verdict {
-            // A fault may wait for an event that only the bug or only this seed causes. Such a run
-            // is vacuous, and all its properties have held.
-            Verdict::Pass | Verdict::Vacuous => {
-                (0..self.seeds).map(correct).find(|record| record.verdict == Verdict::Fail)
-            }
-            Verdict::Unknown | Verdict::Fail => Some(own),
+        // A check may be undecided in the original scenario too. A vacuous run also counts as a
+        // pass: a fault may wait for an event that only the bug causes.
+        let is_unknown_now = own.verdict == Verdict::Unknown
+            && without_bug(runner, &outcome.before)(failure.seed).verdict != Verdict::Unknown;
+        let problem = if own.verdict == Verdict::Fail || is_unknown_now {
+            Some(own)
+        } else {
+            (0..self.seeds).map(correct).find(|record| record.verdict == Verdict::Fail)
         };
         Some(Checked { outcome, problem })
     }

@@ -136,6 +136,19 @@ fn shrink_resumes_from_its_progress_file() {
 }
 
 #[test]
+fn a_shrunk_scenario_carries_its_seed() {
+    let lab = TestDir::new();
+    lab.failing("fails.json");
+    lab.expect(100, "sweep fails.json");
+    let file = format!("failures/{}", crate::first_failure(&lab.path("failures")));
+    lab.expect(0, &format!("shrink {file} --output small.json"));
+    lab.expect(100, "run small.json");
+    lab.expect(100, "explain small.json");
+    let said = lab.run("run small.json --set seed=7");
+    assert!(said.stdout.contains(" seed 7"), "{}", said.stdout);
+}
+
+#[test]
 fn torn_rows_are_run_again() {
     let lab = TestDir::new();
     lab.failing("fails.json");
