@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use seedbed_interface::FaultClass;
 use serde_json::{Value, json};
 
-use super::{Case, losses};
 use super::edit::{chunks, entries, with};
 use super::values::counts_below;
+use super::{Case, losses};
 use crate::format::{Contract, Fault, Host, SampleSize, Selector};
 
 /// Larger clusters shrink only by count, because a list of their names would be too long.
@@ -125,6 +125,10 @@ fn without_hosts(case: &Case, hosts: &[Host], removed: &[&Host]) -> Value {
             Value::Array(names) => names.push(name(host)),
             _ => *list = json!([name(host)]),
         }
+    }
+    let kept = hosts.len() - removed.len();
+    if nodes == Value::from_iter((1..=kept).map(|number| format!("n{number}"))) {
+        nodes = json!(kept);
     }
     let names: Vec<Value> = removed.iter().copied().map(name).collect();
     let mut scenario = with(&case.scenario, "/nodes", nodes);

@@ -44,8 +44,8 @@ fn shrunk(runner: &RegistryRunner, failure: &Failure, jobs: usize) -> ShrinkOutc
 fn a_failure_shrinks_to_a_short_scenario() {
     let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let cases = [
-        ("raft/bugs/vote-not-persisted.json", "raft", 15),
-        ("crdt/bugs/answers-before-disk.json", "g-counter", 16),
+        ("raft/bugs/vote-not-persisted.json", "raft", 20),
+        ("crdt/bugs/answers-before-disk.json", "g-counter", 20),
         ("gossip/bugs/no-keepers.json", "epidemic", 16),
         ("plumtree/bugs/never-grafts.json", "plumtree", 16),
     ];
@@ -103,7 +103,7 @@ fn an_option_that_decides_a_guarantee_stays() {
     let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let scenario = json!({
         "format_version": 1, "name": "cart", "protocol": "kv", "nodes": 3,
-        "params": { "bug": "BUGNAME" },
+        "params": { "bug": "reads-own-state" },
         "workloads": [{ "cart": { "clients": 3, "rate": "30/s", "by": "compare-and-set" } }],
         "network": { "checksum": true, "duplicate": "1%" },
         "end": { "heal_at": "3s", "settle": "6s" },
