@@ -116,7 +116,7 @@ pub struct Scenario {
     pub measures: Vec<Measure>,
     /// The seed that `run`, `explain` and `export` use without `--seed`. `shrink` writes this
     /// field. `sweep` ignores it.
-    pub seed: Option<u64>,
+    pub default_seed: Option<u64>,
     /// How many seeds `sweep` runs by default.
     #[serde(default = "default_seeds")]
     #[schemars(range(min = 1))]

@@ -63,13 +63,22 @@ const UNROLLED_MAX: usize = 5;
 const LOWEST_MAX: u64 = 500;
 
 /// The fields that do not affect a run.
-const SWEEP_FIELDS: [&str; 8] =
-    ["$schema", "$comment", "about", "sometimes", "unreachable", "seed", "seeds", "extends"];
+const SWEEP_FIELDS: [&str; 8] = [
+    "$schema",
+    "$comment",
+    "about",
+    "sometimes",
+    "unreachable",
+    "default_seed",
+    "seeds",
+    "extends",
+];
 
 /// The order of fields in a written scenario.
 const ORDER: &str = "$schema format_version extends name about protocol params nodes spare zones \
                      hosts network boot_spread contract inputs workloads script faults end checks \
-                     sometimes unreachable measures limits swarm reseeds seed seeds expect";
+                     sometimes unreachable measures limits swarm reseeds \
+                     default_seed seeds expect";
 
 /// The budget for shrinking.
 #[derive(Clone, Copy, Debug)]
@@ -308,7 +317,7 @@ fn strip_sweep_fields(scenario: &Value, property: &str) -> Value {
     bare
 }
 
-/// Sets `name`, `about`, `seed` and `expect` of the shrunk scenario.
+/// Sets `name`, `about`, `default_seed` and `expect` of the shrunk scenario.
 fn titled(case: &Case) -> Case {
     let mut scenario = case.scenario.clone();
     let message = case.record.message.as_deref().unwrap_or_default();
@@ -316,7 +325,7 @@ fn titled(case: &Case) -> Case {
     let name = scenario["name"].as_str().unwrap_or("failure").to_owned();
     scenario["name"] = json!(format!("{}-shrunk", name.trim_end_matches("-shrunk")));
     scenario["about"] = json!(format!("With seed {}: {sentence}.", case.seed));
-    scenario["seed"] = json!(case.seed);
+    scenario["default_seed"] = json!(case.seed);
     let within = case.seed.saturating_add(1);
     let property = &case.record.property;
     // Beyond the contract, only `expect` turns the check of the property on.

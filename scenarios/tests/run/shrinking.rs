@@ -112,7 +112,7 @@ fn an_option_that_decides_a_guarantee_stays() {
     let after = shrunk_briefly(&runner, &first_failure(&runner, &scenario, "kv")).after;
     assert_eq!(after.scenario["workloads"][0]["cart"]["by"], "compare-and-set");
     assert_eq!(after.scenario["network"], json!({ "checksum": true }));
-    assert_eq!(after.scenario["seed"], after.seed);
+    assert_eq!(after.scenario["default_seed"], after.seed);
 }
 
 #[test]

@@ -23,7 +23,7 @@ use super::replay::read_failure;
 pub struct RunSource {
     /// A failure file, or a scenario with a seed.
     file: PathBuf,
-    /// The seed to run, if FILE is a scenario. Defaults to the scenario's `seed`.
+    /// The seed to run, if FILE is a scenario. Defaults to the scenario's `default_seed`.
     #[arg(long)]
     seed: Option<u64>,
 }
@@ -47,12 +47,12 @@ impl RunSource {
     }
 }
 
-/// The field `seed`, if the file is a valid scenario that has one.
+/// The field `default_seed`, if the file is a valid scenario that has one.
 fn seed_in_scenario(laboratory: &Laboratory, path: &Path) -> Option<u64> {
     if FileKind::of_file(path) != Some(FileKind::Scenario) {
         return None;
     }
-    laboratory.load_units(path, &[]).ok()?.first()?.scenario.seed
+    laboratory.load_units(path, &[]).ok()?.first()?.scenario.default_seed
 }
 
 /// The arguments of `explain`.

@@ -26,7 +26,7 @@ use crate::{CommandError, Console, Exit, Laboratory};
 pub struct RunArgs {
     /// A scenario file, or a built-in name such as `raft/quickstart`.
     scenario: PathBuf,
-    /// The seed. Defaults to the scenario's `seed`, or 0.
+    /// The seed. Defaults to the scenario's `default_seed`, or 0.
     #[arg(long)]
     seed: Option<u64>,
     /// Sets a field of the scenario: `network.loss=2%`.
@@ -74,7 +74,7 @@ impl RunArgs {
     }
 
     fn seed_of(&self, unit: &Unit) -> u64 {
-        self.seed.or(unit.scenario.seed).unwrap_or(0)
+        self.seed.or(unit.scenario.default_seed).unwrap_or(0)
     }
 
     fn check_shown(&self, units: &[Unit]) -> Result<(), CommandError> {

@@ -144,7 +144,7 @@ fn a_shrunk_scenario_carries_its_seed() {
     lab.expect(0, &format!("shrink {file} --output small.json"));
     lab.expect(100, "run small.json");
     lab.expect(100, "explain small.json");
-    let said = lab.run("run small.json --set seed=7");
+    let said = lab.run("run small.json --set default_seed=7");
     assert!(said.stdout.contains(" seed 7"), "{}", said.stdout);
 }
 
