@@ -5,14 +5,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use seedbed_sim::{VecMap, VecSet};
+use seedbed_sim::{NODE_PANICKED, VecMap, VecSet};
 use serde_json::Value;
 
 use super::control::{Control, expectations, without_faults};
 use super::{Case, ScenarioLoader, ShrinkOptions, hosts};
 use crate::canonical;
 use crate::failure::{Failure, signature};
-use crate::run::{CLIENTS_FINISHED, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict};
+use crate::run::{
+    CLIENTS_FINISHED, RUN_PANICKED, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
+};
 use crate::threads::parallel_for;
 use crate::unit::Unit;
 
@@ -224,10 +226,16 @@ fn keeps_cause(candidate: &Case, current: &Case) -> bool {
     !is_too_small && !candidate.control.is_worse_than(current.control, current.is_safety_failure())
 }
 
-/// Two failures are the same if a sweep would put them in one group.
+/// Two failures are the same if a sweep would put them in one group. Panics must also have the same
+/// location, because all `unwrap`s share one message.
 fn signature_of(record: &RunRecord) -> String {
     let property = record.property.as_deref().unwrap_or_default();
-    signature(property, record.message.as_deref().unwrap_or_default())
+    let message = record.message.as_deref().unwrap_or_default();
+    let mut signature = signature(property, message);
+    if [NODE_PANICKED, RUN_PANICKED].contains(&property) {
+        signature.extend(message.lines().skip(1).last());
+    }
+    signature
 }
 
 /// A copy of `unit` that stops after at most `events` events.
