@@ -22,6 +22,17 @@ use crate::unit::{Runner, Unit};
 const SPREAD: usize = 8;
 /// The maximum number of sampled times.
 pub const MOMENTS_MAX: usize = 32;
+/// By default, all continuations together have about this many events at most.
+const EVENTS_MAX: u64 = 50_000_000;
+/// The range of the default number of continuations. Fewer cannot show a significant rise.
+const FUTURES_MIN: u64 = 10;
+const FUTURES_MAX: u64 = 50;
+
+/// The number of continuations from each sampled time that suits a run of this many events.
+#[must_use]
+pub fn default_futures(events: u64) -> u32 {
+    (EVENTS_MAX / MOMENTS_MAX as u64 / events.max(1)).clamp(FUTURES_MIN, FUTURES_MAX) as u32
+}
 
 /// Options of [`causality`].
 #[derive(Clone, Copy, Debug)]
@@ -57,14 +68,12 @@ pub struct Jump {
 }
 
 /// Finds the point of no return of an explained failure.
-/// Calls `watch` for each sampled time, at most [`MOMENTS_MAX`] times.
 #[must_use]
 pub fn causality(
     runs: &dyn Runner,
     unit: &Unit,
     explanation: &Explanation,
     options: CausalityOptions,
-    watch: &mut dyn FnMut(),
 ) -> Option<Causality> {
     let Explanation { output, graph, story, .. } = explanation;
     let past = || (0..graph.events.len()).filter(|event| story.past[*event]);
@@ -73,10 +82,9 @@ pub fn causality(
     times.sort_unstable();
     times.dedup();
     let mut known: VecMap<usize, u32> = VecMap::new();
-    let mut look = |place: usize, known: &mut VecMap<usize, u32>| {
+    let look = |place: usize, known: &mut VecMap<usize, u32>| {
         let count = || still_failing(runs, unit, output, times[place], options);
         known.entry(place).or_insert_with(count);
-        watch();
     };
     for step in 0..=SPREAD {
         look((times.len() - 1) * step / SPREAD, &mut known);

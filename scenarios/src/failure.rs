@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::canonical::{self, hex};
 use crate::format::{LoadedInputs, read_regular};
-use crate::run::{Recording, RunOutput};
+use crate::run::{Recording, RunOutput, TraceWindow};
 use crate::unit::Unit;
 
 /// The version of the file's layout that this build writes and reads.
@@ -97,6 +97,8 @@ pub struct FailureReport {
     pub failure: Failure,
     /// The number of events in the whole run.
     pub events: u64,
+    /// The parts of the run that its page shows. `None` if the run panicked outside a handler.
+    pub window: Option<TraceWindow>,
     /// The host that handled the violating event.
     pub host: Option<String>,
     /// The faults that were active when the run stopped.
@@ -142,6 +144,7 @@ impl FailureReport {
         FailureReport {
             failure,
             events: record.events,
+            window: TraceWindow::of(output, unit.scenario.nodes.count()),
             host: at.and_then(|at| at.host.clone()),
             faults_active: output.faults_active.clone(),
             conditions: output.conditions.clone(),

@@ -110,7 +110,8 @@ pub fn run_twice(unit: &Unit, seed: u64, runs: &dyn Runner) -> RepeatedRun {
 }
 
 /// Runs a seed, and keeps the digest of every event.
-pub(crate) fn run_with_digests(runs: &dyn Runner, unit: &Unit, seed: u64) -> RunOutput {
+#[must_use]
+pub fn run_with_digests(runs: &dyn Runner, unit: &Unit, seed: u64) -> RunOutput {
     runs.run(unit, seed, &RunOptions { trace: TraceLevel::Digests, ..RunOptions::default() })
 }
 

@@ -10,6 +10,7 @@ mod parallel;
 mod pictures;
 mod site;
 mod template;
+mod traces;
 mod usage;
 
 use std::path::Path;
@@ -46,6 +47,8 @@ enum Command {
     ApiLinks,
     /// Measures time and memory in large clusters, and fails on superlinear growth.
     LargeClusters(large_clusters::LargeClustersArgs),
+    /// Measures the CPU time of traces and failure pages, against that of the plain run.
+    Traces(traces::TracesArgs),
     /// Measures the CPU time of a build from nothing.
     Builds(builds::BuildsArgs),
 }
@@ -63,6 +66,7 @@ fn main() -> Result<()> {
         Command::Site => site::build(),
         Command::ApiLinks => links::check_api(),
         Command::LargeClusters(args) => args.run(),
+        Command::Traces(args) => args.run(),
         Command::Builds(args) => args.run(),
     }
 }

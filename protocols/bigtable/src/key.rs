@@ -13,6 +13,7 @@
 //! a router therefore reads the first row at or after `1:k5`. To find the tablet that has this row,
 //! it reads the first row at or after `0:k5`.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use seedbed_common::services::kv::Text;
@@ -119,10 +120,12 @@ impl TableKey {
     }
 
     /// The key without its level, with words for the special characters.
-    fn readable(&self) -> String {
+    fn readable(&self) -> Cow<'_, str> {
         match self.without_level() {
-            "" => "(start)".to_owned(),
-            key => key.replace(END, "(end)").replace('\0', "(next)"),
+            "" => "(start)".into(),
+            // A trace formats every key of a host after each step, and most keys are plain.
+            key if key.bytes().all(|byte| byte.is_ascii_graphic()) => key.into(),
+            key => key.replace(END, "(end)").replace('\0', "(next)").into(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Turns any serializable value into JSON.
+//! Copies any serializable value into a [`Snapshot`], and from there into JSON.
 //!
 //! `serde_json::to_value` refuses maps whose keys are tuples or structs, and nodes have many of
 //! those. Here such a key becomes its JSON text.
@@ -6,17 +6,18 @@
 //! Every protocol compiles the generic part of this file for each of its types. That part therefore
 //! only passes references. A serializer that owns values would need cleanup code at every field.
 
-use std::mem::take;
+use std::fmt::Display;
+use std::io::Write as _;
+use std::mem::{replace, take};
 
-use seedbed_sim::{NodeId, OpId};
 use serde::ser::{self, Serialize, Serializer};
-use serde_json::{Error, Map, Value};
+use serde_json::{Error, Value};
 
-use crate::units::Nanos;
+use crate::snapshot::{Cell, CellKind, Snapshot};
 
 /// A value as JSON. A part that fails to serialize becomes the text of its error.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Value {
-    encode_with(&writer(value), None)
+    to_json(Snapshot::default(), &writer(value))
 }
 
 /// A value as JSON for people: hosts are `n1`, operations `c1#7` and durations `2.852s`. Of bytes
@@ -25,137 +26,160 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Value {
 /// Lists and maps keep only their last `items_max` items. A shortened list or map becomes an
 /// object. The object has the original `length`, and the remaining items by index or key.
 pub fn encode_readable<T: Serialize + ?Sized>(value: &T, items_max: usize) -> Value {
-    encode_with(&writer(value), Some(items_max))
+    to_json(Snapshot::readable(items_max), &writer(value))
 }
 
-fn encode_with(write: WritePart<'_>, items_max: Option<usize>) -> Value {
-    Encoder { items_max, ..Encoder::default() }.part(write)
+fn to_json(mut snapshot: Snapshot, write: WritePart<'_>) -> Value {
+    snapshot.fill(write);
+    snapshot.to_json()
+}
+
+impl Snapshot {
+    /// Replaces the content by a copy of `value`.
+    pub fn take<T: Serialize + ?Sized>(&mut self, value: &T) {
+        self.fill(&writer(value));
+    }
+
+    fn fill(&mut self, write: WritePart<'_>) {
+        self.cells.clear();
+        self.bytes.clear();
+        let mut encoder = Encoder { snapshot: take(self), current: 0, to_skip: 0 };
+        encoder.part("", write);
+        *self = encoder.snapshot;
+    }
 }
 
 type Name = &'static str;
 type EncodeResult<T = ()> = Result<T, Error>;
 type WritePart<'a> = &'a dyn Fn(&mut Encoder) -> EncodeResult;
 
-/// Encodes one value. Each of its parts gets a new encoder.
-#[derive(Default)]
+/// Appends the cells of a value to a snapshot.
 struct Encoder {
-    /// The maximum number of items per list or map. Only [`encode_readable`] sets a limit.
-    items_max: Option<usize>,
-    /// The finished value.
-    value: Value,
-    /// The name of the struct.
-    name: Name,
-    /// The number of omitted items.
-    omitted: usize,
-    /// The number of elements, keys and values that are still to be skipped.
+    snapshot: Snapshot,
+    /// The cell of the value that is being written.
+    current: usize,
+    /// The number of items, keys and values that are still to be skipped. Only the first ones of a
+    /// collection are skipped, so this is 0 whenever a part is written.
     to_skip: usize,
-    /// The variant of an enum that the value belongs to.
-    variant: Option<Name>,
-    /// For a list, the elements so far. For a map, the key that is waiting for its value.
-    items: Vec<Value>,
-    fields: Map<String, Value>,
 }
 
 impl Encoder {
-    fn part(&self, write: WritePart<'_>) -> Value {
-        let mut encoder = Encoder { items_max: self.items_max, ..Encoder::default() };
-        write(&mut encoder).map_or_else(|error| error.to_string().into(), |()| encoder.value)
+    /// Appends a cell that holds `null`, and returns its index.
+    #[inline(always)]
+    fn append(&mut self, name: Name) -> usize {
+        let Snapshot { cells, bytes, .. } = &mut self.snapshot;
+        let offset = bytes.len() as u32;
+        cells.push(Cell { name, kind: CellKind::Null, number: 0, size: 1, offset });
+        cells.len() - 1
     }
 
-    /// Starts a list or a map. `parts` is 1 for a list, and 2 (key and value) for a map.
+    /// Writes a field, an item, a key or the value of a key.
     #[inline(never)]
-    fn collection(&mut self, length: Option<usize>, parts: usize) {
-        self.omitted = length.zip(self.items_max).map_or(0, |(all, max)| all.saturating_sub(max));
-        self.to_skip = self.omitted * parts;
-    }
-
-    /// The next element, key or value, unless it is omitted.
-    fn next(&mut self, write: WritePart<'_>) -> Option<Value> {
-        let is_kept = self.to_skip == 0;
-        self.to_skip = self.to_skip.saturating_sub(1);
-        if is_kept { Some(self.part(write)) } else { None }
-    }
-
-    #[inline(never)]
-    fn push(&mut self, write: WritePart<'_>) {
-        if let Some(value) = self.next(write) {
-            self.items.push(value);
+    fn part(&mut self, name: Name, write: WritePart<'_>) {
+        let index = self.append(name);
+        let outer = replace(&mut self.current, index);
+        if let Err(error) = write(self) {
+            self.replace_by_error(index, &error);
+        }
+        let innermost = replace(&mut self.current, outer);
+        let cells = &mut self.snapshot.cells;
+        let end = cells.len();
+        // The cells after the first are the variants that the value has opened.
+        for (position, cell) in (index..).zip(&mut cells[index..innermost + 1]) {
+            cell.size = (end - position) as u32;
         }
     }
 
-    #[inline(never)]
-    fn insert(&mut self, key: Option<Name>, write: WritePart<'_>) {
-        let Some(value) = self.next(write) else { return };
-        let key = match key.map(Value::from).or_else(|| self.items.pop()).unwrap_or_default() {
-            Value::String(text) => text,
-            other => other.to_string(),
-        };
-        self.fields.insert(key, value);
+    #[cold]
+    fn replace_by_error(&mut self, index: usize, error: &Error) {
+        let Snapshot { cells, bytes, .. } = &mut self.snapshot;
+        bytes.truncate(cells[index].offset as usize);
+        cells.truncate(index + 1);
+        self.current = index;
+        self.to_skip = 0;
+        self.set_bytes(CellKind::Text, error.to_string().as_bytes());
+    }
+
+    #[inline(always)]
+    fn set(&mut self, kind: CellKind, number: u64) {
+        let cell = &mut self.snapshot.cells[self.current];
+        cell.kind = kind;
+        cell.number = number;
     }
 
     #[inline(never)]
-    fn finish(&mut self, is_list: bool) {
-        let text = self.items_max.and_then(|_| self.struct_text());
-        let items = take(&mut self.items);
-        let mut fields = take(&mut self.fields);
-        self.value = match text {
-            Some(text) => text.into(),
-            None if self.omitted > 0 => {
-                fields.extend((self.omitted..).map(|index| index.to_string()).zip(items));
-                fields.insert("length".to_owned(), (self.omitted + fields.len()).into());
-                fields.into()
-            }
-            None if is_list => tagged(self.variant, items.into()),
-            None => tagged(self.variant, fields.into()),
-        };
-    }
-
-    fn struct_text(&self) -> Option<String> {
-        let number = |name: &str| self.fields.get(name)?.as_u64();
-        match self.name {
-            "Duration" => {
-                let whole = number("secs")?.saturating_mul(1_000_000_000);
-                Some(Nanos(whole.saturating_add(number("nanos")?)).approximate())
-            }
-            "OpId" => {
-                let id = OpId { client: NodeId::host(0), number: number("number")? }.to_string();
-                Some(format!("{}#{}", self.fields.get("client")?.as_str()?, id.split_once('#')?.1))
-            }
-            _ => None,
-        }
+    fn set_bytes(&mut self, kind: CellKind, bytes: &[u8]) {
+        self.snapshot.bytes.extend_from_slice(bytes);
+        self.set(kind, bytes.len() as u64);
     }
 
     #[inline(never)]
-    fn newtype(&mut self, name: Name, variant: Option<Name>, write: WritePart<'_>) -> EncodeResult {
-        let value = tagged(variant, self.part(write));
-        let is_readable_id = name == "NodeId" && self.items_max.is_some();
-        self.value = match value.as_u64() {
-            Some(number) if is_readable_id => NodeId::from_number(number as u32).to_string().into(),
-            _ => value,
-        };
+    fn set_text(&mut self, text: &dyn Display) -> EncodeResult {
+        let start = self.snapshot.bytes.len();
+        write!(self.snapshot.bytes, "{text}").map_err(Error::io)?;
+        self.set(CellKind::Text, (self.snapshot.bytes.len() - start) as u64);
         Ok(())
     }
-}
 
-fn tagged(variant: Option<Name>, value: Value) -> Value {
-    match variant {
-        Some(variant) => Value::from_iter([(variant, value)]),
-        None => value,
+    /// Makes the current value an enum, and continues with the content of its variant.
+    #[inline(never)]
+    fn open_variant(&mut self, variant: Name, kind: CellKind) {
+        self.set(CellKind::Fields, 0);
+        self.current = self.append(variant);
+        self.set(kind, 0);
+    }
+
+    #[inline(never)]
+    fn open_struct(&mut self, name: Name) {
+        let kind = match name {
+            _ if self.snapshot.items_max.is_none() => CellKind::Fields,
+            "Duration" => CellKind::Duration,
+            "OpId" => CellKind::Operation,
+            _ => CellKind::Fields,
+        };
+        self.set(kind, 0);
+    }
+
+    /// Starts a list or a map. Returns the number of items or entries to omit.
+    #[inline(never)]
+    fn open_collection(&mut self, kind: CellKind, length: Option<usize>) -> usize {
+        let length = length.unwrap_or(0);
+        let omitted = self.snapshot.items_max.map_or(0, |max| length.saturating_sub(max));
+        self.set(kind, omitted as u64);
+        if omitted > 0 {
+            self.part("length", &writer(&length));
+        }
+        omitted
+    }
+
+    /// Writes the next item, key or value, unless it is omitted.
+    #[inline]
+    fn item(&mut self, write: WritePart<'_>) {
+        match self.to_skip {
+            0 => self.part("", write),
+            _ => self.to_skip -= 1,
+        }
+    }
+
+    /// Marks the number that was just written as the id of a node.
+    #[inline(never)]
+    fn mark_node_id(&mut self) {
+        let cell = &mut self.snapshot.cells[self.current];
+        if cell.kind == CellKind::Unsigned && self.snapshot.items_max.is_some() {
+            cell.kind = CellKind::Node;
+        }
     }
 }
 
-/// Methods that finish the value.
+/// Methods for values without parts. Each passes its arguments to a method of the encoder.
 macro_rules! scalars {
-    ($($method:ident($($name:tt: $type:ty),*) => $value:expr,)+) => {$(
+    ($($method:ident($($name:tt: $type:ty),*) => $set:ident($kind:ident, $content:expr),)+) => {$(
         #[inline(never)]
         fn $method(self $(, $name: $type)*) -> EncodeResult {
-            self.value = $value;
+            self.$set(CellKind::$kind, $content);
             Ok(())
         }
     )+};
-    ($($method:ident($type:ty))+) => {
-        scalars! { $($method(value: $type) => value.into(),)+ }
-    };
 }
 
 /// Methods that start a compound value.
@@ -181,44 +205,70 @@ impl Serializer for &mut Encoder {
     type SerializeStructVariant = Self;
 
     scalars! {
-        serialize_i8(i8) serialize_i16(i16) serialize_i32(i32) serialize_i64(i64)
-        serialize_u8(u8) serialize_u16(u16) serialize_u32(u32) serialize_u64(u64)
-        serialize_f32(f32) serialize_f64(f64)
-        serialize_bool(bool) serialize_str(&str)
-    }
-
-    scalars! {
-        serialize_i128(value: i128) => value.to_string().into(),
-        serialize_u128(value: u128) => value.to_string().into(),
-        serialize_char(value: char) => value.to_string().into(),
-        serialize_none() => Value::Null,
-        serialize_unit() => Value::Null,
-        serialize_unit_struct(_: Name) => Value::Null,
-        serialize_unit_variant(_: Name, _: u32, variant: Name) => variant.into(),
+        serialize_bool(value: bool) => set(Bool, value.into()),
+        serialize_i8(value: i8) => set(Signed, i64::from(value) as u64),
+        serialize_i16(value: i16) => set(Signed, i64::from(value) as u64),
+        serialize_i32(value: i32) => set(Signed, i64::from(value) as u64),
+        serialize_i64(value: i64) => set(Signed, value as u64),
+        serialize_u8(value: u8) => set(Unsigned, value.into()),
+        serialize_u16(value: u16) => set(Unsigned, value.into()),
+        serialize_u32(value: u32) => set(Unsigned, value.into()),
+        serialize_u64(value: u64) => set(Unsigned, value),
+        serialize_f32(value: f32) => set(Float, f64::from(value).to_bits()),
+        serialize_f64(value: f64) => set(Float, value.to_bits()),
+        serialize_none() => set(Null, 0),
+        serialize_unit() => set(Null, 0),
+        serialize_unit_struct(_: Name) => set(Null, 0),
+        serialize_i128(value: i128) => set_bytes(Text, value.to_string().as_bytes()),
+        serialize_u128(value: u128) => set_bytes(Text, value.to_string().as_bytes()),
+        serialize_char(value: char) => set_bytes(Text, value.to_string().as_bytes()),
+        serialize_str(value: &str) => set_bytes(Text, value.as_bytes()),
+        serialize_bytes(value: &[u8]) => set_bytes(Bytes, value),
+        serialize_unit_variant(_: Name, _: u32, name: Name) => set_bytes(Text, name.as_bytes()),
     }
 
     starts! { self:
-        serialize_seq(length: Option<usize>) { self.collection(length, 1) }
-        serialize_tuple(_: usize) {}
-        serialize_tuple_struct(_: Name, _: usize) {}
-        serialize_map(length: Option<usize>) { self.collection(length, 2) }
-        serialize_struct(name: Name, _: usize) { self.name = name }
-        serialize_tuple_variant(_: Name, _: u32, name: Name, _: usize) { self.variant = Some(name) }
-        serialize_struct_variant(_: Name, _: u32, tag: Name, _: usize) { self.variant = Some(tag) }
+        serialize_seq(length: Option<usize>) {
+            self.to_skip = self.open_collection(CellKind::List, length);
+        }
+        serialize_map(length: Option<usize>) {
+            self.to_skip = 2 * self.open_collection(CellKind::Map, length);
+        }
+        serialize_tuple(_: usize) { self.open_collection(CellKind::List, None); }
+        serialize_tuple_struct(_: Name, _: usize) { self.open_collection(CellKind::List, None); }
+        serialize_struct(name: Name, _: usize) { self.open_struct(name); }
+        serialize_tuple_variant(_: Name, _: u32, variant: Name, _: usize) {
+            self.open_variant(variant, CellKind::List);
+        }
+        serialize_struct_variant(_: Name, _: u32, variant: Name, _: usize) {
+            self.open_variant(variant, CellKind::Fields);
+        }
     }
 
-    fn serialize_bytes(self, bytes: &[u8]) -> EncodeResult {
-        let is_for_people = self.items_max.is_some();
-        self.value = match std::str::from_utf8(bytes) {
-            _ if !is_for_people => bytes.into(),
-            Ok(text) if !text.contains(|c: char| c.is_control() && c != '\n') => text.into(),
-            _ => format!("{} bytes", bytes.len()).into(),
-        };
+    /// Jumps over the omitted items, so that a long log costs as much as a short one.
+    fn collect_seq<I>(self, items: I) -> EncodeResult
+    where
+        I: IntoIterator<Item: Serialize>,
+    {
+        let mut items = items.into_iter();
+        let (least, most) = items.size_hint();
+        let length = if most == Some(least) { most } else { None };
+        let omitted = self.open_collection(CellKind::List, length);
+        if omitted > 0 {
+            items.nth(omitted - 1);
+        }
+        for item in items {
+            self.part("", &writer(&item));
+        }
         Ok(())
     }
 
+    fn collect_str<T: Display + ?Sized>(self, value: &T) -> EncodeResult {
+        self.set_text(&value)
+    }
+
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> EncodeResult {
-        self.newtype("", None, &writer(value))
+        value.serialize(self)
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(
@@ -226,17 +276,22 @@ impl Serializer for &mut Encoder {
         name: Name,
         value: &T,
     ) -> EncodeResult {
-        self.newtype(name, None, &writer(value))
+        value.serialize(&mut *self)?;
+        if name == "NodeId" {
+            self.mark_node_id();
+        }
+        Ok(())
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         self,
-        name: Name,
+        _: Name,
         _: u32,
         variant: Name,
         value: &T,
     ) -> EncodeResult {
-        self.newtype(name, Some(variant), &writer(value))
+        self.open_variant(variant, CellKind::Null);
+        value.serialize(self)
     }
 }
 
@@ -247,10 +302,7 @@ fn writer<T: Serialize + ?Sized>(value: &T) -> impl Fn(&mut Encoder) -> EncodeRe
 
 /// Implements serde's traits for compound values, such as `SerializeSeq`.
 macro_rules! compounds {
-    ($(
-        $trait:ident in $parts:ident:
-        $($method:ident($($key:ident)?) $add:ident($($at:expr)?))+;
-    )+) => {$(
+    ($($trait:ident: $($method:ident($($key:ident)?) => $add:ident),+;)+) => {$(
         impl ser::$trait for &mut Encoder {
             type Ok = ();
             type Error = Error;
@@ -259,12 +311,14 @@ macro_rules! compounds {
             where
                 T: Serialize + ?Sized,
             {
-                self.$add($($at,)? &writer(value));
+                self.$add($($key,)? &writer(value));
                 Ok(())
             })+
 
+            #[inline]
             fn end(self) -> EncodeResult {
-                self.finish(stringify!($parts) == "items");
+                // A collection may have fewer items than it announced.
+                self.to_skip = 0;
                 Ok(())
             }
         }
@@ -272,19 +326,20 @@ macro_rules! compounds {
 }
 
 compounds! {
-    SerializeSeq in items: serialize_element() push();
-    SerializeTuple in items: serialize_element() push();
-    SerializeTupleStruct in items: serialize_field() push();
-    SerializeTupleVariant in items: serialize_field() push();
-    SerializeMap in fields: serialize_key() push() serialize_value() insert(None);
-    SerializeStruct in fields: serialize_field(key) insert(Some(key));
-    SerializeStructVariant in fields: serialize_field(key) insert(Some(key));
+    SerializeSeq: serialize_element() => item;
+    SerializeTuple: serialize_element() => item;
+    SerializeTupleStruct: serialize_field() => item;
+    SerializeTupleVariant: serialize_field() => item;
+    SerializeMap: serialize_key() => item, serialize_value() => item;
+    SerializeStruct: serialize_field(key) => part;
+    SerializeStructVariant: serialize_field(key) => part;
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
+    use seedbed_sim::{NodeId, OpId};
     use serde_json::json;
 
     use super::*;
@@ -308,11 +363,30 @@ mod tests {
             Unit,
             One(Option<i8>),
             Two(char, f64),
+            Nested(Box<Shape>),
             Named { map: BTreeMap<u32, ()> },
         }
         let named = Shape::Named { map: BTreeMap::from([(1, ())]) };
-        let shapes = vec![Shape::Unit, Shape::One(Some(-1)), Shape::Two('a', 0.5), named];
+        let nested = Shape::Nested(Box::new(named));
+        let shapes = vec![Shape::Unit, Shape::One(Some(-1)), Shape::Two('a', 0.5), nested];
         assert_eq!(encode(&shapes), json!(shapes));
         assert_eq!(encode(&BTreeMap::from([((1, 2), "a")])), json!({ "[1,2]": "a" }));
+    }
+
+    #[test]
+    fn a_part_that_fails_becomes_its_error() {
+        let cell = std::cell::RefCell::new(1);
+        let _borrowed = cell.borrow_mut();
+        let value = ("before", &cell, "after");
+        assert_eq!(encode(&value), json!(["before", "already mutably borrowed", "after"]));
+    }
+
+    #[test]
+    fn parts_are_equal_wherever_they_stand() {
+        let mut snapshot = Snapshot::default();
+        snapshot.take(&[("a", "bc"), ("ab", "c"), ("a", "bd"), ("a", "bc")]);
+        let items = snapshot.root().expect("a value").children();
+        let equal: Vec<bool> = items.iter().map(|(_, item)| *item == items[0].1).collect();
+        assert_eq!(equal, [true, false, false, true]);
     }
 }

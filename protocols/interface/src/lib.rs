@@ -8,6 +8,7 @@ pub mod path;
 mod protocol;
 pub mod ranges;
 pub mod schema;
+mod snapshot;
 pub mod timing;
 mod tolerance;
 pub mod units;
@@ -21,4 +22,5 @@ pub use protocol::{
     ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError,
     RoleKind, Setup, Status, TargetedOp, Verdict, Vocabulary,
 };
+pub use snapshot::{Part, PartKey, Snapshot};
 pub use tolerance::{FaultClass, Tolerance};

@@ -17,7 +17,7 @@ use seedbed_sim::{
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use crate::{DecodeError, DecodeErrorKind, FaultClass, InputFile, Tolerance};
+use crate::{DecodeError, DecodeErrorKind, FaultClass, InputFile, Snapshot, Tolerance};
 
 /// A name used in scenario files, and its one-line description.
 pub type NameAndAbout = (&'static str, &'static str);
@@ -54,8 +54,14 @@ pub trait AnyProtocol: Sync {
     fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun>;
     /// The status of one of its nodes.
     fn status(&self, node: &dyn Any) -> Status;
+    /// Copies the state of one of its nodes into a snapshot.
+    fn snapshot(&self, node: &dyn Any, into: &mut Snapshot);
     /// The state of one of its nodes; see [`encode_readable`](crate::encode_readable).
-    fn state(&self, node: &dyn Any, items_max: usize) -> Json;
+    fn state(&self, node: &dyn Any, items_max: usize) -> Json {
+        let mut snapshot = Snapshot::readable(items_max);
+        self.snapshot(node, &mut snapshot);
+        snapshot.to_json()
+    }
 }
 
 /// The current role of a node. Diagrams show it as a band in the host's lane.

@@ -293,13 +293,20 @@ impl Serialize for Log {
         let mut log = serializer.serialize_struct("Log", 2)?;
         log.serialize_field("base", &self.base.index)?;
         if is_for_people {
-            let entries: Vec<ShownEntry<'_>> = self.entries.iter().map(ShownEntry).collect();
-            log.serialize_field("entries", &entries)?;
+            log.serialize_field("entries", &ShownEntries(self))?;
         } else {
             // The kernel hashes and measures the state, so it needs every byte.
             log.serialize_field("entries", &self.entries)?;
         }
         log.end()
+    }
+}
+
+struct ShownEntries<'a>(&'a Log);
+
+impl Serialize for ShownEntries<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.0.entries.iter().map(ShownEntry))
     }
 }
 
@@ -310,8 +317,23 @@ impl Serialize for ShownEntry<'_> {
         let ShownEntry(Entry { term, payload }) = self;
         let mut entry = serializer.serialize_struct("Entry", 2)?;
         entry.serialize_field("term", term)?;
-        entry.serialize_field("payload", &payload.to_string())?;
+        entry.serialize_field("payload", &ShownPayload(payload))?;
         entry.end()
+    }
+}
+
+struct ShownPayload<'a>(&'a Payload);
+
+impl Serialize for ShownPayload<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        // A trace serializes the log after every step. It formats numbers and bytes only if they
+        // changed, which is much cheaper than formatting each entry here.
+        match self.0 {
+            Payload::Noop => serializer.serialize_str("no-op"),
+            Payload::Command(Command::Number(number)) => serializer.serialize_u64(*number),
+            Payload::Command(Command::Bytes(bytes)) => serializer.serialize_bytes(bytes),
+            payload => serializer.collect_str(payload),
+        }
     }
 }
 

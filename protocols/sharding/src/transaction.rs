@@ -64,7 +64,7 @@ impl fmt::Debug for TxId {
 impl Serialize for TxId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
-            return serializer.collect_str(self);
+            return self.op.serialize(serializer);
         }
         (self.begun, self.op, self.host).serialize(serializer)
     }

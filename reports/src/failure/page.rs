@@ -153,6 +153,10 @@ fn steps(Explanation { graph, story, output, .. }: &Explanation) -> Markup {
                 h2 { "Full violation message" }
                 pre { (message) }
             }
+            @if let Some(omission) = &graph.omission {
+                h2 { "Omitted" }
+                p { (omission) }
+            }
             @if !output.conditions.is_empty() {
                 h2 { "Conditions" }
                 @for condition in &output.conditions { p { (condition.replace("\n ", ";")) } }

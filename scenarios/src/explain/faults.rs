@@ -14,12 +14,29 @@ use crate::unit::Unit;
 
 /// The maximum number of faults to test one by one. Earlier faults are tested together.
 const REMOVALS_MAX: u64 = 16;
-/// The total event budget for the runs that each omit one fault.
-const REMOVAL_EVENTS_MAX: u64 = 1_000_000;
 /// If no single fault is needed, the story lists this many of the latest faults.
 const LATEST_FAULTS_MAX: usize = 3;
 /// The maximum number of lines in [`Story::script`](super::Story::script).
 const SCRIPT_LINES_MAX: usize = 16;
+
+/// How much work goes into the runs that each omit one fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effort {
+    /// For a page that is written automatically.
+    Quick,
+    /// For an explanation that the user asked for.
+    Thorough,
+}
+
+impl Effort {
+    /// The total event budget of those runs.
+    fn events_max(self) -> u64 {
+        match self {
+            Effort::Quick => 400_000,
+            Effort::Thorough => 2_000_000,
+        }
+    }
+}
 
 /// Tests the faults that started by `time_ns`, and sets [`FaultSpan::is_needed`].
 pub(super) fn test(
@@ -28,6 +45,7 @@ pub(super) fn test(
     output: &RunOutput,
     graph: &mut EventGraph,
     time_ns: u64,
+    effort: Effort,
 ) -> Vec<FaultRemoval> {
     // The violation ended the original run early. A run without the fault could take much longer,
     // so limit its events.
@@ -43,7 +61,7 @@ pub(super) fn test(
     for fault in graph.earlier_faults(time_ns).rev() {
         sources.extend(fault.source.filter(|source| !sources.contains(source)));
     }
-    let count = (REMOVAL_EVENTS_MAX / events_max).clamp(1, REMOVALS_MAX) as usize;
+    let count = (effort.events_max() / events_max).clamp(1, REMOVALS_MAX) as usize;
     // A group of one fault would cost as much as a test of that fault.
     let count = if sources.len() > count + 1 { count } else { sources.len() };
     let (latest, earlier) = sources.split_at(count);

@@ -5,7 +5,7 @@
 
 use serde::Serialize;
 
-use crate::run::{Change, FaultSource, Status};
+use crate::run::{Change, FaultSource, Omission, Status};
 
 /// Everything that happened in a run.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +22,8 @@ pub struct EventGraph {
     pub faults: Vec<FaultSpan>,
     /// The end of the run.
     pub end_ns: u64,
+    /// The idle stretch of which the graph has only a few events, if any.
+    pub omission: Option<Omission>,
 }
 
 /// A host or a client.
@@ -106,7 +108,8 @@ pub struct Event {
     /// The changes of the node's state. For a restart, they are relative to the state before the
     /// crash.
     pub changes: Vec<Change>,
-    /// Whether this is the lane's first recorded state, so that `changes` lists all fields.
+    /// Whether this is the lane's first recorded state, or its first after an omission. `changes`
+    /// then includes the effects of earlier events.
     pub is_snapshot: bool,
 }
 

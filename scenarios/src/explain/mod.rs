@@ -44,13 +44,12 @@ use serde::Serialize;
 use serde_json::Value;
 
 use self::cited::Citation;
+pub use self::faults::Effort;
 pub use self::graph::{Event, EventGraph, Fate, FaultSpan, Lane, Message, Operation, Trigger};
-use crate::run::{FaultSource, RunOptions, RunOutput, TraceLevel};
+use crate::replay::run_with_digests;
+use crate::run::{FaultSource, RunOutput, TraceWindow};
 use crate::shrink::ScenarioLoader;
 use crate::unit::Unit;
-
-/// States are recorded for this many events before the violation, and a tenth as many after it.
-const STATES_MAX: u64 = 10_000;
 
 /// A failing run and its causes.
 #[derive(Clone, Debug)]
@@ -162,27 +161,38 @@ pub struct FaultRemoval {
 /// Explains a run. Returns `None` if the run violated nothing or panicked outside a handler.
 #[must_use]
 pub fn explain(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64) -> Option<Explanation> {
-    let trace = |last: u64| {
-        let states = last.saturating_sub(STATES_MAX)..last + STATES_MAX / 10;
-        let options = RunOptions { trace: TraceLevel::Full, states, ..RunOptions::default() };
+    let output = run_with_digests(loader, unit, seed);
+    let window = TraceWindow::of(&output, unit.scenario.nodes.count())?;
+    drop(output);
+    explain_within(loader, unit, seed, &window, Effort::Thorough)
+}
+
+/// Like [`explain`], for a caller that has already chosen the parts to trace.
+#[must_use]
+pub fn explain_within(
+    loader: &dyn ScenarioLoader,
+    unit: &Unit,
+    seed: u64,
+    window: &TraceWindow,
+    effort: Effort,
+) -> Option<Explanation> {
+    let trace = |window: &TraceWindow| {
+        let options = window.options();
         let output = loader.run(unit, seed, &options);
         (EventGraph::new(&output, &unit.scenario.nodes), output, options.states)
     };
-    let plain = loader.run(unit, seed, &RunOptions::default());
-    let (point, message) = (plain.violation?, plain.record.message.unwrap_or_default());
-    let (mut graph, mut output, mut states) = trace(point.event);
-    // History checks fail at the end of the run, but the conflicting operations may be much
-    // earlier.
-    let last =
-        Citation::new(&graph, &point, &message).event.map(|index| graph.events[index].number);
-    if let Some(last) = last.filter(|last| last.saturating_sub(STATES_MAX / 2) < states.start) {
+    let (mut graph, mut output, mut states) = trace(window);
+    let message = output.record.message.clone().unwrap_or_default();
+    // The window only estimates where a failed check of the history shows.
+    let last = Citation::new(&graph, output.violation.as_ref()?, &message).event;
+    if let Some(moved) = last.and_then(|index| window.moved_to(graph.events[index].number)) {
         drop((graph, output));
-        (graph, output, states) = trace(last);
+        (graph, output, states) = trace(&moved);
     }
     let point = output.violation.as_ref()?;
     let last = Citation::new(&graph, point, &message).event;
     let time_ns = last.map_or(point.time_ns, |index| graph.events[index].time_ns);
-    let without = faults::test(loader, unit, &output, &mut graph, time_ns);
+    let without = faults::test(loader, unit, &output, &mut graph, time_ns, effort);
     let story = select::story(&graph, point, &output.record);
     Some(Explanation { output, graph, states, story, without })
 }

@@ -34,15 +34,23 @@ impl EventGraph {
             builder.add(line);
         }
         let mut graph = builder.graph;
-        for lane in &graph.lanes {
-            if let Some(first) =
-                lane.events.iter().find(|index| !graph.events[**index].changes.is_empty())
-            {
-                graph.events[*first].is_snapshot = true;
-            }
+        graph.omission = output.recording.as_ref().and_then(|recording| recording.omission.clone());
+        graph.mark_snapshots(0);
+        if let Some(end) = graph.omission.as_ref().map(|omission| omission.events.end) {
+            graph.mark_snapshots(end);
         }
         graph.mark_late_replies();
         graph
+    }
+
+    /// Marks the first state of each lane from the event with this number.
+    fn mark_snapshots(&mut self, number: u64) {
+        let has_state = |event: &Event| event.number >= number && !event.changes.is_empty();
+        for lane in &self.lanes {
+            if let Some(first) = lane.events.iter().find(|index| has_state(&self.events[**index])) {
+                self.events[*first].is_snapshot = true;
+            }
+        }
     }
 
     fn mark_late_replies(&mut self) {

@@ -1,5 +1,8 @@
 //! The differences between two states of a node.
 
+use std::collections::VecDeque;
+
+use seedbed_interface::{Part, PartKey};
 use serde_json::Value;
 
 use super::recording::Change;
@@ -10,94 +13,135 @@ pub(super) const ITEMS_MAX: usize = 32;
 /// The maximum number of characters in a value.
 const VALUE_MAX: usize = 160;
 
-/// Appends the fields below `path` that differ.
-pub(super) fn diff(path: &str, old: Option<&Value>, new: Option<&Value>, out: &mut Vec<Change>) {
-    if old == new {
-        return;
+/// A field whose old and new values differ. A missing value means that the field is new or gone.
+struct ChangedField<'a> {
+    key: PartKey<'a>,
+    old: Option<Part<'a>>,
+    new: Option<Part<'a>>,
+}
+
+/// The fields that differ between two states.
+pub(super) fn diff(old: Option<Part<'_>>, new: Option<Part<'_>>) -> Vec<Change> {
+    let mut changes = Vec::new();
+    if old != new {
+        descend(&mut String::new(), old, new, &mut changes);
     }
-    let (before, after) = (old.and_then(leaf_text), new.and_then(leaf_text));
-    // Record the change even if both texts are equal. Long values may differ only in the part that
-    // was cut.
-    if before.is_some() || after.is_some() {
-        out.push(Change { path: path.to_owned(), before, after });
+    changes
+}
+
+/// Appends the changes at and below `path`, where `old` and `new` differ.
+fn descend(path: &mut String, old: Option<Part<'_>>, new: Option<Part<'_>>, out: &mut Vec<Change>) {
+    let (old_fields, new_fields) = (fields_of(old), fields_of(new));
+    let before = old.filter(|_| old_fields.is_empty()).map(Part::to_json);
+    let after = new.filter(|_| new_fields.is_empty()).map(Part::to_json);
+    // Compare the whole values, because long ones may differ only in the part that is cut.
+    if before != after {
+        let (before, after) = (before.map(short_text), after.map(short_text));
+        out.push(Change { path: path.clone(), before, after });
     }
-    let (old, new) = (children(old), children(new));
-    let mut descend = |name: &str, old: Option<&Value>, new: Option<&Value>| {
-        if old != new {
-            let dot = if path.is_empty() { "" } else { "." };
-            diff(&format!("{path}{dot}{name}"), old, new, out);
+    let changed = changed_fields(old_fields, new_fields).into_iter();
+    let mut named: Vec<_> = changed.map(|field| (field.key.text(), field)).collect();
+    // Removed fields come last. A list stays in order, and other fields are sorted by name.
+    named.sort_by(|(one_name, one), (other_name, other)| {
+        let by_name = match (one.key, other.key) {
+            (PartKey::Index(one), PartKey::Index(other)) => one.cmp(&other),
+            _ => one_name.cmp(other_name),
+        };
+        one.new.is_none().cmp(&other.new.is_none()).then(by_name)
+    });
+    let length = path.len();
+    for (name, field) in named {
+        if length > 0 {
+            path.push('.');
         }
-    };
-    for (name, value) in &new {
-        descend(name, old.iter().find(|(key, _)| key == name).map(|field| field.1), Some(value));
-    }
-    for (name, value) in old.iter().filter(|(name, _)| new.iter().all(|(key, _)| key != name)) {
-        descend(name, Some(value), None);
+        path.push_str(&name);
+        descend(path, field.old, field.new, out);
+        path.truncate(length);
     }
 }
 
-/// Whether to show a value as one field. This includes lists of scalars, such as `[n1 n3]`.
-fn is_leaf(value: &Value) -> bool {
-    match value {
-        Value::Array(items) => items.iter().all(|item| !item.is_array() && !item.is_object()),
-        Value::Object(fields) => fields.is_empty(),
-        _ => true,
+type Fields<'a> = Vec<(PartKey<'a>, Part<'a>)>;
+
+/// The fields of a value. It has none if it is shown as a whole, like the list `[n1 n3]`.
+fn fields_of(value: Option<Part<'_>>) -> Fields<'_> {
+    let Some(value) = value.filter(|value| !value.is_scalar()) else { return Vec::new() };
+    let mut fields = value.children();
+    if value.is_whole_list() && fields.iter().all(|(_, item)| item.is_scalar()) {
+        fields.clear();
     }
+    fields
 }
 
-fn children(value: Option<&Value>) -> Vec<(String, &Value)> {
-    match value.filter(|value| !is_leaf(value)) {
-        Some(Value::Array(items)) => {
-            (0..).map(|index: usize| index.to_string()).zip(items).collect()
+/// Pairs the old and the new fields by their keys, and keeps the pairs that differ.
+fn changed_fields<'a>(old: Fields<'a>, new: Fields<'a>) -> Vec<ChangedField<'a>> {
+    let mut unpaired = VecDeque::from(old);
+    let mut changed = Vec::new();
+    for (key, new) in new {
+        // Keys keep their order, so the search almost always ends at the first one.
+        let position = unpaired.iter().position(|(old_key, _)| *old_key == key);
+        let old = position.and_then(|position| unpaired.remove(position)).map(|(_, old)| old);
+        if old != Some(new) {
+            changed.push(ChangedField { key, old, new: Some(new) });
         }
-        Some(Value::Object(fields)) => fields.keys().cloned().zip(fields.values()).collect(),
-        _ => Vec::new(),
     }
+    for (key, old) in unpaired {
+        changed.push(ChangedField { key, old: Some(old), new: None });
+    }
+    changed
 }
 
-fn leaf_text(value: &Value) -> Option<String> {
+fn short_text(value: Value) -> String {
     let text = match value {
-        _ if !is_leaf(value) => return None,
         Value::Null => "none".to_owned(),
-        Value::String(text) if !text.is_empty() => text.clone(),
+        Value::String(text) if !text.is_empty() => text,
         Value::Array(items) => {
-            format!("[{}]", items.iter().filter_map(leaf_text).collect::<Vec<_>>().join(" "))
+            format!("[{}]", items.into_iter().map(short_text).collect::<Vec<_>>().join(" "))
         }
         other => other.to_string(),
     };
-    Some(crate::text::abridge(&text, VALUE_MAX))
+    if text.len() <= VALUE_MAX { text } else { crate::text::abridge(&text, VALUE_MAX) }
 }
 
 #[cfg(test)]
 mod tests {
+    use seedbed_interface::Snapshot;
     use serde_json::json;
 
     use super::*;
 
+    /// Each change as `[path, before, after]`. Lists and maps keep three items.
+    fn rows(old: &Value, new: &Value) -> Value {
+        let [old, new] = [old, new].map(|value| {
+            let mut snapshot = Snapshot::readable(3);
+            snapshot.take(value);
+            snapshot
+        });
+        let changes = diff(old.root(), new.root());
+        changes.iter().map(|change| json!([change.path, change.before, change.after])).collect()
+    }
+
+    #[test]
+    fn a_long_list_shows_its_last_items_and_its_length() {
+        let expected = json!([["4", null, "14"], ["length", "4", "5"], ["1", "11", null]]);
+        assert_eq!(rows(&json!([10, 11, 12, 13]), &json!([10, 11, 12, 13, 14])), expected);
+    }
+
     #[test]
     fn a_change_in_the_middle_of_a_long_value_is_listed() {
         let [old, new] = ["a", "b"].map(|middle| json!(format!("{middle:-^400}")));
-        let mut changes = Vec::new();
-        diff("data", Some(&old), Some(&new), &mut changes);
-        assert_eq!(changes.len(), 1);
+        assert_eq!(rows(&old, &new).as_array().map(Vec::len), Some(1));
     }
 
     #[test]
     fn changed_added_and_removed_fields_are_listed() {
         let old = json!({ "log": [{ "term": 1 }], "role": { "votes": ["n1"] }, "vote": null });
         let new = json!({ "log": [{ "term": 1 }, { "term": 2 }], "role": "idle", "vote": "n2" });
-        let mut changes = Vec::new();
-        diff("", Some(&old), Some(&new), &mut changes);
-        let rows: Value = changes
-            .iter()
-            .map(|change| json!([change.path, change.before, change.after]))
-            .collect();
         let expected = json!([
             ["log.1.term", null, "2"],
             ["role", null, "idle"],
             ["role.votes", "[n1]", null],
             ["vote", "none", "n2"]
         ]);
-        assert_eq!(rows, expected);
+        assert_eq!(rows(&old, &new), expected);
     }
 }

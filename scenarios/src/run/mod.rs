@@ -27,6 +27,7 @@ mod series;
 mod situations;
 pub(crate) mod topology;
 mod tracer;
+mod window;
 mod world;
 
 use seedbed_sim::Subject;
@@ -37,10 +38,13 @@ pub use limits::{INTERRUPTED, Interrupt};
 pub(crate) use received::add_received;
 pub use received::{KindSet, Received};
 pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
-pub use recording::{Change, FaultInterval, FaultSource, Recording, TraceLevel, TraceLine};
+pub use recording::{
+    Change, FaultInterval, FaultSource, Omission, Recording, Success, TraceLevel, TraceLine,
+};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
 pub use situations::Situation;
+pub use window::TraceWindow;
 
 /// The property that a run violates if it panics outside the handlers of nodes.
 pub const RUN_PANICKED: &str = "run-panicked";
@@ -78,6 +82,8 @@ pub struct RunOptions {
     pub trace: TraceLevel,
     /// The events for which a full trace records state changes.
     pub states: std::ops::Range<u64>,
+    /// The events whose messages, timers and states a full trace omits.
+    pub omitted: std::ops::Range<u64>,
     /// Continues after the first violation.
     pub keep_going: bool,
     /// Ends the run early, at this virtual time in nanoseconds.

@@ -1,7 +1,13 @@
 //! The trace of a run, and its per-event digests for `replay`.
 
+use std::fmt;
+use std::ops::Range;
+
 use seedbed_interface::Status;
+use seedbed_sim::OpId;
 use serde::Serialize;
+
+use crate::text::{count_of, seconds};
 
 /// The amount of detail that a run records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -22,13 +28,58 @@ pub struct Recording {
     pub digests: Vec<u64>,
     /// Everything that happened, in order; empty unless the level was [`TraceLevel::Full`].
     pub lines: Vec<TraceLine>,
+    /// The operations that ended with `ok`, in order.
+    pub successes: Vec<Success>,
+    /// The longest stretch of events without progress: no fault starts or ends, no milestone is
+    /// reached, no operation succeeds, and no item is delivered.
+    pub idle: Range<u64>,
+    /// The events that `lines` omits, if any.
+    pub omission: Option<Omission>,
+}
+
+/// The end of a successful operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Success {
+    /// The operation.
+    pub operation: OpId,
+    /// The event in which it ended.
+    pub event: u64,
+}
+
+/// A stretch of which a trace has only the crashes, boots, pauses, statuses and operations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Omission {
+    /// The numbers of the events.
+    pub events: Range<u64>,
+    /// The time of the first event, in nanoseconds.
+    pub from_ns: u64,
+    /// The time of the last event, in nanoseconds.
+    pub until_ns: u64,
+}
+
+impl fmt::Display for Omission {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "The run made no progress from {} to {}. The messages and states of these {} are not \
+             shown or counted; `run --trace FILE` writes them.",
+            seconds(self.from_ns),
+            seconds(self.until_ns),
+            count_of(self.events.end - self.events.start, "event")
+        )
+    }
 }
 
 impl Recording {
     /// The trace as JSON Lines.
     #[must_use]
     pub fn to_json_lines(&self) -> String {
-        self.lines.iter().map(|line| serde_json::json!(line).to_string() + "\n").collect()
+        let mut bytes = Vec::new();
+        for line in &self.lines {
+            serde_json::to_writer(&mut bytes, line).expect("a trace line has only text keys");
+            bytes.push(b'\n');
+        }
+        String::from_utf8(bytes).expect("JSON is UTF-8")
     }
 }
 

@@ -2,16 +2,16 @@
 
 use std::any::Any;
 use std::cell::RefCell;
+use std::mem::{swap, take};
 use std::ops::Range;
 use std::rc::Rc;
 
-use seedbed_interface::{AnyProtocol, Status};
+use seedbed_interface::{AnyProtocol, Snapshot, Status};
 use seedbed_sim::{NodeId, TraceEntry, TraceEvent, Tracer, VecMap};
-use serde_json::Value;
 
 use super::RunOptions;
 use super::changes::{ITEMS_MAX, diff};
-use super::recording::{Recording, TraceLevel, TraceLine};
+use super::recording::{Omission, Recording, Success, TraceLevel, TraceLine};
 use crate::text::{count_of, shorten_durations};
 
 /// Collects a [`Recording`]. Shared, because the simulation owns its tracer.
@@ -19,6 +19,9 @@ pub(crate) struct Recorder {
     protocol: &'static dyn AnyProtocol,
     level: TraceLevel,
     states: Range<u64>,
+    omitted: Range<u64>,
+    /// The last event that made progress, as [`Recording::idle`] defines it.
+    last_progress: u64,
     recording: Recording,
     /// The number of messages so far.
     messages: u64,
@@ -30,6 +33,8 @@ pub(crate) struct Recorder {
     hosts: Vec<Option<NodeId>>,
     /// The host, number and time of the current event, if it ran a handler.
     step: Option<(NodeId, u64, u64)>,
+    /// The memory for the next state. It is then swapped with the previous state of the host.
+    next_state: Snapshot,
 }
 
 /// The recorder's data about one host or client.
@@ -55,7 +60,7 @@ struct NodeTrace {
     queued: VecMap<u64, u64>,
     status: Option<Status>,
     /// The last recorded state. It survives a crash, so that the next boot can show what was lost.
-    state: Option<Value>,
+    state: Snapshot,
 }
 
 /// The table entry for a node id or a message id. Ids are small apart from their two top bits, so
@@ -85,9 +90,7 @@ impl Tracer for SharedRecorder {
         if let Some((host, event, time_ns)) = recorder.step.take()
             && let Some(node) = node_of(host)
         {
-            let line =
-                TraceLine { event, time_ns, host: Some(host.to_string()), ..TraceLine::default() };
-            recorder.record_node(host, node, line);
+            recorder.record_node(host, node, event, time_ns);
         }
     }
 
@@ -102,12 +105,15 @@ impl Recorder {
             protocol,
             level: options.trace,
             states: options.states.clone(),
+            omitted: options.omitted.clone(),
+            last_progress: 0,
             recording: Recording::default(),
             messages: 0,
             in_flight: Vec::new(),
             nodes: Vec::new(),
             hosts: Vec::new(),
             step: None,
+            next_state: Snapshot::default(),
         }
     }
 
@@ -126,9 +132,71 @@ impl Recorder {
             self.hosts.resize(entry.event as usize, None);
             self.hosts.push(entry.host);
         }
+        self.watch_progress(entry);
         if self.level != TraceLevel::Full {
             return;
         }
+        if !self.omit(entry) {
+            self.add_line(entry);
+        }
+        if let Some(host) = entry.host {
+            if is_step || matches!(entry.what, E::Crash { .. } | E::Stopped) {
+                slot_of(&mut self.nodes, host.number()).get_or_insert_default().last_step =
+                    Some(entry.event);
+            }
+            if is_step && !host.is_client() {
+                self.step = Some((host, entry.event, entry.time.nanos()));
+            }
+        }
+    }
+
+    fn watch_progress(&mut self, entry: &TraceEntry<'_>) {
+        match entry.what {
+            TraceEvent::Ended { operation, outcome: "ok" } => {
+                self.recording.successes.push(Success { operation, event: entry.event });
+            }
+            TraceEvent::Fault { .. } | TraceEvent::Milestone { .. } | TraceEvent::Delivered => {}
+            _ => return,
+        }
+        self.end_idle_stretch(entry.event);
+    }
+
+    fn end_idle_stretch(&mut self, event: u64) {
+        let longest = &mut self.recording.idle;
+        if event.saturating_sub(self.last_progress) > longest.end - longest.start {
+            *longest = self.last_progress..event;
+        }
+        self.last_progress = event;
+    }
+
+    /// Decides whether an entry gets no line, and extends [`Recording::omission`].
+    fn omit(&mut self, entry: &TraceEntry<'_>) -> bool {
+        use TraceEvent as E;
+        if !self.omitted.contains(&entry.event) {
+            return false;
+        }
+        let (events, now_ns) = (self.omitted.clone(), entry.time.nanos());
+        let omission = Omission { events, from_ns: now_ns, until_ns: now_ns };
+        self.recording.omission.get_or_insert(omission).until_ns = now_ns;
+        match entry.what {
+            // The id may still stand for an earlier message that the network lost.
+            E::Sent { message_id, .. } | E::Copied { copy: message_id, .. } => {
+                *slot_of(&mut self.in_flight, message_id) = None;
+                true
+            }
+            // A message whose departure has a line keeps the line of its arrival.
+            E::Handled { from, .. } if from.is_operator() => false,
+            E::Handled { from, .. } if Some(from) == entry.host => true,
+            E::Handled { message_id, .. } | E::Dropped { message_id, .. } => {
+                slot_of(&mut self.in_flight, message_id).is_none()
+            }
+            E::Boot { .. } | E::Crash { .. } | E::Stopped | E::Pause | E::Resume => false,
+            E::Invoke { .. } | E::Ended { .. } | E::Fault { .. } | E::Violation { .. } => false,
+            _ => true,
+        }
+    }
+
+    fn add_line(&mut self, entry: &TraceEntry<'_>) {
         let (what, kind, peer, more) = describe(&entry.what);
         let text = shorten_durations(&entry.text.to_string());
         let mut line = TraceLine {
@@ -149,15 +217,8 @@ impl Recorder {
             self.link_locally(host, entry.what, &mut line);
             self.link_message(entry.what, &mut line);
             self.link_operation(host, entry.what, &mut line);
-            if is_step || matches!(entry.what, E::Crash { .. } | E::Stopped) {
-                slot_of(&mut self.nodes, host.number()).get_or_insert_default().last_step =
-                    Some(entry.event);
-            }
-            if is_step && !host.is_client() {
-                self.step = Some((host, line.event, line.time_ns));
-            }
         }
-        if !matches!(entry.what, E::Queued { .. }) {
+        if !matches!(entry.what, TraceEvent::Queued { .. }) {
             self.recording.lines.push(line);
         }
     }
@@ -176,7 +237,7 @@ impl Recorder {
         let cause = match what {
             TraceEvent::Boot { incarnation } => {
                 line.incarnation = Some(incarnation);
-                **node = NodeTrace { state: node.state.take(), ..NodeTrace::default() };
+                **node = NodeTrace { state: take(&mut node.state), ..NodeTrace::default() };
                 Some(step)
             }
             TraceEvent::Queued { message_id } => {
@@ -249,6 +310,10 @@ impl Recorder {
                 line.fate = Some(fate.to_owned());
                 *slot_of(in_flight, message_id) = Some((self.messages, line.event));
             }
+            // The original left in an omitted event, so the copy has no number either.
+            TraceEvent::Copied { message_id, copy } if slot_of(in_flight, message_id).is_none() => {
+                *slot_of(in_flight, copy) = None;
+            }
             TraceEvent::Copied { message_id, copy } => {
                 self.messages += 1;
                 line.message = Some(self.messages);
@@ -273,7 +338,14 @@ impl Recorder {
     }
 
     /// Records how a step changed the status and the state of its node.
-    fn record_node(&mut self, host: NodeId, node: &dyn Any, line: TraceLine) {
+    fn record_node(&mut self, host: NodeId, node: &dyn Any, event: u64, time_ns: u64) {
+        let line = |what: &str| TraceLine {
+            event,
+            time_ns,
+            host: Some(host.to_string()),
+            what: what.to_owned(),
+            ..TraceLine::default()
+        };
         let (known, lines) = (
             slot_of(&mut self.nodes, host.number()).get_or_insert_default(),
             &mut self.recording.lines,
@@ -281,14 +353,17 @@ impl Recorder {
         let status = self.protocol.status(node);
         if known.status.replace(status.clone()).unwrap_or_default() != status {
             let status = Some(Box::new(status));
-            lines.push(TraceLine { what: "status".to_owned(), status, ..line.clone() });
+            lines.push(TraceLine { status, ..line("status") });
         }
-        if self.states.contains(&line.event) {
-            let (state, mut changed) = (self.protocol.state(node, ITEMS_MAX), Vec::new());
-            diff("", known.state.as_ref(), Some(&state), &mut changed);
-            known.state = Some(state);
+        if self.states.contains(&event) && !self.omitted.contains(&event) {
+            if self.next_state.root().is_none() {
+                self.next_state = Snapshot::readable(ITEMS_MAX);
+            }
+            self.protocol.snapshot(node, &mut self.next_state);
+            let changed = diff(known.state.root(), self.next_state.root());
+            swap(&mut known.state, &mut self.next_state);
             if !changed.is_empty() {
-                lines.push(TraceLine { what: "state".to_owned(), changed, ..line });
+                lines.push(TraceLine { changed, ..line("state") });
             }
         }
     }
@@ -299,7 +374,8 @@ impl Recorder {
     }
 
     pub(crate) fn finish(&mut self) -> Recording {
-        std::mem::take(&mut self.recording)
+        self.end_idle_stretch(self.recording.digests.len() as u64);
+        take(&mut self.recording)
     }
 }
 

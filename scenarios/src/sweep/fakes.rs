@@ -81,8 +81,8 @@ impl Runner for Fake {
             subject: Subject::default(),
             is_invariant: true,
         });
-        output.recording =
-            (options.trace != TraceLevel::Off).then(|| Recording { digests, lines: Vec::new() });
+        output.recording = (options.trace != TraceLevel::Off)
+            .then(|| Recording { digests, ..Recording::default() });
         output
     }
 }

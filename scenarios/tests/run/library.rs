@@ -187,3 +187,18 @@ fn a_slow_read_does_not_outlast_its_fault() {
     let output = registry.run(&scenario, "raft", 196, &RunOptions::default()).expect("a run");
     assert_eq!(output.record.message, None);
 }
+
+/// A write to Dynamo carries a version vector, whose keys are structs. JSON has no such keys.
+#[test]
+fn every_quickstart_writes_its_history() {
+    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let options =
+        RunOptions { history: true, until_ns: Some(2_000_000_000), ..RunOptions::default() };
+    for path in json_files("").iter().filter(|path| path.ends_with("quickstart.json")) {
+        let loaded = load(path, &[], &registry.catalog()).expect("a valid scenario");
+        for plan in registry.plans(&loaded.scenario).expect("plans") {
+            let output = plan.run(0, &options);
+            assert!(output.history.is_some(), "{}: {:?}", path.display(), output.record.message);
+        }
+    }
+}

@@ -106,17 +106,15 @@ fn causality_finds_the_point_of_no_return() {
     let seed = (0..100).find(fails).expect("a failing seed");
     let output = seedbed_scenarios::explain::explain(&runner, &unit, seed).expect("a failure");
     let options = |jobs| CausalityOptions { futures: 40, jobs };
-    let mut probes = 0;
-    let decided = causality(&runner, &unit, &output, options(2), &mut || probes += 1);
-    let decided = decided.expect("a failure");
-    assert!((9..=MOMENTS_MAX).contains(&probes), "{probes}");
+    let decided = causality(&runner, &unit, &output, options(2)).expect("a failure");
+    assert!((9..=MOMENTS_MAX).contains(&decided.failed.len()), "{decided:?}");
     let shares: Vec<u32> = decided.failed.iter().map(|(_, failed)| *failed).collect();
     assert!(shares[0] < 40, "some early continuations must pass: {shares:?}");
     assert_eq!(shares.last(), Some(&40), "all late continuations must fail");
     let jump = decided.jump.expect("a point of no return");
     assert!((495..=510).contains(&(jump.at_ns / 1_000_000)), "{jump:?}");
     assert!(!jump.events.is_empty(), "{jump:?}");
-    let alone = causality(&runner, &unit, &output, options(1), &mut || ()).expect("a failure");
+    let alone = causality(&runner, &unit, &output, options(1)).expect("a failure");
     assert_eq!(alone.failed, decided.failed, "the result must not depend on `jobs`");
 }
 

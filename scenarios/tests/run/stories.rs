@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::explain::{Explanation, Story, explain};
+use seedbed_scenarios::explain::{Explanation, Fate, Story, explain};
 use seedbed_scenarios::format::load;
 use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
 
@@ -26,6 +26,31 @@ fn explained(name: &str, seed: u64) -> Explanation {
     }
     assert!(!story.faults.iter().any(|line| line.starts_with("cannot be removed")), "{name}");
     explanation
+}
+
+#[test]
+fn the_middle_of_a_long_idle_stretch_is_omitted() {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+    let scenario = serde_json::json!({ "format_version": 1, "name": "stuck", "protocol": "raft",
+        "nodes": 5, "contract": "beyond",
+        "network": { "latency": { "uniform": ["1ms", "90ms"] }, "loss": "5%", "duplicate": "5%" },
+        "script": [{ "wait": "2s" },
+            { "partition": { "groups": [["n1", "n2"], ["n3", "n4"], ["n5"]] } },
+            { "wait": "1000s" }, { "expect_leader": {} }] });
+    let unit = runner.prepare(&scenario, "raft").expect("a valid scenario");
+    let Explanation { graph, output, states, .. } = explain(&runner, &unit, 0).expect("a failure");
+    let omission = graph.omission.as_ref().expect("an omission");
+    assert!((graph.events.len() as u64) < output.record.events / 3);
+    assert_eq!(states.start, 0, "the states must include the start of the partition");
+
+    // Omitted events must not make a message look unfinished, or give it another one's arrival.
+    for message in &graph.messages {
+        let sent = &graph.events[message.sent];
+        assert!(!omission.events.contains(&sent.number), "{message:?}");
+        assert!(message.fate != Fate::InFlight || sent.time_ns > omission.until_ns, "{message:?}");
+        let latency_ns = message.arrived_ns.map_or(0, |arrived_ns| arrived_ns - sent.time_ns);
+        assert!(latency_ns < 1_000_000_000, "{message:?}");
+    }
 }
 
 /// Checks that the steps state these facts in this order.

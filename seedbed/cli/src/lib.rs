@@ -15,6 +15,7 @@ mod pages;
 mod panics;
 mod progress;
 mod regressions;
+mod reruns;
 mod signals;
 mod sweep_page;
 mod sweep_verdict;

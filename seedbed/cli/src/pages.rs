@@ -6,21 +6,22 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use seedbed_reports::failure::{PageRun, page};
-use seedbed_scenarios::explain::{Story, explain};
+use seedbed_scenarios::explain::{Effort, Story, explain, explain_within};
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::read_regular;
-use seedbed_scenarios::run::RUN_PANICKED;
+use seedbed_scenarios::run::{RUN_PANICKED, TraceWindow};
 use seedbed_scenarios::shrink::ScenarioLoader;
 use seedbed_scenarios::threads::parallel_for;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::files::replace_file;
+use crate::reruns::Reruns;
 use crate::signals::STOP;
 use crate::text::{allow_inputs, shell_path};
 use crate::{CommandError, Console, Exit, Laboratory};
 
-/// `run` and `sweep` write no page for a run above this event count, because the trace would need
+/// `run` and `sweep` write no page that would show more events, because its trace would need
 /// gigabytes. `report` can still write the page.
 const EVENTS_MAX: u64 = 500_000;
 
@@ -62,6 +63,17 @@ pub fn explain_runs(
     path: &Path,
     failure: &Failure,
 ) -> Result<Vec<PageRun>, CommandError> {
+    explain_runs_within(laboratory, program, path, failure, None)
+}
+
+/// Automatic pages pass the `window` of the original run. They get less effort.
+fn explain_runs_within(
+    loader: &dyn ScenarioLoader,
+    program: &str,
+    path: &Path,
+    failure: &Failure,
+    window: Option<&TraceWindow>,
+) -> Result<Vec<PageRun>, CommandError> {
     // Write paths as `failures/NAME`, so the page can be moved. The page's script inserts the
     // current folder.
     let portable = |file: &Path| match file.file_name() {
@@ -69,12 +81,16 @@ pub fn explain_runs(
         None => shell_path(file),
     };
     let (file, inputs) = (portable(path), allow_inputs(&failure.scenario));
-    let explain = |scenario: &Value, seed| {
-        let found = explain(laboratory, &laboratory.prepare(scenario, &failure.protocol)?, seed)?;
+    let explain = |scenario: &Value, seed, window: Option<&TraceWindow>| {
+        let unit = loader.prepare(scenario, &failure.protocol)?;
+        let found = match window {
+            Some(window) => explain_within(loader, &unit, seed, window, Effort::Quick)?,
+            None => explain(loader, &unit, seed)?,
+        };
         found.output.record.violates(&failure.property).then_some(found)
     };
     let replay = format!("{program} replay {file}{inputs}");
-    let Some(explanation) = explain(&failure.scenario, failure.seed) else {
+    let Some(explanation) = explain(&failure.scenario, failure.seed, window) else {
         let problem = match failure.property.as_str() {
             RUN_PANICKED => "a panic outside a handler leaves no trace".to_owned(),
             property => format!("the run no longer violates {property}"),
@@ -94,7 +110,7 @@ pub fn explain_runs(
             vec![("Replay", format!("{program} run {file} --seed {}{inputs}", run.seed))];
         Some(PageRun {
             label: "Shrunk run",
-            explanation: explain(&run.scenario, run.seed)?,
+            explanation: explain(&run.scenario, run.seed, None)?,
             commands,
         })
     });
@@ -118,7 +134,7 @@ pub fn write_page(
 
 /// Whether `run` and `sweep` write the page of this failure automatically.
 pub fn has_page(report: &FailureReport) -> bool {
-    report.events <= EVENTS_MAX
+    report.window.as_ref().is_some_and(|window| window.traced_events() <= EVENTS_MAX)
         && report.failure.property != RUN_PANICKED
         && !STOP.load(Ordering::Relaxed)
 }
@@ -131,9 +147,14 @@ pub fn write_pages(
     jobs: usize,
 ) {
     let (errors, program) = (Mutex::new(Vec::new()), &console.portable_program);
+    let reruns = Reruns::new(laboratory, console, "writing failure pages");
     parallel_for(jobs, failures.len(), &|index| {
         let (path, report) = failures[index];
-        let write = AssertUnwindSafe(|| write_page(laboratory, program, path, &report.failure));
+        let write = AssertUnwindSafe(|| {
+            let window = report.window.as_ref();
+            let runs = explain_runs_within(&reruns, program, path, &report.failure, window)?;
+            replace_file(&path.with_extension("html"), page(&runs).as_bytes())
+        });
         // Ignore a panic here, because the panic hook has already printed it.
         if has_page(report)
             && let Ok(Err(error)) = catch_unwind(write)
@@ -142,6 +163,7 @@ pub fn write_pages(
         }
         true
     });
+    drop(reruns);
     for error in errors.into_inner().unwrap_or_default() {
         error.report(console);
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use seedbed_interface::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, ClientHistory, ClientPlan, DecodeError,
     FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout, OptionsError, Setup,
-    Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode, encode_readable,
+    Snapshot, Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode,
 };
 use seedbed_sim::{
     ClientRecord, Invariant, InvariantResult, Kernel, Message, NodeId, Observation, Retry, Rng,
@@ -146,8 +146,10 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         node.downcast_ref().map(P::status).unwrap_or_default()
     }
 
-    fn state(&self, node: &dyn Any, items_max: usize) -> Json {
-        node.downcast_ref::<P>().map_or(Json::Null, |node| encode_readable(node, items_max))
+    fn snapshot(&self, node: &dyn Any, into: &mut Snapshot) {
+        if let Some(node) = node.downcast_ref::<P>() {
+            into.take(node);
+        }
     }
 }
 

@@ -1,14 +1,21 @@
 //! Converts the client history of a run to the checkers' format.
 
 use seedbed_checkers::{Explanation, History, Process};
-use seedbed_interface::ClientHistory;
+use seedbed_interface::{ClientHistory, encode};
 use seedbed_sim::{ClientRecord, HistoryEvent, OpId, Service, Subject, VecMap};
+use serde_json::Value as Json;
 
 use crate::{HistoryRecord, TestableService};
 
 /// The history of a run's clients. Operations that had not ended count as `info`.
 pub fn checker_history<S: Service>(records: &[HistoryRecord<S>]) -> History<S::Op, S::Ret> {
     translate_history(records, |_, op| Some(op.clone()), S::Ret::clone)
+}
+
+/// The history with its operations and results as JSON. Unlike `serde_json`, this accepts maps with
+/// any type of key, such as a version vector.
+pub(crate) fn encoded_history<S: Service>(records: &[HistoryRecord<S>]) -> History<Json, Json> {
+    translate_history(records, |_, op| Some(encode(op)), encode)
 }
 
 /// Whether some result of the history is an [observation](TestableService::is_observation).

@@ -10,7 +10,8 @@ use seedbed_sim::{ClientConfig, ClientRecord, Node, NodeId, Service, Target, Wor
 use serde_json::Value;
 
 use crate::options::Options;
-use crate::{ClientState, Measure, OperationMix, Schema, checker_history};
+use crate::protocol::history::encoded_history;
+use crate::{ClientState, Measure, OperationMix, Schema};
 
 /// Declares a [`Service`] from a name, an operation type and a result type. Both types need
 /// `Clone`, `Debug`, `Serialize` and `Deserialize`. Implement [`TestableService`] next.
@@ -136,7 +137,7 @@ pub trait TestableService: Service + Sized {
     /// # Errors
     /// If an operation or a result cannot be encoded as JSON.
     fn history_text(records: &[HistoryRecord<Self>]) -> Result<String, HistoryError> {
-        checker_history::<Self>(records).to_json_lines()
+        encoded_history::<Self>(records).to_json_lines()
     }
 
     /// Parses an operation from a script (`"submit": {"op": 20}`). The default implementation

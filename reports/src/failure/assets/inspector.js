@@ -67,7 +67,7 @@ function describeState(run, event, limit) {
     return field(path, isSame ? escapeHtml(value) : `<ins>${escapeHtml(value)}</ins>`);
   });
   return [
-    changed || remark(event.isSnapshot ? "This is the first recorded state." : "None."),
+    changed || remark(event.isSnapshot ? "The previous state was not recorded." : "None."),
     state || remark("No state is recorded for this host."),
   ];
 }

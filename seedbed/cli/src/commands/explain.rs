@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use seedbed_scenarios::causality::{Causality, CausalityOptions, MOMENTS_MAX, causality};
+use seedbed_scenarios::causality::{Causality, CausalityOptions, causality, default_futures};
 use seedbed_scenarios::explain::{Explanation, explain};
 use seedbed_scenarios::format::{FileKind, Nodes};
 
@@ -11,9 +11,9 @@ use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput};
 use seedbed_scenarios::sweep::{Runner, Unit};
 use serde_json::{Value, json};
 
-use crate::progress::new_bar;
+use crate::reruns::Reruns;
 use crate::text::{indented, seconds};
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Format, Laboratory};
 
 use super::cores;
 use super::replay::read_failure;
@@ -61,10 +61,11 @@ pub struct ExplainArgs {
     #[command(flatten)]
     run: RunSource,
     /// Finds the time at which the failure became inevitable. Continues the run from several points
-    /// in time, each with N other seeds (default 50), and counts the failures.
+    /// in time, each with N other seeds, and counts the failures. N defaults to 50, or to fewer for
+    /// a long run.
     #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
-    #[arg(default_missing_value = "50", value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    causality: Option<u32>,
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    causality: Option<Option<u32>>,
 }
 
 impl ExplainArgs {
@@ -74,7 +75,8 @@ impl ExplainArgs {
         console: &Console,
     ) -> Result<Exit, CommandError> {
         let (unit, seed) = self.run.load(laboratory)?;
-        let Some(explanation) = explain(laboratory, &unit, seed) else {
+        let explanation = explain(&Reruns::new(laboratory, console, "explaining"), &unit, seed);
+        let Some(explanation) = explanation else {
             let record = laboratory.run(&unit, seed, &RunOptions::default()).record;
             if record.violates(RUN_PANICKED) {
                 let message = record.message.unwrap_or_default();
@@ -86,17 +88,17 @@ impl ExplainArgs {
             console.print(&format!("{} seed {seed} violates no property\n", unit.scenario.name));
             return Ok(Exit::Unproven);
         };
+        // The story comes first, because the point of no return takes hundreds of runs.
+        if console.format == Format::Human {
+            console.print(&describe(&explanation, &unit.scenario.nodes, console));
+        }
         let decided = self.causality.and_then(|futures| {
+            let futures = futures.unwrap_or(default_futures(explanation.output.record.events));
+            let reruns = Reruns::new(laboratory, console, "finding the point of no return");
             let options = CausalityOptions { futures, jobs: cores() };
-            let template = "{bar:30} {pos} of at most {len} branch points {elapsed}";
-            let bar = new_bar(console, Some(MOMENTS_MAX as u64), template);
-            let mut watch = || bar.inc(1);
-            causality(laboratory, &unit, &explanation, options, &mut watch)
+            causality(&reruns, &unit, &explanation, options)
         });
-        let describe = || {
-            let text = describe(&explanation, &unit.scenario.nodes, console);
-            text + &decided.as_ref().map(describe_causality).unwrap_or_default()
-        };
+        let describe = || decided.as_ref().map(describe_causality).unwrap_or_default();
         console.print_result(|| to_json(&explanation, decided.as_ref()), describe);
         Ok(Exit::Violated)
     }
@@ -157,6 +159,9 @@ fn describe(explanation: &Explanation, nodes: &Nodes, console: &Console) -> Stri
     if !story.waits.is_empty() {
         text += "\nWho waits for whom\n";
         text.extend(story.waits.iter().map(|wait| indented(&wait.text, 2)));
+    }
+    if let Some(omission) = &graph.omission {
+        text += &format!("\n{omission}\n");
     }
     text + "\nFaults needed to reproduce\n" + &indented(&story.faults.join("\n"), 2)
 }

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use seedbed_reports::export::{mermaid, perfetto, shiviz};
-use seedbed_scenarios::explain::{EventGraph, Story, explain};
-use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel};
+use seedbed_scenarios::explain::{Effort, EventGraph, Story, explain_within};
+use seedbed_scenarios::replay::run_with_digests;
+use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel, TraceWindow};
 use seedbed_scenarios::sweep::Runner;
 
 use super::explain::RunSource;
@@ -47,7 +48,10 @@ impl ExportArgs {
         console: &Console,
     ) -> Result<Exit, CommandError> {
         let (unit, seed) = self.run.load(laboratory)?;
-        let events = laboratory.run(&unit, seed, &RunOptions::default()).record.events;
+        let plain = run_with_digests(laboratory, &unit, seed);
+        let events = plain.record.events;
+        let window = TraceWindow::of(&plain, unit.scenario.nodes.count());
+        let window = window.map(TraceWindow::without_omissions);
         // ShiViz stores a vector clock with each event, so more hosts mean a lower event limit.
         let is_shiviz = matches!(self.to, ExportFormat::Shiviz);
         let events_max =
@@ -69,7 +73,10 @@ impl ExportArgs {
             Ok(output)
         };
         let convert = |write: fn(&EventGraph, Option<&Story>) -> String| {
-            if let Some(explanation) = explain(laboratory, &unit, seed) {
+            if let Some(window) = &window
+                && let Some(explanation) =
+                    explain_within(laboratory, &unit, seed, window, Effort::Thorough)
+            {
                 return Ok(write(&explanation.graph, Some(&explanation.story)));
             }
             trace(0..0).map(|output| write(&EventGraph::new(&output, &unit.scenario.nodes), None))

@@ -118,10 +118,10 @@ impl ReplayArgs {
             let (_, report) = trace_failure(laboratory, unit, found.seed, &laboratory.build()?);
             let path = write_failure(Path::new("failures"), &unit.file_stem, &report.failure)
                 .map_err(|error| CommandError::new(Exit::Internal, error))?;
-            write_pages(laboratory, console, &[(&path, &report)], 1);
             let block = failure_block(console, &report, &unit.scenario.name, None, &path);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));
             console.conclude(format!("seed {} violates {}", found.seed, failure.property));
+            write_pages(laboratory, console, &[(&path, &report)], 1);
             return Ok(Exit::Violated);
         }
         let count = |verdict| records.iter().filter(|record| record.verdict == verdict).count();

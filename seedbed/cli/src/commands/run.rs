@@ -8,11 +8,11 @@ use clap::Args;
 use seedbed_scenarios::canonical;
 use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::run::{
-    Interrupt, RunOptions, RunOutput, RunRecord, SeriesOptions, TraceLevel, Verdict,
+    Interrupt, RUN_PANICKED, RunOptions, RunOutput, RunRecord, SeriesOptions, TraceLevel, Verdict,
 };
 use seedbed_scenarios::sweep::{Runner, Unit, trace_failure, write_failure};
 use seedbed_scenarios::text::format_measure;
-use seedbed_sim::VecMap;
+use seedbed_sim::{NODE_PANICKED, VecMap};
 use serde_json::json;
 
 use crate::files::write_file;
@@ -110,6 +110,7 @@ impl RunArgs {
         let options = RunOptions {
             trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
             states: if trace.is_some() { 0..u64::MAX } else { 0..0 },
+            omitted: 0..0,
             keep_going: self.keep_going,
             until_ns: self.until.map(|until| until.0),
             history: history.is_some(),
@@ -136,20 +137,23 @@ impl RunArgs {
         }
         let mut exit =
             if record.is_interrupted() { Exit::Interrupted } else { exit_of(record.verdict) };
-        let mut headline = None;
+        let mut kept = None;
         if record.verdict == Verdict::Fail {
             let failures = folder.unwrap_or_default().join("failures");
-            let (again, text) = self.keep_failure(laboratory, console, unit, &failures)?;
-            headline = text;
-            let is_same_run = self.until.is_none() && !self.keep_going;
-            if is_same_run && again != record.digest {
-                console.print_stderr(
-                    "error: non-deterministic: a second run gave a different digest\n",
-                );
-                exit = exit.or(Exit::Nondeterministic);
+            let (again, report) =
+                trace_failure(laboratory, unit, record.seed, &laboratory.build()?);
+            exit = exit.or(compare_runs(console, &options, record, &again.record));
+            // A failure that occurs only with the options of this command gets no file.
+            if again.record.verdict == Verdict::Fail {
+                let path = write_failure(&failures, &unit.file_stem, &report.failure)
+                    .map_err(|error| CommandError::new(Exit::Internal, error))?;
+                kept = Some((path, report));
             }
         }
-        let mut text = headline.unwrap_or_else(|| describe_verdict(console, record));
+        let mut text = match &kept {
+            Some((path, report)) => failure_block(console, report, &unit.scenario.name, None, path),
+            None => describe_verdict(console, record),
+        };
         if is_one_of_several {
             push_field(&mut text, "protocol", &unit.protocol);
         }
@@ -162,30 +166,39 @@ impl RunArgs {
             console.print_aside(&text);
         }
         console.conclude(conclusion(record, is_one_of_several));
+        // The page takes several more runs, so the verdict comes first.
+        if let Some((path, report)) = &kept {
+            write_pages(laboratory, console, &[(path, report)], 1);
+        }
         Ok(exit)
     }
+}
 
-    /// Reruns a failing seed and writes its failure file. Returns the digest and a description of
-    /// the failure. A failure that occurs only with `--keep-going` or `--until` gets no file and no
-    /// description.
-    fn keep_failure(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-        unit: &Unit,
-        failures: &Path,
-    ) -> Result<(String, Option<String>), CommandError> {
-        let (again, report) =
-            trace_failure(laboratory, unit, self.seed_of(unit), &laboratory.build()?);
-        if again.record.verdict != Verdict::Fail {
-            return Ok((again.record.digest, None));
-        }
-        let path = write_failure(failures, &unit.file_stem, &report.failure)
-            .map_err(|error| CommandError::new(Exit::Internal, error))?;
-        write_pages(laboratory, console, &[(&path, &report)], 1);
-        let text = failure_block(console, &report, &unit.scenario.name, None, &path);
-        Ok((again.record.digest, Some(text)))
+/// Reports a difference between a failing run with `options`, and a second run without them.
+fn compare_runs(
+    console: &Console,
+    options: &RunOptions,
+    first: &RunRecord,
+    second: &RunRecord,
+) -> Exit {
+    let is_same_run = options.until_ns.is_none() && !options.keep_going;
+    if !is_same_run || first.digest == second.digest {
+        return Exit::Success;
     }
+    // Only the first run formats messages, states and histories, and that code can panic.
+    let has_panicked = first.violates(RUN_PANICKED) || first.violates(NODE_PANICKED);
+    let has_output =
+        options.trace != TraceLevel::Off || options.history || !options.show.is_empty();
+    if has_panicked && has_output {
+        console.print_stderr(&format!(
+            "error: the run panics only with --trace, --history, --output or --show; check the \
+             protocol's `Display`, `Debug` and `Serialize` code: {}\n",
+            first.message.as_deref().unwrap_or_default()
+        ));
+        return Exit::Violated;
+    }
+    console.print_stderr("error: non-deterministic: a second run gave a different digest\n");
+    Exit::Nondeterministic
 }
 
 /// Describes a run for the last line of the output.

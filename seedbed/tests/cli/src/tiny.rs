@@ -7,7 +7,7 @@ use seedbed::sim::{
     Context, Invariant, Message, Milestone, Node, NodeId, Observation, Op, OpId, Watch, ensure,
     invariant,
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 /// The state of one node.
 #[derive(Clone, Debug, Serialize)]
@@ -30,6 +30,14 @@ pub struct TinyParams {
     pub panic_outside: bool,
     /// Whether checking the scenario panics.
     pub panic_in_check: bool,
+    /// Whether serializing a node's state panics.
+    #[serde(serialize_with = "serialize_or_panic")]
+    pub panic_in_state: bool,
+}
+
+fn serialize_or_panic<S: Serializer>(panics: &bool, serializer: S) -> Result<S::Ok, S::Error> {
+    assert!(!panics, "told to panic");
+    serializer.serialize_bool(*panics)
 }
 
 /// The value that a node broadcasts.

@@ -11,8 +11,8 @@ use seedbed_checkers::{
 use seedbed_sim::{HistoryEvent, InvariantError, OpId, ensure};
 
 use super::{Kv, KvOp, KvRet, Text};
-use crate::protocol::history::{has_observation, process_of};
-use crate::{CheckKind, HistoryMeasure, HistoryRecord, checker_history};
+use crate::protocol::history::{encoded_history, has_observation, process_of};
+use crate::{CheckKind, HistoryMeasure, HistoryRecord};
 
 /// The first number for synthetic processes. The conversion splits a `ReadAll` into one get per
 /// key, and assigns each get to such a process.
@@ -156,7 +156,7 @@ pub(super) fn text(records: &[HistoryRecord<Kv>]) -> Result<String, HistoryError
     } else if is_modelled && keys.plain.is_empty() {
         of_versions(records, &keys).to_json_lines()
     } else {
-        checker_history::<Kv>(records).to_json_lines()
+        encoded_history::<Kv>(records).to_json_lines()
     }
 }
 

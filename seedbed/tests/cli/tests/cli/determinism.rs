@@ -24,6 +24,19 @@ fn caught(looks_at: &str) {
     assert!((30_000_000..50_000_000).contains(&time), "{looks_at}: event {event} is at {time}");
 }
 
+#[test]
+fn a_panic_that_only_a_trace_causes_is_not_called_non_determinism() {
+    let lab = TestDir::new();
+    lab.scenario("tiny.json", "tiny", json!({ "params": { "panic_in_state": true } }));
+    lab.expect(0, "run tiny.json");
+    for option in ["--trace trace.jsonl", "--output out", "--show n1"] {
+        let said = lab.run(&format!("run tiny.json {option}"));
+        assert_eq!(said.code, 100, "{option}: {}{}", said.stdout, said.stderr);
+        assert!(said.stderr.contains("the run panics only with"), "{}", said.stderr);
+        assert!(said.stderr.contains("told to panic"), "{}", said.stderr);
+    }
+}
+
 fn named_event(text: &str) -> u64 {
     let at = text.find("; event ").unwrap_or_else(|| panic!("no event is named: {text}"));
     let digits: String = text[at + 8..].chars().take_while(char::is_ascii_digit).collect();

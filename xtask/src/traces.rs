@@ -1,0 +1,64 @@
+//! Measures the CPU time of traces and failure pages, against that of the plain run.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use clap::Args;
+use xshell::{Shell, cmd};
+
+use crate::usage::{Usage, measure};
+
+/// The protocols with the largest states, and two with small ones.
+const FAMILIES: &str = "raft,gossip,gfs,kafka,chubby,sharded-kv,spanner,bigtable,colossus";
+/// No run meets this bound. It fails at its end, so its page shows the whole run.
+const FAILING_CHECK: &str = r#"checks=[{"messages_sent":{"at_most":1}}]"#;
+/// A plain run is too short for the resolution of GNU time, so it is repeated this often.
+const PLAIN_REPEATS: u32 = 10;
+/// Runs a command `$1` times, and requires the exit code `$2`.
+const REPEAT: &str = r#"times=$1 code=$2; shift 2
+    for _ in $(seq "$times"); do "$@"; [ $? = "$code" ] || exit 1; done"#;
+
+#[derive(Args)]
+pub struct TracesArgs {
+    /// The folders of the library whose quickstart is measured.
+    #[arg(value_delimiter = ',', default_value = FAMILIES)]
+    families: Vec<String>,
+    /// Measures this program instead of a new release build.
+    #[arg(long, value_name = "FILE")]
+    program: Option<PathBuf>,
+}
+
+impl TracesArgs {
+    pub fn run(&self) -> Result<()> {
+        let shell = crate::shell()?;
+        let program = match &self.program {
+            Some(program) => program.canonicalize()?,
+            None => {
+                cmd!(shell, "cargo build --release --quiet").run()?;
+                crate::root().join("target/release/seedbed")
+            }
+        };
+        let program = program.to_string_lossy();
+        let folder = tempfile::tempdir()?;
+        shell.change_dir(folder.path());
+        println!("{:12}{:>9}{:>30}{:>30}", "", "plain", "with --trace", "failing, with its page");
+        for family in &self.families {
+            let scenario = format!("{family}/quickstart");
+            let run = [&*program, "run", &scenario];
+            let plain = mean_usage(&shell, &run, PLAIN_REPEATS, 0)?.cpu_seconds;
+            let traced = mean_usage(&shell, &[&run[..], &["--trace", "t.jsonl"]].concat(), 1, 0)?;
+            let page = mean_usage(&shell, &[&run[..], &["--set", FAILING_CHECK]].concat(), 1, 100)?;
+            let describe = |Usage { cpu_seconds, megabytes }| {
+                format!("{cpu_seconds:.2} s {:4.0} times {megabytes:4.0} MB", cpu_seconds / plain)
+            };
+            println!("{family:12}{plain:7.3} s{:>30}{:>30}", describe(traced), describe(page));
+        }
+        Ok(())
+    }
+}
+
+fn mean_usage(shell: &Shell, command: &[&str], repeats: u32, exit_code: u8) -> Result<Usage> {
+    let (times, code) = (repeats.to_string(), exit_code.to_string());
+    let usage = measure(shell, &[&["sh", "-c", REPEAT, "sh", &times, &code], command].concat())?;
+    Ok(Usage { cpu_seconds: usage.cpu_seconds / f64::from(repeats), ..usage })
+}
