@@ -105,8 +105,8 @@ impl LogEnds {
     }
 }
 
-/// `no-gaps` reads about this many rows for each update. It therefore checks a larger METADATA tablet
-/// only after several updates. Otherwise assigning all tablets would take quadratic time.
+/// `no-gaps` reads about this many rows for each update. It therefore checks a larger METADATA
+/// tablet only after several updates. Otherwise assigning all tablets would take quadratic time.
 const ROWS_PER_UPDATE: usize = 1000;
 
 fn no_gaps() -> Box<dyn Invariant<Bigtable>> {

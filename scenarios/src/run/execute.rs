@@ -221,14 +221,18 @@ impl FinishedRun<'_> {
             has_active_faults: !faults_active.is_empty(),
         });
         let conditions = failed.map(|run| run.conditions()).unwrap_or_default();
+        let is_invariant = violation.as_ref().is_some_and(|first| {
+            let mut of_kernel = run.kernel().violations().iter();
+            of_kernel.any(|found| (found.event, &found.property) == (first.event, &first.property))
+        });
         let point = violation.map(|first| ViolationPoint {
-            is_invariant: run.kernel().violations().contains(&first),
+            is_invariant,
             event: first.event,
             time_ns: first.time.nanos(),
             host: recorder
                 .as_ref()
                 .and_then(|recorder| recorder.borrow().host_of(first.event))
-                .filter(|_| run.kernel().violations().contains(&first)),
+                .filter(|_| is_invariant),
             subject: first.subject,
         });
         let mut recording = recorder.map(|recorder| recorder.borrow_mut().finish());

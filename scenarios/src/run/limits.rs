@@ -16,6 +16,8 @@ pub const INTERRUPTED: &str = "interrupted";
 
 /// The most message kinds that an explanation names.
 const KINDS_MAX: usize = 3;
+/// The traffic of a shorter run is not described.
+const EVENTS_MIN: u64 = 5000;
 /// A kind grows if it is sent at this many times its earlier rate.
 const GROWTH_MIN: u128 = 3;
 
@@ -75,7 +77,7 @@ fn recent_traffic(kernel: &Kernel) -> Vec<String> {
     let recent_time = Nanos(kernel.now().nanos() - sample.time.nanos());
     let events = kernel.events() - sample.events;
     let sent = kernel.counts().sent - sample.counts.sent;
-    if events == 0 {
+    if kernel.events() < EVENTS_MIN {
         return Vec::new();
     }
     let period =

@@ -1,4 +1,4 @@
-//! Cases from scenarios drawn at random: invalid ones, and those that a healthy protocol once failed.
+//! Cases from random scenarios: invalid ones, and those that a healthy protocol once failed.
 
 use serde_json::json;
 

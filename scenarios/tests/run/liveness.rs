@@ -1,4 +1,4 @@
-//! A slow system gets a warning. Only a stuck one fails, or one that misses a bound of the scenario.
+//! A slow system gets a warning. It fails only if it is stuck, or misses a bound of the scenario.
 
 use seedbed_scenarios::run::{RunRecord, Verdict, Warning};
 use serde_json::{Value, json};

@@ -160,8 +160,8 @@ impl Colossus {
         }
     }
 
-    /// A read asks for many fragments at once, and a busy disk answers them late. Retries at a fixed
-    /// rate would then add load faster than the disk removes it, so a read backs off.
+    /// A read asks for many fragments at once, and a busy disk answers them late. Retries at a
+    /// fixed rate would then add load faster than the disk removes it, so a read backs off.
     fn retry_after(&self, waiting: &WaitingJob) -> Duration {
         let factor = match waiting.wait {
             JobWait::Fetch(_) => 1 << waiting.repeats.min(BACKOFF_DOUBLINGS),

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | storage | [`journal`] (write-ahead log), [`sstable`] (sorted files), [`lsm`] (durable map) |
 //! | order and time | [`causality`] (version vectors), [`lease`], [`numbering`] |
-//! | hosts | [`detector`] (failure detection), [`heartbeat`], [`roles`], [`host_map`], [`host_set`] |
+//! | hosts | [`roles`], [`host_map`], [`host_set`] |
+//! | failure detection | [`detector`], [`heartbeat`] |
 //! | selectors and measures | [`leader`], [`tally`] |
 //! | arithmetic without floats | [`logarithm`] |
 

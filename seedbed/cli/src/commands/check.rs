@@ -17,7 +17,8 @@ use crate::{CommandError, Console, Exit, Laboratory};
 /// The arguments of `check`.
 #[derive(Debug, Args)]
 pub struct CheckArgs {
-    /// Scenario and study files, folders of them, or built-in names.
+    /// Scenario and study files, folders of them, or built-in names. A scenario that is named
+    /// directly also gets a list of its hosts and a few short trial runs.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
 }

@@ -91,7 +91,8 @@ fn a_handler_that_never_returns_costs_its_seed() {
 fn the_time_limit_ends_a_single_long_run() {
     let lab = TestDir::new();
     let end = json!({ "heal_at": "10000h", "settle": "1s" });
-    lab.scenario("long.json", "tiny", json!({ "end": end, "limits": { "events": 1_u64 << 36 } }));
+    let crash = json!({ "every": { "period": "100ms" }, "select": "n1", "for": "10ms" });
+    lab.scenario("long.json", "tiny", json!({ "end": end, "faults": [{ "crash": crash }] }));
     let said = lab.run("sweep long.json --seeds 1 --for 100ms --out out");
     assert!(said.stderr.contains("long seed 0: the run was interrupted at "), "{said:?}");
     assert!(said.stdout.contains("1 of 1 seeds did not run"), "{said:?}");
