@@ -15,6 +15,7 @@ fn history(lines: Vec<(u32, u64, u64, KvOp, Option<KvRet>)>) -> Vec<HistoryRecor
             op: OpId { client: NodeId::client(client), number: number as u64 + 1 },
             generation: 0,
             last: false,
+            timed_out: false,
             event,
         };
         let intended = SimTime::from_nanos(from);

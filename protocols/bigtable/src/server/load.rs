@@ -132,7 +132,7 @@ fn describe_replay(row: &TabletRow, logged: &Cells) -> String {
     let mut entries = Vec::new();
     for (key, cell) in logged.iter() {
         if let StoredCell::Logged(changes) = cell
-            && let Some((sequence, _)) = changes.iter().last()
+            && let Some((sequence, _)) = changes.iter().next_back()
         {
             entries.push(format!("{key} up to entry {sequence}"));
         }
