@@ -88,7 +88,8 @@ fn the_final_operations_read_every_member() {
 
 /// Builds a history in which an append succeeds at index 1, and a later read returns `log`.
 fn history(last: bool, log: Vec<Option<Command>>) -> Vec<HistoryRecord<Log>> {
-    let record = |time, client, last, timed_out: false, event| HistoryRecord::<Log> {
+    let record = |time, client, last, event| HistoryRecord::<Log> {
+        timed_out: false,
         time: SimTime::from_nanos(time),
         op: OpId { client: NodeId::client(client), number: 1 },
         generation: 0,
