@@ -1,7 +1,7 @@
 //! The HTML page of a failure. Its script replaces the static diagram with an interactive one.
 
 use maud::{Markup, PreEscaped, html};
-use seedbed_scenarios::explain::Explanation;
+use seedbed_scenarios::explain::{Explanation, Lane};
 use seedbed_scenarios::text::{count_of, seconds};
 
 use super::pack::pack;
@@ -83,8 +83,11 @@ fn heading(run: &PageRun, runs: &[PageRun]) -> Markup {
 fn facts(run: &PageRun) -> Markup {
     let Explanation { graph, story, output, .. } = &run.explanation;
     let property = output.record.property.as_deref().unwrap_or_default();
-    let hosts: Vec<&str> =
-        story.lanes.iter().map(|lane| graph.lanes[*lane].name.as_str()).collect();
+    let describe = |lane: &Lane| match &lane.role {
+        Some(role) => format!("{} ({role})", lane.name),
+        None => lane.name.clone(),
+    };
+    let hosts: Vec<String> = story.lanes.iter().map(|lane| describe(&graph.lanes[*lane])).collect();
     html! {
         div.facts {
             dl {

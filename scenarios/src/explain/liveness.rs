@@ -72,8 +72,8 @@ impl Selection<'_> {
         self.conclude_liveness(&lanes);
     }
 
-    /// If a host keeps writing the same note, adds the first one. If that is a restart, also adds the
-    /// crash and the note before it: they show what the host was doing when the damage happened.
+    /// If a host keeps writing the same note, adds the first one. If that is a restart, also adds
+    /// the crash and the events before it, which show what the host was doing.
     fn onset(&mut self, event: usize, note: &str) {
         let (graph, lane) = (self.graph, self.graph.events[event].lane);
         let has_note = |index: &usize| graph.events[*index].own_notes().any(|other| other == note);

@@ -85,6 +85,7 @@ impl Selection<'_> {
             for (path, value) in fields.iter().filter(|(path, _)| !is_in_any(path, &large)) {
                 // A list of ids, or a table by id, usually remembers finished operations.
                 ids.extend(operation_ids(value).filter(|id| id == value));
+                ids.extend(operation_ids(parent(path)));
                 let holders = peers.clone().filter(|(_, other)| other.contains_key(path)).count();
                 if holders == 1 && peers.clone().count() > 2 {
                     keys.extend(words(path).filter(|word| is_key(word)));
@@ -174,7 +175,11 @@ impl Selection<'_> {
                 (stems(name).any(|stem| self.fields.is_named(stem)), 3),
                 (is_empty(value) && !(stands_out && is_contradicted), -7),
                 (self.layers.own(path), -2),
-                (is_in_any(path, &large) && !is_contradicted, -8),
+                // Tables always differ a little while the run makes progress.
+                (
+                    is_in_any(path, &large) && !(is_contradicted && self.story.violation.is_none()),
+                    -8,
+                ),
             ];
             let points: i32 = traits.iter().filter(|(has, _)| *has).map(|(_, points)| points).sum();
             ranked.push((path.matches('.').count() as i32 - points, path));

@@ -284,6 +284,8 @@ impl Selection<'_> {
             let is_close = is_rare || served[index];
             let drawbacks = [
                 (!is_close, distance / 2 + repeated.ilog2() as i32),
+                // An event that is only somewhat unusual must be near the failure to matter.
+                (topical.is_none() && !served[index] && shape_counts[shape] > 2, distance),
                 (is_carried, 4),
                 (is_passive && !event.own_kind.is_empty(), 3),
                 (self.time(index) < self.started_ns && !served[index], 8),

@@ -63,7 +63,9 @@ impl Topic {
         self.matching(|item| match item {
             [noun, number] if path.contains(number.as_str()) => {
                 let mut pairs = path.split('.').zip(path.split('.').skip(1));
-                let fits = |name: &str| name.starts_with(noun.as_str()) || is_distinct(number);
+                // In `log.35.term`, the number is an index and not `term 35`.
+                let is_key = is_distinct(number) && !path.ends_with(noun.as_str());
+                let fits = |name: &str| name.starts_with(noun.as_str()) || is_key;
                 pairs.any(|(name, key)| key == number && fits(name)) || occurs(item, path)
             }
             _ => occurs(item, path),
