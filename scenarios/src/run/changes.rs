@@ -6,6 +6,7 @@ use seedbed_interface::{Part, PartKey};
 use serde_json::Value;
 
 use super::recording::Change;
+use crate::text::{abridge, abridge_difference};
 
 /// A trace keeps only this many items from the end of each list and map. Without a limit, the cost
 /// of a trace would grow with the square of a log's length.
@@ -36,8 +37,12 @@ fn descend(path: &mut String, old: Option<Part<'_>>, new: Option<Part<'_>>, out:
     let after = new.filter(|_| new_fields.is_empty()).map(Part::to_json);
     // Compare the whole values, because long ones may differ only in the part that is cut.
     if before != after {
-        let (before, after) = (before.map(short_text), after.map(short_text));
-        out.push(Change { path: path.clone(), before, after });
+        let (before, after) = (before.map(text_of), after.map(text_of));
+        out.push(Change {
+            path: path.clone(),
+            before: before.as_ref().map(|text| shorten(text, after.as_deref())),
+            after: after.as_ref().map(|text| shorten(text, before.as_deref())),
+        });
     }
     let changed = changed_fields(old_fields, new_fields).into_iter();
     let mut named: Vec<_> = changed.map(|field| (field.key.text(), field)).collect();
@@ -90,16 +95,23 @@ fn changed_fields<'a>(old: Fields<'a>, new: Fields<'a>) -> Vec<ChangedField<'a>>
     changed
 }
 
-fn short_text(value: Value) -> String {
-    let text = match value {
+fn text_of(value: Value) -> String {
+    match value {
         Value::Null => "none".to_owned(),
         Value::String(text) if !text.is_empty() => text,
         Value::Array(items) => {
-            format!("[{}]", items.into_iter().map(short_text).collect::<Vec<_>>().join(" "))
+            format!("[{}]", items.into_iter().map(text_of).collect::<Vec<_>>().join(" "))
         }
         other => other.to_string(),
-    };
-    if text.len() <= VALUE_MAX { text } else { crate::text::abridge(&text, VALUE_MAX) }
+    }
+}
+
+/// Shortens a long value. If the field has or had another value, keeps the part that differs.
+fn shorten(text: &str, other: Option<&str>) -> String {
+    match other {
+        Some(other) => abridge_difference(text, other, VALUE_MAX),
+        None => abridge(text, VALUE_MAX),
+    }
 }
 
 #[cfg(test)]
@@ -129,7 +141,9 @@ mod tests {
     #[test]
     fn a_change_in_the_middle_of_a_long_value_is_listed() {
         let [old, new] = ["a", "b"].map(|middle| json!(format!("{middle:-^400}")));
-        assert_eq!(rows(&old, &new).as_array().map(Vec::len), Some(1));
+        let rows = rows(&old, &new);
+        assert_eq!(rows.as_array().map(Vec::len), Some(1));
+        assert!(rows[0][2].as_str().is_some_and(|after| after.contains("-b-")), "{rows}");
     }
 
     #[test]
