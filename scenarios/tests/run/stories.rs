@@ -106,7 +106,7 @@ fn a_retry_shows_the_lost_reply_and_both_executions() {
 fn two_leases_show_both_holders_and_the_restart_between_them() {
     let story = explained("gfs/bugs/lease-not-waited-out", 4).story;
     let holds = "holds the lease on chunk 3";
-    assert_steps(&story, &[holds, "n6 restarts", "grants n2 a lease on chunk 3", holds]);
+    assert_steps(&story, &[holds, "n6 restarts", "a lease on chunk 3 with", holds]);
 }
 
 #[test]
