@@ -284,6 +284,8 @@ impl Selection<'_> {
             let is_close = is_rare || served[index];
             let drawbacks = [
                 (!is_close, distance / 2 + repeated.ilog2() as i32),
+                // An event that is only somewhat unusual must be near the failure to matter.
+                (topical.is_none() && !served[index] && shape_counts[shape] > 2, distance),
                 (is_carried, 4),
                 (is_passive && !event.own_kind.is_empty(), 3),
                 (self.time(index) < self.started_ns && !served[index], 8),
@@ -357,13 +359,14 @@ fn served_events(graph: &EventGraph, operations: &[usize]) -> Vec<bool> {
                 caused[arrival - operation.invoked] = true;
             }
         }
-        for index in operation.invoked..ended {
-            let (event, offset) = (&graph.events[index], index - operation.invoked);
+        for (offset, is_served) in served[operation.invoked..ended].iter_mut().enumerate() {
+            let index = operation.invoked + offset;
+            let event = &graph.events[index];
             let cause = graph.received(index).map(|message| message.producer).or(event.cause);
             let cause = cause.and_then(|cause| cause.checked_sub(operation.invoked));
             let is_step = event.trigger == Trigger::Message && !graph.lanes[event.lane].is_client;
             caused[offset] |= is_step && cause.is_some_and(|cause| caused[cause]);
-            served[index] |= caused[offset];
+            *is_served |= caused[offset];
         }
     }
     served
