@@ -22,6 +22,8 @@ const SATURATION: u64 = 10;
 const COMPARED_HOSTS_MAX: usize = 200;
 /// The default timeouts of most protocols assume a shorter round trip than this.
 const SLOW_ROUND_TRIP: Duration = Duration::from_millis(40);
+/// They also assume a shorter sync than this.
+const SLOW_SYNC: Duration = Duration::from_millis(20);
 /// The most periods of mixed configurations that a failure lists.
 const PERIODS_MAX: usize = 3;
 
@@ -32,7 +34,8 @@ pub(super) struct FailedRun<'a> {
     pub(super) topology: &'a Topology,
     pub(super) scenario: &'a Scenario,
     pub(super) property: &'a str,
-    pub(super) has_active_faults: bool,
+    /// Whether faults are active, or were active during a history that is judged after the heal.
+    pub(super) has_faults: bool,
 }
 
 impl FailedRun<'_> {
@@ -52,6 +55,7 @@ impl FailedRun<'_> {
         }
         if self.property == CLIENTS_FINISHED {
             lines.extend(self.slow_network());
+            lines.extend(self.slow_disk());
             lines.extend(self.slow_hosts());
         }
         lines.extend(self.mixed_configurations());
@@ -94,7 +98,7 @@ impl FailedRun<'_> {
         let sent = count_of(counts.sent, "message");
         let causes =
             [(counts.lost, "the network lost"), (counts.queue_dropped, "full queues dropped")];
-        let causes = causes.into_iter().filter(|(count, _)| *count > 0 && !self.has_active_faults);
+        let causes = causes.into_iter().filter(|(count, _)| *count > 0 && !self.has_faults);
         causes.map(|(count, cause)| format!("{cause} {count} of {sent}")).collect()
     }
 
@@ -105,6 +109,12 @@ impl FailedRun<'_> {
             let time = Nanos(round_trip.as_nanos() as u64).approximate();
             format!("slow network: a round trip takes {time}; timeouts must be well above that")
         })
+    }
+
+    fn slow_disk(&self) -> Option<String> {
+        let (host, time) = self.world.slowest_disk.filter(|(_, time)| *time >= SLOW_SYNC)?;
+        let time = Nanos(time.as_nanos() as u64).approximate();
+        Some(format!("slow disk: a sync takes {time} on {host}, and later syncs queue behind it"))
     }
 
     /// Describes the `hosts` entries that set the CPU of only some hosts.

@@ -213,12 +213,14 @@ impl FinishedRun<'_> {
         let run = &*world.run;
         record.series = meter.map(|meter| meter.finish(run, &self.director.spans));
         let faults_active = self.director.describe_active(world);
+        let is_about_history = run.kernel().violations().is_empty() && self.violations.is_empty();
+        let had_faults = record.faults.values().any(|times| *times > 0);
         let failed = violation.as_ref().map(|first| FailedRun {
             world,
             topology: &self.director.topology,
             scenario: self.scenario,
             property: &first.property,
-            has_active_faults: !faults_active.is_empty(),
+            has_faults: !faults_active.is_empty() || (is_about_history && had_faults),
         });
         let conditions = failed.map(|run| run.conditions()).unwrap_or_default();
         let is_invariant = violation.as_ref().is_some_and(|first| {

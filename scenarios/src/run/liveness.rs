@@ -17,7 +17,7 @@ use crate::format::Nanos;
 
 /// A system is stuck if it needs this many times its bound.
 const PATIENCE: u32 = 10;
-/// On a slow network, a bound is at least this many round trips.
+/// A bound is at least this many round trips, each with one sync.
 const ROUND_TRIPS_MIN: u32 = 10;
 /// How often the driver looks at unfinished clients within one bound.
 const LOOKS_PER_BOUND: u32 = 4;
@@ -41,8 +41,10 @@ pub(super) fn slowest_round_trip(world: &World) -> Duration {
     Duration::from_nanos(slowest)
 }
 
-fn network_bound(world: &World) -> Duration {
-    slowest_round_trip(world).saturating_mul(ROUND_TRIPS_MIN)
+/// The least bound that the network and the disks allow.
+fn hardware_bound(world: &World) -> Duration {
+    let sync = world.slowest_disk.map_or(Duration::ZERO, |(_, time)| time);
+    slowest_round_trip(world).saturating_add(sync).saturating_mul(ROUND_TRIPS_MIN)
 }
 
 fn approximate(time: Duration) -> String {
@@ -62,9 +64,11 @@ impl Driver<'_> {
 
         // One lost message costs a client its attempt timeout.
         let timeouts = self.world.client_configs().map(|config| config.attempt_timeout);
-        let bound = timeouts.fold(bound.max(network_bound(self.world)), Duration::max);
+        let bound = timeouts.fold(bound.max(hardware_bound(self.world)), Duration::max);
         let now = self.world.now();
         let stuck_at = client.since.saturating_add(bound.saturating_mul(PATIENCE));
+        // The clients get at least all of `settle`.
+        let stuck_at = stuck_at.max(self.end_at);
         if now >= stuck_at {
             let after = approximate(now - self.heal_time());
             let message = format!("{after} after the heal, {}", client.description);
@@ -113,7 +117,7 @@ impl Driver<'_> {
         // Many protocols state no time to converge, although they need some.
         let expected = self.world.convergence;
         let bound = if expected.is_zero() { self.liveness_bound } else { expected };
-        let longest = bound.max(network_bound(self.world)).saturating_mul(PATIENCE);
+        let longest = bound.max(hardware_bound(self.world)).saturating_mul(PATIENCE);
         let mut waited = expected;
         while waited < longest && is_slow(&results) {
             let failed = results.iter().find(|result| result.has_failed());

@@ -1,6 +1,7 @@
 //! The interface through which the director and the script use the simulation. It combines the
 //! kernel with a type-erased protocol.
 
+use std::cmp::Reverse;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
@@ -49,6 +50,8 @@ pub(crate) struct World {
     /// The time that hosts get to converge. It starts at the heal and ends with the final
     /// operations.
     pub(crate) convergence: Duration,
+    /// The host with the slowest disk, and the mean time of its syncs.
+    pub(crate) slowest_disk: Option<(NodeId, Duration)>,
     /// Collects time series, if requested.
     pub(crate) meter: Option<Box<Meter>>,
     /// Samples cluster states, if requested.
@@ -91,7 +94,13 @@ impl World {
         built: RunSetup,
         keyed: bool,
     ) -> World {
+        let sync_time = |host: &NodeId| {
+            let sync = &built.config.hosts[host.index()].disk.sync;
+            (*host, Duration::from_nanos(sync.mean_ns()))
+        };
+        let disks = built.topology.hosts.iter().map(sync_time);
         World {
+            slowest_disk: disks.min_by_key(|(_, time)| Reverse(*time)),
             run,
             service: protocol.service(),
             promises: built.params.guarantees(),

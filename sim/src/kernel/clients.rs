@@ -413,6 +413,11 @@ impl Kernel {
             return;
         };
         current.doubtful |= current.waiting;
+        // If the client kept a silent leader, it would return to it after every other host. It
+        // would then never get past a second silent host.
+        if current.waiting && client.believed_leader == Some(current.asked) {
+            client.believed_leader = None;
+        }
         let (asked, target, believed) = (current.asked, current.target, client.believed_leader);
         self.core.event(tag::RETRY | u64::from(number), op);
         let next = match (target, believed) {

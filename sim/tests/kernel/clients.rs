@@ -516,6 +516,23 @@ fn a_slow_reply_sets_the_timeout_of_the_next_final_operation() {
 }
 
 #[test]
+fn a_client_gets_past_two_silent_hosts() {
+    let config = ClientConfig { attempt_timeout: ms(30), ..ClientConfig::default() };
+    let ask = |_: &ClientView<'_>, last: Option<Outcome<u64>>| match last {
+        None => Next::Invoke(1, Target::Host(N1)),
+        Some(Outcome::Ok(1)) => Next::Invoke(2, Target::Leader),
+        Some(_) => Next::Done,
+    };
+    let mut world = client_world::<Again>(config, ask, |ctx, id, op| {
+        if op == 1 || ctx.me() == N3 {
+            ctx.reply(id, op);
+        }
+    });
+    world.until(100);
+    assert_eq!(world.sim.operations().ok, 2);
+}
+
+#[test]
 fn clients_contact_only_the_healed_core() {
     let config = ClientConfig {
         attempt_timeout: Duration::from_millis(20),

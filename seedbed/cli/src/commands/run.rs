@@ -265,7 +265,11 @@ fn details(output: &RunOutput) -> String {
     let messages = &record.messages;
     let (sent, delivered) = (messages.sent, messages.delivered);
     let lost = messages.lost + messages.cut + messages.queue_dropped;
-    line("messages", format!("{sent} sent, {delivered} delivered, {lost} lost or cut"));
+    let mut counts = format!("{sent} sent, {delivered} delivered, {lost} lost or cut");
+    if messages.host_down > 0 {
+        counts += &format!(", {} to a host that was down", messages.host_down);
+    }
+    line("messages", counts);
     let operations = &record.operations;
     let (ok, fail, info) = (operations.ok, operations.fail, operations.info);
     if ok + fail + info > 0 {
