@@ -20,6 +20,9 @@ pub(super) const LONGEST_SILENCE: &str = "longest_silence_ns";
 /// client's timeout. Shorter waits are normal, because operations arrive at random times.
 const BACKLOG_MAX: Duration = Duration::from_secs(1);
 
+/// With fewer successes than this, unsent operations count as failures in the warning about them.
+const SUCCESSES_MIN: usize = 20;
+
 /// The operations that were due in a run, or in a part of it. Final operations do not count.
 pub(super) struct Demand {
     /// The operations that were sent, and the overdue ones that were not.
@@ -137,8 +140,10 @@ impl Demand {
         let count = |ending| of_clients.clone().filter(|timing| timing.ending == ending).count();
         let (ok, refused) = (count(Ending::Succeeded), count(Ending::Refused));
         let (unanswered, unsent) = (count(Ending::Unanswered), self.unsent);
+        // A workload may ask for more than its clients can send. That alone is no reason to warn.
         let all = ok + refused + unanswered + unsent;
-        (ok * 10 < all).then(|| {
+        let tried = if ok < SUCCESSES_MIN { all } else { all - unsent };
+        (ok * 10 < tried).then(|| {
             format!(
                 "only {ok} of {} succeeded ({refused} refused, {unanswered} unanswered, {unsent} \
                  never sent), so the checks saw little",
