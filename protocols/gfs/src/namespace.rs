@@ -74,8 +74,9 @@ pub enum LogRecord {
     CopyOnWrite { file: String, index: u32, chunk: ChunkId },
     /// Forbids new leases for the file with this name.
     Seal { file: String },
-    /// Remembers the result of a client's namespace operation, for its duplicates.
-    Executed { client: NodeId, operation: u64, ret: FileRet },
+    /// Applies the change of a client's namespace operation, if it has one, and remembers the
+    /// result for duplicates. With one record for both, a crash keeps both or neither.
+    Executed { client: NodeId, operation: u64, ret: FileRet, change: Option<Box<LogRecord>> },
 }
 
 impl fmt::Display for LogRecord {
@@ -92,6 +93,7 @@ impl fmt::Display for LogRecord {
                 write!(f, "copy index {index} of {file} to chunk {chunk}")
             }
             Self::Seal { file } => write!(f, "seal {file}"),
+            Self::Executed { change: Some(change), .. } => change.fmt(f),
             Self::Executed { client, ret, .. } => write!(f, "result for {client}: {ret}"),
         }
     }
@@ -162,6 +164,10 @@ impl Namespace {
     /// Applies the next record of the operation log.
     pub(crate) fn apply(&mut self, record: &LogRecord) {
         self.position += 1;
+        self.change(record);
+    }
+
+    fn change(&mut self, record: &LogRecord) {
         match record {
             LogRecord::Create { file } => {
                 self.files.entry(file.clone()).or_default();
@@ -195,7 +201,10 @@ impl Namespace {
             LogRecord::Seal { file } => {
                 self.sealed.insert(file.clone());
             }
-            LogRecord::Executed { client, operation, ret } => {
+            LogRecord::Executed { client, operation, ret, change } => {
+                if let Some(change) = change {
+                    self.change(change);
+                }
                 let results = self.results.entry(*client).or_default();
                 results.insert(*operation, ret.clone());
                 if results.len() > RESULTS_PER_CLIENT {

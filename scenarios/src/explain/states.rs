@@ -21,11 +21,11 @@ const SMALL_COLLECTION_MAX: usize = 6;
 const VALUE_MAX: usize = 64;
 
 /// The fields of a host's state, by path.
-type Fields<'a> = BTreeMap<&'a str, &'a str>;
+type StateFields<'a> = BTreeMap<&'a str, &'a str>;
 
 /// The recorded state of a lane after the event `until`.
-fn fields_at(graph: &EventGraph, lane: usize, until: usize) -> Fields<'_> {
-    let mut fields = Fields::new();
+fn fields_at(graph: &EventGraph, lane: usize, until: usize) -> StateFields<'_> {
+    let mut fields = StateFields::new();
     let events = graph.lanes[lane].events.iter().take_while(|event| **event <= until);
     for change in events.flat_map(|event| &graph.events[*event].changes) {
         match &change.after {
@@ -47,7 +47,7 @@ fn parent(path: &str) -> &str {
 }
 
 /// The paths of the large collections in a state.
-fn large_collections<'a>(fields: &Fields<'a>) -> Vec<&'a str> {
+fn large_collections<'a>(fields: &StateFields<'a>) -> Vec<&'a str> {
     let mut items: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for path in fields.keys() {
         for (at, _) in path.match_indices('.') {
@@ -75,7 +75,7 @@ impl Selection<'_> {
     pub(super) fn lingering_items(&self) -> Vec<String> {
         let graph = self.graph;
         let hosts = (0..graph.lanes.len()).filter(|lane| !graph.lanes[*lane].is_client);
-        let all: Vec<(usize, Fields<'_>)> =
+        let all: Vec<(usize, StateFields<'_>)> =
             hosts.take(HOSTS_MAX).map(|lane| (lane, fields_at(graph, lane, self.last))).collect();
         let (mut ids, mut keys): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
         for (lane, fields) in &all {
@@ -101,13 +101,13 @@ impl Selection<'_> {
     pub(super) fn host_states(&self, lanes: &[usize]) -> Vec<HostState> {
         let graph = self.graph;
         let (detailed, others) = lanes.split_at(lanes.len().min(HOSTS_MAX));
-        let all: Vec<Fields<'_>> =
+        let all: Vec<StateFields<'_>> =
             detailed.iter().map(|lane| fields_at(graph, *lane, self.last)).collect();
         let mut states = Vec::new();
         for (lane, fields) in detailed.iter().zip(&all) {
             let is_peer = |other: usize| graph.lanes[other].role == graph.lanes[*lane].role;
             let peers = detailed.iter().zip(&all).filter(|(other, _)| is_peer(**other));
-            let peers: Vec<&Fields<'_>> = peers.map(|(_, fields)| fields).collect();
+            let peers: Vec<&StateFields<'_>> = peers.map(|(_, fields)| fields).collect();
             let (status, fields) = (self.condition(*lane), self.describe_fields(fields, &peers));
             states.push(HostState { lanes: vec![*lane], status, fields });
         }
@@ -156,7 +156,7 @@ impl Selection<'_> {
     }
 
     /// The fields that say most, grouped by parent: `term 3; role.leader.transfer: target n1`.
-    fn describe_fields(&self, fields: &Fields<'_>, peers: &[&Fields<'_>]) -> String {
+    fn describe_fields(&self, fields: &StateFields<'_>, peers: &[&StateFields<'_>]) -> String {
         let large = large_collections(fields);
         let mut ranked: Vec<(i32, &str)> = Vec::new();
         for (path, value) in fields.iter().filter(|(_, value)| !is_opaque(value)) {

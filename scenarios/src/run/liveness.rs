@@ -110,7 +110,9 @@ impl Driver<'_> {
             let mut failed = results.iter().filter(|result| result.has_failed()).peekable();
             failed.peek().is_some() && failed.all(|result| result.is_eventual)
         };
-        if !is_slow(&results) || self.clients_finished_after().is_none() {
+        // A linearizable store has nothing to converge: each of its reads must be current.
+        let is_linearizable = self.world.promises.contains(&"linearizable");
+        if is_linearizable || !is_slow(&results) || self.clients_finished_after().is_none() {
             return Ok(results);
         }
 

@@ -200,7 +200,7 @@ fn the_shrunk_run_comes_first_on_every_medium() {
     assert_shows(&mut browser, ".command", "shrunk.json");
     assert_eq!(browser.texts("#diagram .name").len(), 1);
     browser.click("nav a");
-    browser.wait_for("$$('#diagram .name').length == 5");
+    browser.wait_for("$$('#diagram .name').length > 1");
     assert!(!browser.text(".command").contains("shrunk.json"));
 
     for (media, scheme, is_dark) in

@@ -121,29 +121,24 @@ impl Master {
             return Ok(());
         }
 
-        let ret = match op {
-            FileOp::Create(file) => {
-                if !self.namespace.has_file(&file) {
-                    self.log_and_apply(ctx, LogRecord::Create { file })?;
-                }
-                FileRet::Done
+        let exists = |file: &str| self.namespace.has_file(file);
+        let (change, ret) = match op {
+            FileOp::Create(file) if !exists(&file) => {
+                (Some(LogRecord::Create { file }), FileRet::Done)
             }
-            FileOp::Remove(file) => {
-                if self.namespace.has_file(&file) {
-                    self.log_and_apply(ctx, LogRecord::Remove { file })?;
-                }
-                FileRet::Done
+            FileOp::Remove(file) if exists(&file) => {
+                (Some(LogRecord::Remove { file }), FileRet::Done)
             }
-            FileOp::Rename(from, to) if self.namespace.has_file(&from) => {
-                self.log_and_apply(ctx, LogRecord::Rename { from, to })?;
-                FileRet::Done
+            FileOp::Create(_) | FileOp::Remove(_) => (None, FileRet::Done),
+            FileOp::Rename(from, to) if exists(&from) => {
+                (Some(LogRecord::Rename { from, to }), FileRet::Done)
             }
-            // Only the target exists. A crash has kept the rename, but lost its result.
-            FileOp::Rename(_, to) if self.namespace.has_file(&to) => FileRet::Done,
-            FileOp::Snapshot(from, to) if self.namespace.has_file(&from) => {
+            // Only the target exists, so the caller repeats a completed rename as a new operation.
+            FileOp::Rename(_, to) if exists(&to) => (None, FileRet::Done),
+            FileOp::Snapshot(from, to) if exists(&from) => {
                 return self.snapshot(ctx, call, from, to);
             }
-            FileOp::Rename(..) | FileOp::Snapshot(..) => FileRet::NoFile,
+            FileOp::Rename(..) | FileOp::Snapshot(..) => (None, FileRet::NoFile),
             FileOp::Seal(file) => return self.seal(ctx, call, file),
             // Clients do not send these as namespace operations, and `List` is already answered.
             FileOp::Read(..)
@@ -152,13 +147,23 @@ impl Master {
             | FileOp::List(_)
             | FileOp::Length(_) => return Ok(()),
         };
-        self.complete(ctx, call, ret)
+        self.complete(ctx, call, change, ret)
     }
 
-    /// Logs the result of a namespace operation, and replies once the log is durable.
-    fn complete(&mut self, ctx: &mut Ctx<'_>, call: CallId, ret: FileRet) -> DiskResult {
+    /// Logs a namespace operation with its result, and replies once the log is durable.
+    fn complete(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        call: CallId,
+        change: Option<LogRecord>,
+        ret: FileRet,
+    ) -> DiskResult {
         let CallId { client, operation, .. } = call;
-        self.log_and_apply(ctx, LogRecord::Executed { client, operation, ret: ret.clone() })?;
+        let change = change.map(Box::new);
+        self.log_and_apply(
+            ctx,
+            LogRecord::Executed { client, operation, ret: ret.clone(), change },
+        )?;
         self.reply_when_durable(ctx, call, Reply::Done(ret));
         Ok(())
     }
@@ -170,18 +175,18 @@ impl Master {
         from: String,
         to: String,
     ) -> DiskResult {
-        // If the target exists, a crash has kept the snapshot, but lost its result.
-        if !self.namespace.has_file(&to) {
-            // Section 3.4: the master first revokes all leases on the file. The next writer must
-            // then ask for a lease, which gives the master the chance to copy the chunk.
-            if !self.try_quiesce_file(ctx, &from) {
-                return Ok(());
-            }
-            // A waiting writer would get a lease on a shared chunk. Its retry causes a copy.
-            self.drop_waiting_writers(&from);
-            self.log_and_apply(ctx, LogRecord::Snapshot { from, to })?;
+        // If the target exists, the caller repeats a completed snapshot as a new operation.
+        if self.namespace.has_file(&to) {
+            return self.complete(ctx, call, None, FileRet::Done);
         }
-        self.complete(ctx, call, FileRet::Done)
+        // Section 3.4: the master first revokes all leases on the file. The next writer must then
+        // ask for a lease, which gives the master the chance to copy the chunk.
+        if !self.try_quiesce_file(ctx, &from) {
+            return Ok(());
+        }
+        // A waiting writer would get a lease on a shared chunk. Its retry causes a copy.
+        self.drop_waiting_writers(&from);
+        self.complete(ctx, call, Some(LogRecord::Snapshot { from, to }), FileRet::Done)
     }
 
     /// Forbids new leases at once, but replies only when the current ones have ended. The file's
