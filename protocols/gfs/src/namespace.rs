@@ -6,7 +6,7 @@
 use std::fmt;
 
 use seedbed_common::services::files::FileRet;
-use seedbed_sim::{NodeId, VecMap, VecSet};
+use seedbed_sim::{NodeId, VecMap, VecSet, codec};
 use serde::{Deserialize, Serialize};
 
 /// The paper's *chunk handle*. Handles are never reused.
@@ -121,6 +121,11 @@ impl Namespace {
     /// The result of a namespace operation that the master has already executed.
     pub(crate) fn result_of(&self, client: NodeId, operation: u64) -> Option<&FileRet> {
         self.results.get(&client)?.get(&operation)
+    }
+
+    /// The encoded size of the remembered results.
+    pub(crate) fn result_bytes(&self) -> u64 {
+        codec::size_of(&self.results)
     }
 
     pub(crate) fn chunk(&self, chunk: ChunkId) -> Option<Chunk> {

@@ -177,13 +177,13 @@ pub struct Measure {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MeasurePart {
-    /// The measure: `availability`, `latency_p50_ns`, `latency_p99_ns`, `service_time_p50_ns` or
-    /// `service_time_p99_ns`.
+    /// The measure: `availability`, `success_share`, `latency_p50_ns`, `latency_p99_ns`,
+    /// `service_time_p50_ns` or `service_time_p99_ns`.
     pub of: String,
     /// The clients, such as `["c1", "c2"]`. Defaults to all.
     pub clients: Option<Targets>,
-    /// Counts the operations that are due at this time or later. For a service time, the time of
-    /// sending decides.
+    /// Counts the operations that are due at this time or later. For a service time and for
+    /// `success_share`, the time of sending decides.
     #[schemars(extend("range" = Ranges { valid: "0s..87600h", usual: "0s..24h" }))]
     #[serde(default, skip_serializing_if = "is_default")]
     pub from: Nanos,
@@ -194,8 +194,9 @@ pub struct MeasurePart {
 
 impl MeasurePart {
     /// The measures that a part can have.
-    pub const MEASURES: [&str; 5] = [
+    pub const MEASURES: [&str; 6] = [
         "availability",
+        "success_share",
         "latency_p50_ns",
         "latency_p99_ns",
         "service_time_p50_ns",

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::latency::{
     AVAILABILITY, Demand, LATENCY_P50, LATENCY_P99, LONGEST_SILENCE, SERVICE_TIME_P50,
-    SERVICE_TIME_P99,
+    SERVICE_TIME_P99, SUCCESS_SHARE,
 };
 use super::record::{Messages, Operations};
 use super::search::{SEARCH_DELIVERIES, SEARCH_STATES};
@@ -47,6 +47,7 @@ pub fn measure_names() -> &'static [(&'static str, &'static str)] {
         (SEARCH_DELIVERIES, "the messages that the adversary of a search has delivered"),
         (OPERATIONS_INFO, "operations with an unknown outcome; only on request"),
         (AVAILABILITY, "the share of due operations that succeed, from 0 to 1; only on request"),
+        (SUCCESS_SHARE, "the share of sent operations that succeed, from 0 to 1; only on request"),
         (LONGEST_SILENCE, "the longest time without a success; only on request"),
         (CLIENTS_FINISHED_TIME, "the time from the heal until clients finish; only on request"),
     ]
@@ -71,7 +72,8 @@ pub(super) fn measures(
         let by_clients: u64 = by_clients.into_iter().flatten().sum();
         set("messages_per_operation", (messages.sent - by_clients) as f64 / operations.ok as f64);
     }
-    let on_request = [SERVICE_TIME_P50, SERVICE_TIME_P99, AVAILABILITY, LONGEST_SILENCE];
+    let on_request =
+        [SERVICE_TIME_P50, SERVICE_TIME_P99, AVAILABILITY, SUCCESS_SHARE, LONGEST_SILENCE];
     let requested = on_request.into_iter().filter(|name| scenario.wants_measure(name));
     for name in [LATENCY_P50, LATENCY_P99].into_iter().chain(requested) {
         if let Some(value) = demand.measure(name) {

@@ -10,6 +10,7 @@ use crate::quantile::percentile;
 use crate::text::count_of;
 
 pub(super) const AVAILABILITY: &str = "availability";
+pub(super) const SUCCESS_SHARE: &str = "success_share";
 pub(super) const LATENCY_P50: &str = "latency_p50_ns";
 pub(super) const LATENCY_P99: &str = "latency_p99_ns";
 pub(super) const SERVICE_TIME_P50: &str = "service_time_p50_ns";
@@ -40,7 +41,8 @@ impl Demand {
 
     pub(super) fn of_part(kernel: &Kernel, part: &MeasurePart) -> Demand {
         // An operation belongs to the period in which its measure starts to count.
-        let counts_from_sending = [SERVICE_TIME_P50, SERVICE_TIME_P99].contains(&part.of.as_str());
+        let counts_from_sending =
+            [SERVICE_TIME_P50, SERVICE_TIME_P99, SUCCESS_SHARE].contains(&part.of.as_str());
         Demand::selected(kernel, &|timing| {
             let start = if counts_from_sending { timing.sent } else { timing.due };
             part.includes(timing.client, Nanos(start.nanos()))
@@ -89,6 +91,7 @@ impl Demand {
             SERVICE_TIME_P50 => at(50, self.sent(), |latency| latency.service_time),
             SERVICE_TIME_P99 => at(99, self.sent(), |latency| latency.service_time),
             AVAILABILITY => self.availability(),
+            SUCCESS_SHARE => self.success_share(),
             LONGEST_SILENCE => self.longest_silence().map(|time| time.as_nanos() as f64),
             _ => None,
         }
@@ -106,6 +109,14 @@ impl Demand {
         let due = self.timings.iter().filter(|timing| !is_cut_off(timing)).count();
         let served = self.timings.iter().filter(is_served).count();
         (due > 0).then(|| served as f64 / due as f64)
+    }
+
+    /// The share of successes among the operations that were sent and have ended.
+    fn success_share(&self) -> Option<f64> {
+        let ended = self.sent().iter().filter(|timing| timing.ending != Ending::Pending);
+        let ok = ended.clone().filter(|timing| timing.ending == Ending::Succeeded).count();
+        let ended = ended.count();
+        (ended > 0).then(|| ok as f64 / ended as f64)
     }
 
     /// The longest time without a success, from the first operation to the end of the last.

@@ -17,6 +17,7 @@ fn measured(timeout: &str, faults: Value) -> RunRecord {
         "end.heal_at": "20s",
         "measures": [
             { "name": "availability" },
+            { "name": "success_share" },
             { "name": "service_time_p50_ns" },
             { "name": "service_time_p99_ns" },
             { "name": "late_ok", "part": late("availability") },
@@ -39,6 +40,7 @@ fn operations_that_were_never_sent_count() {
     let measures = measured("1s", silence).measures;
     // The client sends only 10 of the 100 operations that are due in the second half.
     assert!((0.4..0.6).contains(&measures["availability"]), "{measures:?}");
+    assert!(measures["success_share"] > 0.85, "{measures:?}");
     assert_eq!(measures["late_ok"], 0.0);
     assert!(measures["late_ns"] > 4.0 * SECOND, "{measures:?}");
     assert!(measures["latency_p99_ns"] > 8.0 * SECOND, "{measures:?}");

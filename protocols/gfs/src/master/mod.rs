@@ -267,7 +267,8 @@ impl Master {
 
     /// The size of the metadata that the master keeps in memory (section 2.6.1).
     pub(crate) fn metadata_bytes(&self) -> u64 {
-        codec::size_of(&(&self.namespace, &self.chunks))
+        // The results for duplicates do not grow with the number of files.
+        codec::size_of(&(&self.namespace, &self.chunks)) - self.namespace.result_bytes()
     }
 }
 
