@@ -65,10 +65,10 @@ fn descend(path: &mut String, old: Option<Part<'_>>, new: Option<Part<'_>>, out:
     }
 }
 
-type Fields<'a> = Vec<(PartKey<'a>, Part<'a>)>;
+type FieldValues<'a> = Vec<(PartKey<'a>, Part<'a>)>;
 
 /// The fields of a value. It has none if it is shown as a whole, like the list `[n1 n3]`.
-fn fields_of(value: Option<Part<'_>>) -> Fields<'_> {
+fn fields_of(value: Option<Part<'_>>) -> FieldValues<'_> {
     let Some(value) = value.filter(|value| !value.is_scalar()) else { return Vec::new() };
     let mut fields = value.children();
     if value.is_whole_list() && fields.iter().all(|(_, item)| item.is_scalar()) {
@@ -78,7 +78,7 @@ fn fields_of(value: Option<Part<'_>>) -> Fields<'_> {
 }
 
 /// Pairs the old and the new fields by their keys, and keeps the pairs that differ.
-fn changed_fields<'a>(old: Fields<'a>, new: Fields<'a>) -> Vec<ChangedField<'a>> {
+fn changed_fields<'a>(old: FieldValues<'a>, new: FieldValues<'a>) -> Vec<ChangedField<'a>> {
     let mut unpaired = VecDeque::from(old);
     let mut changed = Vec::new();
     for (key, new) in new {
