@@ -61,7 +61,7 @@ impl Mentions {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Candidate {
+struct StepCandidate {
     event: usize,
     /// Events with the same shape did the same thing, apart from numbers and hosts.
     shape: usize,
@@ -206,7 +206,7 @@ impl Selection<'_> {
     pub(super) fn follow(&mut self, lanes: &[usize], anchor: usize, room: usize) {
         let mut candidates = self.candidates(lanes, anchor);
         let told = self.chosen();
-        let (known, mut open): (Vec<Candidate>, Vec<Candidate>) =
+        let (known, mut open): (Vec<StepCandidate>, Vec<StepCandidate>) =
             candidates.drain(..).partition(|candidate| told.contains(&candidate.event));
         open.sort_by_key(|candidate| -candidate.score);
         open.truncate(CANDIDATES_MAX);
@@ -224,7 +224,7 @@ impl Selection<'_> {
     }
 
     /// Lowers the scores of the candidates that would repeat a chosen event.
-    fn discount(&self, open: &mut [Candidate], chosen: Candidate) {
+    fn discount(&self, open: &mut [StepCandidate], chosen: StepCandidate) {
         let graph = self.graph;
         let ends = |event: usize| {
             (graph.events[event].lane, graph.received(event).map(|message| message.from))
@@ -252,7 +252,7 @@ impl Selection<'_> {
         one.lane != other.lane && topical.next().is_some_and(|first| one.changes.contains(first))
     }
 
-    fn candidates(&self, lanes: &[usize], anchor: usize) -> Vec<Candidate> {
+    fn candidates(&self, lanes: &[usize], anchor: usize) -> Vec<StepCandidate> {
         let graph = self.graph;
         let events: Vec<usize> = self.examined().collect();
         let mentions: Vec<Mentions> = events.iter().map(|index| self.mentions_of(*index)).collect();
@@ -292,7 +292,12 @@ impl Selection<'_> {
             ];
             let penalty: i32 = drawbacks.iter().filter(|(has, _)| *has).map(|(_, cost)| cost).sum();
             let score = base + rarity(8, shape_counts[shape]) + self.bonus(index, lanes) - penalty;
-            candidates.push(Candidate { event: index, shape, mentioned: mentions.all(), score });
+            candidates.push(StepCandidate {
+                event: index,
+                shape,
+                mentioned: mentions.all(),
+                score,
+            });
         }
         candidates
     }

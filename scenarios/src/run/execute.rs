@@ -53,7 +53,7 @@ struct FinishedRun<'a> {
     /// Violations found outside the kernel.
     violations: Vec<Violation>,
     findings: Findings,
-    ending: Ending,
+    ending: FinalResults,
     warnings: VecMap<Warning, String>,
     /// Why the run was extended, if it was.
     suspicion: Option<String>,
@@ -61,7 +61,7 @@ struct FinishedRun<'a> {
 
 /// What the driver learns at the end of a complete run.
 #[derive(Default)]
-struct Ending {
+struct FinalResults {
     /// The results of `checks`. `None` if the history is not checked yet.
     checked: Option<Vec<CheckResult>>,
     /// The time from the heal until the clients had finished for the first time.
@@ -90,7 +90,7 @@ fn drive(
     driver: &mut Driver<'_>,
     search: Option<&mut Search>,
     ledger: &Rc<RefCell<Ledger>>,
-    ending: &mut Ending,
+    ending: &mut FinalResults,
 ) -> Result<(), RunEnd> {
     if let Some(search) = search {
         search.follow(driver)?;
@@ -157,7 +157,7 @@ fn simulate(
     let mut driver = Driver::new(&mut world, director, scenario, options, bound, checks_liveness);
     // The director and the script call the kernel between events. Those calls can also reach a
     // kernel limit.
-    let mut ending = Ending::default();
+    let mut ending = FinalResults::default();
     let driven = AssertUnwindSafe(|| drive(&mut driver, search.as_mut(), &ledger, &mut ending));
     let over = match catch_unwind(driven) {
         Ok(result) => result.err().unwrap_or(RunEnd::End),

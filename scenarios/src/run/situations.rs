@@ -20,7 +20,7 @@ pub struct Situation {
 
 /// The abstract state of one host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct HostState {
+pub(crate) struct HostSample {
     /// The protocol's selectors that match the host, or `down`.
     pub(crate) role: String,
     /// The protocol's progress counters, such as the term and the commit index.
@@ -41,7 +41,7 @@ impl StateSampler {
     }
 
     /// Records the current state if it is new.
-    pub(crate) fn look(&mut self, hosts: &[HostState]) {
+    pub(crate) fn look(&mut self, hosts: &[HostSample]) {
         self.looks += 1;
         let hash = hash_of(hosts);
         if self.seen.iter().all(|known| known.hash != hash) {
@@ -50,9 +50,9 @@ impl StateSampler {
     }
 }
 
-fn hash_of(hosts: &[HostState]) -> u64 {
+fn hash_of(hosts: &[HostSample]) -> u64 {
     let count = hosts.iter().map(|host| host.counters.len()).max().unwrap_or(0);
-    let counter = |host: &HostState, index: usize| host.counters.get(index).copied();
+    let counter = |host: &HostSample, index: usize| host.counters.get(index).copied();
     let highest: Vec<u64> = (0..count)
         .map(|index| hosts.iter().filter_map(|host| counter(host, index)).max().unwrap_or(0))
         .collect();
@@ -71,15 +71,15 @@ fn hash_of(hosts: &[HostState]) -> u64 {
 mod tests {
     use super::*;
 
-    fn hosts(standings: &[(&str, &[u64])]) -> Vec<HostState> {
-        let host = |(role, counters): &(&str, &[u64])| HostState {
+    fn hosts(standings: &[(&str, &[u64])]) -> Vec<HostSample> {
+        let host = |(role, counters): &(&str, &[u64])| HostSample {
             role: (*role).to_owned(),
             counters: counters.to_vec(),
         };
         standings.iter().map(host).collect()
     }
 
-    fn count(all: &[Vec<HostState>]) -> usize {
+    fn count(all: &[Vec<HostSample>]) -> usize {
         let mut sampler = StateSampler::default();
         for hosts in all.iter() {
             sampler.look(hosts);

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::build::{RunSetup, read_params};
 use super::meter::Meter;
-use super::situations::{HostState, StateSampler};
+use super::situations::{HostSample, StateSampler};
 use super::topology::distinct;
 use crate::format::Scenario;
 
@@ -151,11 +151,11 @@ impl World {
         }
         if self.sampler.as_ref().is_some_and(|sampler| sampler.next() == now) {
             let selected = self.selected();
-            let standing = |host: &NodeId| HostState {
+            let standing = |host: &NodeId| HostSample {
                 role: self.role_among(*host, &selected),
                 counters: self.run.progress(*host),
             };
-            let hosts: Vec<HostState> = self.members().iter().map(standing).collect();
+            let hosts: Vec<HostSample> = self.members().iter().map(standing).collect();
             if let Some(sampler) = &mut self.sampler {
                 sampler.look(&hosts);
             }
