@@ -86,7 +86,7 @@ impl Selection<'_> {
             lanes.push(graph.events[*answer].lane);
             self.outage(graph.events[*answer].lane, *answer);
         }
-        // If a stale server already explains the failure, there is no need to trace the written
+        // If a stale server already explains the failure, the story need not trace the written
         // values.
         if self.start(Weight::Decisive) < self.last {
             self.is_solved = true;

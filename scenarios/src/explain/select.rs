@@ -14,8 +14,8 @@ use super::topic::{Topic, identifiers, is_alike, is_lane_name, operation_ids, wo
 use crate::run::{RunRecord, ViolationPoint};
 use crate::text::seconds;
 
-/// The maximum number of steps that the rules for particular patterns may take. A story has no more
-/// steps than this if one of those rules has found the cause.
+/// The maximum number of steps that the rules for particular patterns may take. A story has at most
+/// this many steps if one of those rules has found the cause.
 const PATTERN_STEPS_MAX: usize = 12;
 /// The maximum number of steps.
 const STEPS_MAX: usize = 20;

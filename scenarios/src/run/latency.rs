@@ -151,7 +151,7 @@ impl Demand {
         let count = |ending| of_clients.clone().filter(|timing| timing.ending == ending).count();
         let (ok, refused) = (count(Ending::Succeeded), count(Ending::Refused));
         let (unanswered, unsent) = (count(Ending::Unanswered), self.unsent);
-        // A workload may ask for more than its clients can send. That alone is no reason to warn.
+        // A workload may ask for more than its clients can send. Do not warn of that alone.
         let all = ok + refused + unanswered + unsent;
         let tried = if ok < SUCCESSES_MIN { all } else { all - unsent };
         (ok * 10 < tried).then(|| {

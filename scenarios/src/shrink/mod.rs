@@ -7,7 +7,7 @@
 //! restart. Three rules keep the cause, and none of them knows the protocol or its bug:
 //!
 //! 1. A reduction never makes the scenario harsher, and never changes an option.
-//! 2. A candidate fails with the same message, apart from numbers, and with no more events.
+//! 2. A candidate fails with the same message, apart from numbers, and is not longer in events.
 //! 3. Without its faults, a candidate does no worse than the current scenario.
 //!
 //! ```text

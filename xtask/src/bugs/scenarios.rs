@@ -55,7 +55,11 @@ pub fn first_failure(runner: &RegistryRunner, file: &Path) -> Option<Failure> {
         record.verdict == Verdict::Fail && record.property.as_ref() == Some(&expected.property)
     })?;
     // Shrinking needs neither the digests nor the build.
-    let (version, commit, executable) = Default::default();
-    let build = Build { version, commit, stream_layout: 0, executable };
+    let build = Build {
+        version: String::new(),
+        commit: String::new(),
+        stream_layout: 0,
+        executable: String::new(),
+    };
     Some(FailureReport::of(&unit, output.record.seed, &output, &build).failure)
 }

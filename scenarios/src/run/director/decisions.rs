@@ -20,7 +20,7 @@ pub struct Decision {
     pub fault: usize,
     /// Its number within that entry, from 1, as used by `only`.
     pub number: u32,
-    /// Explicit faults that are no harsher, in scenario syntax, best match first.
+    /// Explicit faults that are at most as harsh, in scenario syntax, best match first.
     /// Empty for some kinds.
     pub placed: Vec<Value>,
 }
