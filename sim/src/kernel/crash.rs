@@ -56,6 +56,7 @@ impl Kernel {
         let Some(host) = self.core.hosts.get_mut(id.index()).filter(|host| host.is_up) else {
             return false;
         };
+        host.has_power = model == CrashModel::Process;
         let streams = &self.core.shared.streams;
         let loss = host.machine.crash_disk(streams, id, model, operation);
         self.take_down(id);

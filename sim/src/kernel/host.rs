@@ -18,7 +18,11 @@ use crate::util::time::SimTime;
 
 /// The kernel's state for one host. The protocol's node is stored separately.
 pub(crate) struct Host {
+    /// Whether the process runs.
     pub(crate) is_up: bool,
+    /// False from a power failure until the next boot. A machine with power keeps its page cache
+    /// and answers packets, even if the process is down. Invariant: `is_up` implies `has_power`.
+    pub(crate) has_power: bool,
     /// A spare boots only when a join fault starts it.
     pub(crate) is_spare: bool,
     /// The earliest time at which the host handles events. `SimTime::MAX` while it is down, paused
@@ -175,6 +179,7 @@ impl Host {
         machine.disk.set_capacity(config.disk.capacity);
         let mut host = Host {
             is_up: false,
+            has_power: true,
             is_spare: config.spare,
             ready_at: SimTime::MAX,
             machine,

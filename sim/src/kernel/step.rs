@@ -175,6 +175,7 @@ impl Kernel {
     /// Starts a new incarnation with fresh memory and the existing disk.
     pub(super) fn boot(&mut self, id: NodeId) {
         let host = &mut self.core.hosts[id.index()];
+        host.has_power = true;
         host.machine.incarnation += 1;
         let incarnation = host.machine.incarnation;
         self.core.event(tag::BOOT | u64::from(id.number()), u64::from(incarnation));
