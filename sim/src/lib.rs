@@ -85,8 +85,10 @@
 //!   [`MessageCounts`] counts the outcomes.
 //! - A [`Service`] defines the operations that clients can invoke. Each client runs a [`Workload`]
 //!   on its own host and adds [`ClientRecord`]s to the history.
-//! - Each host has a [`disk`] and two clocks ([`clock`]). A crash may lose unsynced writes.
-//!   [`Context::sync`] makes earlier writes durable before later outputs leave the host.
+//! - Each host has a [`disk`] and two clocks ([`clock`]). A power failure may lose unsynced writes,
+//!   and a process crash leaves them in the page cache. [`Context::sync`] makes earlier writes
+//!   durable before later outputs leave the host. [`FileSystem`] offers the same disk to code that
+//!   was written for `std::fs`.
 //! - A disk may also fail, lose acknowledged writes, corrupt data, fill up or slow down:
 //!   [`DiskFault`].
 //! - A [`Fault`] *holds* its links or host until it is released. [`Kernel::heal`] releases the
@@ -121,7 +123,8 @@ pub use check::milestone::{HostValue, Milestone};
 pub use check::observer::{Observer, ObserverEvent};
 pub use check::view::View;
 pub use disk::{
-    CrashModel, Cursor, DiskError, DiskFault, DiskResult, DiskView, FailureMode, Rate, SpaceLimit,
+    CrashModel, Cursor, DirEntry, DiskError, DiskErrorKind, DiskFault, DiskResult, DiskView,
+    FailureMode, FileSystemKind, Metadata, OpenFlags, Rate, SpaceLimit,
 };
 pub use kernel::config::{Config, Cpu, DiskConfig, HostConfig, Limits};
 pub use kernel::counters::MessageCounts;
@@ -141,7 +144,10 @@ pub use node::client::{
     AnyWorkload, ClientConfig, ClientRecord, ClientView, HistoryEvent, Next, OperationCounts,
     Outcome, Target, Workload,
 };
-pub use node::context::{Context, DiskHandle};
+pub use node::context::Context;
+pub use node::disk_handle::DiskHandle;
+pub use node::files::{File, FileSystem, SyncToken};
+pub use node::logs::LogLevel;
 pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
 pub use node::shared::Buggify;
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, testing};

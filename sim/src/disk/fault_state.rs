@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::crash::SECTOR_BYTES;
 use super::error::DiskError;
 use super::faults::{DiskFault, FailureMode, Injection, Rate, SpaceLimit};
-use super::file::{File, FileId};
+use super::inode::{Inode, InodeId};
 use super::rot::Rot;
 use super::sync::SyncId;
 use super::tree::Tree;
@@ -26,7 +26,7 @@ struct Held {
 #[derive(Clone, Copy, Debug)]
 struct BadSector {
     hold: u32,
-    file: FileId,
+    file: InodeId,
     sector: u64,
 }
 
@@ -38,11 +38,13 @@ pub(super) struct FaultState {
     /// Files whose cached and durable contents differ because of a fault. Each entry has the first
     /// offset that may differ. A crash needs this list, because the journal omits these
     /// differences.
-    pub(super) diverged: Vec<(FileId, u64)>,
+    pub(super) diverged: Vec<(InodeId, u64)>,
     /// Whether the disk has lost, torn or misdirected an acknowledged write.
     pub(super) has_lost_writes: bool,
     /// Sync errors that have not yet been reported to the node.
     pub(super) sync_errors: Vec<(SyncId, DiskError)>,
+    /// The errors of completed syncs whose callers get the result. Only the trace needs them.
+    pub(super) returned_errors: Vec<DiskError>,
 }
 
 /// The way in which a fault damages a write during a sync.
@@ -53,7 +55,7 @@ pub(super) enum BadWrite {
     Torn(Vec<Range<usize>>),
     /// The first `len` bytes are written to the wrong location.
     Misdirected {
-        file: FileId,
+        file: InodeId,
         offset: u64,
         len: usize,
     },
@@ -127,7 +129,7 @@ impl FaultState {
         paths.iter().copied().filter(|path| self.held[place].matches_path(path)).collect()
     }
 
-    pub(super) fn read_fails(&mut self, path: &str, file: FileId, range: Range<u64>) -> bool {
+    pub(super) fn read_fails(&mut self, path: &str, file: InodeId, range: Range<u64>) -> bool {
         let overlaps = |bad: &BadSector| bad.file == file && overlap(bad.sector, &range);
         let was_bad = self.bad_sectors.iter().any(overlaps);
         let fired = self.inject(path, Injection::FailRead);
@@ -148,7 +150,7 @@ impl FaultState {
     pub(super) fn bad_write(
         &mut self,
         path: &str,
-        (file, offset, len): (FileId, u64, usize),
+        (file, offset, len): (InodeId, u64, usize),
         durable: &Tree,
     ) -> Option<BadWrite> {
         let sectors = sectors_of(offset, len);
@@ -176,7 +178,7 @@ impl FaultState {
     }
 
     /// Records that the cached and the durable file may differ at or after `offset`.
-    pub(super) fn diverge(&mut self, file: FileId, offset: u64) {
+    pub(super) fn diverge(&mut self, file: InodeId, offset: u64) {
         match self.diverged.iter_mut().find(|(known, _)| *known == file) {
             Some((_, lowest)) => *lowest = offset.min(*lowest),
             None => self.diverged.push((file, offset)),
@@ -184,7 +186,7 @@ impl FaultState {
     }
 
     /// Hides bit rot and repairs bad sectors in a range that the node overwrote.
-    pub(super) fn overwritten(&mut self, file: FileId, range: Range<u64>) {
+    pub(super) fn overwritten(&mut self, file: InodeId, range: Range<u64>) {
         self.rot.cover(file, range.clone());
         self.bad_sectors.retain(|bad| bad.file != file || !overlap(bad.sector, &range));
     }
@@ -226,6 +228,7 @@ impl FaultState {
         self.bad_sectors
             .retain(|bad| len(bad.file).is_some_and(|len| bad.sector * SECTOR_BYTES < len));
         self.sync_errors.clear();
+        self.returned_errors.clear();
     }
 }
 
@@ -247,7 +250,7 @@ fn tear(offset: u64, len: usize, sectors: u64, word: u64) -> Vec<Range<usize>> {
     let first = offset / SECTOR_BYTES;
     let place = |sector: u64| {
         let start = ((first + sector) * SECTOR_BYTES).max(offset) - offset;
-        super::file::index(start.min(len as u64))
+        super::inode::index(start.min(len as u64))
     };
     let pieces = (0..sectors).filter(|sector| kept(*sector));
     pieces.map(|sector| place(sector)..place(sector + 1)).collect()
@@ -257,21 +260,21 @@ fn tear(offset: u64, len: usize, sectors: u64, word: u64) -> Vec<Range<usize>> {
 /// keeps its offset within the sector and is truncated at the end of the target file.
 fn misdirect(
     durable: &Tree,
-    (file, offset, len): (FileId, u64, usize),
+    (file, offset, len): (InodeId, u64, usize),
     word: u64,
 ) -> Option<BadWrite> {
     let within = offset % SECTOR_BYTES;
-    let sectors = |file: &File| file.len().saturating_sub(within).div_ceil(SECTOR_BYTES);
+    let sectors = |file: &Inode| file.len().saturating_sub(within).div_ceil(SECTOR_BYTES);
     let places = || {
         let of_file = |file| (0..sectors(file)).map(move |sector| (file, sector));
         durable.named().flat_map(move |(_, named)| of_file(named))
     };
     let start = word.checked_rem(places().count() as u64)?;
     // If the intended sector was picked, use the next one.
-    let mut chosen = places().chain(places()).skip(super::file::index(start)).take(2);
+    let mut chosen = places().chain(places()).skip(super::inode::index(start)).take(2);
     let (victim, sector) =
         chosen.find(|(victim, sector)| (victim.id, *sector) != (file, offset / SECTOR_BYTES))?;
     let offset = sector * SECTOR_BYTES + within;
-    let len = len.min(super::file::index(victim.len() - offset));
+    let len = len.min(super::inode::index(victim.len() - offset));
     Some(BadWrite::Misdirected { file: victim.id, offset, len })
 }

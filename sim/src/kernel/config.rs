@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::clock::Uncertainty;
-use crate::disk::CrashModel;
+use crate::disk::{CrashModel, FileSystemKind};
 use crate::network::NetworkConfig;
 use crate::node::shared::Buggify;
 use crate::util::distribution::Distribution;
@@ -28,7 +28,8 @@ pub struct Config {
     pub boot_spread: Duration,
     /// The delay before the supervisor restarts a host that crashed itself.
     pub restart_after: Duration,
-    /// The default effect of a crash on unsynced writes.
+    /// The default effect of a power failure on unsynced writes. It must not be
+    /// [`CrashModel::Process`].
     pub crash_model: CrashModel,
     /// The maximum number of messages queued for a paused or busy host. Further messages are
     /// dropped.
@@ -140,8 +141,10 @@ pub struct DiskConfig {
     pub sync: Distribution,
     /// Bytes per second; unlimited if `None`. The transfer time is added to each read and sync.
     pub throughput: Option<u64>,
-    /// The maximum total size of all files in bytes; unlimited if `None`.
+    /// The maximum space of all files in bytes; unlimited if `None`.
     pub capacity: Option<u64>,
+    /// The rules that say when a change of a name becomes durable.
+    pub file_system: FileSystemKind,
 }
 
 impl DiskConfig {
@@ -161,6 +164,7 @@ impl Default for DiskConfig {
             sync: Distribution::Uniform { min: 100_000, max: 1_000_000 },
             throughput: None,
             capacity: None,
+            file_system: FileSystemKind::Posix,
         }
     }
 }

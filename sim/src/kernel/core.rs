@@ -14,11 +14,12 @@ use crate::kernel::counters::MessageCounts;
 use crate::kernel::host::Host;
 use crate::kernel::messages::{ClientMessage, InFlight};
 use crate::kernel::receipts::Receipts;
-use crate::kernel::trace::{TraceEntry, TraceEvent, Tracer};
+use crate::kernel::trace::{TraceEntry, TraceEvent, Tracer, format_truncated};
 use crate::kernel::{Stop, Violation, limits};
 use crate::network::{CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Links, Network, Shaping};
 use crate::node::Node;
 use crate::node::effects::RawEffect;
+use crate::node::logs::LogLine;
 use crate::node::shared::Shared;
 use crate::util::digest::Digest;
 use crate::util::id::{HoldId, NodeId};
@@ -51,8 +52,8 @@ pub(crate) enum InternalEvent {
         incarnation: u32,
         sync: SyncId,
     },
-    /// The node is notified of a disk error.
-    DiskFailed {
+    /// The node is notified of a disk error, or of the end of a sync.
+    DiskNotice {
         host: NodeId,
         incarnation: u32,
     },
@@ -191,7 +192,7 @@ pub(crate) struct Core {
     pub(crate) hosts: Vec<Host>,
     /// How many members are up or about to boot for the first time.
     pub(crate) up: usize,
-    /// The default effect of a crash on unsynced writes.
+    /// The default effect of a power failure on unsynced writes.
     pub(crate) crash_model: CrashModel,
     pub(crate) network: Network,
     /// The names of the protocol's message kinds.
@@ -262,6 +263,10 @@ type ClogsByLink = BTreeMap<(NodeId, NodeId), Vec<Clogged>>;
 impl Core {
     /// Creates the state at time zero, before any host has booted.
     pub(crate) fn new(config: &Config, kinds: Vec<Cow<'static, str>>) -> Core {
+        assert!(
+            config.crash_model != CrashModel::Process,
+            "`Config::crash_model` must be a power failure; name `CrashModel::Process` in a fault"
+        );
         let mut shared = Shared::new(config.seed, config.buggify);
         shared.zones.clone_from(&config.network.zones.hosts);
         let mut hosts = Vec::with_capacity(config.hosts.len());
@@ -324,6 +329,12 @@ impl Core {
         if let Some(tracer) = &mut self.tracer {
             tracer.record(&TraceEntry { event: self.events, time: self.now, host, what, text });
         }
+    }
+
+    #[cold]
+    pub(crate) fn trace_log_line(&mut self, host: NodeId, line: &LogLine) {
+        let text = format_truncated(format_args!("{}", line.text));
+        self.trace(Some(host), TraceEvent::Log { level: line.level }, &text);
     }
 
     /// Passes an event to the observers.

@@ -1,7 +1,5 @@
 //! Host crashes and the cleanup of their pending work.
 
-use std::time::Duration;
-
 use crate::disk::{CrashLoss, CrashModel};
 use crate::kernel::Kernel;
 use crate::kernel::core::{InternalEvent, Slot};
@@ -11,12 +9,10 @@ use crate::kernel::host::ColdState;
 use crate::kernel::sim::UNSYNCED_DATA_LOST;
 use crate::kernel::trace::TraceEvent;
 use crate::node::effects::RawEffect;
-use crate::node::machine::Reads;
 use crate::util::id::NodeId;
 
 impl Kernel {
-    /// Handles `ctx.crash()`, which is also the default reaction to a disk error. A supervisor
-    /// restarts the host.
+    /// Handles `ctx.crash()` and `ctx.reboot()`. A supervisor restarts the host.
     ///
     /// A host that was stopping gracefully stays down, unless a restart was requested.
     pub(super) fn crash_by_itself(&mut self, id: NodeId) {
@@ -25,7 +21,7 @@ impl Kernel {
         let stopping = cold
             .and_then(|cold| cold.fault_state.as_ref())
             .and_then(|fault_state| fault_state.stopping);
-        self.crash(id, None);
+        self.crash(id, Some(CrashModel::Process));
         if let Some(restarts) = stopping {
             if restarts {
                 self.start(id);
@@ -38,7 +34,7 @@ impl Kernel {
     }
 
     /// Crashes a host. It loses its memory and unsent outputs, and `model` decides which unsynced
-    /// writes survive. Returns false if the host was already down.
+    /// writes survive. Returns false if the crash changes nothing, because the host is down.
     pub(super) fn crash(&mut self, id: NodeId, model: Option<CrashModel>) -> bool {
         self.crash_at(id, model, None, false)
     }
@@ -52,27 +48,52 @@ impl Kernel {
         operation: Option<u64>,
         blank: bool,
     ) -> bool {
-        let model = model.unwrap_or(self.core.crash_model);
-        let Some(host) = self.core.hosts.get_mut(id.index()).filter(|host| host.is_up) else {
-            return false;
+        let Some(host) = self.core.hosts.get(id.index()) else { return false };
+        let model = match model {
+            // A crash must not undo the node's reaction to a failed sync.
+            Some(CrashModel::Process) if host.machine.is_rebooting => self.core.crash_model,
+            Some(model) => model,
+            None => self.core.crash_model,
         };
-        host.has_power = model == CrashModel::Process;
-        let streams = &self.core.shared.streams;
-        let loss = host.machine.crash_disk(streams, id, model, operation);
-        self.take_down(id);
+        let is_power_failure = model != CrashModel::Process;
+        let was_up = host.is_up;
+        let machine_runs = host.has_power && host.machine.incarnation > 0;
+        if !(was_up || (is_power_failure && machine_runs)) {
+            return false;
+        }
+        let operation = operation.into_iter().chain(self.first_blocked_operation(id)).min();
+        let host = &mut self.core.hosts[id.index()];
+        let loss = host.machine.crash_disk(&self.core.shared.streams, id, model, operation);
+        if is_power_failure {
+            host.has_power = false;
+            host.cold().disk_notices.clear();
+        }
+        if was_up {
+            self.take_down(id);
+        }
         self.reset_streams_of(id);
         if blank {
             self.blank_disk(id);
         }
-        let CrashLoss { operations, bytes } = loss;
-        self.core.fold_fault(tag::CRASH | u64::from(id.number()), operations);
-        let what = TraceEvent::Crash { operations_lost: operations, bytes_lost: bytes };
+        self.report_crash(id, loss);
+        true
+    }
+
+    /// Tells the digest, the trace and the invariants of a crash.
+    fn report_crash(&mut self, id: NodeId, CrashLoss { operations, bytes }: CrashLoss) {
+        let host = &self.core.hosts[id.index()];
+        let (tag, what) = if host.has_power {
+            let operations_unsynced = host.machine.disk.unsynced_operations();
+            (tag::PROCESS_CRASH, TraceEvent::ProcessCrash { operations_unsynced })
+        } else {
+            (tag::CRASH, TraceEvent::Crash { operations_lost: operations, bytes_lost: bytes })
+        };
+        self.core.fold_fault(tag | u64::from(id.number()), operations);
         self.core.trace(Some(id), what, &"");
         if operations > 0 {
             self.core.reach_by_name(UNSYNCED_DATA_LOST);
         }
         self.nodes.observe(Event::Crashed { host: id }, &mut self.core);
-        true
     }
 
     /// Discards the node, its timers, its inbox and its outbox. The caller resets or closes its
@@ -86,9 +107,7 @@ impl Kernel {
         let host = &mut self.core.hosts[id.index()];
         host.is_up = false;
         host.timers.clear();
-        host.machine.reads = Reads::default();
-        host.machine.busy = Duration::ZERO;
-        host.machine.is_slow = false;
+        host.machine.end_process();
         self.nodes.remove(id);
         if let Some(fault_state) = host.existing_fault_state() {
             fault_state.stopping = None;
@@ -101,9 +120,11 @@ impl Kernel {
                 armed.is_scheduled = false;
             }
         }
-        let ColdState { disk, fault_state, outbox, inbox, step, .. } = std::mem::take(host.cold());
+        let ColdState { disk, disk_notices, fault_state, outbox, inbox, step, .. } =
+            std::mem::take(host.cold());
+        let device_free_at = self.core.now;
         *host.cold() =
-            ColdState { disk, fault_state, device_free_at: self.core.now, ..ColdState::default() };
+            ColdState { disk, disk_notices, fault_state, device_free_at, ..ColdState::default() };
         host.update_ready();
         for (_, slot) in outbox {
             self.drop_message(slot);

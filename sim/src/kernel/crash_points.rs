@@ -23,6 +23,9 @@ pub enum CrashTiming {
     /// [`crate::CLIENT_REPLY_KIND`]). The rest of the step is discarded. Messages to the host
     /// itself do not count.
     Send(Option<u16>),
+    /// Like `Step`, but during the next step that changes the disk. The crash can fall between any
+    /// two of its disk calls, or during any of its blocking syncs.
+    Disk,
 }
 
 /// The settings of a crash at a chosen point.
@@ -57,7 +60,7 @@ pub(crate) struct PendingCrash {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum StepEnd {
     Completes,
-    /// The handler called `ctx.crash()`.
+    /// The handler called `ctx.crash()` or `ctx.reboot()`.
     Crashes,
     /// The handler called `ctx.ready_to_stop()`.
     Stops,
@@ -115,19 +118,20 @@ impl Kernel {
             let operation = self.core.hosts[id.index()].machine.disk.operation_next();
             self.core.effects.push(RawEffect::DiskAt(operation));
         }
-        if let Some(armed) = self.armed(id, |at| at == CrashTiming::Step) {
+        let changes_disk = disk_operations(&self.core.effects) > 0;
+        let is_due = |at| at == CrashTiming::Step || (at == CrashTiming::Disk && changes_disk);
+        if let Some(armed) = self.armed(id, is_due) {
             self.cut_step(id, &armed);
         }
     }
 
-    /// Keeps a random prefix of the step's outputs and disk operations, and replaces the remaining
-    /// effects with a crash.
+    /// Keeps a random prefix of the step's outputs, blocking syncs and disk operations. Replaces
+    /// the remaining effects with a crash.
     fn cut_step(&mut self, id: NodeId, armed: &PendingCrash) {
         let list = std::mem::take(&mut self.core.effects);
         let mut list = self.expand_broadcasts(id, list);
-        let outputs = list.iter().filter(|effect| is_output(effect)).count() as u64;
-        let operations = marks(&list).last().unwrap_or(0) - marks(&list).next().unwrap_or(0);
-        let all = outputs + operations;
+        let actions = list.iter().filter(|effect| is_action(effect)).count() as u64;
+        let all = actions + disk_operations(&list);
         if all == 0 {
             self.core.effects = list;
             return;
@@ -239,6 +243,16 @@ impl Kernel {
     }
 }
 
+/// Whether a crash before this effect differs from a crash after it.
+fn is_action(effect: &RawEffect) -> bool {
+    is_output(effect) || matches!(effect, RawEffect::Block { .. })
+}
+
+/// The number of disk operations in a step that records them.
+fn disk_operations(list: &[RawEffect]) -> u64 {
+    marks(list).last().unwrap_or(0) - marks(list).next().unwrap_or(0)
+}
+
 fn is_output(effect: &RawEffect) -> bool {
     matches!(effect, RawEffect::Send { .. } | RawEffect::Broadcast { .. } | RawEffect::Reply { .. })
 }
@@ -251,7 +265,7 @@ fn marks(list: &[RawEffect]) -> impl Iterator<Item = u64> + '_ {
     })
 }
 
-/// Finds where to truncate a step. `kept` is the number of outputs and disk operations to keep.
+/// Finds where to truncate a step. `kept` is the number of actions and disk operations to keep.
 /// Returns an index into `list` and the number of a disk operation.
 fn truncation_point(list: &[RawEffect], kept: u64) -> (usize, u64) {
     let mut left = kept;
@@ -265,7 +279,7 @@ fn truncation_point(list: &[RawEffect], kept: u64) -> (usize, u64) {
             }
             left -= here;
             operation = to;
-        } else if is_output(effect) {
+        } else if is_action(effect) {
             if left == 0 {
                 return (index, operation);
             }

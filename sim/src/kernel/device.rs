@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use crate::disk::{Disk, DiskError, DiskFault, SyncId, SyncRequest};
 use crate::kernel::Kernel;
+use crate::kernel::blocking::DiskNotice;
 use crate::kernel::core::{InternalEvent, Slot};
 use crate::kernel::erased_nodes::Event;
 use crate::kernel::host::{Host, PlannedStep, PlannedSync};
-use crate::kernel::step::tag;
 use crate::kernel::trace::TraceEvent;
 use crate::util::id::{HoldId, NodeId};
 
@@ -21,7 +21,7 @@ impl Kernel {
         let (usual_ns, reading) = self.reading_time(id);
         let takes = busy.saturating_add(reading);
         if takes == Duration::ZERO && !stuck {
-            return self.apply(id);
+            return self.apply_until_blocked(id);
         }
         let now = self.core.now;
         let host = &mut self.core.hosts[id.index()];
@@ -66,128 +66,123 @@ impl Kernel {
     /// Schedules a sync if needed. Returns the sync that later outputs must wait for, if any.
     #[inline(never)]
     pub(super) fn gate(&mut self, id: NodeId, request: SyncRequest) -> Option<SyncId> {
+        self.start_device(id, request);
+        let cold = self.core.hosts[id.index()].cold.as_ref()?;
         // A host that has not yet received an error could acknowledge the lost data.
-        let cold = self.core.hosts[id.index()].cold.as_ref();
-        let has_unseen_error = cold.is_some_and(|cold| !cold.disk_errors.is_empty());
-        match request {
-            SyncRequest::Nothing | SyncRequest::Joins(_) if has_unseen_error => Some(SyncId::NEVER),
-            SyncRequest::Nothing => None,
-            // The sync may have completed while this step was running.
-            SyncRequest::Joins(sync) => {
-                let cold = self.core.hosts[id.index()].cold();
-                if cold.sync_failed_in_step {
-                    return Some(SyncId::NEVER);
-                }
-                cold.synced.is_none_or(|synced| sync > synced).then_some(sync)
-            }
-            SyncRequest::Starts(sync) => {
-                let host = &mut self.core.hosts[id.index()];
-                host.cold();
-                let Host { machine, cold: Some(cold), .. } = host else {
-                    unreachable!("allocated above");
-                };
-                let word = machine.device_word(&self.core.shared.streams, id);
-                let incarnation = machine.incarnation;
-                let disk = &cold.disk;
-                let mut usual_ns = disk.sync.sample(word);
-                // Counting a sync's bytes is expensive, so do it only if throughput is limited.
-                if disk.throughput.is_some() {
-                    let transfer_ns = disk.transfer_ns(machine.disk.sync_bytes(sync));
-                    usual_ns = usual_ns.saturating_add(transfer_ns);
-                }
-                if self.schedule.is_some() {
-                    usual_ns = 0;
-                }
-                let takes_ns = machine.disk.device_time_ns(usual_ns, 1);
-                let failed = cold.sync_failed_in_step || has_unseen_error;
-                let done = cold.device_free_at.max(self.core.now).saturating_add_nanos(takes_ns);
-                cold.device_free_at = done;
-                cold.planned_syncs.push(PlannedSync { id: sync, usual_ns, done });
-                if self.always_slow {
-                    self.write_begins(id, done);
-                }
-                let event = InternalEvent::SyncDone { host: id, incarnation, sync };
-                self.core.push_internal(done, event);
-                self.core.trace(Some(id), TraceEvent::SyncStarted { sync: sync.number() }, &"");
-                Some(if failed { SyncId::NEVER } else { sync })
-            }
+        if cold.disk_notices.iter().any(|notice| notice.error().is_some()) {
+            return Some(SyncId::NEVER);
         }
+        let sync = request.sync()?;
+        if cold.sync_failed_in_step {
+            return Some(SyncId::NEVER);
+        }
+        // A joined sync may have completed while this step was running.
+        (Some(sync) > cold.synced).then_some(sync)
+    }
+
+    /// Queues a new sync on the device. Does nothing if the request needs no new sync.
+    pub(super) fn start_device(&mut self, id: NodeId, request: SyncRequest) {
+        let SyncRequest::Starts(sync) = request else { return };
+        let host = &mut self.core.hosts[id.index()];
+        host.cold();
+        let Host { machine, cold: Some(cold), .. } = host else {
+            unreachable!("allocated above");
+        };
+        let word = machine.device_word(&self.core.shared.streams, id);
+        let incarnation = machine.incarnation;
+        let disk = &cold.disk;
+        let mut usual_ns = disk.sync.sample(word);
+        // Counting a sync's bytes is expensive, so do it only if throughput is limited.
+        if disk.throughput.is_some() {
+            let transfer_ns = disk.transfer_ns(machine.disk.sync_bytes(sync));
+            usual_ns = usual_ns.saturating_add(transfer_ns);
+        }
+        if self.schedule.is_some() {
+            usual_ns = 0;
+        }
+        let takes_ns = machine.disk.device_time_ns(usual_ns, 1);
+        let done = cold.device_free_at.max(self.core.now).saturating_add_nanos(takes_ns);
+        cold.device_free_at = done;
+        cold.planned_syncs.push(PlannedSync { id: sync, usual_ns, done });
+        if self.always_slow {
+            self.write_begins(id, done);
+        }
+        self.core.push_internal(done, InternalEvent::SyncDone { host: id, incarnation, sync });
+        self.core.trace(Some(id), TraceEvent::SyncStarted { sync: sync.number() }, &"");
     }
 
     pub(super) fn on_sync_done(&mut self, id: NodeId, sync: SyncId) {
         let host = &mut self.core.hosts[id.index()];
         let applied = host.machine.disk.complete_sync(sync);
         let errors = host.machine.disk.take_sync_errors();
+        let returned_errors = host.machine.disk.take_returned_errors();
         let cold = host.cold();
         cold.synced = Some(sync);
         // Syncs complete in order. `remove(0)` is cheap, because the list rarely has two entries.
         while cold.planned_syncs.first().is_some_and(|planned| planned.id <= sync) {
             cold.planned_syncs.remove(0);
         }
-        if !errors.is_empty() {
-            return self.sync_failed(id, sync, errors, applied);
+        let has_succeeded = errors.is_empty() && returned_errors.is_empty();
+        if has_succeeded {
+            self.core.trace(Some(id), TraceEvent::Durable { sync: sync.number() }, &"");
         }
-        self.core.trace(Some(id), TraceEvent::Durable { sync: sync.number() }, &"");
-        self.nodes.observe(Event::Durable { host: id }, &mut self.core);
-        if !self.core.hosts[id.index()].is_paused() {
+        for error in returned_errors {
+            self.core.trace(Some(id), TraceEvent::SyncFailed { sync: sync.number() }, &error);
+        }
+        if !errors.is_empty() {
+            self.sync_failed(id, sync, errors);
+        }
+        self.notify_of_completed_syncs(id);
+        if has_succeeded || applied {
+            self.nodes.observe(Event::Durable { host: id }, &mut self.core);
+        }
+        // Even after a failure, an output may leave: it may need only an earlier file or directory
+        // sync, and have been queued behind the dropped outputs.
+        let is_paused = self.core.hosts[id.index()].is_paused();
+        if !is_paused {
             self.open_gates(id);
+        }
+        self.unblock_if_synced(id);
+        if !is_paused {
             self.continue_stopping(id);
         }
     }
 
-    /// Handles sync errors. Drops the outputs that wait for a failed sync or a later one, because
-    /// those outputs could acknowledge lost data.
+    /// Handles the errors of syncs that hold back outputs.
     #[cold]
-    fn sync_failed(
-        &mut self,
-        id: NodeId,
-        sync: SyncId,
-        errors: Vec<(SyncId, DiskError)>,
-        applied: bool,
-    ) {
+    fn sync_failed(&mut self, id: NodeId, sync: SyncId, errors: Vec<(SyncId, DiskError)>) {
         if let Some(first) = errors.iter().map(|(sync, _)| *sync).min() {
-            self.drop_outputs(id, first);
+            self.drop_unsafe_outputs(id, first);
         }
-        let host = &mut self.core.hosts[id.index()];
-        let incarnation = host.machine.incarnation;
-        let cold = host.cold();
-        cold.sync_failed_in_step = cold.step.is_some();
-        // A stopping process runs no handlers, so it is not notified.
+        let cold = self.core.hosts[id.index()].cold();
         let stopping = cold.is_stopping();
         if let Some(fault_state) = cold.fault_state.as_mut().filter(|_| stopping) {
             fault_state.last_sync_failed |= fault_state.last_sync.is_some_and(|last| last <= sync);
         }
         for (_, error) in errors {
-            let text = error.to_string();
-            if stopping {
-                self.core.trace(Some(id), TraceEvent::SyncFailed { sync: sync.number() }, &text);
-                continue;
-            }
-            self.core.hosts[id.index()].cold().disk_errors.push_back(error);
-            self.core.trace(Some(id), TraceEvent::SyncFailed { sync: sync.number() }, &text);
-            let event = InternalEvent::DiskFailed { host: id, incarnation };
-            self.core.push_internal(self.core.now, event);
-        }
-        if applied {
-            self.nodes.observe(Event::Durable { host: id }, &mut self.core);
-        }
-        // An output may need only an earlier file or directory sync. If it was queued behind the
-        // dropped outputs, it can leave now.
-        if !self.core.hosts[id.index()].is_paused() {
-            self.open_gates(id);
-            self.continue_stopping(id);
+            self.core.trace(Some(id), TraceEvent::SyncFailed { sync: sync.number() }, &error);
+            // A stopping process runs no handlers, so the next incarnation gets the error.
+            self.queue_disk_notice(id, DiskNotice::Failed(error));
         }
     }
 
-    /// Passes the next disk error to the node, as a separate event.
-    pub(super) fn report_disk_error(&mut self, id: NodeId) {
-        let Some(error) = self.core.hosts[id.index()].cold().disk_errors.pop_front() else {
-            return;
-        };
-        let path = crate::util::rng::hash_name(&error.path);
-        self.core.event(tag::DISK_ERROR | u64::from(id.number()), path);
-        self.core.trace(Some(id), TraceEvent::DiskError, &error);
-        self.handle(id, |nodes, core| nodes.disk_error(id, error, core));
+    /// Drops the outputs that could acknowledge the data of a failed sync. These are the outputs
+    /// that wait for it or for a later sync, including those of a step that is still running.
+    pub(super) fn drop_unsafe_outputs(&mut self, id: NodeId, failed: SyncId) {
+        self.drop_outputs(id, failed);
+        let cold = self.core.hosts[id.index()].cold();
+        cold.sync_failed_in_step = cold.step.is_some();
+    }
+
+    /// Queues the errors that the previous process never saw. Linux also keeps the error of a
+    /// failed sync until a process has received it.
+    pub(super) fn repeat_unseen_disk_errors(&mut self, id: NodeId) {
+        let Some(cold) = &mut self.core.hosts[id.index()].cold else { return };
+        for notice in std::mem::take(&mut cold.disk_notices) {
+            if let Some(error) = notice.error() {
+                self.queue_disk_notice(id, DiskNotice::Failed(error.clone()));
+            }
+        }
     }
 
     /// Drops the outputs that wait for `sync` or for a later one.

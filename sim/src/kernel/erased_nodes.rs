@@ -5,10 +5,10 @@
 
 use std::any::Any;
 
-use crate::disk::DiskError;
 use crate::kernel::Core;
+use crate::kernel::blocking::DiskNotice;
 use crate::node::Answer;
-use crate::node::effects::{Inner, MessageInfo};
+use crate::node::effects::{Inner, MessageInfo, RawEffect};
 use crate::util::id::{NodeId, OpId};
 use crate::util::value::Value;
 
@@ -23,8 +23,11 @@ pub(crate) trait Nodes {
     fn message(&mut self, host: NodeId, from: NodeId, payload: u32, core: &mut Core);
     fn timer(&mut self, host: NodeId, timer: u32, core: &mut Core);
     fn request(&mut self, host: NodeId, id: OpId, operation: &Value, core: &mut Core);
-    fn disk_error(&mut self, host: NodeId, error: DiskError, core: &mut Core);
+    fn disk_notice(&mut self, host: NodeId, notice: DiskNotice, core: &mut Core);
     fn disconnect(&mut self, host: NodeId, peer: NodeId, core: &mut Core);
+
+    /// Takes the effects of a handler that has panicked.
+    fn take_effects(&mut self) -> Vec<RawEffect>;
 
     /// Arms [`crate::Node::STOP_TIMER`], if the protocol has one. Returns its index and digest.
     fn arm_stop_timer(&mut self, host: NodeId) -> Option<(u32, u64)>;

@@ -27,7 +27,9 @@ pub enum Fault {
     Shape(Links, Shaping),
     /// Drops, duplicates or delays one chosen message.
     Message(MessageRule),
-    /// A host loses its memory. The crash model decides which unsynced writes survive.
+    /// A host loses power, or only its process dies ([`CrashModel::Process`]). `None` is a power
+    /// failure with the configured model. A power failure also affects a host whose process is
+    /// already down.
     Crash(NodeId, Option<CrashModel>),
     /// A host runs no handlers. Its disk and clocks keep running.
     Pause(NodeId),
@@ -123,6 +125,7 @@ pub(super) mod tag {
     pub(in crate::kernel) const TAKE: u64 = 32 << 56;
     pub(in crate::kernel) const CRASH: u64 = 33 << 56;
     pub(in crate::kernel) const RELEASE: u64 = 34 << 56;
+    pub(in crate::kernel) const PROCESS_CRASH: u64 = 35 << 56;
     pub(in crate::kernel) const STOPPED: u64 = 40 << 56;
     pub(in crate::kernel) const PARAMS: u64 = 41 << 56;
     pub(in crate::kernel) const BLANK: u64 = 42 << 56;
@@ -232,7 +235,7 @@ impl Kernel {
             | Fault::Throttle(..) => self.free_links(hold, &fault, None),
             Fault::Message(_) => self.core.network.release(hold.0),
             Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => {
-                if !self.holds.of_host(host).any(|(_, fault)| fault.keeps_down())
+                if !self.is_held_down(host)
                     && !self.has_left(host)
                     && !self.restart_when_stopped(host)
                 {
@@ -246,6 +249,11 @@ impl Kernel {
             Fault::CrashAt(host, _) => self.disarm(host, hold),
             Fault::Leave(_) | Fault::Join(_) => unreachable!("these faults have no hold"),
         }
+    }
+
+    /// Whether a fault keeps the host from booting.
+    pub(super) fn is_held_down(&self, host: NodeId) -> bool {
+        self.holds.of_host(host).any(|(_, fault)| fault.keeps_down())
     }
 
     /// Whether a [`Fault::Message`] has matched its target message.

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use crate::check::view::MachineTable;
 use crate::clock::Drift;
-use crate::disk::{DiskError, SyncId};
+use crate::disk::SyncId;
 use crate::kernel::Stop;
+use crate::kernel::blocking::DiskNotice;
 use crate::kernel::config::{Cpu, DiskConfig, HostConfig};
 use crate::kernel::core::InternalEvent;
 use crate::kernel::crash_points::PendingCrash;
-use crate::node::effects::RawEffect;
+use crate::node::effects::{RawEffect, StartedSync};
 use crate::node::machine::Machine;
 use crate::util::id::{HoldId, NodeId};
 use crate::util::rng::{Purpose, Streams};
@@ -64,6 +65,9 @@ pub(crate) struct ColdState {
     pub(crate) inbox_messages: usize,
     /// The effects of a step that is still running.
     pub(crate) step: Option<Vec<RawEffect>>,
+    /// The sync for which that step waits. Invariant: if set, `step` begins with its
+    /// [`RawEffect::Block`].
+    pub(crate) blocked_on: Option<SyncId>,
     /// The latest step that took time.
     pub(crate) planned_step: Option<PlannedStep>,
     /// True if `planned_step` ended during a pause.
@@ -72,8 +76,10 @@ pub(crate) struct ColdState {
     pub(crate) pauses: u32,
     /// True while an [`InternalEvent::Wake`] is queued.
     pub(crate) waking: bool,
-    /// Errors not yet reported to the node, in order.
-    pub(crate) disk_errors: VecDeque<DiskError>,
+    /// The notices that the node has not handled yet, in order.
+    pub(crate) disk_notices: VecDeque<DiskNotice>,
+    /// The syncs in flight of which the node will be notified.
+    pub(crate) started_syncs: Vec<StartedSync>,
     /// Whether a sync failed during the step that is still running.
     pub(crate) sync_failed_in_step: bool,
     /// Pending syncs, in order.
@@ -173,6 +179,7 @@ impl Host {
             let word = streams.open(Purpose::Clock, u64::from(id.number())).next();
             machine.clocks.discipline(uncertainty, word);
         }
+        machine.disk.set_file_system(config.disk.file_system);
         for (path, bytes) in &config.files {
             machine.disk.preload(path, bytes);
         }

@@ -48,6 +48,7 @@ impl Kernel {
         let Some(it) = self.core.hosts.get_mut(host.index()).filter(|state| !state.is_up) else {
             return false;
         };
+        it.cold().disk_notices.clear();
         let any = it.machine.disk.blank();
         if any {
             self.core.fold_fault(tag::BLANK, u64::from(host.number()));
@@ -175,17 +176,19 @@ impl Kernel {
         if !host.is_up || cold.pauses > 0 || cold.step.is_some() || !cold.outbox.is_empty() {
             return;
         }
-        // The final sync failed, and a retry could fail too. Treat unsynced writes as in a crash.
+        // The final sync failed, and a retry could fail too. Treat unsynced writes as in a
+        // power failure.
         if cold.fault_state.as_ref().is_some_and(|fault_state| fault_state.last_sync_failed) {
             let (streams, model) = (&self.core.shared.streams, self.core.crash_model);
             host.machine.crash_disk(streams, id, model, None);
+            host.cold().disk_notices.clear();
             return self.finish_stopping(id);
         }
         match host.machine.disk.request_sync(SyncScope::All) {
             SyncRequest::Nothing => self.finish_stopping(id),
             request @ SyncRequest::Starts(sync) => {
                 host.fault_state().last_sync.get_or_insert(sync);
-                self.gate(id, request);
+                self.start_device(id, request);
             }
             SyncRequest::Joins(sync) => {
                 host.fault_state().last_sync.get_or_insert(sync);

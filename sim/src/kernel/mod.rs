@@ -4,6 +4,7 @@
 //! per step. The scenario runner or a test calls [`Kernel::run`], which returns at wake-ups,
 //! watched conditions and violations.
 
+mod blocking;
 mod clients;
 mod clocks;
 pub(crate) mod config;
@@ -45,6 +46,7 @@ use crate::kernel::erased_nodes::Nodes;
 use crate::kernel::trace::Tracer;
 use crate::node::Retry;
 use crate::node::client::{AnyWorkload, ClientConfig, ClientRecord, OperationCounts};
+use crate::node::effects::RawEffect;
 use crate::node::shared::Buggify;
 use crate::util::id::{HoldId, NodeId};
 use crate::util::limit::Limit;
@@ -222,7 +224,12 @@ impl Kernel {
 
     /// Sends everything that happens to `tracer`.
     pub fn set_tracer(&mut self, tracer: Box<dyn Tracer>) {
-        self.core.shared.tracing = tracer.wants_text();
+        self.core.shared.set_tracing(tracer.wants_text());
+        if tracer.wants_text() {
+            for host in &mut self.core.hosts {
+                host.machine.side_channels.get_or_insert_default();
+            }
+        }
         self.core.tracer = Some(tracer);
         self.watches_sends = true;
     }
@@ -364,6 +371,14 @@ impl Kernel {
     }
 
     fn panicked(&mut self, host: NodeId, payload: &(dyn std::any::Any + Send)) {
+        // The lines before a panic often explain it.
+        let mut effects = self.nodes.take_effects();
+        self.core.hosts[host.index()].machine.close_side_channels(&mut effects);
+        for effect in effects {
+            if let RawEffect::Log(line) = effect {
+                self.core.trace_log_line(host, &line);
+            }
+        }
         let text = panic_message(payload);
         self.core.pending_stops.clear();
         self.core.violated(vec![(

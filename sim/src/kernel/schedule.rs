@@ -261,10 +261,12 @@ impl Kernel {
 
     /// Copies the hosts and the messages in flight from another scheduled run of the same
     /// configuration. Invariants, clients and random streams are not copied. Returns false if the
-    /// protocol does not implement [`Node::try_clone`](crate::Node::try_clone), or if this run has
-    /// stopped.
+    /// protocol does not implement [`Node::try_clone`](crate::Node::try_clone), if it uses a
+    /// [`FileSystem`](crate::FileSystem), or if this run has stopped.
     pub fn copy_from(&mut self, other: &Kernel) -> bool {
-        if self.scheduled().has_stopped || !self.nodes.copy_from(&*other.nodes) {
+        // The copy of a node would share its owned handles with the original.
+        let has_handles = other.core.hosts.iter().any(|host| host.machine.has_mount());
+        if has_handles || self.scheduled().has_stopped || !self.nodes.copy_from(&*other.nodes) {
             return false;
         }
         (self.core.now, self.core.events) = (other.core.now, other.core.events);

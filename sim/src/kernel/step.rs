@@ -21,7 +21,7 @@ use crate::util::time::SimTime;
 pub(super) mod tag {
     pub(super) const TIMER: u64 = 1 << 56;
     pub(super) const BOOT: u64 = 2 << 56;
-    pub(super) const SYNC: u64 = 3 << 56;
+    pub(in crate::kernel) const SYNC: u64 = 3 << 56;
     pub(super) const STEP_END: u64 = 4 << 56;
     pub(super) const DIRECTOR: u64 = 5 << 56;
     pub(super) const DISK: u64 = 6 << 56;
@@ -112,14 +112,14 @@ impl Kernel {
                     self.on_sync_done(host, sync);
                 }
             }
-            InternalEvent::DiskFailed { host, incarnation }
+            InternalEvent::DiskNotice { host, incarnation }
                 if self.is_current_incarnation(host, incarnation) =>
             {
                 let it = &self.core.hosts[host.index()];
                 if it.ready_at > self.core.now || it.has_inbox() {
                     return self.postpone(host, Slot::InternalEvent(slot));
                 }
-                self.report_disk_error(host);
+                self.deliver_disk_notice(host);
             }
             InternalEvent::MidWriteCrash { host, incarnation, hold }
                 if self.is_current_incarnation(host, incarnation) =>
@@ -137,7 +137,7 @@ impl Kernel {
             | InternalEvent::StepEnd { .. }
             | InternalEvent::SyncDone { .. }
             | InternalEvent::MidWriteCrash { .. }
-            | InternalEvent::DiskFailed { .. }
+            | InternalEvent::DiskNotice { .. }
             | InternalEvent::Disconnect { .. } => {}
             InternalEvent::Transmitted { from, to, turn } => self.on_transmitted(from, to, turn),
             InternalEvent::StreamArrival { from, to, turn } => {
@@ -146,8 +146,10 @@ impl Kernel {
             InternalEvent::StreamRetry { from, to, turn } => self.on_stream_retry(from, to, turn),
             InternalEvent::DeadLink { from, to, turn } => self.on_dead_link(from, to, turn),
             InternalEvent::Boot { host, after } => {
-                let it = &self.core.hosts[host.index()];
-                if !it.is_up && it.machine.incarnation == after {
+                let state = &self.core.hosts[host.index()];
+                let is_due = !state.is_up && state.machine.incarnation == after;
+                // The machine may have lost power while its supervisor waited.
+                if is_due && !self.is_held_down(host) {
                     self.boot(host);
                 }
             }
@@ -180,6 +182,7 @@ impl Kernel {
         let incarnation = host.machine.incarnation;
         self.core.event(tag::BOOT | u64::from(id.number()), u64::from(incarnation));
         self.core.trace(Some(id), TraceEvent::Boot { incarnation }, &"");
+        self.repeat_unseen_disk_errors(id);
         self.handle(id, |nodes, core| {
             nodes.boot(id, core);
             core.show(&ObserverEvent::Booted { host: id });
@@ -223,11 +226,11 @@ impl Kernel {
         if machine.busy != Duration::ZERO || machine.reads.count != 0 {
             self.prolong_step(id);
         } else {
-            self.apply(id);
+            self.apply_until_blocked(id);
         }
     }
 
-    fn on_step_end(&mut self, id: NodeId) {
+    pub(super) fn on_step_end(&mut self, id: NodeId) {
         let cold = self.core.hosts[id.index()].cold();
         if cold.pauses > 0 {
             cold.step_over = true;
@@ -246,11 +249,11 @@ impl Kernel {
         self.core.effects = list;
         self.core.hosts[id.index()].update_ready();
         self.core.running = Some(id);
-        self.apply(id);
+        self.apply_until_blocked(id);
         self.core.running = None;
-        if let Some(cold) = &mut self.core.hosts[id.index()].cold {
-            cold.sync_failed_in_step = false;
-        }
+        let cold = self.core.hosts[id.index()].cold();
+        // A blocking sync may keep the step running.
+        cold.sync_failed_in_step &= cold.step.is_some();
         self.wake_if_waiting(id);
         self.continue_stopping(id);
     }
@@ -315,6 +318,9 @@ impl Kernel {
             }
             // A file or directory sync may join an older sync, so keep the later of the two.
             RawEffect::Sync(request) => *gate = (*gate).max(self.gate(id, request)),
+            RawEffect::Block { .. } => unreachable!("`apply_until_blocked` splits the step here"),
+            RawEffect::Notify(started) => self.start_notified_sync(id, *started),
+            RawEffect::Log(line) => self.core.trace_log_line(id, &line),
             RawEffect::Reached(name) => self.core.reach_by_name(name),
             RawEffect::Note(text) => self.core.trace(Some(id), TraceEvent::Note, &text),
             RawEffect::Crash => *end = StepEnd::Crashes,
@@ -511,14 +517,14 @@ impl Kernel {
         self.wake_if_waiting(id);
     }
 
-    /// Handles a timer, disk error or disconnect from the inbox. A timer may have been cancelled or
+    /// Handles a timer, disk notice or disconnect from the inbox. A timer may have been cancelled or
     /// reset while it waited.
     fn handle_waiting_internal(&mut self, slot: u32) {
         let (host, entry) = match *self.core.internals.get(slot) {
             InternalEvent::Timer { host, entry, .. } => (host, entry),
-            InternalEvent::DiskFailed { host, .. } => {
+            InternalEvent::DiskNotice { host, .. } => {
                 self.core.internals.remove(slot);
-                return self.report_disk_error(host);
+                return self.deliver_disk_notice(host);
             }
             InternalEvent::Disconnect { .. } => return self.deliver_disconnect(slot),
             other => unreachable!("{other:?} cannot be in an inbox"),

@@ -4,6 +4,7 @@
 use std::any::Any;
 use std::fmt::{self, Display, Write};
 
+use crate::node::logs::LogLevel;
 use crate::util::id::{NodeId, OpId};
 use crate::util::time::SimTime;
 
@@ -18,7 +19,8 @@ pub trait Tracer {
     /// Called after each event, with a function that returns the node of a running host.
     fn inspect<'a>(&mut self, _node_of: &dyn Fn(NodeId) -> Option<&'a dyn Any>) {}
 
-    /// If false, the kernel skips notes and leaves the texts of messages and operations empty.
+    /// If false, the kernel skips notes and log lines. It also leaves the texts of messages and
+    /// operations empty.
     fn wants_text(&self) -> bool {
         true
     }
@@ -54,12 +56,17 @@ pub enum TraceEvent<'a> {
         /// The number of boots so far, starting at 1.
         incarnation: u32,
     },
-    /// A host crashed.
+    /// A host lost power.
     Crash {
         /// The number of unsynced disk operations lost.
         operations_lost: u64,
         /// The number of unsynced bytes lost.
         bytes_lost: u64,
+    },
+    /// The process of a host crashed. Its machine keeps running.
+    ProcessCrash {
+        /// The number of disk operations that are only in the page cache.
+        operations_unsynced: u64,
     },
     /// A host stopped gracefully, after sending its outputs and syncing its writes.
     Stopped,
@@ -164,8 +171,15 @@ pub enum TraceEvent<'a> {
     },
     /// A node was notified of a failed sync.
     DiskError,
+    /// A node was notified that a sync has succeeded.
+    Synced,
     /// A node called `ctx.note`.
     Note,
+    /// A node wrote a log line.
+    Log {
+        /// The severity.
+        level: LogLevel,
+    },
     /// A milestone was reached.
     Milestone {
         /// The milestone's name.

@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::check::dispatch::InvariantDispatcher;
 use crate::check::invariant::{InnerRef, Observation, Watch};
 use crate::check::view::NodeTable;
-use crate::disk::DiskError;
+use crate::kernel::blocking::DiskNotice;
 use crate::kernel::erased_nodes::{Event, Nodes};
 use crate::kernel::milestone_tracker::MilestoneTracker;
 use crate::kernel::trace::{TraceEvent, format_truncated};
@@ -75,7 +75,7 @@ impl<N: Node> TypedNodes<N> {
         handle: impl FnOnce(&mut N, &mut Context<'_, N>),
     ) {
         let node = self.hosts[host.index()].node.as_mut().expect("a host that is up");
-        handle(node, &mut context(host, core, &mut self.effects));
+        context(host, core, &mut self.effects).run(|ctx| handle(node, ctx));
         self.step_over(host, core);
     }
 
@@ -133,6 +133,9 @@ impl<N: Node> TypedNodes<N> {
                 | RawEffect::Deliver(_)
                 | RawEffect::Inner(_)
                 | RawEffect::Sync(_)
+                | RawEffect::Block { .. }
+                | RawEffect::Notify(_)
+                | RawEffect::Log(_)
                 | RawEffect::Reached(_)
                 | RawEffect::Note(_)
                 | RawEffect::Crash
@@ -218,7 +221,7 @@ fn arm<T: Copy + Eq + Serialize>(timers: &mut Vec<TimerTag<T>>, tag: T) -> (u32,
 impl<N: Node> Nodes for TypedNodes<N> {
     fn boot(&mut self, host: NodeId, core: &mut Core) {
         let params = self.hosts[host.index()].params.clone();
-        let node = N::boot(&mut context(host, core, &mut self.effects), &params);
+        let node = context(host, core, &mut self.effects).run(|ctx| N::boot(ctx, &params));
         self.hosts[host.index()].node = Some(node);
         core.booted(host);
         self.invariants.forget_fingerprint(host);
@@ -253,12 +256,19 @@ impl<N: Node> Nodes for TypedNodes<N> {
         self.step(host, core, |node, ctx| node.on_request(ctx, id, operation));
     }
 
-    fn disk_error(&mut self, host: NodeId, error: DiskError, core: &mut Core) {
-        self.step(host, core, |node, ctx| node.on_disk_error(ctx, error));
+    fn disk_notice(&mut self, host: NodeId, notice: DiskNotice, core: &mut Core) {
+        self.step(host, core, |node, ctx| match notice {
+            DiskNotice::Failed(error) => node.on_disk_error(ctx, error),
+            DiskNotice::Synced { token, result } => node.on_synced(ctx, token, result),
+        });
     }
 
     fn disconnect(&mut self, host: NodeId, peer: NodeId, core: &mut Core) {
         self.step(host, core, |node, ctx| node.on_disconnect(ctx, peer));
+    }
+
+    fn take_effects(&mut self) -> Vec<RawEffect> {
+        std::mem::take(&mut self.effects.list)
     }
 
     fn arm_stop_timer(&mut self, host: NodeId) -> Option<(u32, u64)> {

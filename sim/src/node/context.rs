@@ -1,13 +1,13 @@
 //! [`Context`], through which a handler acts on the world.
 
-use std::borrow::Cow;
-use std::fmt;
 use std::time::Duration;
 
 use crate::clock::Clocks;
-use crate::disk::{Disk, DiskError, DiskView, SyncScope};
+use crate::disk::SyncScope;
+use crate::node::disk_handle::DiskHandle;
 use crate::node::effects::{Effects, RawEffect};
-use crate::node::machine::{Machine, Reads};
+use crate::node::logs::{LogLevel, LogLine};
+use crate::node::machine::Machine;
 use crate::node::shared::Shared;
 use crate::node::{Answer, Item, Node, Ret};
 use crate::util::id::{NodeId, OpId};
@@ -32,6 +32,31 @@ pub struct Context<'a, N: Node> {
     pub(crate) directory: &'a str,
     /// Identifies the random stream of an embedded protocol; 0 for the top-level node.
     pub(crate) nest: u64,
+}
+
+impl<N: Node> Context<'_, N> {
+    /// Runs a top-level handler.
+    #[inline(always)]
+    pub(crate) fn run<T>(mut self, handler: impl FnOnce(&mut Self) -> T) -> T {
+        if self.machine.side_channels.is_some() {
+            self.machine.open_side_channels(self.shared);
+        }
+        let result = handler(&mut self);
+        if self.machine.side_channels.is_some() {
+            self.machine.close_side_channels(&mut self.effects.list);
+        }
+        result
+    }
+
+    /// The effects of the step so far. Every new effect must go through here, so that it follows
+    /// the earlier calls of owned handles.
+    #[inline(always)]
+    pub(crate) fn effects(&mut self) -> &mut Effects<N> {
+        if self.machine.side_channels.is_some() {
+            self.machine.collect_side_effects(&mut self.effects.list);
+        }
+        self.effects
+    }
 }
 
 impl<N: Node> Context<'_, N> {
@@ -107,13 +132,10 @@ impl<N: Node> Context<'_, N> {
     pub fn disk(&mut self) -> DiskHandle<'_> {
         self.machine.is_slow = true;
         if self.shared.marks_disk {
-            self.effects.list.push(RawEffect::DiskAt(self.machine.disk.operation_next()));
+            let operation = self.machine.inspect_disk(|disk| disk.operation_next());
+            self.effects().list.push(RawEffect::DiskAt(operation));
         }
-        DiskHandle {
-            disk: &mut self.machine.disk,
-            reads: &mut self.machine.reads,
-            directory: self.directory,
-        }
+        DiskHandle { machine: self.machine, directory: self.directory }
     }
 
     /// Makes all earlier writes durable, including those of earlier steps. This covers file data
@@ -122,26 +144,24 @@ impl<N: Node> Context<'_, N> {
     ///
     /// The call is free if no writes are pending, so call it before every acknowledgement.
     pub fn sync(&mut self) {
-        self.machine.is_slow = true;
-        let request = self.machine.disk.request_sync(SyncScope::All);
-        self.effects.list.push(RawEffect::Sync(request));
+        self.sync_scope(SyncScope::All);
     }
 
     /// Like [`Context::sync`], but only for one file's data. A crash may still lose the file's
     /// name.
     pub fn sync_file(&mut self, path: &str) {
-        self.machine.is_slow = true;
-        let path = [self.directory, path].concat();
-        let request = self.machine.disk.request_sync(SyncScope::File(&path));
-        self.effects.list.push(RawEffect::Sync(request));
+        self.sync_scope(SyncScope::File(&[self.directory, path].concat()));
     }
 
     /// Like [`Context::sync`], but only for the names in one directory, not for file data.
     pub fn sync_dir(&mut self, directory: &str) {
+        self.sync_scope(SyncScope::Directory(&[self.directory, directory].concat()));
+    }
+
+    fn sync_scope(&mut self, scope: SyncScope<'_>) {
         self.machine.is_slow = true;
-        let path = [self.directory, directory].concat();
-        let request = self.machine.disk.request_sync(SyncScope::Directory(&path));
-        self.effects.list.push(RawEffect::Sync(request));
+        let request = self.machine.with_disk(|disk| disk.request_sync(scope));
+        self.effects().list.push(RawEffect::Sync(request));
     }
 
     /// Sends a message. The sender is not told if a datagram is lost. A message to this host
@@ -167,7 +187,7 @@ impl<N: Node> Context<'_, N> {
         if to.number() as usize >= self.shared.roles.len() {
             return self.send_to_unknown_host(to);
         }
-        self.effects.send(to, message);
+        self.effects().send(to, message);
     }
 
     #[cold]
@@ -182,7 +202,7 @@ impl<N: Node> Context<'_, N> {
 
     /// Sends to every peer, in order.
     pub fn broadcast(&mut self, message: N::Message) {
-        self.effects.broadcast(message);
+        self.effects().broadcast(message);
     }
 
     /// Sets a timer on the monotonic clock; replaces one with the same tag.
@@ -203,14 +223,14 @@ impl<N: Node> Context<'_, N> {
     /// }
     /// ```
     pub fn set_timer(&mut self, timer: N::Timer, after: Duration) {
-        let timer = self.effects.keep_timer(timer);
-        self.effects.list.push(RawEffect::SetTimer { timer, digest: 0, after });
+        let timer = self.effects().keep_timer(timer);
+        self.effects().list.push(RawEffect::SetTimer { timer, digest: 0, after });
     }
 
     /// Cancels a timer; does nothing if it is not set.
     pub fn cancel_timer(&mut self, timer: N::Timer) {
-        let timer = self.effects.keep_timer(timer);
-        self.effects.list.push(RawEffect::CancelTimer { timer });
+        let timer = self.effects().keep_timer(timer);
+        self.effects().list.push(RawEffect::CancelTimer { timer });
     }
 
     /// Tells the client that its operation took effect and returned `ret`.
@@ -257,19 +277,19 @@ impl<N: Node> Context<'_, N> {
 
     /// Answers a client's operation.
     pub fn answer(&mut self, id: OpId, answer: Answer<Ret<N>>) {
-        self.effects.reply(id, answer);
+        self.effects().reply(id, answer);
     }
 
     /// Reports that the host accepted the operation at this log position. The operation may still
     /// be lost. A script's `submit` receives this notice, but clients never do.
     pub fn accepted(&mut self, id: OpId, position: u64) {
-        self.effects.list.push(RawEffect::Accepted { id, position });
+        self.effects().list.push(RawEffect::Accepted { id, position });
     }
 
     /// Delivers an item to the enclosing protocol. If there is no enclosing protocol, invariants
     /// and observers receive the item.
     pub fn deliver(&mut self, item: Item<N>) {
-        self.effects.list.push(RawEffect::Deliver(Box::new(item)));
+        self.effects().list.push(RawEffect::Deliver(Box::new(item)));
     }
 
     /// Adds `time` to the duration of this step. Until the step ends, its outputs wait and the host
@@ -282,8 +302,8 @@ impl<N: Node> Context<'_, N> {
     /// Starts background work and fires `timer` when it is done. The work takes `time` at full
     /// speed, and longer on a slow host. The host keeps handling events meanwhile.
     pub fn work(&mut self, timer: N::Timer, time: Duration) {
-        let timer = self.effects.keep_timer(timer);
-        self.effects.list.push(RawEffect::Work { timer, digest: 0, time });
+        let timer = self.effects().keep_timer(timer);
+        self.effects().list.push(RawEffect::Work { timer, digest: 0, time });
     }
 
     /// Adds a note to the trace. `text` is called only if tracing is on.
@@ -310,14 +330,43 @@ impl<N: Node> Context<'_, N> {
     #[cold]
     #[inline(never)]
     fn write_note(&mut self, text: impl FnOnce() -> String) {
-        self.effects.list.push(RawEffect::Note(text()));
+        self.effects().list.push(RawEffect::Note(text()));
+    }
+
+    /// Adds a log line to the trace. `text` is called only if tracing is on.
+    ///
+    /// A [note](Context::note) is a step of the protocol, and a story quotes it. A log line is only
+    /// shown beside the story. Lines that a handler writes through the crates `log` and `tracing`
+    /// become log lines without this call.
+    ///
+    /// ```
+    /// # use seedbed_sim::*;
+    /// fn forward<N: Node>(ctx: &mut Context<'_, N>, standard_error: &[u8]) {
+    ///     if ctx.is_traced() {
+    ///         for line in String::from_utf8_lossy(standard_error).lines() {
+    ///             ctx.log(LogLevel::Info, || line.to_owned());
+    ///         }
+    ///     }
+    /// }
+    /// ```
+    pub fn log(&mut self, level: LogLevel, text: impl FnOnce() -> String) {
+        if self.shared.tracing {
+            let line = LogLine { level, text: text() };
+            self.effects().list.push(RawEffect::Log(Box::new(line)));
+        }
+    }
+
+    /// Whether the run records notes and log lines. Use it only to skip the work of writing them: a
+    /// traced run must do exactly the same as an untraced one.
+    pub fn is_traced(&self) -> bool {
+        self.shared.tracing
     }
 
     /// Marks this place in the code as reached. A sweep lists the places that no seed has reached.
     /// Declare the name with [`Milestone::reported`](crate::Milestone::reported), or the run fails.
     /// See [`Context::note`] for an example.
     pub fn reached(&mut self, milestone: &'static str) {
-        self.effects.list.push(RawEffect::Reached(milestone));
+        self.effects().list.push(RawEffect::Reached(milestone));
     }
 
     /// Returns true if the protocol should take an unusual but legal path, such as sending late or
@@ -331,136 +380,23 @@ impl<N: Node> Context<'_, N> {
             && self.machine.buggify(self.shared, self.me, site, buggify)
     }
 
-    /// Crashes this host when the step ends; a supervisor restarts it after `restart_after`.
+    /// Ends the process when the step ends, like `abort`. A supervisor restarts it after
+    /// `restart_after`. Unsynced writes stay in the page cache, and connections are reset.
     pub fn crash(&mut self) {
-        self.effects.list.push(RawEffect::Crash);
+        self.effects().list.push(RawEffect::Crash);
+    }
+
+    /// Like [`Context::crash`], but resets the whole machine, as a power failure does. The next
+    /// boot reads only data that reached the disk. Use it after a failed sync.
+    pub fn reboot(&mut self) {
+        self.machine.is_rebooting = true;
+        self.crash();
     }
 
     /// Lets a graceful stop go on after [`Node::STOP_TIMER`] has fired. The host runs no further
     /// handler, sends its pending outputs, syncs its writes and goes down. Does nothing if the host
     /// has not been asked to stop.
     pub fn ready_to_stop(&mut self) {
-        self.effects.list.push(RawEffect::ReadyToStop);
-    }
-}
-
-/// A handler's access to the disk. Writes reach the host's cache immediately, so later reads see
-/// them. Only [`Context::sync`] makes them durable.
-///
-/// For a log of typed records, use `journal` instead.
-///
-/// ```
-/// # use seedbed_sim::*;
-/// fn store<N: Node>(ctx: &mut Context<'_, N>, page: &[u8], to: NodeId, ack: N::Message) {
-///     if ctx.disk().write_at("pages", 4096, page).is_err() {
-///         return ctx.crash();
-///     }
-///     ctx.sync();
-///     ctx.send(to, ack); // Leaves the host when the page is durable.
-/// }
-/// fn rotate<N: Node>(ctx: &mut Context<'_, N>) -> DiskResult {
-///     ctx.disk().rename("wal/current", "wal/old")?;
-///     ctx.disk().append("wal/current", b"WAL1")?;
-///     ctx.sync_file("wal/current"); // The data.
-///     ctx.sync_dir("wal"); // The names.
-///     Ok(())
-/// }
-/// fn recover(disk: &mut DiskHandle<'_>) -> DiskResult<Vec<u8>> {
-///     disk.list("tmp/").iter().try_for_each(|path| disk.remove(path))?;
-///     if disk.exists("wal/current") && *disk.read_at("wal/current", 0, 4)? != *b"WAL1" {
-///         disk.remove("wal/current")?;
-///     }
-///     let Some(len) = disk.len("pages") else { return Ok(Vec::new()) };
-///     disk.truncate("pages", len - len % 4096)?; // Drops an incomplete page.
-///     Ok(disk.read("pages")?.into_owned())
-/// }
-/// ```
-pub struct DiskHandle<'a> {
-    disk: &'a mut Disk,
-    reads: &'a mut Reads,
-    directory: &'a str,
-}
-
-impl fmt::Debug for DiskHandle<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("DiskHandle").field("directory", &self.directory).finish_non_exhaustive()
-    }
-}
-
-impl DiskHandle<'_> {
-    /// Prefixes `path` with the protocol's directory.
-    fn full<'p>(&self, path: &'p str) -> Cow<'p, str> {
-        if self.directory.is_empty() {
-            return Cow::Borrowed(path);
-        }
-        Cow::Owned([self.directory, path].concat())
-    }
-
-    fn view(&self) -> DiskView<'_> {
-        self.disk.view().under(self.directory)
-    }
-
-    /// Appends to a file, creating it if needed.
-    pub fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
-        self.disk.append(&self.full(path), bytes)
-    }
-
-    /// Writes at a byte offset; creates the file, and fills a gap before `offset` with zeros.
-    pub fn write_at(&mut self, path: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
-        self.disk.write_at(&self.full(path), offset, bytes)
-    }
-
-    /// Truncates a file to `len` bytes.
-    pub fn truncate(&mut self, path: &str, len: u64) -> Result<(), DiskError> {
-        self.disk.truncate(&self.full(path), len)
-    }
-
-    /// Renames a file, replacing any existing file `to`.
-    pub fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.disk.rename(&self.full(from), &self.full(to))
-    }
-
-    /// Removes a file.
-    pub fn remove(&mut self, path: &str) -> Result<(), DiskError> {
-        self.disk.remove(&self.full(path))
-    }
-
-    /// Reads a whole file. The read latency adds to the duration of the step.
-    pub fn read(&mut self, path: &str) -> Result<Cow<'_, [u8]>, DiskError> {
-        self.read_at(path, 0, u64::MAX)
-    }
-
-    /// Reads up to `len` bytes at `offset`. The read latency adds to the duration of the step.
-    pub fn read_at(
-        &mut self,
-        path: &str,
-        offset: u64,
-        len: u64,
-    ) -> Result<Cow<'_, [u8]>, DiskError> {
-        self.reads.count += 1;
-        let bytes = self.disk.read_at(&self.full(path), offset, len)?;
-        self.reads.bytes += bytes.len() as u64;
-        Ok(bytes)
-    }
-
-    /// Simulates `bytes` of I/O without storing data, for protocols that model data only by size.
-    /// The next [`Context::sync`] waits for this I/O.
-    pub fn charge_io(&mut self, bytes: u64) {
-        self.disk.charge_io(bytes);
-    }
-
-    /// The names that begin with `prefix`, in byte order.
-    pub fn list(&self, prefix: &str) -> Vec<String> {
-        self.view().list(prefix).map(str::to_owned).collect()
-    }
-
-    /// The length of a file in bytes, or `None` if it does not exist.
-    pub fn len(&self, path: &str) -> Option<u64> {
-        self.view().len(path)
-    }
-
-    /// Whether the file exists.
-    pub fn exists(&self, path: &str) -> bool {
-        self.len(path).is_some()
+        self.effects().list.push(RawEffect::ReadyToStop);
     }
 }

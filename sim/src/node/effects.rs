@@ -3,7 +3,9 @@
 use std::any::Any;
 use std::time::Duration;
 
-use crate::disk::SyncRequest;
+use crate::disk::{DiskResult, SyncId, SyncRequest};
+use crate::node::files::SyncToken;
+use crate::node::logs::LogLine;
 use crate::util::id::{HoldId, NodeId, OpId};
 
 use crate::node::payloads::Payloads;
@@ -53,8 +55,17 @@ pub(crate) enum RawEffect {
     Inner(Box<Inner>),
     /// Later outputs wait until this sync completes.
     Sync(SyncRequest),
+    /// All later effects wait until this sync completes. So do the disk operations from the number
+    /// `operation` on, although the handler has already applied them to the cache.
+    Block {
+        request: SyncRequest,
+        operation: u64,
+    },
+    /// Notify the node when this sync completes.
+    Notify(Box<StartedSync>),
     Reached(&'static str),
     Note(String),
+    Log(Box<LogLine>),
     Crash,
     ReadyToStop,
     /// The number of the next disk operation. It shows how disk operations and outputs interleave.
@@ -67,6 +78,25 @@ pub(crate) enum RawEffect {
     },
     /// Does nothing. Cancelling a timer that is not set produces this effect.
     Nothing,
+}
+
+impl RawEffect {
+    /// The sync for which the later outputs of the step wait, if this effect sets one.
+    pub(crate) fn gate(&self) -> Option<SyncId> {
+        match self {
+            RawEffect::Sync(request) => request.sync(),
+            _ => None,
+        }
+    }
+}
+
+/// A sync of which the node will be notified.
+#[derive(Debug)]
+pub(crate) struct StartedSync {
+    pub(crate) request: SyncRequest,
+    pub(crate) token: SyncToken,
+    /// The disk decides the result when the sync starts.
+    pub(crate) result: DiskResult,
 }
 
 /// The properties of a message that the kernel needs.

@@ -254,6 +254,9 @@ fn translate<S: Node, N: Embeds<S>>(
             }
             RawEffect::Inner(_)
             | RawEffect::Sync(_)
+            | RawEffect::Block { .. }
+            | RawEffect::Notify(_)
+            | RawEffect::Log(_)
             | RawEffect::Reached(_)
             | RawEffect::Note(_)
             | RawEffect::Crash

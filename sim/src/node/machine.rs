@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use crate::clock::Clocks;
 use crate::disk::{CrashLoss, CrashModel, Disk};
+use crate::node::effects::RawEffect;
+use crate::node::files::mount::Mount;
+use crate::node::logs::{self, LogCapture};
 use crate::node::shared::{Buggify, Shared};
 use crate::util::id::NodeId;
 use crate::util::rng::{Purpose, Rng, Streams};
@@ -14,7 +17,12 @@ use crate::util::rng::{Purpose, Rng, Streams};
 /// borrow the machine and the node mutably at once.
 #[derive(Debug, Default)]
 pub(crate) struct Machine {
+    /// Empty while a handler runs on a host with a mount; see [`Machine::with_disk`].
     pub(crate) disk: Disk,
+    /// `None` unless the run is traced or the host has used an owned handle.
+    pub(crate) side_channels: Option<Box<SideChannels>>,
+    /// Whether the node has called `ctx.reboot()`. Any crash is then a power failure.
+    pub(crate) is_rebooting: bool,
     /// The disk's fingerprint when it was last folded into the run's digest.
     pub(crate) disk_folded: u64,
     pub(crate) clocks: Clocks,
@@ -44,6 +52,111 @@ pub(crate) struct Machine {
 pub(crate) struct Reads {
     pub(crate) count: u32,
     pub(crate) bytes: u64,
+}
+
+impl Reads {
+    pub(crate) fn add(&mut self, bytes: usize) {
+        self.count += 1;
+        self.bytes += bytes as u64;
+    }
+}
+
+/// The ways in which a handler acts without its context: owned handles of the disk, and log lines.
+#[derive(Debug, Default)]
+pub(crate) struct SideChannels {
+    mount: Option<Mount>,
+    /// `Some` while a handler of a traced run executes.
+    log_capture: Option<LogCapture>,
+}
+
+/// Side channels.
+impl Machine {
+    fn existing_mount(&self) -> Option<&Mount> {
+        self.side_channels.as_ref()?.mount.as_ref()
+    }
+
+    pub(crate) fn has_mount(&self) -> bool {
+        self.existing_mount().is_some()
+    }
+
+    /// Returns the mount of this incarnation. Only a handler may call this.
+    pub(crate) fn mount(&mut self, shared: &Shared) -> Mount {
+        if !self.has_mount() {
+            self.side_channels.get_or_insert_default().mount = Some(Mount::default());
+            self.lend_disk(shared);
+        }
+        self.existing_mount().expect("created above").clone()
+    }
+
+    fn lend_disk(&mut self, shared: &Shared) {
+        if let Some(mount) = self.side_channels.as_ref().and_then(|side| side.mount.as_ref()) {
+            let mut state = mount.lock();
+            state.disk = Some(std::mem::take(&mut self.disk));
+            state.marks_disk = shared.marks_disk;
+        }
+    }
+
+    /// Runs `call` on the disk, wherever it is. Only a handler may call this.
+    #[inline]
+    pub(crate) fn with_disk<T>(&mut self, call: impl FnOnce(&mut Disk) -> T) -> T {
+        let mount = self.side_channels.as_ref().and_then(|side| side.mount.as_ref());
+        let mut state = mount.map(Mount::lock);
+        call(state.as_mut().and_then(|state| state.disk.as_mut()).unwrap_or(&mut self.disk))
+    }
+
+    /// Like [`Machine::with_disk`], without changing the disk.
+    #[inline]
+    pub(crate) fn inspect_disk<T>(&self, call: impl FnOnce(&Disk) -> T) -> T {
+        let state = self.existing_mount().map(Mount::lock);
+        call(state.as_ref().and_then(|state| state.disk.as_ref()).unwrap_or(&self.disk))
+    }
+
+    /// Prepares the side channels for a handler.
+    #[cold]
+    pub(crate) fn open_side_channels(&mut self, shared: &Shared) {
+        self.lend_disk(shared);
+        let capture = shared.log_bridges.as_ref().map(LogCapture::start);
+        self.side_channels.get_or_insert_default().log_capture = capture;
+    }
+
+    /// Appends the effects of the side channels so far to `list`.
+    #[cold]
+    pub(crate) fn collect_side_effects(&self, list: &mut Vec<RawEffect>) {
+        if let Some(mount) = self.existing_mount() {
+            mount.collect_effects(list);
+        }
+        list.extend(logs::take_lines().into_iter().map(|line| RawEffect::Log(Box::new(line))));
+    }
+
+    /// Collects the last effects of a handler, and takes the disk back.
+    #[cold]
+    pub(crate) fn close_side_channels(&mut self, list: &mut Vec<RawEffect>) {
+        self.collect_side_effects(list);
+        let Some(side_channels) = &mut self.side_channels else { return };
+        side_channels.log_capture = None;
+        if let Some(mount) = &side_channels.mount {
+            let mut state = mount.lock();
+            if let Some(disk) = state.disk.take() {
+                self.disk = disk;
+                self.is_slow = true;
+            }
+            let reads = std::mem::take(&mut state.reads);
+            self.reads.count += reads.count;
+            self.reads.bytes += reads.bytes;
+        }
+    }
+
+    /// Forgets the step and the open files of a process that has ended.
+    pub(crate) fn end_process(&mut self) {
+        self.reads = Reads::default();
+        self.busy = Duration::ZERO;
+        self.is_slow = false;
+        self.is_rebooting = false;
+        self.disk.close_all();
+        if let Some(side_channels) = &mut self.side_channels {
+            side_channels.mount = None;
+        }
+    }
 }
 
 impl Machine {

@@ -5,8 +5,11 @@
 
 pub(crate) mod client;
 pub(crate) mod context;
+pub(crate) mod disk_handle;
 pub(crate) mod effects;
 pub(crate) mod embedded;
+pub(crate) mod files;
+pub(crate) mod logs;
 pub(crate) mod machine;
 pub(crate) mod payloads;
 pub(crate) mod shared;
@@ -18,8 +21,9 @@ use std::fmt::{self, Debug};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::disk::DiskError;
+use crate::disk::{DiskError, DiskResult};
 use crate::node::context::Context;
+use crate::node::files::SyncToken;
 use crate::util::codec;
 use crate::util::id::{NodeId, OpId};
 
@@ -74,6 +78,9 @@ pub trait Node: Sized + Serialize + 'static {
 
     /// Creates the node at the first boot and at every restart. Only `ctx.disk()` survives a
     /// restart.
+    ///
+    /// After a process crash, the disk also shows writes that were never synced. Call
+    /// [`Context::sync`] before any output that relies on data from the disk.
     fn boot(ctx: &mut Context<'_, Self>, params: &Self::Params) -> Self;
 
     /// Handles a message from `from`, which may be this node.
@@ -118,11 +125,18 @@ pub trait Node: Sized + Serialize + 'static {
     /// succeeds, and the outputs that waited for the sync are dropped. Failed writes return their
     /// error directly instead.
     ///
-    /// By default the host crashes and its supervisor restarts it, because only a restart reveals
-    /// the real disk contents.
+    /// By default the host reboots. A restart of the process would not help, because the page cache
+    /// would still show the lost data.
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
         let _ = error;
-        ctx.crash();
+        ctx.reboot();
+    }
+
+    /// Handles the end of a sync from [`Context::start_sync`] or [`crate::File::start_sync`]. After
+    /// an error, the data may be lost even if a later sync succeeds. A node that starts no such
+    /// sync can omit this method.
+    fn on_synced(&mut self, _ctx: &mut Context<'_, Self>, token: SyncToken, _result: DiskResult) {
+        panic!("sync {token:?} has ended: implement `Node::on_synced`");
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::node::logs::LogBridges;
 use crate::util::id::NodeId;
 use crate::util::rng::{Probability, Streams};
 
@@ -42,6 +43,8 @@ pub(crate) struct Shared {
     pub(crate) zones: Vec<Option<u16>>,
     /// Whether a tracer reads notes. If not, handlers skip formatting them.
     pub(crate) tracing: bool,
+    /// Invariant: `Some` exactly if `tracing` is true.
+    pub(crate) log_bridges: Option<LogBridges>,
     /// Whether steps record the order of their disk operations, which mid-step crashes need.
     pub(crate) marks_disk: bool,
     /// Whether any invariant watches the replies or deliveries of an embedded protocol.
@@ -52,6 +55,12 @@ impl Shared {
     pub(crate) fn new(seed: u64, buggify: Buggify) -> Shared {
         let streams = Streams::new(seed);
         Shared { streams, first_streams: streams, buggify, ..Shared::default() }
+    }
+
+    /// Switches notes and log lines on or off. Log lines also need each host's side channels.
+    pub(crate) fn set_tracing(&mut self, is_on: bool) {
+        self.tracing = is_on;
+        self.log_bridges = is_on.then(LogBridges::new);
     }
 
     /// Hosts must be added in index order.

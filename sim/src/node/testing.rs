@@ -47,9 +47,11 @@ use std::fmt::{self, Debug};
 use std::time::Duration;
 
 use crate::clock::Clocks;
-use crate::disk::{CrashLoss, CrashModel, Disk, SyncId, SyncRequest};
+use crate::disk::{CrashLoss, CrashModel, Disk, DiskResult, SyncId, SyncRequest};
 use crate::node::context::Context;
 use crate::node::effects::{Effects, RawEffect};
+use crate::node::files::SyncToken;
+use crate::node::logs::LogLevel;
 use crate::node::machine::{Machine, Reads};
 use crate::node::shared::{Buggify, Shared};
 use crate::node::{Answer, Item, Node, Op, Ret};
@@ -101,11 +103,17 @@ pub enum Effect<M, T, R, I> {
         /// Whether any writes were not yet durable.
         waits: bool,
     },
+    /// Delay the rest of the step until a sync completes; see [`crate::File::sync`].
+    Block,
+    /// Start a sync that delays nothing. [`NodeHarness::synced`] reports its end.
+    StartSync(SyncToken),
     /// Report a milestone.
     Reached(&'static str),
     /// Add a note to the trace.
     Note(String),
-    /// Crash.
+    /// Add a log line to the trace.
+    Log(LogLevel, String),
+    /// Crash or reboot.
     Crash,
     /// Let a graceful stop go on.
     ReadyToStop,
@@ -125,6 +133,9 @@ impl<M: Debug, T: Debug, R: Debug, I: Debug> Debug for Effect<M, T, R, I> {
             Effect::Deliver(item) => write!(f, "deliver {item:?}"),
             Effect::Sync { waits: true } => write!(f, "sync"),
             Effect::Sync { waits: false } => write!(f, "sync nothing"),
+            Effect::Block => write!(f, "block"),
+            Effect::StartSync(token) => write!(f, "start {token:?}"),
+            Effect::Log(level, text) => write!(f, "log {level} {text:?}"),
             Effect::Reached(milestone) => write!(f, "reached {milestone}"),
             Effect::Note(text) => write!(f, "note {text:?}"),
             Effect::Crash => write!(f, "crash"),
@@ -175,7 +186,10 @@ impl<N: Node> NodeHarness<N> {
             "{me} is not one of the {} hosts",
             roles.len()
         );
-        let mut shared = Shared { tracing: true, ..Shared::new(seed, Buggify::OFF) };
+        let mut shared = Shared::new(seed, Buggify::OFF);
+        shared.set_tracing(true);
+        let mut machine = Machine::default();
+        machine.side_channels = Some(Box::default());
         for (host, role) in (0..).map(NodeId::host).zip(roles) {
             shared.add_host(host, role, Duration::ZERO, true);
         }
@@ -183,7 +197,7 @@ impl<N: Node> NodeHarness<N> {
             me,
             now: SimTime::ZERO,
             shared,
-            machine: Machine::default(),
+            machine,
             effects: Effects::default(),
             params,
             node: None,
@@ -197,8 +211,8 @@ impl<N: Node> NodeHarness<N> {
         self.machine.incarnation += 1;
         let NodeHarness { me, now, shared, machine, effects, params, .. } = self;
         let (me, time) = (*me, *now);
-        let ctx = &mut Context { me, time, shared, machine, effects, directory: "", nest: 0 };
-        self.node = Some(N::boot(ctx, params));
+        let ctx = Context { me, time, shared, machine, effects, directory: "", nest: 0 };
+        self.node = Some(ctx.run(|ctx| N::boot(ctx, params)));
         self.take_effects()
     }
 
@@ -222,13 +236,18 @@ impl<N: Node> NodeHarness<N> {
         self.step(|node, ctx| node.on_request(ctx, id, op))
     }
 
+    /// Tells the node that the sync of an [`Effect::StartSync`] has ended.
+    pub fn synced(&mut self, token: SyncToken, result: DiskResult) -> Vec<EffectOf<N>> {
+        self.step(|node, ctx| node.on_synced(ctx, token, result))
+    }
+
     /// Runs `handle` as a step of the node. Panics if the node is down.
     pub fn step(&mut self, handle: impl FnOnce(&mut N, &mut Context<'_, N>)) -> Vec<EffectOf<N>> {
         let NodeHarness { me, now, shared, machine, effects, node, .. } = self;
         let node = node.as_mut().expect("the node is down: boot it first");
         let (me, time) = (*me, *now);
-        let ctx = &mut Context { me, time, shared, machine, effects, directory: "", nest: 0 };
-        handle(node, ctx);
+        let ctx = Context { me, time, shared, machine, effects, directory: "", nest: 0 };
+        ctx.run(|ctx| handle(node, ctx));
         self.take_effects()
     }
 
@@ -247,7 +266,7 @@ impl<N: Node> NodeHarness<N> {
         &mut self.machine.disk
     }
 
-    /// Completes all requested syncs.
+    /// Completes all requested syncs. A blocking sync completes by itself, when its step ends.
     pub fn complete_syncs(&mut self) {
         if let Some(sync) = self.sync.take() {
             self.machine.disk.complete_sync(sync);
@@ -258,7 +277,9 @@ impl<N: Node> NodeHarness<N> {
     pub fn crash(&mut self, model: CrashModel) -> CrashLoss {
         self.node = None;
         self.sync = None;
-        self.machine.crash_disk(&self.shared.streams, self.me, model, None)
+        let loss = self.machine.crash_disk(&self.shared.streams, self.me, model, None);
+        self.machine.end_process();
+        loss
     }
 
     /// Advances simulated time.
@@ -319,6 +340,15 @@ impl<N: Node> NodeHarness<N> {
                 self.sync = self.sync.max(Some(sync));
                 Effect::Sync { waits: true }
             }
+            RawEffect::Block { request, .. } => {
+                self.machine.disk.complete_sync(request.sync()?);
+                Effect::Block
+            }
+            RawEffect::Notify(started) => {
+                self.sync = self.sync.max(started.request.sync());
+                Effect::StartSync(started.token)
+            }
+            RawEffect::Log(line) => Effect::Log(line.level, line.text),
             RawEffect::Reached(milestone) => Effect::Reached(milestone),
             RawEffect::Note(text) => Effect::Note(text),
             RawEffect::Crash => Effect::Crash,

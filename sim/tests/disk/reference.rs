@@ -196,6 +196,7 @@ impl Reference {
         let prefixes = 0..=pending.len();
         match model {
             CrashModel::Strict => Some(vec![self.durable()]),
+            CrashModel::Process => unreachable!("a process crash has its own action"),
             CrashModel::Ordered => {
                 Some(prefixes.map(|len| self.surviving(&prefix(len), None)).collect())
             }
@@ -259,18 +260,13 @@ enum Action {
     Complete { nth: usize },
     Look { path: usize },
     Crash { model: CrashModel, seed: u64 },
+    CrashProcess { undone: Vec<Action> },
 }
 
-fn action() -> impl Strategy<Value = Action> {
+fn change() -> impl Strategy<Value = Action> {
     let path = || 0..PATHS.len();
     let offset = || prop_oneof![0..20_usize, 490..530_usize, 0..1600_usize];
     let len = || prop_oneof![3 => 0..12_usize, 1 => 500..1300_usize];
-    let model = prop_oneof![
-        Just(CrashModel::Strict),
-        Just(CrashModel::Ordered),
-        Just(CrashModel::Torn),
-        Just(CrashModel::Reorder),
-    ];
     prop_oneof![
         4 => (path(), len(), 1..=255_u8)
             .prop_map(|(path, len, fill)| Action::Append { path, len, fill }),
@@ -279,6 +275,20 @@ fn action() -> impl Strategy<Value = Action> {
         3 => (path(), offset()).prop_map(|(path, len)| Action::Truncate { path, len }),
         3 => (path(), path()).prop_map(|(from, to)| Action::Rename { from, to }),
         2 => path().prop_map(|path| Action::Remove { path }),
+    ]
+}
+
+fn action() -> impl Strategy<Value = Action> {
+    let path = || 0..PATHS.len();
+    let model = prop_oneof![
+        Just(CrashModel::Strict),
+        Just(CrashModel::Ordered),
+        Just(CrashModel::Torn),
+        Just(CrashModel::Reorder),
+    ];
+    prop_oneof![
+        16 => change(),
+        2 => prop::collection::vec(change(), 0..4).prop_map(|undone| Action::CrashProcess { undone }),
         2 => Just(Action::SyncAll),
         2 => path().prop_map(|path| Action::SyncFile { path }),
         2 => (0..DIRECTORIES.len()).prop_map(|directory| Action::SyncDirectory { directory }),
@@ -370,6 +380,7 @@ impl Harness {
             Action::Complete { nth } => self.complete(*nth),
             Action::Look { path } => self.look(*path),
             Action::Crash { model, seed } => self.crash(*model, *seed),
+            Action::CrashProcess { undone } => self.crash_process(undone),
         }
         assert_eq!(files(self.disk.view()), self.reference.cache().files(), "cache");
         assert_eq!(files(self.disk.durable()), self.reference.durable().files(), "durable");
@@ -475,6 +486,21 @@ impl Harness {
         self.restart_reference(&left);
         for path in 0..PATHS.len() {
             self.look(path);
+        }
+    }
+
+    /// Crashes the process in the middle of a step. The step has made the changes `undone` after
+    /// the point of the crash.
+    fn crash_process(&mut self, undone: &[Action]) {
+        let (point, before) = (self.disk.operation_next(), self.reference.clone());
+        for action in undone {
+            self.act(action);
+        }
+        self.disk.crash(Some(point), CrashModel::Process, &mut |_| panic!("it must not draw"));
+        self.reference = before;
+        self.in_flight.clear();
+        for entry in self.reference.entries.iter_mut().filter(|entry| !entry.durable) {
+            entry.sync = None;
         }
     }
 

@@ -1,0 +1,188 @@
+//! The directories of one tree, and an index of its files by path.
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
+use super::inode::InodeId;
+
+/// Up to this many files, lookups use linear search. The length or last character rules out most
+/// paths cheaply.
+const LINEAR_SEARCH_MAX: usize = 8;
+
+/// A name in a directory. It identifies the directory by id, so it survives a rename of that
+/// directory.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Entry {
+    pub(super) directory: InodeId,
+    pub(super) name: Box<str>,
+}
+
+#[derive(Clone, Debug)]
+struct Directory {
+    /// The path with a trailing slash, or `""` for the root. `None` if no path leads here, for
+    /// example in the durable tree before the parent is synced.
+    prefix: Option<Box<str>>,
+    entries: BTreeMap<Box<str>, InodeId>,
+}
+
+/// Invariant: each inode has at most one name.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Names {
+    /// A directory that never had a name or an entry is missing here.
+    directories: BTreeMap<InodeId, Directory>,
+    /// Every file that a path leads to, sorted by that path. Most calls name a file by its whole
+    /// path, and this index spares them the walk.
+    paths: Vec<(Box<str>, InodeId)>,
+}
+
+impl Names {
+    pub(super) const EMPTY: Names = Names { directories: BTreeMap::new(), paths: Vec::new() };
+
+    /// The file at `directory` followed by `path`.
+    #[inline]
+    pub(super) fn find_file(&self, directory: &str, path: &str) -> Option<InodeId> {
+        let place = if self.paths.len() <= LINEAR_SEARCH_MAX {
+            self.paths.iter().position(|(name, _)| is_path(name, directory, path))?
+        } else {
+            self.place(directory, path).ok()?
+        };
+        Some(self.paths[place].1)
+    }
+
+    /// The directory at `path`. The root is `""`.
+    pub(super) fn find_directory(&self, path: &str) -> Option<InodeId> {
+        let mut found = InodeId::ROOT;
+        for name in path.split_terminator('/') {
+            found = self.lookup(found, name)?;
+        }
+        found.is_directory().then_some(found)
+    }
+
+    pub(super) fn lookup(&self, directory: InodeId, name: &str) -> Option<InodeId> {
+        self.directories.get(&directory)?.entries.get(name).copied()
+    }
+
+    /// The entries of a directory, sorted by name.
+    pub(super) fn entries(&self, directory: InodeId) -> impl Iterator<Item = (&str, InodeId)> {
+        let entries = self.directories.get(&directory).into_iter().flat_map(|found| &found.entries);
+        entries.map(|(name, inode)| (&**name, *inode))
+    }
+
+    /// Every file with its path, sorted by path.
+    pub(super) fn files(&self) -> impl Iterator<Item = (&str, InodeId)> {
+        self.paths.iter().map(|(path, file)| (&**path, *file))
+    }
+
+    /// Lists the files below `directory` that start with `prefix`, relative to `directory`.
+    pub(super) fn list<'t>(
+        &'t self,
+        directory: &str,
+        prefix: &str,
+    ) -> impl Iterator<Item = &'t str> + use<'t> {
+        let under = |name: &str| {
+            let rest = name.strip_prefix(directory);
+            rest.is_some_and(|rest| rest.starts_with(prefix))
+        };
+        let first = self.place(directory, prefix).unwrap_or_else(|place| place);
+        let rest = &self.paths[first..];
+        let count = rest.iter().take_while(|(name, _)| under(name)).count();
+        let skipped = directory.len();
+        rest[..count].iter().map(move |(name, _)| &name[skipped..])
+    }
+
+    /// The path of a file or directory. The path of a directory ends with a slash.
+    pub(super) fn path_of(&self, inode: InodeId) -> Option<&str> {
+        if inode == InodeId::ROOT {
+            return Some("");
+        }
+        if inode.is_directory() {
+            return self.directories.get(&inode)?.prefix.as_deref();
+        }
+        self.files().find(|(_, file)| *file == inode).map(|(path, _)| path)
+    }
+
+    pub(super) fn path_of_entry(&self, entry: &Entry) -> Option<String> {
+        Some([self.path_of(entry.directory)?, &entry.name].concat())
+    }
+
+    /// Gives `inode` a name. Returns the inode that had this name before, if any.
+    pub(super) fn link(&mut self, entry: &Entry, inode: InodeId) -> Option<InodeId> {
+        let replaced = self.unlink(entry);
+        self.directory_mut(entry.directory).entries.insert(entry.name.clone(), inode);
+        if let Some(path) = self.path_of_entry(entry) {
+            self.add_to_index(path, inode);
+        }
+        replaced
+    }
+
+    /// Removes a name. Returns the inode that had it, if any.
+    pub(super) fn unlink(&mut self, entry: &Entry) -> Option<InodeId> {
+        let inode = self.directories.get_mut(&entry.directory)?.entries.remove(&entry.name)?;
+        if let Some(path) = self.path_of_entry(entry) {
+            self.remove_from_index(&path, inode);
+        }
+        Some(inode)
+    }
+
+    pub(super) fn drop_directory(&mut self, directory: InodeId) {
+        self.directories.remove(&directory);
+    }
+
+    pub(super) fn drop_unreachable(&mut self) {
+        self.directories.retain(|_, directory| directory.prefix.is_some());
+    }
+
+    fn directory_mut(&mut self, id: InodeId) -> &mut Directory {
+        self.directories.entry(id).or_insert_with(|| Directory {
+            prefix: (id == InodeId::ROOT).then(Box::default),
+            entries: BTreeMap::new(),
+        })
+    }
+
+    /// Records that `path` now leads to `inode`, and so to everything below it.
+    fn add_to_index(&mut self, path: String, inode: InodeId) {
+        if !inode.is_directory() {
+            let place = self.place("", &path).expect_err("the path is not in use");
+            return self.paths.insert(place, (path.into(), inode));
+        }
+        let prefix = path + "/";
+        let directory = self.directory_mut(inode);
+        directory.prefix = Some(prefix.as_str().into());
+        for (name, child) in directory.entries.clone() {
+            self.add_to_index([&*prefix, &name].concat(), child);
+        }
+    }
+
+    fn remove_from_index(&mut self, path: &str, inode: InodeId) {
+        if !inode.is_directory() {
+            let place = self.place("", path).expect("the file is in the index");
+            self.paths.remove(place);
+            return;
+        }
+        let directory = self.directory_mut(inode);
+        directory.prefix = None;
+        for (name, child) in directory.entries.clone() {
+            self.remove_from_index(&[path, "/", &name].concat(), child);
+        }
+    }
+
+    fn place(&self, directory: &str, path: &str) -> Result<usize, usize> {
+        self.paths.binary_search_by(|(name, _)| compare(name, directory, path))
+    }
+}
+
+/// Whether `name` is `directory` followed by `path`.
+#[inline]
+fn is_path(name: &str, directory: &str, path: &str) -> bool {
+    let (name, path) = (name.as_bytes(), path.as_bytes());
+    name.len() == directory.len() + path.len()
+        && path.last().is_none_or(|last| name.last() == Some(last))
+        && name.ends_with(path)
+        && name.starts_with(directory.as_bytes())
+}
+
+/// Compares `name` with `directory` followed by `path`, without joining the two.
+fn compare(name: &str, directory: &str, path: &str) -> Ordering {
+    let (head, tail) = name.as_bytes().split_at(directory.len().min(name.len()));
+    head.cmp(directory.as_bytes()).then_with(|| tail.cmp(path.as_bytes()))
+}
