@@ -33,9 +33,9 @@ pub use serde_json::json;
 
 pub use crate::sim::{
     Answer, ClientConfig, ClientView, Context, DiskError, DiskHandle, DiskResult, DiskView,
-    Embedded, EmbeddedOutput, Embeds, Invariant, InvariantError, InvariantResult, LocalTime,
-    Message, Milestone, Never, Next, Node, NodeId, Observation, OpId, Outcome, Probability, Retry,
-    Rng, Service, SimTime, Target, View, Watch, Workload, ensure, invariant, lift, state_invariant,
-    violation,
+    Embedded, EmbeddedOutput, Embeds, FileSystem, Invariant, InvariantError, InvariantResult,
+    LocalTime, LogLevel, Message, Milestone, Never, Next, Node, NodeId, Observation, OpId,
+    OpenFlags, Outcome, Probability, Retry, Rng, Service, SimTime, SyncToken, Target, View, Watch,
+    Workload, ensure, invariant, lift, state_invariant, violation,
 };
 pub use crate::{Registry, sweep};

@@ -146,9 +146,9 @@ pub use node::client::{
 };
 pub use node::context::Context;
 pub use node::disk_handle::DiskHandle;
+pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
 pub use node::files::{File, FileSystem, SyncToken};
 pub use node::logs::LogLevel;
-pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
 pub use node::shared::Buggify;
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, testing};
 pub use seedbed_derive::Message;

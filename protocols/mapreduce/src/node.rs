@@ -164,7 +164,7 @@ impl<F: FileSystem, J: JobSet> Node for MapReduce<F, J> {
         match self.files.disk_error(ctx, &error) {
             Some(outputs) => self.dispatch_file_replies(ctx, &mut queue, outputs),
             // The failed file is not the file system's, so it is the coordinator's journal.
-            None => ctx.crash(),
+            None => ctx.reboot(),
         }
         self.submit_file_requests(ctx, queue);
     }

@@ -220,11 +220,12 @@ impl Node for Raft {
     }
 
     /// File contents are unknown after a failed sync (Rebello et al., USENIX ATC 2020), so the host
-    /// restarts and recovers from its disk.
+    /// reboots and recovers from its disk. A new process would still read the lost data from the
+    /// page cache.
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
         planted!(self, SyncErrorRetried => return);
         self.note(ctx, || format!("crashes after a failed sync ({error})"));
-        ctx.crash();
+        ctx.reboot();
     }
 
     fn describe_timer(timer: Timer) -> String {

@@ -24,6 +24,7 @@ fn event_name<'a>(graph: &'a EventGraph, event: &Event) -> &'a str {
         Trigger::Resume => "resume",
         Trigger::Timer => "timer",
         Trigger::Durable => "sync completes",
+        Trigger::Synced => "synced",
         Trigger::DiskError => "disk error",
         Trigger::Disconnect => "disconnect",
         Trigger::Invoke => "invoke",

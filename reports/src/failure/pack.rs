@@ -101,6 +101,17 @@ impl Packer {
         self.numbers("isRemoved", &|row| changes[row].1.after.is_none().into());
     }
 
+    fn log(&mut self, Scene { graph, .. }: &Scene<'_>) {
+        let mut lines = Vec::new();
+        for (index, event) in graph.events.iter().enumerate() {
+            lines.extend(event.log.iter().map(|line| (index, line)));
+        }
+        self.table("log", lines.len());
+        self.indices("event", &|row| Some(lines[row].0));
+        self.texts("level", &|row| lines[row].1.level.clone());
+        self.texts("text", &|row| lines[row].1.text.clone());
+    }
+
     fn messages(&mut self, Scene { graph, arrows, .. }: &Scene<'_>) {
         let messages = &graph.messages;
         self.table("messages", messages.len());
@@ -147,6 +158,7 @@ pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
     packer.bands("faults", &scene.faults);
     packer.bands("shades", &scene.shades);
     packer.events(scene);
+    packer.log(scene);
     packer.messages(scene);
     packer.json.push(']');
     let mut deflater = ZlibEncoder::new(Vec::new(), DEFLATE_LEVEL);

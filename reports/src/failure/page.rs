@@ -1,7 +1,7 @@
 //! The HTML page of a failure. Its script replaces the static diagram with an interactive one.
 
 use maud::{Markup, PreEscaped, html};
-use seedbed_scenarios::explain::{Explanation, Lane};
+use seedbed_scenarios::explain::{EventGraph, Explanation, Lane, LogEntry, Story};
 use seedbed_scenarios::text::{count_of, seconds};
 
 use super::pack::pack;
@@ -21,6 +21,8 @@ const SCRIPT: &str = concat!(
 );
 /// Longer titles get a smaller font.
 const SHORT_TITLE_MAX: usize = 90;
+/// The number of log lines beside the steps.
+const LOG_LINES_MAX: usize = 20;
 
 /// A self-contained HTML page. It opens with the first run.
 #[must_use]
@@ -148,6 +150,7 @@ fn steps(Explanation { graph, story, output, .. }: &Explanation) -> Markup {
                     p.host { strong { (host.heading(graph)) } " " (host.fields) }
                 }
             }
+            (log(graph, story))
             @if !story.script.is_empty() {
                 h2 { "Script" }
                 @for line in &story.script { p.host { (line) } }
@@ -163,6 +166,36 @@ fn steps(Explanation { graph, story, output, .. }: &Explanation) -> Markup {
             @if !output.conditions.is_empty() {
                 h2 { "Conditions" }
                 @for condition in &output.conditions { p { (condition.replace("\n ", ";")) } }
+            }
+        }
+    }
+}
+
+/// The last log lines before the violation. The explorer has all lines, at their events.
+fn log(graph: &EventGraph, story: &Story) -> Markup {
+    let mut lines = Vec::new();
+    for event in graph.events.iter().take_while(|event| event.time_ns <= story.time_ns) {
+        lines.extend(event.log.iter().map(|line| (event, line)));
+    }
+    let total = lines.len();
+    let is_detail = |line: &LogEntry| ["debug", "trace"].contains(&line.level.as_str());
+    if total > LOG_LINES_MAX && !lines.iter().all(|(_, line)| is_detail(line)) {
+        lines.retain(|(_, line)| !is_detail(line));
+    }
+    let shown = &lines[lines.len().saturating_sub(LOG_LINES_MAX)..];
+    html! {
+        @if total > 0 {
+            h2 { "Log" }
+            @if shown.len() < total {
+                p.host.muted {
+                    (shown.len()) " of " (total) " lines. Select an event or search for the others."
+                }
+            }
+            @for (event, line) in shown {
+                p.host {
+                    time { (seconds(event.time_ns)) } " "
+                    strong { (graph.lanes[event.lane].name) " " (line.level) } " " (line.text)
+                }
             }
         }
     }

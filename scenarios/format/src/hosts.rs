@@ -112,8 +112,22 @@ pub struct DiskSettings {
     /// Bytes per second. The transfer time is added to each sync and read. Unlimited by
     /// default.
     pub throughput: Option<Throughput>,
-    /// The maximum total size of all files. Unlimited by default.
+    /// The maximum space of all files. Unlimited by default.
     pub capacity: Option<Size>,
+    /// The rules that say when a new, renamed or removed name becomes durable. Defaults to `posix`.
+    pub file_system: Option<FileSystemRules>,
+}
+
+/// The rules that say when a change of a name becomes durable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FileSystemRules {
+    /// Only the promises that portable code may rely on. A name is durable after a sync of its
+    /// directory.
+    Posix,
+    /// Names become durable in program order, and a sync of a file includes its name. A rename that
+    /// replaces a file first stores the data.
+    Ext4,
 }
 
 /// One host: its number and its role.

@@ -61,6 +61,8 @@ pub enum Trigger {
     Timer,
     /// A sync completes.
     Durable,
+    /// The node learns that a sync has completed.
+    Synced,
     /// A sync fails, or the node learns of it.
     DiskError,
     /// A stream breaks.
@@ -101,6 +103,10 @@ pub struct Event {
     pub notes: Vec<String>,
     /// How many of the first entries in `notes` the node wrote itself.
     pub written: usize,
+    /// The node's log lines. A story never quotes them.
+    pub log: Vec<LogEntry>,
+    /// For a crash: whether only the process died.
+    pub is_process_crash: bool,
     /// The operation that ended.
     pub ended: Option<usize>,
     /// The new status, if it changed. A boot resets the status to the default.
@@ -111,6 +117,15 @@ pub struct Event {
     /// Whether this is the lane's first recorded state, or its first after an omission. `changes`
     /// then includes the effects of earlier events.
     pub is_snapshot: bool,
+}
+
+/// A log line of a node.
+#[derive(Clone, Debug)]
+pub struct LogEntry {
+    /// The level, such as `warn`.
+    pub level: String,
+    /// The text, which may have several lines.
+    pub text: String,
 }
 
 /// The outcome of a message.

@@ -45,7 +45,9 @@ use serde_json::Value;
 
 use self::cited::Citation;
 pub use self::faults::Effort;
-pub use self::graph::{Event, EventGraph, Fate, FaultSpan, Lane, Message, Operation, Trigger};
+pub use self::graph::{
+    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, Trigger,
+};
 use crate::replay::run_with_digests;
 use crate::run::{FaultSource, RunOutput, TraceWindow};
 use crate::shrink::ScenarioLoader;

@@ -198,6 +198,10 @@ impl EventGraph {
         match event.trigger {
             Trigger::Boot => "boots".to_owned(),
             Trigger::Restart => "restarts".to_owned(),
+            Trigger::Crash if event.is_process_crash && text.is_empty() => {
+                "has a process crash".to_owned()
+            }
+            Trigger::Crash if event.is_process_crash => format!("has a process crash ({text})"),
             Trigger::Crash if text.is_empty() => "crashes".to_owned(),
             Trigger::Crash => format!("crashes ({text})"),
             Trigger::Stop => "stops".to_owned(),
@@ -206,6 +210,7 @@ impl EventGraph {
             Trigger::Message => format!("handles its own message {text}"),
             Trigger::Timer => format!("handles timer {text}"),
             Trigger::Durable => "completes a sync".to_owned(),
+            Trigger::Synced => "learns that its sync has completed".to_owned(),
             Trigger::DiskError => format!("gets a disk error ({text})"),
             Trigger::Disconnect => format!("loses its connection to {text}"),
             Trigger::Invoke => format!("invokes {text}"),

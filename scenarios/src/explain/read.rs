@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::graph::{Event, EventGraph, Fate, FaultSpan, Lane, Message, Operation, Trigger};
+use super::graph::{
+    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, Trigger,
+};
 
 use super::topic::Topic;
 use crate::format::Nodes;
@@ -128,7 +130,8 @@ impl GraphBuilder {
         let trigger = match line.what.as_str() {
             "boot" if line.incarnation == Some(1) => Trigger::Boot,
             "boot" => Trigger::Restart,
-            "crash" => Trigger::Crash,
+            "crash" | "process-crash" => Trigger::Crash,
+            "synced" => Trigger::Synced,
             "stopped" => Trigger::Stop,
             "pause" => Trigger::Pause,
             "resume" => Trigger::Resume,
@@ -144,6 +147,7 @@ impl GraphBuilder {
             _ => return self.add_effect(lane, line),
         };
         let event = self.begin(lane, trigger, line);
+        self.graph.events[event].is_process_crash = line.what == "process-crash";
         if trigger == Trigger::Message {
             self.graph.events[event].own_kind = line.kind.clone().unwrap_or_default();
         }
@@ -171,6 +175,10 @@ impl GraphBuilder {
             ("note", _) => {
                 event.notes.insert(event.written, line.text.clone());
                 event.written += 1;
+            }
+            ("log", _) => {
+                let level = line.kind.clone().unwrap_or_default();
+                event.log.push(LogEntry { level, text: line.text.clone() });
             }
             ("delivered", _) => event.notes.push(format!("reports {}", line.text)),
             ("status", _) => event.status.clone_from(&line.status),

@@ -8,13 +8,14 @@ use seedbed_interface::{
 };
 use seedbed_sim::clock::Uncertainty;
 use seedbed_sim::{
-    Buggify, Config, Cpu, CrashModel, DiskConfig, HostConfig, NetworkConfig, NodeId, SimTime,
+    Buggify, Config, Cpu, CrashModel, DiskConfig, FileSystemKind, HostConfig, NetworkConfig,
+    NodeId, SimTime,
 };
 use serde_json::Value;
 
 use super::network::build_network;
 use super::topology::{NO_ROLE, Topology};
-use crate::format::{self, Nanos, Scenario, Speed};
+use crate::format::{self, FileSystemRules, Nanos, Scenario, Speed};
 
 /// The configuration of one run.
 pub(crate) struct RunSetup {
@@ -225,6 +226,11 @@ fn apply_settings(host: &mut HostConfig, settings: &format::HostSettings) {
         }
         host.disk.throughput = disk.throughput.map(|rate| rate.0).or(host.disk.throughput);
         host.disk.capacity = disk.capacity.map(|size| size.0).or(host.disk.capacity);
+        match disk.file_system {
+            Some(FileSystemRules::Posix) => host.disk.file_system = FileSystemKind::Posix,
+            Some(FileSystemRules::Ext4) => host.disk.file_system = FileSystemKind::Ext4,
+            None => {}
+        }
     }
 }
 

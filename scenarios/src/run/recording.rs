@@ -95,7 +95,8 @@ pub struct TraceLine {
     pub host: Option<String>,
     /// The type of the line: `boot`, `sent`, `handled`, `timer-fired`, ...
     pub what: String,
-    /// The kind of the message or fault, or the name of the milestone or property.
+    /// The kind of the message or fault, the name of the milestone or property, or the level of the
+    /// log line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
     /// The other end of a message.

@@ -126,6 +126,7 @@ impl Recorder {
                 | E::Disconnected { .. }
                 | E::TimerFired { .. }
                 | E::DiskError
+                | E::Synced
         );
         let is_first = self.hosts.len() <= entry.event as usize;
         if is_first && (is_step || matches!(entry.what, E::Durable { .. } | E::Invoke { .. })) {
@@ -140,7 +141,9 @@ impl Recorder {
             self.add_line(entry);
         }
         if let Some(host) = entry.host {
-            if is_step || matches!(entry.what, E::Crash { .. } | E::Stopped) {
+            if is_step
+                || matches!(entry.what, E::Crash { .. } | E::ProcessCrash { .. } | E::Stopped)
+            {
                 slot_of(&mut self.nodes, host.number()).get_or_insert_default().last_step =
                     Some(entry.event);
             }
@@ -190,7 +193,8 @@ impl Recorder {
             E::Handled { message_id, .. } | E::Dropped { message_id, .. } => {
                 slot_of(&mut self.in_flight, message_id).is_none()
             }
-            E::Boot { .. } | E::Crash { .. } | E::Stopped | E::Pause | E::Resume => false,
+            E::Crash { .. } | E::ProcessCrash { .. } => false,
+            E::Boot { .. } | E::Stopped | E::Pause | E::Resume => false,
             E::Invoke { .. } | E::Ended { .. } | E::Fault { .. } | E::Violation { .. } => false,
             _ => true,
         }
@@ -198,7 +202,11 @@ impl Recorder {
 
     fn add_line(&mut self, entry: &TraceEntry<'_>) {
         let (what, kind, peer, more) = describe(&entry.what);
-        let text = shorten_durations(&entry.text.to_string());
+        let mut text = entry.text.to_string();
+        // People search their own logs for the exact words.
+        if !matches!(entry.what, TraceEvent::Log { .. }) {
+            text = shorten_durations(&text);
+        }
         let mut line = TraceLine {
             event: entry.event,
             time_ns: entry.time.nanos(),
@@ -271,7 +279,8 @@ impl Recorder {
             TraceEvent::DiskError if !node.failed_syncs.is_empty() => {
                 Some(node.failed_syncs.remove(0))
             }
-            TraceEvent::Note | TraceEvent::Delivered => Some(step),
+            TraceEvent::Synced => node.last_release,
+            TraceEvent::Note | TraceEvent::Log { .. } | TraceEvent::Delivered => Some(step),
             _ => None,
         };
         line.cause = cause.filter(|cause| *cause != line.event);
@@ -396,6 +405,11 @@ fn describe<'a>(
             );
             ("crash", None, None, Some(lost))
         }
+        TraceEvent::ProcessCrash { operations_unsynced } => {
+            let operations = count_of(operations_unsynced, "unsynced disk operation");
+            let kept = (operations_unsynced > 0).then(|| format!("{operations} in the page cache"));
+            ("process-crash", None, None, kept)
+        }
         TraceEvent::Stopped => ("stopped", None, None, None),
         TraceEvent::Pause => ("pause", None, None, None),
         TraceEvent::Resume => ("resume", None, None, None),
@@ -416,7 +430,9 @@ fn describe<'a>(
         TraceEvent::Durable { .. } => ("durable", None, None, None),
         TraceEvent::SyncFailed { .. } => ("sync-failed", None, None, None),
         TraceEvent::DiskError => ("disk-error", None, None, None),
+        TraceEvent::Synced => ("synced", None, None, None),
         TraceEvent::Note => ("note", None, None, None),
+        TraceEvent::Log { level } => ("log", Some(level.name()), None, None),
         TraceEvent::Milestone { name } => ("milestone", Some(name), None, None),
         TraceEvent::Fault { kind } => ("fault", Some(kind), None, None),
         TraceEvent::Invoke { .. } => ("invoke", None, None, None),

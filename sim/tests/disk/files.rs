@@ -62,7 +62,7 @@ fn an_oversized_offset_fails_and_creates_no_file() {
 #[test]
 fn list_returns_the_sorted_names_with_a_prefix() {
     let mut disk = Disk::default();
-    for path in ["raft/log", "raft", "raft/b/c", "raft2/x", "kv"] {
+    for path in ["raft/log", "raft.pid", "raft/b/c", "raft2/x", "kv"] {
         disk.append(path, b"").unwrap();
     }
     assert_eq!(disk.view().list("raft/").collect::<Vec<_>>(), ["raft/b/c", "raft/log"]);

@@ -103,7 +103,7 @@ impl Node for Kv {
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
         match self.raft.disk_error(ctx, &error) {
             Some(outputs) => self.process_outputs(ctx, outputs),
-            None => ctx.crash(),
+            None => ctx.reboot(),
         }
     }
 }

@@ -29,6 +29,7 @@ async function unpack(base64) {
     (event.changes ??= []).push(change);
     (run.lanes[event.lane].changes ??= []).push(change);
   }
+  for (const line of run.log) (run.events[line.event].log ??= []).push(line);
   return run;
 }
 
@@ -47,6 +48,7 @@ function searchText(event) {
   return (event.searchText ??= [
     event.sentence, event.notes, event.received?.text,
     ...(event.produced ?? []).map((message) => `${message.kind} ${message.text} ${message.fate}`),
+    ...(event.log ?? []).map((line) => `${line.level} ${line.text}`),
     ...(event.changes ?? []).map((change) => `${change.path} ${change.value}`),
   ].join(" ").toLowerCase());
 }

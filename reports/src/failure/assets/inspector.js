@@ -27,6 +27,9 @@ function describeEvent(run, event, limit) {
   if (event.received) html += field("Message", content(event.received));
   const notes = event.notes.split("\n").filter((note) => !event.sentence.includes(note));
   html += lines(notes, limit, (note) => field("Note", escapeHtml(note)));
+  html += lines(event.log ?? [], limit, (line) => {
+    return field(`Log ${line.level}`, `<code>${escapeHtml(line.text)}</code>`);
+  });
   return html + lines(event.produced ?? [], limit, (message) => {
     const fate = message.handled < 0 ? message.fate : eventLink(run.events[message.handled]);
     const heading = `${escapeHtml(message.kind)} to ${name(message.to)} (${fate})`;

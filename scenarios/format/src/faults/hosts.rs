@@ -18,11 +18,14 @@ use crate::validate::{Cursor, NameKind};
 const AREA: Area = Area::Hosts;
 
 fault! {
-    /// Crashes hosts. Memory is lost, and `lose` decides which unsynced writes survive.
+    /// Crashes hosts. By default the power fails: memory and some unsynced writes are lost, and
+    /// peers see only silence. With `"lose": "nothing"`, only the process dies: unsynced writes
+    /// stay in the page cache, and peers see their connections reset.
     pub struct Crash {
         /// The affected hosts.
         pub select: Targets,
-        /// The crash model: which unsynced writes are lost. `everything` erases the whole disk.
+        /// The crash model: which unsynced writes are lost. `nothing` is a process crash, and
+        /// `everything` erases the whole disk.
         #[serde(default)]
         pub lose: CrashLoss,
         /// Delays the crash until the host reaches this point in its work. The fault waits up to 5
@@ -33,8 +36,9 @@ fault! {
         pub kind: Option<String>,
     }
     lasts: "The downtime. By default the host stays down until a restart or a heal.",
-    models: "A power failure or kernel panic. `lose: everything` models a replaced machine. `in` \
-         targets the moments at which crashes tend to expose bugs.",
+    models: "A power failure or kernel panic. `lose: nothing` models `kill -9`, and \
+         `lose: everything` a replaced machine. `in` targets the moments at which crashes tend to \
+         expose bugs.",
     example: r#"{ "crash": { "at": "2s", "select": "leader", "for": "1s" } }"#,
     evidence: "`messages.host_down`, and the milestone `unsynced-data-lost` if writes were lost.",
     fault_class: FaultClass::Crashes,
@@ -244,6 +248,9 @@ impl FaultKind for Pause {}
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CrashLoss {
+    /// Only the process dies. Unsynced writes stay readable in the page cache, and the next power
+    /// failure can still lose them.
+    Nothing,
     /// No unsynced write survives.
     Strict,
     /// A random prefix of the writes survives.
@@ -264,6 +271,9 @@ pub enum CrashMoment {
     /// During the next handler call that sends a message or uses the disk. Only a random prefix
     /// of its effects is applied.
     Step,
+    /// Like `step`, but during the next handler call that changes the disk. The crash can fall
+    /// between any two of its disk calls.
+    Disk,
     /// While the next sync is in flight.
     Write,
     /// Right after the next message (of `kind`, if set) or client reply is sent. The remaining

@@ -90,7 +90,7 @@ faults! {
     Unclog(Unclog) = "unclog",
     /// Ends active faults, such as partitions, clogs and pauses. Crashed hosts restart.
     Heal(Heal) = "heal",
-    /// Crashes hosts. Memory is lost, and `lose` decides which unsynced writes survive.
+    /// Crashes hosts: a power failure, or with `"lose": "nothing"` a crash of the process.
     Crash(Crash) = "crash",
     /// Restarts hosts that are down, with their old disk or a blank one.
     Restart(Restart) = "restart",
@@ -182,7 +182,7 @@ deserialize_by_notations!(Fault);
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum RandomKind {
-    /// A host crashes and restarts.
+    /// A host loses power, or its process is killed. It then restarts.
     Crash,
     /// A host's process pauses and resumes.
     Pause,

@@ -1,7 +1,8 @@
 //! Records random faults, so that shrinking can omit them or replace them by explicit faults.
 
 use seedbed_sim::{
-    ClockFault, Distribution, FailureMode, Fault, Links, NodeId, Shaping, SpaceLimit,
+    ClockFault, CrashModel, CrashTiming, Distribution, FailureMode, Fault, Links, NodeId, Shaping,
+    SpaceLimit,
 };
 use serde_json::{Value, json};
 
@@ -55,6 +56,10 @@ pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> 
         body[key] = value;
         body
     };
+    let crash = |host: NodeId, model: Option<CrashModel>| match model {
+        Some(CrashModel::Process) => with(host, "lose", json!("nothing")),
+        _ => select(host),
+    };
     match &hold.fault {
         Fault::Cut(links) => match hold.host {
             Some(host) => vec![json!({ "isolate": host.to_string() })],
@@ -62,8 +67,13 @@ pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> 
         },
         Fault::Clog(links) => host_of(links, members).map(select).into_iter().collect(),
         Fault::Shape(links, shaping) => shaped(links, shaping, members),
-        Fault::Pause(host) | Fault::Crash(host, _) => vec![select(*host)],
-        Fault::CrashAt(host, _) => vec![with(*host, "in", json!("write")), select(*host)],
+        Fault::Pause(host) => vec![select(*host)],
+        Fault::Crash(host, model) => vec![crash(*host, *model)],
+        Fault::CrashAt(host, point) => {
+            let mut timed = crash(*host, point.model);
+            timed["in"] = json!(if point.at == CrashTiming::Disk { "disk" } else { "write" });
+            vec![timed, crash(*host, point.model)]
+        }
         Fault::Slow(host, cpu) => {
             vec![with(*host, "step", json!(Nanos(cpu.step.as_nanos() as u64)))]
         }

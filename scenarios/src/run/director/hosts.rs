@@ -16,6 +16,9 @@ use crate::format::{
 use crate::run::build::{cpu, duration};
 use crate::run::world::World;
 
+pub(super) const BETWEEN_DISK_CALLS: &str = "between disk calls";
+pub(super) const IN_A_WRITE: &str = "in a write";
+
 impl Director {
     pub(super) fn fire_crash(
         &mut self,
@@ -26,6 +29,7 @@ impl Director {
     ) -> Option<FireResult> {
         let hosts = self.resolver(world, rng).hosts(&crash.select)?;
         let (model, blank) = match crash.lose {
+            CrashLoss::Nothing => (Some(CrashModel::Process), false),
             CrashLoss::Strict => (Some(CrashModel::Strict), false),
             CrashLoss::Ordered => (Some(CrashModel::Ordered), false),
             CrashLoss::Torn => (Some(CrashModel::Torn), false),
@@ -39,7 +43,8 @@ impl Director {
                 return Some(self.take(firing, target, world));
             }
             Some(CrashMoment::Step) => (CrashTiming::Step, "in a step".to_owned()),
-            Some(CrashMoment::Write) => (CrashTiming::Write, "in a write".to_owned()),
+            Some(CrashMoment::Disk) => (CrashTiming::Disk, BETWEEN_DISK_CALLS.to_owned()),
+            Some(CrashMoment::Write) => (CrashTiming::Write, IN_A_WRITE.to_owned()),
             Some(CrashMoment::Send) => match &crash.kind {
                 Some(kind) => {
                     (CrashTiming::Send(world.kind_index(kind)), format!("after a {kind}"))
@@ -169,7 +174,11 @@ pub(super) fn describe_clock(clock: ClockFault) -> String {
 }
 
 pub(super) fn target_crash(hosts: &[NodeId], model: Option<CrashModel>) -> FaultTarget {
-    FaultTarget::of_hosts("crash", hosts, |host| Fault::Crash(host, model))
+    FaultTarget::of_hosts(crash_verb(model), hosts, |host| Fault::Crash(host, model))
+}
+
+fn crash_verb(model: Option<CrashModel>) -> &'static str {
+    if model == Some(CrashModel::Process) { "kill" } else { "crash" }
 }
 
 /// A crash at a crash point. `number` gives each host different random choices.
@@ -181,7 +190,7 @@ pub(super) fn target_crash_at(
 ) -> FaultTarget {
     let point = CrashPoint { salt: mix(point.salt, number), ..point };
     let hold = Hold::of_host(host, Fault::CrashAt(host, point));
-    FaultTarget { text: format!("crash {host} {what}"), holds: vec![hold] }
+    FaultTarget { text: format!("{} {host} {what}", crash_verb(point.model)), holds: vec![hold] }
 }
 
 pub(super) fn target_pause(hosts: &[NodeId]) -> FaultTarget {

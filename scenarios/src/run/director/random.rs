@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{
-    ClockFault, Cpu, CrashPoint, CrashTiming, Distribution, Fault, Links, NodeId, NodeSet,
-    Probability, Shaping, SimTime,
+    ClockFault, Cpu, CrashModel, CrashPoint, CrashTiming, Distribution, Fault, Links, NodeId,
+    NodeSet, Probability, Shaping, SimTime,
 };
 use serde_json::json;
 
 use super::decisions::bodies_of;
 use super::holds::{FaultTarget, links_of, list};
 use super::hosts::{
-    describe_clock, step_clocks, target_clocks, target_crash, target_crash_at, target_pause,
+    BETWEEN_DISK_CALLS, IN_A_WRITE, describe_clock, step_clocks, target_clocks, target_crash,
+    target_crash_at, target_pause,
 };
 use super::network::{describe_delay, draw_capacity, effect_of, target_clog, target_throttle};
 use super::partitions::{
@@ -337,7 +338,8 @@ impl Resolver<'_> {
         down + expected < crashes_max
     }
 
-    /// Half of the random crashes happen during the host's next write.
+    /// Half of the random crashes are power failures, and half kill only the process. Half of each
+    /// kind wait for the host's next write. They fall between its disk calls, or into its sync.
     fn draw_crash(&mut self, pool: &[NodeId]) -> Option<FaultTarget> {
         if !self.allows_another_crash() {
             return None;
@@ -349,11 +351,16 @@ impl Resolver<'_> {
         let up: Vec<_> = pool.iter().copied().filter(free).collect();
         let host = *rng.pick(&up)?;
         let salt = rng.next();
-        if salt >> 63 == 0 || !director.can_wait_for_write(world.now()) {
-            return Some(target_crash(&[host], None));
+        let [waits, kills, is_in_sync] = [63, 62, 61].map(|bit| salt >> bit & 1 == 1);
+        let model = kills.then_some(CrashModel::Process);
+        if !waits || !director.can_wait_for_write(world.now()) {
+            return Some(target_crash(&[host], model));
         }
-        let point = CrashPoint { at: CrashTiming::Write, model: None, blank: false, salt };
-        Some(target_crash_at(host, 0, point, "in a write"))
+        let (at, when) = match is_in_sync {
+            true => (CrashTiming::Write, IN_A_WRITE),
+            false => (CrashTiming::Disk, BETWEEN_DISK_CALLS),
+        };
+        Some(target_crash_at(host, 0, CrashPoint { at, model, blank: false, salt }, when))
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{Fault, HoldId, NodeId, SimTime};
+use seedbed_sim::{CrashModel, Fault, HoldId, NodeId, SimTime};
 
 use super::holds::Hold;
 use super::hosts::target_crash;
@@ -25,6 +25,8 @@ pub(super) struct PendingFault {
     active: u64,
     /// The host that will be down, if it is a crash.
     crashes: Option<NodeId>,
+    /// The model of that crash.
+    model: Option<CrashModel>,
 }
 
 impl Director {
@@ -33,8 +35,12 @@ impl Director {
         let active = self.activated;
         let text = self.active[&active].text.clone();
         for (id, hold) in self.active[&active].holds.clone().into_values() {
-            let crashes = hold.host.filter(|_| matches!(hold.fault, Fault::CrashAt(..)));
-            let waiting = PendingFault { firing: *firing, text: text.clone(), active, crashes };
+            let (crashes, model) = match hold.fault {
+                Fault::CrashAt(host, point) => (Some(host), point.model),
+                _ => (None, None),
+            };
+            let text = text.clone();
+            let waiting = PendingFault { firing: *firing, text, active, crashes, model };
             self.waiting.insert(id, waiting);
             if crashes.is_some() {
                 let patience = if firing.is_drawn { WRITE_TIMEOUT } else { SELECTOR_TIMEOUT };
@@ -46,7 +52,8 @@ impl Director {
     /// Handles the kernel's report that a pending fault has taken effect.
     pub(crate) fn on_struck(&mut self, hold: HoldId, world: &mut World) {
         // A heal may already have ended the fault.
-        let Some(PendingFault { firing, text, active, crashes }) = self.waiting.remove(&hold)
+        let Some(PendingFault { firing, text, active, crashes, model }) =
+            self.waiting.remove(&hold)
         else {
             return;
         };
@@ -64,7 +71,7 @@ impl Director {
         if let Some(active) = self.active.get_mut(&active) {
             active.since = world.now();
             active.holds.clear();
-            active.insert((hold, Hold::of_host(host, Fault::Crash(host, None))));
+            active.insert((hold, Hold::of_host(host, Fault::Crash(host, model))));
         }
         if let Some(time) = firing.lasts {
             self.schedule(world, world.now() + duration(time), Action::Release { active });
@@ -73,7 +80,8 @@ impl Director {
 
     /// Handles a crash point that was not reached in time. A random crash then happens immediately.
     pub(super) fn give_up(&mut self, hold: HoldId, world: &mut World) {
-        let Some(PendingFault { firing, text, active, crashes }) = self.waiting.remove(&hold)
+        let Some(PendingFault { firing, text, active, crashes, model }) =
+            self.waiting.remove(&hold)
         else {
             return;
         };
@@ -87,7 +95,7 @@ impl Director {
                 &format!("{text} is cancelled: the crash point was not reached"),
             );
         }
-        let target = target_crash(crashes.as_slice(), None);
+        let target = target_crash(crashes.as_slice(), model);
         let text = target.text.clone();
         if self.take(&firing, target, world) == FireResult::Effective {
             self.inherit_source(&replaced);

@@ -29,9 +29,8 @@ impl File {
 
     /// Returns the file's properties.
     pub fn metadata(&self) -> DiskResult<Metadata> {
-        self.mount.call(DiskOperation::Stat, &self.path, |contents| {
-            Ok(contents.metadata(self.inode))
-        })
+        self.mount
+            .call(DiskOperation::Stat, &self.path, |contents| Ok(contents.metadata(self.inode)))
     }
 
     /// Reads at `offset`, and returns the number of bytes read. The number is below the length of
