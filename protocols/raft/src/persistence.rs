@@ -21,7 +21,8 @@ impl Raft {
     /// Sends a message once all of this host's earlier writes are durable. Figure 2: persistent
     /// state is "updated on stable storage before responding to RPCs".
     pub(crate) fn send_after_sync(&self, ctx: &mut Ctx<'_>, to: NodeId, message: Message) {
-        // Never acknowledge a failed write.
+        // Sync even if this process has written nothing. After a process crash, the recovered state
+        // may be only in the page cache. Never acknowledge a failed write.
         if !self.has_disk_failed {
             ctx.sync();
             ctx.send(to, message);
@@ -138,6 +139,7 @@ impl Raft {
             node.last_leader_contact = Some(ctx.monotonic_clock());
         }
         planted!(node, LeaseForgottenByRestart => node.last_leader_contact = None);
+        planted!(node, RecoveredLogTrusted => bugs::remember_recovery(&mut node));
         node.deliver_up_to(ctx, node.commit);
         node.reset_election_timer(ctx);
         node

@@ -202,6 +202,8 @@ impl Raft {
         let outcome = AppendOutcome::Matched { index };
         let reply = Message::AppendReply { term: self.term, round, outcome };
         planted!(self, AckBeforeSync => return ctx.send(leader, reply));
+        planted!(self, RecoveredLogTrusted if bugs::is_as_recovered(self) =>
+            return ctx.send(leader, reply));
         planted!(self, NamesNotSynced => return bugs::sync_data_only(self, ctx, leader, reply));
         self.send_after_sync(ctx, leader, reply);
     }

@@ -13,7 +13,12 @@ mod blocks;
 mod costs;
 mod crashes;
 mod files;
+mod handles;
+mod host;
 mod observers;
+mod patterns;
+#[cfg(target_os = "linux")]
+mod real_folder;
 mod reference;
 mod syncs;
 mod troubles;

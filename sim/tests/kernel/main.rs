@@ -1,6 +1,7 @@
 //! Tests of the kernel's semantics, one rule per test.
 
 mod asker;
+mod blocking;
 mod clients;
 mod clocks;
 mod crash;
@@ -13,6 +14,7 @@ mod kinds;
 mod milestones;
 mod nesting;
 mod pause;
+mod process_crash;
 mod puppet;
 mod runs;
 mod spy;

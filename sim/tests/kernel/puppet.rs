@@ -10,8 +10,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_sim::{
-    Config, Context, DiskConfig, Distribution, LinkConfig, Message, Node, NodeId, OpId, Retry,
-    Service, Sim, SimTime, Stop,
+    Config, Context, DiskConfig, DiskResult, Distribution, LinkConfig, Message, Node, NodeId, OpId,
+    Retry, Service, Sim, SimTime, Stop, SyncToken,
 };
 use serde::{Deserialize, Serialize};
 
@@ -68,6 +68,13 @@ pub enum Event {
     Asked { id: OpId, op: u64 },
 }
 
+/// An entry of the log. The closure does not see the end of a sync.
+#[derive(Clone, Copy, PartialEq)]
+enum Logged {
+    Event(Event),
+    Synced { is_ok: bool },
+}
+
 type Act<S> = dyn Fn(&mut u64, &mut Context<'_, Puppet<S>>, Event);
 
 /// The handler closure and the log that all puppets share.
@@ -96,7 +103,7 @@ impl<S: Numbers> Serialize for Puppet<S> {
 impl<S: Numbers> Puppet<S> {
     fn act(&mut self, ctx: &mut Context<'_, Self>, event: Event) {
         let params = self.params.clone();
-        params.log.add(ctx.monotonic_clock(), ctx.me(), event);
+        params.log.add(ctx.monotonic_clock(), ctx.me(), Logged::Event(event));
         (params.act)(&mut self.state, ctx, event);
     }
 }
@@ -125,6 +132,11 @@ impl<S: Numbers> Node for Puppet<S> {
         self.act(ctx, Event::Asked { id, op });
     }
 
+    fn on_synced(&mut self, ctx: &mut Context<'_, Self>, _: SyncToken, result: DiskResult) {
+        let synced = Logged::Synced { is_ok: result.is_ok() };
+        self.params.log.add(ctx.monotonic_clock(), ctx.me(), synced);
+    }
+
     fn state_fingerprint(&self) -> Option<u64> {
         (self.state & FINGERPRINTED != 0).then_some(self.state)
     }
@@ -132,10 +144,10 @@ impl<S: Numbers> Node for Puppet<S> {
 
 /// The handler calls of all puppets, timed by each host's monotonic clock.
 #[derive(Clone, Default)]
-pub struct Log(Rc<RefCell<Vec<(Duration, NodeId, Event)>>>);
+pub struct Log(Rc<RefCell<Vec<(Duration, NodeId, Logged)>>>);
 
 impl Log {
-    fn add(&self, at: Duration, host: NodeId, event: Event) {
+    fn add(&self, at: Duration, host: NodeId, event: Logged) {
         self.0.borrow_mut().push((at, host, event));
     }
 
@@ -144,6 +156,11 @@ impl Log {
         let entries: Vec<_> = self.0.borrow_mut().drain(..).collect();
         let lines = entries.into_iter().filter_map(|(at, host, event)| {
             let at = ExactTime(at);
+            let event = match event {
+                Logged::Event(event) => event,
+                Logged::Synced { is_ok: true } => return Some(format!("{at} {host} synced")),
+                Logged::Synced { .. } => return Some(format!("{at} {host} failed to sync")),
+            };
             match event {
                 Event::Boot => None,
                 Event::Asked { id, .. } if id.client.is_operator() => None,
@@ -158,7 +175,8 @@ impl Log {
     /// Drains the log and returns only the boots.
     pub fn take_boots(&self) -> Vec<(Duration, NodeId)> {
         let entries = self.0.borrow_mut().drain(..).collect::<Vec<_>>();
-        let boots = entries.into_iter().filter(|(_, _, event)| *event == Event::Boot);
+        let boots =
+            entries.into_iter().filter(|(_, _, event)| *event == Logged::Event(Event::Boot));
         boots.map(|(at, host, _)| (at, host)).collect()
     }
 }

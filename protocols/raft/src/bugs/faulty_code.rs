@@ -27,6 +27,12 @@ pub(crate) struct BugState {
     progress: Vec<Progress>,
     /// The clients that were still waiting when this node stepped down.
     waiters: VecDeque<PendingWrite>,
+    /// The term that this node read from its disk.
+    #[serde(skip)]
+    recovered_term: Term,
+    /// The last entry that it read from its disk.
+    #[serde(skip)]
+    recovered_entry: EntryId,
 }
 
 fn bug_state(node: &mut Raft) -> &mut BugState {
@@ -222,6 +228,21 @@ pub(crate) fn echo_round(mut reply: Message, request: &Append) -> Message {
 pub(crate) fn sync_data_only(node: &Raft, ctx: &mut Ctx<'_>, leader: NodeId, reply: Message) {
     ctx.sync_file(node.storage.last_segment().map_or("", |segment| segment.name()));
     ctx.send(leader, reply);
+}
+
+/// Remembers the state that the node has read from its disk.
+pub(crate) fn remember_recovery(node: &mut Raft) {
+    let (term, entry) = (node.term, node.log.last());
+    let state = bug_state(node);
+    state.recovered_term = term;
+    state.recovered_entry = entry;
+}
+
+/// Whether the term and the log are those that the node read from its disk. The bug concludes that
+/// they are durable, but after a process crash they may be only in the page cache.
+pub(crate) fn is_as_recovered(node: &Raft) -> bool {
+    let Some(state) = &node.bug_state else { return false };
+    state.recovered_term == node.term && state.recovered_entry == node.log.last()
 }
 
 /// Removes an entry whose write failed, although it was already sent to the followers.

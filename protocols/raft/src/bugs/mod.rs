@@ -240,6 +240,11 @@ bugs! {
              the whole file.",
         source: "mongodb-partners/mongo-rocks#35, baidu/ins#32",
     }
+    RecoveredLogTrusted = "recovered-log-trusted" breaks "persist-before-send" {
+        about: "A follower acknowledges entries that it read back after a restart, without a \
+             sync. After a process crash, they may be only in the page cache.",
+        source: "PostgreSQL 9.4.2, \"Recursively fsync() the data directory after a crash\"",
+    }
     SyncErrorRetried = "sync-error-retried" breaks "persist-before-send" {
         about: "A host retries a failed sync and trusts the result of the retry.",
         source: "Rebello et al., USENIX ATC 2020 (fsyncgate)",

@@ -51,16 +51,16 @@ macro_rules! disk_operation_fault {
 }
 
 disk_operation_fault! {
-    /// Loses writes that a sync has acknowledged. The host still reads them from its cache until it
-    /// crashes.
+    /// Loses writes that a sync has acknowledged. The host still reads them from its cache until
+    /// its power fails.
     pub struct LostWrites {}
     models: "A device that acknowledges a flush but loses the data, because of a firmware bug or \
          a cache without power-loss protection (Zheng et al., FAST 2013).",
     example: r#"{ "lost_writes": { "at": "2s", "select": "n1", "chance": "50%", "files": "log",
         "for": "2s" } }"#,
     needs: r#""contract": "beyond""#,
-    evidence: "`faults.lost_writes` counts disks that lost a write. After a crash, acknowledged \
-         data is missing on the host.",
+    evidence: "`faults.lost_writes` counts disks that lost a write. After a power failure, \
+         acknowledged data is missing on the host.",
     fault_class: FaultClass::Disks,
 }
 
@@ -90,7 +90,7 @@ disk_operation_fault! {
 }
 
 disk_operation_fault! {
-    /// Fails writes, truncations, renames and removals. Half of the failed writes are partly
+    /// Fails writes, truncations and changes of names. Half of the failed writes are partly
     /// applied.
     pub struct WriteErrors {}
     models: "A bad cable or a failing disk: write sometimes returns EIO, possibly after a \
@@ -102,13 +102,13 @@ disk_operation_fault! {
 
 disk_operation_fault! {
     /// Fails syncs. The data is marked clean but is not persisted. The host can still read it until
-    /// it crashes.
+    /// its power fails, even after a process crash.
     pub struct FailedSync {}
     models: "EIO from fsync, after which the kernel marks the pages clean: ext4, XFS and Btrfs all \
              do (Rebello et al., ATC 2020; PostgreSQL's fsyncgate).",
     example: r#"{ "failed_sync": { "at": "2s", "select": "n1", "chance": "50%", "for": "2s" } }"#,
     evidence: "`faults.failed_sync` counts disks on which a sync failed. Messages that wait for \
-         the sync are never sent, and by default the host crashes.",
+         the sync are never sent, and by default the host reboots.",
 }
 
 disk_operation_fault! {

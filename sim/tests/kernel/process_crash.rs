@@ -1,0 +1,138 @@
+//! A process crash keeps the page cache, and a power failure does not.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use seedbed_sim::{
+    Context, CrashModel, CrashPoint, CrashTiming, DiskFault, FailureMode, Fault, Rate,
+};
+
+use crate::puppet::*;
+
+const KILL: Fault = Fault::Crash(N1, Some(CrashModel::Process));
+const POWER_FAILURE: Fault = Fault::Crash(N1, Some(CrashModel::Strict));
+
+const WRITE: u64 = 0;
+const SYNC: u64 = 1;
+const EXIT: u64 = 2;
+const REBOOT: u64 = 3;
+
+/// A host that obeys the orders above, and records the file `log` at each restart.
+struct Writer {
+    world: World,
+    read_back: Rc<RefCell<Vec<String>>>,
+}
+
+fn read_log(ctx: &mut Context<'_, Puppet>) -> String {
+    String::from_utf8(ctx.disk().read("log").unwrap_or_default().into_owned()).unwrap()
+}
+
+impl Writer {
+    fn new() -> Writer {
+        let read_back = Rc::new(RefCell::new(Vec::new()));
+        let record = read_back.clone();
+        let strict = |config: &mut seedbed_sim::Config| config.crash_model = CrashModel::Strict;
+        let world = World::tuned(1, strict, move |_, ctx, event| match event {
+            Event::Boot if ctx.incarnation() > 1 => record.borrow_mut().push(read_log(ctx)),
+            Event::Asked { op: WRITE, .. } => {
+                for byte in b"abc" {
+                    ctx.disk().append("log", &[*byte]).unwrap();
+                }
+            }
+            Event::Asked { op: SYNC, .. } => ctx.sync(),
+            Event::Asked { op: EXIT, .. } => ctx.crash(),
+            Event::Asked { op: REBOOT, .. } => ctx.reboot(),
+            _ => {}
+        });
+        Writer { world, read_back }
+    }
+
+    /// Injects a crash, and restarts the host 1 ms later.
+    fn crash_at(&mut self, millis: u64, fault: Fault) {
+        let hold = self.world.stop_at(millis).inject(fault).expect("the host is up");
+        self.world.stop_at(millis + 1).release(hold);
+    }
+
+    fn read_back(&mut self) -> Vec<String> {
+        self.world.until(10_000);
+        self.read_back.take()
+    }
+}
+
+#[test]
+fn unsynced_writes_survive_a_process_crash_but_not_the_next_power_failure() {
+    let mut host = Writer::new();
+    host.world.order_at(1, N1, WRITE);
+    host.crash_at(10, KILL);
+    host.crash_at(20, KILL);
+    host.crash_at(30, POWER_FAILURE);
+    assert_eq!(host.read_back(), ["abc", "abc", ""]);
+}
+
+#[test]
+fn a_sync_covers_the_writes_of_an_earlier_process() {
+    let mut host = Writer::new();
+    host.world.order_at(1, N1, WRITE);
+    host.crash_at(10, KILL);
+    host.world.order_at(20, N1, SYNC);
+    host.crash_at(40, POWER_FAILURE);
+    assert_eq!(host.read_back(), ["abc", "abc"]);
+}
+
+#[test]
+fn a_sync_in_flight_ends_with_its_process() {
+    let mut host = Writer::new();
+    host.world.order_at(1, N1, WRITE).order_at(2, N1, SYNC);
+    host.crash_at(5, KILL);
+    host.crash_at(100, POWER_FAILURE);
+    assert_eq!(host.read_back(), ["abc", ""]);
+}
+
+#[test]
+fn an_exit_keeps_the_page_cache_and_a_reboot_loses_it() {
+    let mut host = Writer::new();
+    host.world.order_at(1, N1, WRITE).order_at(2, N1, EXIT).order_at(2000, N1, REBOOT);
+    assert_eq!(host.read_back(), ["abc", ""]);
+}
+
+#[test]
+fn the_power_can_fail_while_the_process_is_down() {
+    let mut host = Writer::new();
+    host.world.order_at(1, N1, WRITE).order_at(2, N1, EXIT);
+    assert_eq!(host.world.stop_at(5).inject(KILL), None, "no process is left to kill");
+    let hold = host.world.sim.inject(POWER_FAILURE).expect("the machine is running");
+    assert_eq!(host.world.sim.inject(POWER_FAILURE), None);
+    assert!(!host.world.stop_at(3000).is_up(N1), "the supervisor has no power either");
+    host.world.sim.release(hold);
+    assert_eq!(host.read_back(), [""]);
+}
+
+#[test]
+fn a_process_crash_can_fall_between_any_two_disk_calls() {
+    let mut seen = Vec::new();
+    for salt in 0..40 {
+        let mut host = Writer::new();
+        let model = Some(CrashModel::Process);
+        let point = CrashPoint { at: CrashTiming::Disk, model, blank: false, salt };
+        let hold = host.world.stop_at(1).inject(Fault::CrashAt(N1, point)).unwrap();
+        // The first order changes nothing on the disk, so the crash waits for the second one.
+        host.world.order_at(2, N1, SYNC).order_at(3, N1, WRITE);
+        host.world.stop_at(4).release(hold);
+        seen.extend(host.read_back());
+    }
+    seen.sort();
+    seen.dedup();
+    assert_eq!(seen, ["", "a", "ab", "abc"]);
+}
+
+#[test]
+fn the_next_process_gets_the_error_of_a_sync_that_the_previous_one_never_saw() {
+    let mut host = Writer::new();
+    let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0);
+    host.world.stop_at(1).inject(Fault::Disk(N1, fault));
+    host.world.order_at(2, N1, WRITE).order_at(3, N1, SYNC);
+    host.world.stop_at(4).inject(Fault::Pause(N1));
+    host.crash_at(20, KILL);
+    // The second process reads the lost data from the cache. It then gets the error and reboots.
+    assert_eq!(host.read_back(), ["abc", ""]);
+}
