@@ -21,8 +21,7 @@ impl Raft {
     /// Sends a message once all of this host's earlier writes are durable. Figure 2: persistent
     /// state is "updated on stable storage before responding to RPCs".
     pub(crate) fn send_after_sync(&self, ctx: &mut Ctx<'_>, to: NodeId, message: Message) {
-        // Sync even if this process has written nothing. After a process crash, the recovered state
-        // may be only in the page cache. Never acknowledge a failed write.
+        // Never acknowledge a failed write.
         if !self.has_disk_failed {
             ctx.sync();
             ctx.send(to, message);

@@ -53,7 +53,8 @@ impl Contents {
             inode.map_or(failed.values().next(), |inode| failed.get(&inode)).cloned()
         };
         let path = self.journal.in_flight.iter().find_map(failed_path);
-        (request, path.map_or(Ok(()), |path| Err(sync_error(&path))))
+        let error = self.unseen_error.take().or(path.map(|path| sync_error(&path)));
+        (request, error.map_or(Ok(()), Err))
     }
 
     fn decide_all(&mut self) {
@@ -243,6 +244,7 @@ impl Contents {
             rebuilt.drop_unreachable();
             self.cache.restore(&rebuilt, touched, &mut self.store);
         }
+        self.has_inherited_writes = self.journal.live().next().is_some();
     }
 
     pub(super) fn fail_power(
@@ -252,6 +254,8 @@ impl Contents {
         draw: &mut dyn FnMut(u64) -> u64,
     ) -> CrashLoss {
         self.open.clear();
+        self.has_inherited_writes = false;
+        self.unseen_error = None;
         let Self { cache, durable, journal, fingerprint, store, fault_state, kind, .. } = self;
         fingerprint.entry(OperationTag::Crash);
         let happened: Vec<&Operation> =
@@ -286,6 +290,7 @@ impl Contents {
     pub(super) fn blank(&mut self) -> bool {
         self.fingerprint.entry(OperationTag::Blank);
         let held = [&self.cache, &self.durable].iter().any(|tree| !tree.files.is_empty());
+        self.unseen_error = None;
         self.cache = Tree::EMPTY;
         self.durable = Tree::EMPTY;
         self.journal.clear();

@@ -2,11 +2,13 @@
 //!
 //! A handler cannot be suspended, so it runs to its end at once. The kernel then applies its effects
 //! up to the first blocking sync, waits for the disk, and continues. A crash during the wait
-//! discards the rest of the step, including its disk operations.
+//! discards the rest of the step, including its disk operations. The node's state is ahead of the
+//! disk meanwhile, so invariants get their `Handled` only after the step's last sync.
 
 use crate::disk::{DiskError, DiskResult, SyncId, SyncRequest};
 use crate::kernel::Kernel;
 use crate::kernel::core::InternalEvent;
+use crate::kernel::erased_nodes::Event;
 use crate::kernel::step::tag;
 use crate::kernel::trace::TraceEvent;
 use crate::node::effects::{RawEffect, StartedSync};
@@ -35,11 +37,8 @@ impl Kernel {
     /// Applies the effects of a step up to its first blocking sync. The others wait in
     /// `ColdState::step`.
     pub(super) fn apply_until_blocked(&mut self, id: NodeId) {
-        let host = &mut self.core.hosts[id.index()];
         let effects = &mut self.core.effects;
-        let is_block = |effect: &RawEffect| matches!(effect, RawEffect::Block { .. });
-        let first_block = host.machine.has_mount().then(|| effects.iter().position(is_block));
-        let Some(index) = first_block.flatten() else {
+        let Some(index) = effects.iter().position(RawEffect::is_block) else {
             return self.apply(id);
         };
         let mut rest = effects.split_off(index);
@@ -48,6 +47,7 @@ impl Kernel {
         if let Some(gate) = effects.iter().filter_map(RawEffect::gate).max() {
             rest.insert(1, RawEffect::Sync(SyncRequest::Joins(gate)));
         }
+        let host = &mut self.core.hosts[id.index()];
         host.cold().step = Some(rest);
         host.update_ready();
         self.apply(id);
@@ -66,7 +66,11 @@ impl Kernel {
             return;
         }
         cold.blocked_on = None;
-        cold.step.as_mut().expect("a blocked step waits")[0] = RawEffect::Nothing;
+        let step = cold.step.as_mut().expect("a blocked step waits");
+        step[0] = RawEffect::Nothing;
+        if !step.iter().any(RawEffect::is_block) {
+            self.nodes.observe(Event::Unblocked { host: id }, &mut self.core);
+        }
         self.on_step_end(id);
     }
 
@@ -108,6 +112,9 @@ impl Kernel {
 
     pub(super) fn queue_disk_notice(&mut self, id: NodeId, notice: DiskNotice) {
         let host = &mut self.core.hosts[id.index()];
+        if let DiskNotice::Failed(error) = &notice {
+            host.machine.disk.set_unseen_error(Some(error.clone()));
+        }
         host.cold().disk_notices.push_back(notice);
         let event = InternalEvent::DiskNotice { host: id, incarnation: host.machine.incarnation };
         self.core.push_internal(self.core.now, event);
@@ -121,6 +128,7 @@ impl Kernel {
         let host = u64::from(id.number());
         match notice.error() {
             Some(error) => {
+                self.core.hosts[id.index()].machine.disk.set_unseen_error(None);
                 self.core.event(tag::DISK_ERROR | host, crate::util::rng::hash_name(&error.path));
                 self.core.trace(Some(id), TraceEvent::DiskError, error);
             }

@@ -245,7 +245,7 @@ impl Kernel {
 
 /// Whether a crash before this effect differs from a crash after it.
 fn is_action(effect: &RawEffect) -> bool {
-    is_output(effect) || matches!(effect, RawEffect::Block { .. })
+    is_output(effect) || effect.is_block()
 }
 
 /// The number of disk operations in a step that records them.

@@ -79,6 +79,7 @@ pub(crate) enum Event<'a> {
     Replied { host: NodeId, op: OpId, answer: &'a Answer<Value> },
     Delivered { host: NodeId, item: &'a dyn Any },
     Inner { host: NodeId, inner: &'a Inner },
+    Unblocked { host: NodeId },
     Durable { host: NodeId },
     Crashed { host: NodeId },
 }

@@ -79,15 +79,22 @@ impl<N: Node> TypedNodes<N> {
         self.step_over(host, core);
     }
 
+    fn show_handled(&mut self, host: NodeId, core: &mut Core) {
+        let node = self.hosts[host.index()].node.as_ref();
+        if let Some(node) =
+            node.filter(|node| self.invariants.update_fingerprint(host, node.state_fingerprint()))
+        {
+            let seen = Observation::Handled { host, node };
+            show(&mut self.invariants, &seen, &self.hosts, core);
+        }
+    }
+
     fn step_over(&mut self, host: NodeId, core: &mut Core) {
-        if self.invariants.watched(Watch::HANDLED) {
-            let node = self.hosts[host.index()].node.as_ref();
-            if let Some(node) = node
-                .filter(|node| self.invariants.update_fingerprint(host, node.state_fingerprint()))
-            {
-                let seen = Observation::Handled { host, node };
-                show(&mut self.invariants, &seen, &self.hosts, core);
-            }
+        // A step that blocks is shown when its last sync has completed.
+        if self.invariants.watched(Watch::HANDLED)
+            && !self.effects.list.iter().any(RawEffect::is_block)
+        {
+            self.show_handled(host, core);
         }
         self.milestones.evaluate(host, &self.hosts, core);
         if let [RawEffect::Send { message, .. }] = &mut self.effects.list[..] {
@@ -358,6 +365,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
                 };
                 self.show(&Observation::Inner { host, inner }, core);
             }
+            Event::Unblocked { host } => self.show_handled(host, core),
             Event::Durable { host } => self.show(&Observation::Durable { host }, core),
             Event::Crashed { host } => {
                 self.invariants.forget_fingerprint(host);

@@ -135,7 +135,12 @@ impl<N: Node> Context<'_, N> {
             let operation = self.machine.inspect_disk(|disk| disk.operation_next());
             self.effects().list.push(RawEffect::DiskAt(operation));
         }
-        DiskHandle { machine: self.machine, directory: self.directory }
+        DiskHandle {
+            machine: self.machine,
+            effects: &mut self.effects.list,
+            directory: self.directory,
+            marks_disk: self.shared.marks_disk,
+        }
     }
 
     /// Makes all earlier writes durable, including those of earlier steps. This covers file data

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use crate::disk::{DiskError, DiskView};
+use crate::disk::{DiskError, DiskResult, DiskView, SyncCaller};
+use crate::node::effects::RawEffect;
 use crate::node::machine::Machine;
 
 /// A handler's access to the disk. Writes reach the host's cache immediately, so later reads see
@@ -30,6 +31,7 @@ use crate::node::machine::Machine;
 ///     Ok(())
 /// }
 /// fn recover(disk: &mut DiskHandle<'_>) -> DiskResult<Vec<u8>> {
+///     disk.sync_before_recovery()?;
 ///     disk.list("tmp/").iter().try_for_each(|path| disk.remove(path))?;
 ///     if disk.exists("wal/current") && *disk.read_at("wal/current", 0, 4)? != *b"WAL1" {
 ///         disk.remove("wal/current")?;
@@ -41,7 +43,9 @@ use crate::node::machine::Machine;
 /// ```
 pub struct DiskHandle<'a> {
     pub(super) machine: &'a mut Machine,
+    pub(super) effects: &'a mut Vec<RawEffect>,
     pub(super) directory: &'a str,
+    pub(super) marks_disk: bool,
 }
 
 impl fmt::Debug for DiskHandle<'_> {
@@ -115,6 +119,43 @@ impl DiskHandle<'_> {
         };
         machine.reads.add(bytes.as_ref().map_or(0, |bytes: &Cow<'_, [u8]>| bytes.len()));
         bytes
+    }
+
+    /// Makes the writes of the previous process durable. Call it before reading them back: after a
+    /// process crash they may be only in the page cache, and a power failure could take them away
+    /// later. `journal::open` calls it for you.
+    ///
+    /// The rest of the step waits for the sync, as after [`File::sync`](crate::File::sync). The call
+    /// is free if the previous process has left no unsynced writes.
+    ///
+    /// # Errors
+    /// If the sync fails, the host reboots when the step ends. The page cache would otherwise keep
+    /// showing the lost data. Stop the recovery.
+    pub fn sync_before_recovery(&mut self) -> DiskResult {
+        if !self.machine.with_disk(|disk| disk.take_inherited_writes()) {
+            return Ok(());
+        }
+        self.machine.collect_side_effects(self.effects);
+        let operation = self.machine.inspect_disk(|disk| disk.operation_next());
+        let (request, result) =
+            self.machine.with_disk(|disk| disk.request_sync_with_result(None, SyncCaller::Blocks));
+        if request.sync().is_some() {
+            // The marks let a crash between two disk calls fall on either side of the sync.
+            if self.marks_disk {
+                self.effects.push(RawEffect::DiskAt(operation));
+            }
+            self.effects.push(RawEffect::Block { request, operation });
+            if self.marks_disk {
+                self.effects.push(RawEffect::DiskAt(operation));
+            }
+        }
+        if let Err(error) = &result {
+            // Another protocol on this host may recover in the same step, and must stop as well.
+            self.machine.with_disk(|disk| disk.set_unseen_error(Some(error.clone())));
+            self.machine.is_rebooting = true;
+            self.effects.push(RawEffect::Crash);
+        }
+        result
     }
 
     /// Simulates `bytes` of I/O without storing data, for protocols that model data only by size.

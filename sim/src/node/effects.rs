@@ -81,6 +81,10 @@ pub(crate) enum RawEffect {
 }
 
 impl RawEffect {
+    pub(crate) fn is_block(&self) -> bool {
+        matches!(self, RawEffect::Block { .. })
+    }
+
     /// The sync for which the later outputs of the step wait, if this effect sets one.
     pub(crate) fn gate(&self) -> Option<SyncId> {
         match self {

@@ -80,7 +80,8 @@ pub trait Node: Sized + Serialize + 'static {
     /// restart.
     ///
     /// After a process crash, the disk also shows writes that were never synced. Call
-    /// [`Context::sync`] before any output that relies on data from the disk.
+    /// [`DiskHandle::sync_before_recovery`](crate::DiskHandle::sync_before_recovery) before relying
+    /// on them, or read them with `journal::open`.
     fn boot(ctx: &mut Context<'_, Self>, params: &Self::Params) -> Self;
 
     /// Handles a message from `from`, which may be this node.

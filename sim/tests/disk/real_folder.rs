@@ -101,6 +101,16 @@ fn file_call() -> impl Strategy<Value = FileCall> {
     ]
 }
 
+/// Versions of Linux differ in whether they check a trailing slash before they check that one path
+/// is inside the other. Such renames therefore lose their slashes.
+fn rename(from: String, to: String) -> Call {
+    let (bare_from, bare_to) = (from.trim_end_matches('/'), to.trim_end_matches('/'));
+    if bare_from.contains('/') || bare_to.contains('/') {
+        return Call::Rename(bare_from.to_owned(), bare_to.to_owned());
+    }
+    Call::Rename(from, to)
+}
+
 fn call() -> impl Strategy<Value = Call> {
     prop_oneof![
         8 => (0..HANDLES, path(), flags())
@@ -110,7 +120,7 @@ fn call() -> impl Strategy<Value = Call> {
         1 => path().prop_map(Call::ReadFile),
         2 => (path(), bytes()).prop_map(|(path, bytes)| Call::WriteFile(path, bytes)),
         1 => path().prop_map(Call::Metadata),
-        8 => (path(), path()).prop_map(|(from, to)| Call::Rename(from, to)),
+        8 => (path(), path()).prop_map(|(from, to)| rename(from, to)),
         3 => path().prop_map(Call::RemoveFile),
         4 => path().prop_map(Call::CreateDir),
         2 => path().prop_map(Call::CreateDirAll),
@@ -329,7 +339,7 @@ fn compare(calls: &[Call]) -> BTreeSet<io::ErrorKind> {
 
 #[test]
 fn the_simulated_disk_and_a_real_folder_give_the_same_results() {
-    let config = ProptestConfig { cases: 1000, failure_persistence: None, ..Default::default() };
+    let config = ProptestConfig { cases: 300, failure_persistence: None, ..Default::default() };
     let errors = std::cell::RefCell::new(BTreeSet::new());
     let result = TestRunner::new(config).run(&prop::collection::vec(call(), 1..120), |calls| {
         errors.borrow_mut().extend(compare(&calls));

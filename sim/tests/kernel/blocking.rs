@@ -1,13 +1,16 @@
 //! Syncs that block their step, and syncs that notify the node. A sync takes 10 ms here, and a
 //! message takes 1 ms.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use seedbed_sim::{
-    Context, CrashModel, CrashPoint, CrashTiming, DiskFault, FailureMode, Fault, File, Rate,
+    Context, CrashModel, CrashPoint, CrashTiming, DiskFault, FailureMode, Fault, File, Rate, Watch,
 };
 
 use crate::puppet::*;
+use crate::spy::spy;
 
 fn write(ctx: &mut Context<'_, Puppet>, path: &str) -> File {
     let file = ctx.file_system().create(path).unwrap();
@@ -80,6 +83,22 @@ fn a_crash_during_a_blocking_sync_discards_the_later_calls_and_outputs() {
             assert!(model != CrashModel::Process || disk.len("a") == Some(3));
         }
     }
+}
+
+#[test]
+fn invariants_see_a_blocked_step_only_after_its_last_sync() {
+    let mut world = two_syncs();
+    let times = Rc::new(RefCell::new(Vec::new()));
+    let record = times.clone();
+    world.sim.set_invariants(vec![spy("steps", Watch::HANDLED, move |seen, view| {
+        if matches!(seen, seedbed_sim::Observation::Handled { host: N1, .. }) {
+            record.borrow_mut().push(view.now());
+        }
+        Ok(())
+    })]);
+    world.order_at(10, N1, 0).order_at(50, N1, 0).stop_at(65).inject(Fault::Crash(N1, None));
+    world.until(100);
+    assert_eq!(times.take(), [at(0), at(30)]);
 }
 
 #[test]

@@ -16,6 +16,7 @@ const WRITE: u64 = 0;
 const SYNC: u64 = 1;
 const EXIT: u64 = 2;
 const REBOOT: u64 = 3;
+const RECOVER: u64 = 4;
 
 /// A host that obeys the orders above, and records the file `log` at each restart.
 struct Writer {
@@ -42,6 +43,13 @@ impl Writer {
             Event::Asked { op: SYNC, .. } => ctx.sync(),
             Event::Asked { op: EXIT, .. } => ctx.crash(),
             Event::Asked { op: REBOOT, .. } => ctx.reboot(),
+            Event::Asked { op: RECOVER, .. } => {
+                let result = ctx.disk().sync_before_recovery();
+                assert_eq!(ctx.disk().sync_before_recovery(), result, "a second caller agrees");
+                if result.is_ok() {
+                    ctx.set_timer(0, ms(0));
+                }
+            }
             _ => {}
         });
         Writer { world, read_back }
@@ -135,4 +143,44 @@ fn the_next_process_gets_the_error_of_a_sync_that_the_previous_one_never_saw() {
     host.crash_at(20, KILL);
     // The second process reads the lost data from the cache. It then gets the error and reboots.
     assert_eq!(host.read_back(), ["abc", ""]);
+}
+
+#[test]
+fn a_recovery_waits_for_a_sync_only_if_the_previous_process_left_unsynced_writes() {
+    let mut host = Writer::new();
+    host.world.order_at(1, N1, WRITE).order_at(2, N1, RECOVER);
+    host.crash_at(10, KILL);
+    host.world.order_at(20, N1, RECOVER).order_at(40, N1, RECOVER);
+    assert_eq!(host.world.seen(50), ["2ms n1 timer 0", "30ms n1 timer 0", "40ms n1 timer 0"]);
+    host.crash_at(60, POWER_FAILURE);
+    assert_eq!(host.read_back(), ["abc", "abc"]);
+}
+
+#[test]
+fn a_recovery_whose_sync_fails_reboots_the_host() {
+    let mut host = Writer::new();
+    host.world.order_at(1, N1, WRITE);
+    host.crash_at(10, KILL);
+    let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0);
+    host.world.sim.inject(Fault::Disk(N1, fault));
+    assert_eq!(host.world.order_at(20, N1, RECOVER).seen(50), [""; 0]);
+    assert_eq!(host.read_back(), ["abc", ""]);
+}
+
+#[test]
+fn the_first_sync_of_the_next_process_returns_an_unseen_error() {
+    let mut world = World::new(1, |_, ctx, event| match event {
+        Event::Boot if ctx.incarnation() == 1 => {
+            ctx.disk().append("log", b"lost").unwrap();
+            ctx.sync();
+        }
+        Event::Boot => assert!(ctx.file_system().sync_all().is_err()),
+        _ => {}
+    });
+    let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0);
+    world.stop_at(1).inject(Fault::Disk(N1, fault));
+    world.sim.inject(Fault::Pause(N1));
+    let hold = world.stop_at(20).inject(KILL).unwrap();
+    world.sim.release(hold);
+    assert_eq!(world.until(30).sim.incarnation(N1), 2);
 }

@@ -95,11 +95,12 @@ pub fn encoded<T: Serialize>(record: &T) -> Vec<u8> {
 }
 
 /// Reads all records of a file and truncates it after the last valid one. A missing file has no
-/// records.
+/// records. The records are durable, even if a process crash had left them in the page cache.
 ///
 /// # Panics
 /// If the first record is intact but has another type. Truncating would lose the whole file.
 pub fn open<T: DeserializeOwned>(disk: &mut DiskHandle<'_>, path: &str) -> DiskResult<Vec<T>> {
+    disk.sync_before_recovery()?;
     if !disk.exists(path) {
         return Ok(Vec::new());
     }

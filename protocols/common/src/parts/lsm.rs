@@ -76,6 +76,7 @@ where
 
     /// Replays all files, oldest first.
     pub fn recover(&mut self, disk: &mut DiskHandle<'_>) -> DiskResult {
+        disk.sync_before_recovery()?;
         for path in self.files(disk) {
             // New changes go to a log that sorts after all existing files.
             if let Some(generation) = generation_of(&path) {

@@ -106,6 +106,8 @@ impl Chunkserver {
         let mut replicas = VecMap::new();
         let mut has_truncated = false;
         let mut disk = ctx.disk();
+        // The master takes each reported version as durable.
+        disk.sync_before_recovery()?;
         for path in disk.list(CHUNK_PREFIX) {
             let Some(chunk) = chunk_at(&path) else { continue };
             let (file, integrity) = Extents::open(&mut disk, &path)?;

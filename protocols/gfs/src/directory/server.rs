@@ -51,6 +51,7 @@ impl FileServer {
     pub(super) fn open(ctx: &mut Context<'_, Directory>) -> DiskResult<FileServer> {
         let mut server = FileServer::default();
         let mut disk = ctx.disk();
+        disk.sync_before_recovery()?;
         for path in disk.list(FILE_PREFIX) {
             let (file, _) = Extents::open(&mut disk, &path)?;
             server.last_serial = server.last_serial.max(file.highest_serial());

@@ -116,7 +116,8 @@ pub(super) fn snapshot_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
         }
         let snapshot = node.snapshot();
         let index = snapshot.index;
-        if replace(slot_for(&mut checked, host), index) == index {
+        // Index 0 means no snapshot. A host returns to it if its power fails during a recovery.
+        if replace(slot_for(&mut checked, host), index) == index || index == 0 {
             return Ok(());
         }
         let mut history = shared.borrow_mut();

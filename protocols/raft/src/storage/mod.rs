@@ -106,6 +106,7 @@ pub(crate) fn recover<N: Node>(
     ctx: &mut Context<'_, N>,
     bug: Option<Bug>,
 ) -> Result<Recovered, RecoveryError> {
+    sync_page_cache(ctx, bug)?;
     let state = state::recover(&mut ctx.disk())?.unwrap_or_default();
     // The snapshot comes before the log, because it decides which segments are still needed.
     let snapshot = snapshot::recover(&mut ctx.disk())?;
@@ -123,6 +124,13 @@ pub(crate) fn recover<N: Node>(
     planted!(in bug, TornTailNotCut =>
         let storage = Storage { needs_new_segment: false, ..storage });
     Ok(Recovered { storage, term: state.term, voted_for: state.voted_for, snapshot, base, entries })
+}
+
+/// Makes the writes of a crashed process durable. Recovery deletes older files, and must not do so
+/// for the sake of a snapshot that is only in the page cache.
+fn sync_page_cache<N: Node>(ctx: &mut Context<'_, N>, bug: Option<Bug>) -> DiskResult {
+    planted!(in bug, RecoveredLogTrusted => return Ok(()));
+    ctx.disk().sync_before_recovery()
 }
 
 /// Term and vote.

@@ -164,17 +164,14 @@ impl FileSystem {
     /// Creates a directory and its missing parents.
     pub fn create_dir_all(&self, path: impl AsRef<Path>) -> DiskResult {
         let path = path.as_ref();
-        if path.as_os_str().is_empty() || self.metadata(path).is_ok_and(|found| found.is_dir) {
+        let Some(parent) = path.parent() else { return Ok(()) };
+        if self.metadata(parent).is_err_and(|error| error.kind == DiskErrorKind::NotFound) {
+            self.create_dir_all(parent)?;
+        }
+        if self.metadata(path).is_ok_and(|found| found.is_dir) {
             return Ok(());
         }
-        match (self.create_dir(path), path.parent()) {
-            (Err(error), Some(parent)) if error.kind == DiskErrorKind::NotFound => {
-                self.create_dir_all(parent)?;
-                // A path such as `new/..` now leads to a directory that exists.
-                if self.exists(path)? { Ok(()) } else { self.create_dir(path) }
-            }
-            (result, _) => result,
-        }
+        self.create_dir(path)
     }
 
     /// Lists a directory, sorted by name.
