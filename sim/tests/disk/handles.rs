@@ -123,7 +123,7 @@ fn growth_takes_space_only_when_it_is_written() {
     });
     reboot(&mut host, CrashModel::Strict);
     let written = host.disk().view().read_at("wal", (1 << 20) - 1, 12).unwrap().into_owned();
-    assert_eq!(written, b"\01234abcdef\0");
+    assert_eq!(written, b"\x001234abcdef\0");
     assert_eq!(host.disk().view().len("wal"), Some(64 << 20));
     assert!(host.disk().memory_bytes() < 1 << 20, "{}", host.disk().memory_bytes());
 }
