@@ -83,6 +83,8 @@
 //!   returns.
 //! - A [`Message`] travels between nodes as a datagram or over an ordered stream ([`Transport`]).
 //!   [`MessageCounts`] counts the outcomes.
+//! - A node may also open its own connections: [`Context::connect`]. [`sockets`] offers them as TCP
+//!   and UDP sockets.
 //! - A [`Service`] defines the operations that clients can invoke. Each client runs a [`Workload`]
 //!   on its own host and adds [`ClientRecord`]s to the history.
 //! - Each host has a [`disk`] and two clocks ([`clock`]). A crash may lose unsynced writes.
@@ -133,18 +135,20 @@ pub use kernel::{
     Violation, panic_message,
 };
 pub use network::{
-    BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Capacity,
-    LinkConfig, LinkFilter, Links, MessageAction, MessageRule, NetworkConfig, NodeSet, PortsConfig,
-    Shaping, StreamConfig, Transport, ZonesConfig,
+    BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND,
+    CONNECTION_WINDOW, Capacity, ConnectionError, ConnectionId, ConnectionTimeouts, LinkConfig,
+    LinkFilter, Links, MessageAction, MessageRule, NetworkConfig, NodeSet, PortsConfig, Shaping,
+    Transport, TransportNeeds, ZonesConfig,
 };
 pub use node::client::{
     AnyWorkload, ClientConfig, ClientRecord, ClientView, HistoryEvent, Next, OperationCounts,
     Outcome, Target, Workload,
 };
+pub use node::connections::ConnectionEvent;
 pub use node::context::{Context, DiskHandle};
 pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
 pub use node::shared::Buggify;
-pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, testing};
+pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, sockets, testing};
 pub use seedbed_derive::Message;
 #[doc(hidden)]
 pub use seedbed_derive::MessageOfSeedbed;

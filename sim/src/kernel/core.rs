@@ -16,7 +16,10 @@ use crate::kernel::messages::{ClientMessage, InFlight};
 use crate::kernel::receipts::Receipts;
 use crate::kernel::trace::{TraceEntry, TraceEvent, Tracer};
 use crate::kernel::{Stop, Violation, limits};
-use crate::network::{CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Links, Network, Shaping};
+use crate::network::{
+    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Connections, EndId, Links, Network, Shaping,
+    TransportNeeds,
+};
 use crate::node::Node;
 use crate::node::effects::RawEffect;
 use crate::node::shared::Shared;
@@ -93,29 +96,29 @@ pub(crate) enum InternalEvent {
         to: NodeId,
         turn: u32,
     },
-    /// A message or reset arrives on a stream. Ignored if `turn` is stale.
-    StreamArrival {
-        from: NodeId,
-        to: NodeId,
+    /// The oldest segment that `end` has in flight arrives. Ignored if `turn` is stale.
+    SegmentArrival {
+        end: EndId,
         turn: u32,
     },
-    /// A stream retransmits a message.
-    StreamRetry {
-        from: NodeId,
-        to: NodeId,
+    /// A connection retransmits a segment.
+    Retransmit {
+        end: EndId,
         turn: u32,
     },
-    /// A stream's link has been cut for the `dead_link` timeout.
+    /// An end has had no answer for the `dead_link` timeout.
     DeadLink {
-        from: NodeId,
-        to: NodeId,
+        end: EndId,
         turn: u32,
     },
-    /// The node is notified of a broken stream.
-    Disconnect {
-        host: NodeId,
-        peer: NodeId,
-        incarnation: u32,
+    /// An end learns that its peer has read `bytes`.
+    WindowUpdate {
+        end: EndId,
+        bytes: u64,
+    },
+    /// The node handles the next entry in the receive queue of `end`.
+    Readable {
+        end: EndId,
     },
     /// A wake-up that the caller of `run` requested.
     Director {
@@ -194,6 +197,7 @@ pub(crate) struct Core {
     /// The default effect of a crash on unsynced writes.
     pub(crate) crash_model: CrashModel,
     pub(crate) network: Network,
+    pub(crate) connections: Connections,
     /// The names of the protocol's message kinds.
     pub(crate) kinds: Vec<Cow<'static, str>>,
     /// All messages that have been sent and not handled.
@@ -284,6 +288,7 @@ impl Core {
             shared,
             crash_model: config.crash_model,
             network: Network::new(config.network.clone(), hosts.len(), config.clients as usize),
+            connections: Connections::default(),
             hosts,
             counts: MessageCounts { by_kind: vec![0; kinds.len()], ..MessageCounts::default() },
             receipts: Receipts::new(kinds.len()),
@@ -527,9 +532,10 @@ impl Core {
     /// Whether `shaping` can affect messages on any of these links.
     pub(crate) fn would_shape(&self, links: &Links, shaping: &Shaping) -> bool {
         let members = self.shared.members.len();
+        let sends_datagrams = self.network.needs.contains(TransportNeeds::DATAGRAMS);
         links.samples().any(|(from, to)| {
             // Streams never duplicate messages.
-            if self.network.is_stream(from, to) {
+            if self.network.is_stream(from, to) && !sends_datagrams {
                 let single = Shaping { duplicate: Probability::NEVER, ..shaping.clone() };
                 return single.touches(from, to, members);
             }

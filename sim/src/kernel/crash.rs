@@ -60,7 +60,7 @@ impl Kernel {
         let streams = &self.core.shared.streams;
         let loss = host.machine.crash_disk(streams, id, model, operation);
         self.take_down(id);
-        self.reset_streams_of(id);
+        self.end_connections_of(id);
         if blank {
             self.blank_disk(id);
         }
@@ -75,8 +75,8 @@ impl Kernel {
         true
     }
 
-    /// Discards the node, its timers, its inbox and its outbox. The caller resets or closes its
-    /// streams.
+    /// Discards the node, its timers, its inbox and its outbox. The caller ends its
+    /// connections.
     pub(super) fn take_down(&mut self, id: NodeId) {
         self.core.up -= usize::from(!self.core.hosts[id.index()].is_spare);
         // A pause ends with the process and does not apply to the next incarnation.
@@ -105,8 +105,8 @@ impl Kernel {
         *host.cold() =
             ColdState { disk, fault_state, device_free_at: self.core.now, ..ColdState::default() };
         host.update_ready();
-        for (_, slot) in outbox {
-            self.drop_message(slot);
+        for (_, output) in outbox {
+            self.drop_output(output);
         }
         self.drop_effects(step.unwrap_or_default());
         for raw in inbox {
@@ -121,6 +121,7 @@ impl Kernel {
                 RawEffect::Send { message, .. } | RawEffect::Broadcast { message } => {
                     self.nodes.discard(message.payload);
                 }
+                RawEffect::Network(call) => self.drop_network_call(*call),
                 RawEffect::Reply { answer } => drop(self.core.client_messages.remove(answer)),
                 _ => {}
             }

@@ -240,6 +240,9 @@ impl Kernel {
 }
 
 fn is_output(effect: &RawEffect) -> bool {
+    if let RawEffect::Network(call) = effect {
+        return call.is_output();
+    }
     matches!(effect, RawEffect::Send { .. } | RawEffect::Broadcast { .. } | RawEffect::Reply { .. })
 }
 

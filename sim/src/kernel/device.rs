@@ -196,8 +196,8 @@ impl Kernel {
         let outbox = &mut self.core.hosts[id.index()].cold().outbox;
         let (gated, kept) = std::mem::take(outbox).into_iter().partition(|(gate, _)| *gate >= sync);
         *outbox = kept;
-        for (_, slot) in gated {
-            self.drop_message(slot);
+        for (_, output) in gated {
+            self.drop_output(output);
         }
     }
 
@@ -205,14 +205,14 @@ impl Kernel {
     pub(super) fn open_gates(&mut self, id: NodeId) {
         loop {
             let cold = self.core.hosts[id.index()].cold();
-            let Some(&(gate, slot)) = cold.outbox.front() else {
+            let Some(&(gate, output)) = cold.outbox.front() else {
                 return;
             };
             if cold.synced.is_none_or(|synced| gate > synced) {
                 return;
             }
             cold.outbox.pop_front();
-            self.leave(slot);
+            self.release_output(output);
             if self.triggered.is_some() {
                 return self.crash_sender(None);
             }

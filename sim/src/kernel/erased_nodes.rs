@@ -7,7 +7,9 @@ use std::any::Any;
 
 use crate::disk::DiskError;
 use crate::kernel::Core;
+use crate::network::ConnectionId;
 use crate::node::Answer;
+use crate::node::connections::ConnectionEvent;
 use crate::node::effects::{Inner, MessageInfo};
 use crate::util::id::{NodeId, OpId};
 use crate::util::value::Value;
@@ -25,6 +27,14 @@ pub(crate) trait Nodes {
     fn request(&mut self, host: NodeId, id: OpId, operation: &Value, core: &mut Core);
     fn disk_error(&mut self, host: NodeId, error: DiskError, core: &mut Core);
     fn disconnect(&mut self, host: NodeId, peer: NodeId, core: &mut Core);
+    /// A message in `event` is the slot of its payload.
+    fn connection(
+        &mut self,
+        host: NodeId,
+        id: ConnectionId,
+        event: ConnectionEvent<u32>,
+        core: &mut Core,
+    );
 
     /// Arms [`crate::Node::STOP_TIMER`], if the protocol has one. Returns its index and digest.
     fn arm_stop_timer(&mut self, host: NodeId) -> Option<(u32, u64)>;

@@ -370,18 +370,17 @@ impl Kernel {
     fn hold_links(&mut self, hold: HoldId, fault: &Fault) {
         let FaultTarget::Links(links, effect) = fault.target() else { return };
         let network = &mut self.core.network;
-        let (mut streams, mut capacities) = (Vec::new(), Vec::new());
+        let (mut cut, mut capacities) = (Vec::new(), Vec::new());
         match effect {
-            LinkEffect::Cut => streams = network.contacts.within(links),
+            LinkEffect::Cut => cut = network.contacts.within(links),
             LinkEffect::Throttle(_) => {
                 capacities = network.transmitter_capacities(network.contacts.within(links));
             }
             LinkEffect::Clog | LinkEffect::Shape(_) | LinkEffect::CutKinds(_) => {}
         }
-        streams.retain(|&(from, to)| network.has_stream(from, to) && !network.is_cut(from, to));
         network.set_links(hold.0, effect, &Links::default(), links);
-        for (from, to) in streams {
-            self.watch_cut(from, to);
+        for (from, to) in cut {
+            self.on_cut(from, to);
         }
         self.reschedule(capacities);
     }
@@ -398,7 +397,7 @@ impl Kernel {
             LinkEffect::Cut => {
                 freed.retain(|&(from, to)| !network.is_cut(from, to));
                 for (from, to) in freed {
-                    self.on_cut_released(from, to);
+                    self.on_link_released(from, to);
                 }
             }
             LinkEffect::Clog => {
@@ -424,7 +423,7 @@ impl Kernel {
                 self.core.push(at, Slot::Message(message.slot));
             }
         }
-        self.resume_stream(from, to);
+        self.on_link_released(from, to);
     }
 
     /// Schedules a restart if the host is down. Returns whether it did.

@@ -8,6 +8,7 @@ use crate::clock::Drift;
 use crate::disk::{DiskError, SyncId};
 use crate::kernel::Stop;
 use crate::kernel::config::{Cpu, DiskConfig, HostConfig};
+use crate::kernel::connections::HeldOutput;
 use crate::kernel::core::InternalEvent;
 use crate::kernel::crash_points::PendingCrash;
 use crate::node::effects::RawEffect;
@@ -56,8 +57,8 @@ pub(crate) struct ColdState {
     pub(crate) device_free_at: SimTime,
     /// The latest sync that has completed.
     pub(crate) synced: Option<SyncId>,
-    /// The slots of messages that wait for a sync, in order.
-    pub(crate) outbox: VecDeque<(SyncId, u32)>,
+    /// The outputs that wait for a sync, in order.
+    pub(crate) outbox: VecDeque<(SyncId, HeldOutput)>,
     /// Queue slots that wait for the host to be ready, in order of due time.
     pub(crate) inbox: VecDeque<u32>,
     /// The number of inbox entries that count towards the inbox limit.

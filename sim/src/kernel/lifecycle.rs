@@ -198,7 +198,7 @@ impl Kernel {
         self.core.fold_fault(tag::STOPPED, u64::from(id.number()));
         self.core.trace(Some(id), TraceEvent::Stopped, &"");
         self.take_down(id);
-        self.close_streams_of(id);
+        self.close_connections_of(id);
         self.nodes.observe(Event::Crashed { host: id }, &mut self.core);
         if restarts {
             self.start(id);

@@ -20,6 +20,7 @@ const CHECK_INTERVAL: u64 = 256;
 const HOST_BYTES: u64 = 1_500;
 const CLIENT_BYTES: u64 = 1_200;
 const PENDING_BYTES: u64 = 250;
+const CONNECTION_BYTES: u64 = 1_000;
 const RECORD_BYTES: u64 = 300;
 /// Bytes of memory for each encoded byte. The encoding writes most integers in a byte or two.
 const EXPANSION: u64 = 4;
@@ -128,7 +129,7 @@ impl Kernel {
         }
     }
 
-    /// The memory of hosts, nodes, disks, clients, pending events and the history, in bytes.
+    /// The memory of hosts, nodes, disks, clients, connections, events and the history, in bytes.
     fn estimate_memory(&mut self) -> u64 {
         while let Some(record) = self.history.get(self.memory.records) {
             self.memory.records += 1;
@@ -155,6 +156,7 @@ impl Kernel {
                 .map(|client| CLIENT_BYTES + client.due.len() as u64 * 16)
                 .sum::<u64>()
             + (core.messages.peak() + core.internals.peak()) * PENDING_BYTES
+            + core.connections.peak as u64 * CONNECTION_BYTES
             + encoded * EXPANSION
             + disks
             + self.memory.operation_bytes

@@ -3,7 +3,7 @@
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::messages::{InFlight, delivery_name};
-use crate::network::{BusyPeriod, Capacity, Delivery, Frame, Packet};
+use crate::network::{BusyPeriod, Capacity, Cargo, Delivery, Packet};
 use crate::util::id::NodeId;
 
 impl Kernel {
@@ -20,13 +20,22 @@ impl Kernel {
     /// Sends a message on a stream or on a link with limited bandwidth.
     #[inline(never)]
     pub(super) fn send_slow_path(&mut self, slot: u32) {
-        let InFlight { from, to, kind, word, size, .. } = *self.core.messages.get(slot);
+        let (from, to) = self.core.messages.get(slot).link();
         if self.core.network.is_stream(from, to) {
-            return self.send_on_stream(slot);
+            self.send_on_stream(slot);
+        } else {
+            self.route_datagram(slot);
         }
+    }
+
+    /// Sends a message as a datagram, on a link that may have limited bandwidth.
+    pub(super) fn route_datagram(&mut self, slot: u32) {
+        let InFlight { from, to, kind, word, size, .. } = *self.core.messages.get(slot);
         let now = self.core.now;
         let mut route = self.core.network.route_bare((from, to), kind, word, now);
-        if let Delivery::Arrives(at) = route.fate {
+        if let Delivery::Arrives(at) = route.fate
+            && self.core.network.is_limited(from, to)
+        {
             route.fate = Delivery::Queued(at.nanos() - now.nanos());
         }
         self.trace_sent(slot, delivery_name(route.fate));
@@ -41,7 +50,7 @@ impl Kernel {
     pub(super) fn enter_link(&mut self, slot: u32, (from, to): (NodeId, NodeId), delay_ns: u64) {
         let size = self.core.messages.get(slot).size;
         if self.core.network.admits(from, to, size) {
-            let packet = Packet { slot: Some(slot), size, delay_ns };
+            let packet = Packet { cargo: Cargo::Datagram(slot), size, delay_ns };
             self.core.transmit_packet(from, to, packet);
         } else {
             self.drop_arrival(Slot::Message(slot), "queue_dropped");
@@ -84,7 +93,7 @@ impl Core {
     /// Uses up bandwidth for a message that will be lost later. Does nothing if the queue is full.
     pub(super) fn occupy_link(&mut self, from: NodeId, to: NodeId, size: u64) {
         if self.network.is_limited(from, to) && self.network.admits(from, to, size) {
-            self.transmit_packet(from, to, Packet { slot: None, size, delay_ns: 0 });
+            self.transmit_packet(from, to, Packet { cargo: Cargo::Lost, size, delay_ns: 0 });
         }
     }
 
@@ -122,14 +131,11 @@ impl Core {
     /// Schedules the arrival of a transmitted packet.
     fn schedule_arrival(&mut self, from: NodeId, to: NodeId, packet: Packet) {
         let waits_ns = self.network.pass_ports(from, to, packet.size, self.now);
-        let Some(slot) = packet.slot else {
-            return;
-        };
         let at = self.now.saturating_add_nanos(waits_ns.saturating_add(packet.delay_ns));
-        if self.network.is_stream(from, to) {
-            self.send_frame(from, to, Frame::Message(slot), at);
-        } else {
-            self.push(at, Slot::Message(slot));
+        match packet.cargo {
+            Cargo::Datagram(slot) => self.push(at, Slot::Message(slot)),
+            Cargo::Segment { end, turn } => self.schedule_segment(end, turn, at),
+            Cargo::Lost => {}
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::check::invariant::Watch;
 use crate::check::observer::ObserverEvent;
 use crate::disk::SyncId;
 use crate::kernel::Kernel;
+use crate::kernel::connections::HeldOutput;
 use crate::kernel::core::{Clogged, Core, Slot};
 use crate::kernel::erased_nodes::{Event, Nodes};
 use crate::kernel::trace::TraceEvent;
@@ -105,7 +106,7 @@ impl Core {
     }
 
     #[inline]
-    fn trace_queued(&mut self, host: NodeId, slot: u32) {
+    pub(super) fn trace_queued(&mut self, host: NodeId, slot: u32) {
         if self.tracer.is_some() {
             self.trace(Some(host), TraceEvent::Queued { message_id: self.message_id(slot) }, &"");
         }
@@ -164,7 +165,7 @@ impl Kernel {
 
     /// Keeps a message until `sync` has completed.
     fn hold_back(&mut self, from: NodeId, slot: u32, sync: SyncId) {
-        self.core.hosts[from.index()].cold().outbox.push_back((sync, slot));
+        self.core.hosts[from.index()].cold().outbox.push_back((sync, HeldOutput::Message(slot)));
         self.core.trace_queued(from, slot);
     }
 
@@ -237,6 +238,23 @@ impl Kernel {
         self.core.count_sent(kind, size);
         self.observe_left(from, to, payload);
         self.enter_network(slot, message);
+    }
+
+    /// Like [`Kernel::leave`], for a message that the caller routes itself.
+    pub(super) fn record_departure(&mut self, slot: u32) {
+        let message = self.core.messages.get_mut(slot);
+        message.on_network = message.from != message.to;
+        let InFlight { from, to, digest, size, kind, payload, .. } = *message;
+        self.core.digest.fold2(u64::from(from.number()) << 32 | u64::from(to.number()), digest);
+        if from == to {
+            self.observe_left(from, to, payload);
+            return self.core.trace_queued(from, slot);
+        }
+        self.core.count_sent(kind, size);
+        self.observe_left(from, to, payload);
+        if self.watches_sends {
+            self.watch_sent(slot, Route::of(Delivery::SlowPath));
+        }
     }
 
     #[inline]

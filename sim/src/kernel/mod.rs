@@ -7,6 +7,7 @@
 mod clients;
 mod clocks;
 pub(crate) mod config;
+mod connections;
 mod core;
 pub(crate) mod counters;
 mod crash;
@@ -27,7 +28,6 @@ mod receipts;
 mod schedule;
 pub(crate) mod sim;
 mod step;
-mod streams;
 mod tampering;
 pub(crate) mod trace;
 mod typed_nodes;

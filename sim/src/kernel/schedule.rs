@@ -9,7 +9,7 @@ use crate::disk::CrashModel;
 use crate::kernel::core::Slot;
 use crate::kernel::messages::{Body, InFlight};
 use crate::kernel::{Kernel, Stop};
-use crate::network::Delivery;
+use crate::network::{Delivery, TransportNeeds};
 use crate::node::Answer;
 use crate::node::machine::Machine;
 use crate::util::codec;
@@ -78,7 +78,14 @@ fn input_of(&InFlight { from, to, kind, digest, .. }: &InFlight) -> Input {
 impl Kernel {
     /// Starts a scheduled run and boots the hosts. Call it before the first event. The run must
     /// have no clients, faults or wake-ups until [`Kernel::end_schedule`].
+    ///
+    /// Panics if the run uses streams or connections, because a schedule reorders all messages.
     pub fn begin_schedule(&mut self) -> Stop {
+        let network = &self.core.network;
+        assert!(
+            !network.has_streams() && !network.needs.contains(TransportNeeds::CONNECTIONS),
+            "a scheduled run reorders and loses messages, so it supports only datagrams"
+        );
         self.schedule = Some(Box::default());
         self.watch_for_faults();
         self.run(SimTime::MAX)

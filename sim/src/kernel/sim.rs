@@ -14,6 +14,7 @@ use crate::kernel::config::Config;
 use crate::kernel::milestone_tracker::MilestoneTracker;
 use crate::kernel::typed_nodes::TypedNodes;
 use crate::kernel::{Kernel, Stop, Submission};
+use crate::network::{Transport, TransportNeeds};
 use crate::node::client::{ClientConfig, ClientRecord, Target, Workload};
 use crate::node::{Message, Node, Op, Ret, Service};
 use crate::util::id::NodeId;
@@ -57,11 +58,15 @@ impl<N: Node> Sim<N> {
     }
 
     /// A simulation at time zero, with the params of each host.
-    pub fn with_params(config: Config, params: Vec<Rc<N::Params>>) -> Self {
+    pub fn with_params(mut config: Config, params: Vec<Rc<N::Params>>) -> Self {
         assert_eq!(params.len(), config.hosts.len(), "`params` must have one entry per host");
         let nodes = TypedNodes::<N>::new(params, MilestoneTracker::new(Vec::new(), 0));
         let retry = <N::Service as Service>::RETRY;
-        let kernel = Kernel::new(config, N::Message::kinds(), Box::new(nodes), retry);
+        if N::TRANSPORT.contains(TransportNeeds::STREAMS) {
+            config.network.transport = Transport::Stream;
+        }
+        let mut kernel = Kernel::new(config, N::Message::kinds(), Box::new(nodes), retry);
+        kernel.core.network.needs = N::TRANSPORT;
         let mut sim = Sim { kernel, protocol: PhantomData };
         sim.set_milestones(Vec::new());
         sim

@@ -54,11 +54,19 @@ impl Kernel {
     }
 
     #[inline(always)]
-    fn deliver_message(&mut self, slot: u32, message: &InFlight) {
-        let InFlight { from, to, digest, payload, .. } = *message;
+    pub(super) fn deliver_message(&mut self, slot: u32, message: &InFlight) {
+        let InFlight { from, to, payload, .. } = *message;
         if message.is_of_client() {
             return self.deliver_request(slot);
         }
+        self.record_delivery(slot, message);
+        self.handle(to, |nodes, core| nodes.message(to, from, payload, core));
+    }
+
+    /// Counts a message that is about to be handled, and frees its slot.
+    #[inline(always)]
+    pub(super) fn record_delivery(&mut self, slot: u32, message: &InFlight) {
+        let InFlight { from, to, digest, payload, .. } = *message;
         if self.core.tracer.is_some() {
             self.trace_handled(slot);
         }
@@ -71,7 +79,6 @@ impl Kernel {
         if from != to {
             self.core.counts.delivered += 1;
         }
-        self.handle(to, |nodes, core| nodes.message(to, from, payload, core));
     }
 
     #[cold]
@@ -127,24 +134,18 @@ impl Kernel {
                 self.core.event(tag::MID_WRITE_CRASH | u64::from(host.number()), u64::from(hold.0));
                 self.trigger_crash(host, hold, None);
             }
-            InternalEvent::Disconnect { host, incarnation, .. }
-                if self.is_current_incarnation(host, incarnation) =>
-            {
-                return self.on_disconnect(slot, host);
-            }
             // Events for a previous incarnation are discarded and not counted.
             InternalEvent::Wake { .. }
             | InternalEvent::StepEnd { .. }
             | InternalEvent::SyncDone { .. }
             | InternalEvent::MidWriteCrash { .. }
-            | InternalEvent::DiskFailed { .. }
-            | InternalEvent::Disconnect { .. } => {}
+            | InternalEvent::DiskFailed { .. } => {}
             InternalEvent::Transmitted { from, to, turn } => self.on_transmitted(from, to, turn),
-            InternalEvent::StreamArrival { from, to, turn } => {
-                self.on_stream_arrival(from, to, turn)
-            }
-            InternalEvent::StreamRetry { from, to, turn } => self.on_stream_retry(from, to, turn),
-            InternalEvent::DeadLink { from, to, turn } => self.on_dead_link(from, to, turn),
+            InternalEvent::SegmentArrival { end, turn } => self.on_segment_arrival(end, turn),
+            InternalEvent::Retransmit { end, turn } => self.on_retransmit(end, turn),
+            InternalEvent::DeadLink { end, turn } => self.on_dead_link(end, turn),
+            InternalEvent::WindowUpdate { end, bytes } => self.on_window_update(end, bytes),
+            InternalEvent::Readable { end } => return self.on_readable(slot, end),
             InternalEvent::Boot { host, after } => {
                 let it = &self.core.hosts[host.index()];
                 if !it.is_up && it.machine.incarnation == after {
@@ -292,6 +293,7 @@ impl Kernel {
         match effect {
             RawEffect::Send { to, message } => self.send(id, to, message, *gate),
             RawEffect::Broadcast { message } => self.send_copies(id, message, *gate),
+            RawEffect::Network(call) => self.apply_network_call(id, *call, *gate),
             RawEffect::SetTimer { timer, digest, after } => {
                 self.set_timer(id, timer, digest, after)
             }
@@ -463,11 +465,8 @@ impl Kernel {
     /// network and are exempt.
     fn came_by_network(&self, slot: Slot) -> bool {
         match slot {
-            // Streams model flow control, so a full inbox never drops their messages.
-            Slot::Message(slot) => {
-                let InFlight { from, to, on_network, .. } = *self.core.messages.get(slot);
-                on_network && !self.core.network.is_stream(from, to)
-            }
+            Slot::Message(slot) => self.core.messages.get(slot).on_network,
+            // The messages of connections wait in their receive queues, which never drop them.
             Slot::InternalEvent(_) => false,
         }
     }
@@ -511,7 +510,7 @@ impl Kernel {
         self.wake_if_waiting(id);
     }
 
-    /// Handles a timer, disk error or disconnect from the inbox. A timer may have been cancelled or
+    /// Handles a timer, disk error or connection from the inbox. A timer may have been cancelled or
     /// reset while it waited.
     fn handle_waiting_internal(&mut self, slot: u32) {
         let (host, entry) = match *self.core.internals.get(slot) {
@@ -520,7 +519,7 @@ impl Kernel {
                 self.core.internals.remove(slot);
                 return self.report_disk_error(host);
             }
-            InternalEvent::Disconnect { .. } => return self.deliver_disconnect(slot),
+            InternalEvent::Readable { end } => return self.read_next(slot, end),
             other => unreachable!("{other:?} cannot be in an inbox"),
         };
         let timer = &self.core.hosts[host.index()].timers[entry as usize];

@@ -81,7 +81,7 @@ pub enum TraceEvent<'a> {
         /// The message's id.
         message_id: u32,
         /// The routing outcome: `arrives`, `clogged`, `lost` or `cut`. A limited link also reports
-        /// `queued`, and a stream reports `streams`.
+        /// `queued`, and a connection reports `streams`.
         fate: &'a str,
         /// The operation of a client request or reply.
         operation: Option<OpId>,
@@ -126,13 +126,25 @@ pub enum TraceEvent<'a> {
         kind: &'a str,
         /// The message's id.
         message_id: u32,
-        /// The reason: `host_down`, `queue_dropped` or `undecodable`. A broken stream reports
+        /// The reason: `host_down`, `queue_dropped` or `undecodable`. A failed connection reports
         /// `lost` or `cut`.
         why: &'a str,
     },
     /// A host was notified of a broken stream.
     Disconnected {
         /// The other end of the stream.
+        peer: NodeId,
+    },
+    /// A node handled an event of a connection, other than a message. The entry's text describes
+    /// it: `is connected to n2:80`.
+    Connection {
+        /// The host at the other end.
+        peer: NodeId,
+    },
+    /// A node opened, shut down, closed or aborted a connection. The entry's text describes the
+    /// call: `closes its connection to n2:80`.
+    ConnectionCall {
+        /// The host at the other end.
         peer: NodeId,
     },
     /// A timer was set.

@@ -14,6 +14,8 @@ use crate::kernel::erased_nodes::{Event, Nodes};
 use crate::kernel::milestone_tracker::MilestoneTracker;
 use crate::kernel::trace::{TraceEvent, format_truncated};
 use crate::kernel::{ClientMessage, Core};
+use crate::network::ConnectionId;
+use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
 use crate::node::effects::{Effects, Inner, MessageInfo, RawEffect};
 use crate::node::payloads::Payloads;
@@ -109,6 +111,11 @@ impl<N: Node> TypedNodes<N> {
                 RawEffect::Send { message, .. } | RawEffect::Broadcast { message } => {
                     measure(payloads, message);
                 }
+                RawEffect::Network(call) => {
+                    if let Some(message) = call.message_mut() {
+                        measure(payloads, message);
+                    }
+                }
                 RawEffect::SetTimer { timer, digest, .. }
                 | RawEffect::Work { timer, digest, .. } => {
                     (*timer, *digest) = arm(timers, tags[*timer as usize]);
@@ -143,6 +150,16 @@ impl<N: Node> TypedNodes<N> {
             }
         }
         tags.clear();
+    }
+
+    /// Takes the message that `host` is about to handle.
+    #[inline(always)]
+    fn receive(&mut self, host: NodeId, payload: u32, core: &mut Core) -> N::Message {
+        let message = self.effects.payloads.take(payload);
+        if let (Some(status_of), Some(node)) = (self.status_of, &self.hosts[host.index()].node) {
+            core.receipts.record(message.kind(), core.shared.roles[host.index()], status_of(node));
+        }
+        message
     }
 
     fn show(&mut self, seen: &Observation<'_, N>, core: &mut Core) {
@@ -234,10 +251,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn message(&mut self, host: NodeId, from: NodeId, payload: u32, core: &mut Core) {
-        let message = self.effects.payloads.take(payload);
-        if let (Some(status_of), Some(node)) = (self.status_of, &self.hosts[host.index()].node) {
-            core.receipts.record(message.kind(), core.shared.roles[host.index()], status_of(node));
-        }
+        let message = self.receive(host, payload, core);
         self.step(host, core, |node, ctx| node.on_message(ctx, from, message));
     }
 
@@ -259,6 +273,17 @@ impl<N: Node> Nodes for TypedNodes<N> {
 
     fn disconnect(&mut self, host: NodeId, peer: NodeId, core: &mut Core) {
         self.step(host, core, |node, ctx| node.on_disconnect(ctx, peer));
+    }
+
+    fn connection(
+        &mut self,
+        host: NodeId,
+        id: ConnectionId,
+        event: ConnectionEvent<u32>,
+        core: &mut Core,
+    ) {
+        let event = event.map(|payload| self.receive(host, payload, core));
+        self.step(host, core, |node, ctx| node.on_connection(ctx, id, event));
     }
 
     fn arm_stop_timer(&mut self, host: NodeId) -> Option<(u32, u64)> {

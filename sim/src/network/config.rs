@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::network::{Capacity, Links, PortsConfig, Transport};
+use crate::network::{Capacity, ConnectionTimeouts, Links, PortsConfig, Transport};
 use crate::util::distribution::Distribution;
 use crate::util::rng::Probability;
 
@@ -22,8 +22,11 @@ pub struct NetworkConfig {
     /// Whether messages between hosts name their receiver. If so, every misdirected message is
     /// dropped and counted as undecodable.
     pub addressee: bool,
-    /// The transport between hosts.
+    /// The transport of `ctx.send`, unless [`Node::TRANSPORT`](crate::Node::TRANSPORT) requires
+    /// streams.
     pub transport: Transport,
+    /// The timeouts of connections and streams.
+    pub timeouts: ConnectionTimeouts,
     /// The total bandwidth of each host and zone.
     pub ports: PortsConfig,
 }

@@ -3,33 +3,39 @@
 //! Each decision is derived from that word independently of the other settings. For example,
 //! turning `loss` off does not change any latency.
 
+mod addresses;
 mod bottleneck;
 mod burst;
 mod capacity;
 mod client_kinds;
 mod config;
+mod connection;
 mod link_index;
 mod links;
 mod ports;
 mod shaping;
-mod stream;
 mod tampering;
+mod transport;
 mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-pub(crate) use self::capacity::Packet;
+pub use self::addresses::address_of;
+pub(crate) use self::addresses::{EPHEMERAL_PORT_COUNT, ephemeral_port, host_at};
 use self::capacity::Transmitter;
 pub use self::capacity::{BusyPeriod, Capacity};
+pub(crate) use self::capacity::{Cargo, Packet};
 pub use self::client_kinds::{
     CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND,
 };
 pub use self::config::{LinkConfig, NetworkConfig, ZonesConfig};
-use self::stream::Connections;
-pub(crate) use self::stream::{Dropped, Frame, Outgoing, Segment};
-pub use self::stream::{StreamConfig, Transport};
+pub use self::connection::{CONNECTION_WINDOW, ConnectionError, ConnectionId};
+pub(crate) use self::connection::{
+    Connections, Content, EndId, FinState, GatedOutputs, Inbound, LossStreak, Phase, Segment,
+};
+pub use self::transport::{ConnectionTimeouts, Transport, TransportNeeds};
 
 use crate::util::distribution::Distribution;
 use crate::util::id::NodeId;
@@ -146,7 +152,7 @@ pub(crate) enum LinkEffect<'a> {
 /// Digests depend on this number.
 const LISTED_NODES_MAX: usize = 512;
 
-/// The pairs of nodes that have ever had a stream, a transmitter or a clogged message. The set
+/// The pairs of nodes that have ever had a connection, a transmitter or a clogged message. The set
 /// stores each pair in both directions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Contacts(BTreeSet<LinkId>);
@@ -164,9 +170,9 @@ impl Contacts {
         pairs.take_while(move |pair| pair.0 == node).map(|pair| pair.1)
     }
 
-    /// Returns the links in `links` that may have a stream, a transmitter or a clogged message.
-    /// Explicit pairs are always included. A product's links are included only if they are in this
-    /// set.
+    /// Returns the links in `links` that may have a connection, a transmitter or a clogged
+    /// message. Explicit pairs are always included. A product's links are included only if
+    /// they are in this set.
     pub(crate) fn within(&self, links: &Links) -> Vec<LinkId> {
         let mut found = links.pairs.clone();
         for product in &links.products {
@@ -209,24 +215,21 @@ pub(crate) struct Network {
     transmitters: BTreeMap<LinkId, Transmitter>,
     /// The shared bandwidth limits of hosts and zones, if any.
     ports: Option<Box<Ports>>,
-    /// The streams between hosts, if they use any.
-    streams: Option<Box<Connections>>,
+    transport: Transport,
+    pub(crate) timeouts: ConnectionTimeouts,
+    /// The transports that the protocol has declared.
+    pub(crate) needs: TransportNeeds,
 }
 
 impl Network {
     pub(crate) fn new(config: NetworkConfig, nodes: usize, clients: usize) -> Self {
-        let streams = match config.transport {
-            Transport::Datagram => None,
-            Transport::Stream(config) => {
-                Some(Box::new(Connections { config, pairs: BTreeMap::new() }))
-            }
-        };
         let ports = || Box::new(Ports::new(&config.ports, &config.zones.hosts));
         let mut network = Network {
             ports: config.ports.is_limited().then(ports),
             classes: vec![config.everywhere],
             nodes: nodes + clients,
-            streams,
+            transport: config.transport,
+            timeouts: config.timeouts,
             ..Network::default()
         };
         if !config.zones.pairs.is_empty() {
@@ -269,7 +272,7 @@ impl Network {
 
     /// Routes a message, ignoring streams and bandwidth.
     pub(crate) fn route_bare(&mut self, link: LinkId, kind: u16, word: u64, now: SimTime) -> Route {
-        let changes = self.apply_rules(link, kind);
+        let changes = self.apply_rules(link, kind, true);
         self.route_changed(link, kind, changes, word, now)
     }
 
@@ -344,13 +347,12 @@ impl Network {
     }
 
     /// Counts the message in each matching rule, and returns the combined actions.
-    fn apply_rules(&mut self, (from, to): LinkId, kind: u16) -> RouteChanges {
+    fn apply_rules(&mut self, (from, to): LinkId, kind: u16, is_datagram: bool) -> RouteChanges {
         let mut changes = RouteChanges::default();
-        let streams = self.is_stream(from, to);
         for active in &mut self.rules {
             let rule = &active.rule;
-            // Streams never duplicate messages, so this rule does not count them.
-            if streams && rule.action == MessageAction::Duplicate {
+            // Connections never duplicate messages, so this rule does not count them.
+            if !is_datagram && rule.action == MessageAction::Duplicate {
                 continue;
             }
             if (rule.from.is_empty() || rule.from.binary_search(&from).is_ok())
@@ -401,27 +403,34 @@ impl Network {
         self.update_fast_path();
     }
 
-    /// Routes one transmission attempt of a stream message on an unblocked link. The first attempt
+    /// Routes one transmission attempt of a segment on an unblocked link. The first attempt
     /// gets the same outcome as a datagram would. Each retransmission derives a new random word.
     pub(crate) fn route_segment(
         &mut self,
         link: LinkId,
-        Segment { kind, word, attempts, .. }: Segment,
+        Segment { content, kind, mut word, attempts, .. }: Segment,
         now: SimTime,
     ) -> Delivery {
-        let route = if attempts == 0 {
-            self.route_bare(link, kind, word, now)
-        } else {
-            let word = mix(word, lane::RETRANSMIT + u64::from(attempts));
-            self.route_changed(link, kind, RouteChanges::default(), word, now)
-        };
-        // A stream discards corrupted and misdirected segments.
+        let mut changes = RouteChanges::default();
+        if attempts > 0 {
+            word = mix(word, lane::RETRANSMIT + u64::from(attempts));
+        } else if let Content::Message(_) = content {
+            // Message rules count neither retransmissions nor control segments.
+            changes = self.apply_rules(link, kind, false);
+        }
+        let route = self.route_changed(link, kind, changes, word, now);
+        // The receiver discards corrupted and misdirected segments.
         if route.tampering == Tampering::NONE { route.fate } else { Delivery::Lost }
+    }
+
+    /// Whether `ctx.send` uses streams.
+    pub(crate) fn has_streams(&self) -> bool {
+        self.transport == Transport::Stream
     }
 
     /// Whether the link uses a stream. Client links never do.
     pub(crate) fn is_stream(&self, from: NodeId, to: NodeId) -> bool {
-        self.streams.is_some() && !from.is_client() && !to.is_client()
+        self.has_streams() && !from.is_client() && !to.is_client()
     }
 
     /// The link's mean latency without faults.
@@ -472,7 +481,7 @@ impl Network {
             && self.rules.is_empty()
             && !self.has_bottlenecks()
             && self.ports.is_none()
-            && self.streams.is_none()
+            && !self.has_streams()
             && self.classes[0].is_simple();
         self.quiet = self.plain && self.classes[0].is_quiet();
     }

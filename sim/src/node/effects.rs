@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::disk::SyncRequest;
 use crate::util::id::{HoldId, NodeId, OpId};
 
+use crate::node::connections::NetworkCall;
 use crate::node::payloads::Payloads;
 use crate::node::{Answer, Node, Ret};
 
@@ -21,6 +22,8 @@ pub(crate) enum RawEffect {
     Broadcast {
         message: MessageInfo,
     },
+    /// A call on a connection, or a datagram that ignores the transport.
+    Network(Box<NetworkCall<MessageInfo>>),
     /// During the step, `timer` indexes [`Effects::timers`]. Afterwards it indexes the host's
     /// timers.
     SetTimer {
@@ -126,7 +129,7 @@ impl<N: Node> Effects<N> {
     /// Stores a message. Its size and digest are computed after the step, because an enclosing node
     /// may still wrap the message.
     #[inline]
-    fn keep(&mut self, message: N::Message) -> MessageInfo {
+    pub(super) fn keep(&mut self, message: N::Message) -> MessageInfo {
         MessageInfo { payload: self.payloads.insert(message), kind: 0, size: 0, digest: 0 }
     }
 

@@ -10,6 +10,8 @@ use std::ops::Deref;
 use serde::{Serialize, Serializer};
 
 use crate::disk::DiskError;
+use crate::network::ConnectionId;
+use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
 use crate::node::effects::{Effects, Inner, RawEffect};
 use crate::node::{Answer, Item, Message, Node, Ret};
@@ -144,12 +146,20 @@ impl<S: Node> Embedded<S> {
 
     /// Boots one of several instances of a protocol, each under its own `directory`.
     /// [`Embeds::instance_message`] and [`Embeds::instance_timer`] receive the number `instance`.
+    ///
+    /// Panics unless the [`Node::TRANSPORT`] of `N` includes that of `S`.
     pub fn boot_instance<N: Embeds<S>>(
         ctx: &mut Context<'_, N>,
         directory: &str,
         instance: u32,
         params: &S::Params,
     ) -> (Self, Vec<EmbeddedOutput<S>>) {
+        assert!(
+            N::TRANSPORT.contains(S::TRANSPORT),
+            "the embedded protocol `{directory}` needs {:?}: add that to `Node::TRANSPORT` of the \
+             enclosing node",
+            S::TRANSPORT
+        );
         let directory = [ctx.directory, directory, "/"].concat();
         let namespace = Namespace { nest: hash_name(&directory), directory, instance };
         let mut scratch = Effects::default();
@@ -166,6 +176,26 @@ impl<S: Node> Embedded<S> {
     ) -> (T, Vec<EmbeddedOutput<S>>) {
         let Embedded { node, scratch, namespace } = self;
         within(namespace, scratch, ctx, |ctx| handle(node, ctx))
+    }
+
+    /// Forwards an event to the embedded protocol and returns that protocol's outputs. Returns
+    /// `None` if the protocol did not open or accept the connection.
+    ///
+    /// Panics if the peer has sent a message that [`Embeds::inner`] does not unwrap.
+    pub fn connection_event<N: Embeds<S>>(
+        &mut self,
+        ctx: &mut Context<'_, N>,
+        connection: ConnectionId,
+        event: &ConnectionEvent<N::Message>,
+    ) -> Option<Vec<EmbeddedOutput<S>>> {
+        if !ctx.machine.connections()?.is_under(connection, &self.namespace.directory) {
+            return None;
+        }
+        let event = event.clone().map(|message| {
+            N::inner(&message).expect("a message of the protocol that owns the connection").clone()
+        });
+        let ((), upward) = self.run(ctx, |node, ctx| node.on_connection(ctx, connection, event));
+        Some(upward)
     }
 
     /// Forwards a sync error to the embedded protocol and returns that protocol's outputs. The
@@ -213,8 +243,8 @@ fn translate<S: Node, N: Embeds<S>>(
     let mut upward = Vec::new();
     let watched = ctx.shared.watches_inner;
     let Effects { list, payloads, timers, answers } = scratch;
-    let outer = &mut *ctx.effects;
     for mut effect in list.drain(..) {
+        let outer = &mut *ctx.effects;
         match &mut effect {
             RawEffect::Send { to, message } => {
                 outer.send(*to, N::instance_message(instance, payloads.take(message.payload)));
@@ -222,6 +252,11 @@ fn translate<S: Node, N: Embeds<S>>(
             }
             RawEffect::Broadcast { message } => {
                 outer.broadcast(N::instance_message(instance, payloads.take(message.payload)));
+                continue;
+            }
+            RawEffect::Network(call) => {
+                let call = call.map(|message| payloads.take(message.payload));
+                ctx.push_embedded_call(call, |message| N::instance_message(instance, message));
                 continue;
             }
             RawEffect::SetTimer { timer, .. }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::clock::Clocks;
 use crate::disk::{CrashLoss, CrashModel, Disk};
+use crate::node::connections::ConnectionTable;
 use crate::node::shared::{Buggify, Shared};
 use crate::util::id::NodeId;
 use crate::util::rng::{Purpose, Rng, Streams};
@@ -35,8 +36,16 @@ pub(crate) struct Machine {
     own: Option<Box<Rng>>,
     network: Option<Box<Rng>>,
     device: Option<Box<Rng>>,
-    nested: BTreeMap<u64, Rng>,
     buggify: Option<Box<BuggifySites>>,
+    rare: Option<Box<RareState>>,
+}
+
+/// State that most protocols never need.
+#[derive(Debug, Default)]
+struct RareState {
+    /// The random streams of embedded protocols.
+    nested: BTreeMap<u64, Rng>,
+    connections: ConnectionTable,
 }
 
 /// The disk reads of one step.
@@ -55,7 +64,7 @@ impl Machine {
         if nest == 0 {
             return lazily(&mut self.own, streams, Purpose::Host, me);
         }
-        self.nested.entry(nest).or_insert_with(|| {
+        self.rare.get_or_insert_default().nested.entry(nest).or_insert_with(|| {
             let index = crate::util::rng::mix(nest, u64::from(me.number())) >> 8;
             streams.open(Purpose::Nested, index)
         })
@@ -66,10 +75,27 @@ impl Machine {
         lazily(&mut self.network, streams, Purpose::Network, me).next()
     }
 
+    /// The process's listeners and connections. `None` means that it has none.
+    pub(crate) fn connections(&self) -> Option<&ConnectionTable> {
+        Some(&self.rare.as_ref()?.connections)
+    }
+
+    pub(crate) fn connections_mut(&mut self) -> &mut ConnectionTable {
+        &mut self.rare.get_or_insert_default().connections
+    }
+
+    pub(crate) fn clear_connections(&mut self) {
+        if let Some(rare) = &mut self.rare {
+            rare.connections.clear();
+        }
+    }
+
     /// Switches all random streams to `streams`.
     pub(crate) fn reseed(&mut self, streams: &Streams, me: NodeId) {
         (self.own, self.network, self.device) = (None, None, None);
-        self.nested.clear();
+        if let Some(rare) = &mut self.rare {
+            rare.nested.clear();
+        }
         if let Some(sites) = &mut self.buggify {
             sites.rng = streams.open(Purpose::Buggify, u64::from(me.number()));
         }

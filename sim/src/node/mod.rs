@@ -4,12 +4,14 @@
 //! client workloads, and a harness for unit tests.
 
 pub(crate) mod client;
+pub(crate) mod connections;
 pub(crate) mod context;
 pub(crate) mod effects;
 pub(crate) mod embedded;
 pub(crate) mod machine;
 pub(crate) mod payloads;
 pub(crate) mod shared;
+pub mod sockets;
 pub mod testing;
 
 use std::borrow::Cow;
@@ -19,6 +21,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::disk::DiskError;
+use crate::network::{ConnectionId, TransportNeeds};
+use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
 use crate::util::codec;
 use crate::util::id::{NodeId, OpId};
@@ -72,6 +76,10 @@ pub trait Node: Sized + Serialize + 'static {
     /// limit. With `None`, a graceful stop runs no further handler.
     const STOP_TIMER: Option<Self::Timer> = None;
 
+    /// The transports that the protocol depends on. Every run provides them, whatever its scenario
+    /// says. By default the scenario chooses between datagrams and streams.
+    const TRANSPORT: TransportNeeds = TransportNeeds::empty();
+
     /// Creates the node at the first boot and at every restart. Only `ctx.disk()` survives a
     /// restart.
     fn boot(ctx: &mut Context<'_, Self>, params: &Self::Params) -> Self;
@@ -107,11 +115,22 @@ pub trait Node: Sized + Serialize + 'static {
         None
     }
 
-    /// Handles a broken stream to `peer`. Messages in flight in both directions are lost, as are
-    /// messages sent since the break. The next message opens a new stream. Never called on a
+    /// Handles a broken stream to `peer`. Messages in flight in both directions may be lost, and
+    /// so may messages sent since the break. The next message opens a new stream. Never called on a
     /// datagram network.
     fn on_disconnect(&mut self, ctx: &mut Context<'_, Self>, peer: NodeId) {
         let _ = (ctx, peer);
+    }
+
+    /// Handles an event on a connection that the node has opened or accepted. See
+    /// [`Context::connect`] for an example. A node without connections can omit this method.
+    fn on_connection(
+        &mut self,
+        _ctx: &mut Context<'_, Self>,
+        connection: ConnectionId,
+        event: ConnectionEvent<Self::Message>,
+    ) {
+        panic!("{connection:?} has the event {event:?}: implement `Node::on_connection`");
     }
 
     /// Handles a failed sync, once per affected file. The data may be lost even if a later sync

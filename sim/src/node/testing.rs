@@ -48,6 +48,7 @@ use std::time::Duration;
 
 use crate::clock::Clocks;
 use crate::disk::{CrashLoss, CrashModel, Disk, SyncId, SyncRequest};
+pub use crate::node::connections::NetworkCall;
 use crate::node::context::Context;
 use crate::node::effects::{Effects, RawEffect};
 use crate::node::machine::{Machine, Reads};
@@ -71,6 +72,8 @@ pub enum Effect<M, T, R, I> {
     },
     /// Send a message to every peer.
     Broadcast(M),
+    /// Use a connection, or send a datagram whatever the transport.
+    Network(NetworkCall<M>),
     /// Set or reset a timer.
     SetTimer {
         /// The timer's tag.
@@ -118,6 +121,7 @@ impl<M: Debug, T: Debug, R: Debug, I: Debug> Debug for Effect<M, T, R, I> {
         match self {
             Effect::Send { to, message } => write!(f, "send {message:?} to {to}"),
             Effect::Broadcast(message) => write!(f, "broadcast {message:?}"),
+            Effect::Network(call) => call.fmt(f),
             Effect::SetTimer { timer, after } => write!(f, "set {timer:?} in {after:?}"),
             Effect::CancelTimer(timer) => write!(f, "cancel {timer:?}"),
             Effect::Reply { id, answer } => write!(f, "answer {id} with {answer:?}"),
@@ -257,6 +261,7 @@ impl<N: Node> NodeHarness<N> {
     /// Crashes the host. `model` decides which unsynced writes survive.
     pub fn crash(&mut self, model: CrashModel) -> CrashLoss {
         self.node = None;
+        self.machine.clear_connections();
         self.sync = None;
         self.machine.crash_disk(&self.shared.streams, self.me, model, None)
     }
@@ -297,6 +302,9 @@ impl<N: Node> NodeHarness<N> {
             }
             RawEffect::Broadcast { message } => {
                 Effect::Broadcast(self.effects.payloads.take(message.payload))
+            }
+            RawEffect::Network(call) => {
+                Effect::Network(call.map(|message| self.effects.payloads.take(message.payload)))
             }
             RawEffect::SetTimer { timer, after, .. } => {
                 Effect::SetTimer { timer: tag(timer), after }

@@ -2,9 +2,7 @@
 //! stream reports a disconnect.
 
 use proptest::prelude::*;
-use seedbed_sim::{
-    Capacity, Distribution, Fault, NodeId, Probability, Shaping, StreamConfig, Transport,
-};
+use seedbed_sim::{Capacity, Distribution, Fault, NodeId, Probability, Shaping};
 
 use crate::talker::{Heard, N1, N2, World, ms};
 
@@ -84,8 +82,7 @@ fn check_stream(heard: &[(u64, Heard)], crashes: &[u64], sent: u64) -> Result<()
 
 fn world() -> World {
     World::of_streams(2, |config| {
-        config.network.transport =
-            Transport::Stream(StreamConfig { dead_link: ms(1_000), ..StreamConfig::default() });
+        config.network.timeouts.dead_link = ms(1_000);
         config.network.everywhere.latency =
             Distribution::Uniform { min: 1_000_000, max: 200_000_000 };
         config.network.everywhere.loss = Probability::from_ratio(1, 50);

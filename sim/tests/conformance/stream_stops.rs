@@ -1,6 +1,6 @@
 //! Streams of a host that stops gracefully: its sent messages still arrive.
 
-use seedbed_sim::{Capacity, Fault, MessageAction, MessageRule, StreamConfig, Transport};
+use seedbed_sim::{Capacity, Fault, MessageAction, MessageRule, Transport};
 
 use crate::puppet::{self, obey, word};
 use crate::talker::{N1, N2, World};
@@ -27,7 +27,7 @@ fn messages_sent_before_a_stop_arrive() {
 /// The message waits for a sync. It leaves when the sync completes, just as the host goes down.
 #[test]
 fn messages_drained_by_a_stop_arrive() {
-    let streams = Transport::Stream(StreamConfig::default());
+    let streams = Transport::Stream;
     let mut world = puppet::World::tuned(
         2,
         |config| config.network.transport = streams,

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use seedbed_sim::{
     Capacity, Distribution, Fault, HoldId, LinkConfig, MessageAction, MessageRule, NodeId,
-    Probability, STREAM_BROKEN, Shaping, StreamConfig, Transport,
+    Probability, STREAM_BROKEN, Shaping, Transport,
 };
 
 use crate::talker::{Heard, MILLISECOND, N1, N2, N3, Order, TalkerParams, World, at, ms};
@@ -87,8 +87,7 @@ fn ending_one_of_two_faults_does_not_postpone_the_break() {
 #[test]
 fn a_stream_tries_once_more_before_it_breaks() {
     let mut world = World::of_streams(2, |config| {
-        config.network.transport =
-            Transport::Stream(StreamConfig { dead_link: ms(100), ..StreamConfig::default() });
+        config.network.timeouts.dead_link = ms(100);
     });
     let rule =
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
@@ -121,7 +120,7 @@ fn a_stream_keeps_order_with_the_same_sampled_latencies() {
     let mut datagrams = run(Transport::Datagram);
     assert!(!datagrams.is_sorted(), "some datagrams must be reordered");
     datagrams.sort_unstable();
-    let streamed = run(Transport::Stream(StreamConfig::default()));
+    let streamed = run(Transport::Stream);
     let mut latest = 0;
     let expected = datagrams.into_iter().map(|(value, nanos)| {
         latest = latest.max(nanos);
@@ -221,8 +220,7 @@ fn a_break_drops_messages_in_flight() {
 #[test]
 fn a_stream_opened_during_a_cut_gets_the_full_timeout() {
     let mut world = World::of_streams(2, |config| {
-        config.network.transport =
-            Transport::Stream(StreamConfig { dead_link: ms(500), ..StreamConfig::default() });
+        config.network.timeouts.dead_link = ms(500);
     });
     let hold = world.inject(0, Fault::Cut(vec![(N2, N1)].into()));
     world.say(300, LINK, 0, 1, 10);
@@ -312,7 +310,7 @@ fn a_host_that_is_down_refuses_connections() {
 fn a_node_can_reconnect_from_on_disconnect() {
     let params = TalkerParams { reconnect: Some(77), ..TalkerParams::default() };
     let mut world = World::with_params(2, params, |config| {
-        config.network.transport = Transport::Stream(StreamConfig::default());
+        config.network.transport = Transport::Stream;
     });
     world.say(0, LINK, 0, 1, 10);
     let cut = world.inject(10, Fault::Cut(both_ways().into()));
@@ -383,8 +381,7 @@ fn a_stream_waits_for_queue_space() {
 fn breaks_are_in_the_digest() {
     let run = |dead_link: u64| {
         let mut world = World::of_streams(2, |config| {
-            config.network.transport =
-                Transport::Stream(StreamConfig { dead_link: ms(dead_link), ..Default::default() });
+            config.network.timeouts.dead_link = ms(dead_link);
         });
         world.say(0, LINK, 0, 1, 10);
         world.inject(10, Fault::Cut(vec![LINK].into()));

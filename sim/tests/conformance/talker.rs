@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use seedbed_sim::{
     ClientView, Config, Context, Distribution, Fault, HoldId, LinkConfig, Message, Next, Node,
-    NodeId, OpId, Outcome, Rng, Service, Sim, SimTime, Stop, StreamConfig, Target, Transport,
-    Workload,
+    NodeId, OpId, Outcome, Rng, Service, Sim, SimTime, Stop, Target, Transport, Workload,
 };
 use serde::{Deserialize, Serialize};
 
@@ -183,7 +182,7 @@ impl World {
     /// Like [`World::new`], with the stream transport.
     pub fn of_streams(count: u32, tune: impl FnOnce(&mut Config)) -> World {
         World::new(count, |config| {
-            config.network.transport = Transport::Stream(StreamConfig::default());
+            config.network.transport = Transport::Stream;
             tune(config);
         })
     }

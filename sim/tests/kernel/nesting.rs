@@ -7,7 +7,7 @@ use seedbed_sim::rng::{Purpose, Streams, hash_name, mix};
 use seedbed_sim::{
     Answer, Config, Context, Distribution, Embedded, EmbeddedOutput, Embeds, Fault, Item,
     LinkConfig, Message, Milestone, Node, NodeId, Observation, Op, OpId, Ret, Service, Sim, Stop,
-    StreamConfig, Transport, Watch, lift, violation,
+    Transport, Watch, lift, violation,
 };
 use serde::{Deserialize, Serialize};
 
@@ -319,7 +319,7 @@ fn embedded_busy_time_and_crash_apply_to_the_host() {
 /// The outer node forwards `on_disconnect`, and the embedded protocol can send from that handler.
 #[test]
 fn embedded_protocol_receives_disconnects() {
-    let streams = Transport::Stream(StreamConfig::default());
+    let streams = Transport::Stream;
     let (mut sim, log) = world_of::<Store<Journal>>(2, streams);
     declare(&mut sim, |store| &store.inner);
     submit(&mut sim, 5, 7);

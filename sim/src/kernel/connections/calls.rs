@@ -1,0 +1,250 @@
+//! Applies a node's calls on connections. Outputs wait for a preceding sync, and keep their order.
+
+use std::net::SocketAddrV4;
+
+use crate::disk::SyncId;
+use crate::kernel::Kernel;
+use crate::kernel::messages::InFlight;
+use crate::kernel::trace::TraceEvent;
+use crate::network::{ConnectionError, ConnectionId, Content, EndId, GatedOutputs, Phase, host_at};
+use crate::node::connections::NetworkCall;
+use crate::node::effects::MessageInfo;
+use crate::util::id::NodeId;
+
+/// The digest tag for outputs without a message.
+const TAG: u64 = 48 << 56;
+
+/// An output that waits in a host's outbox.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum HeldOutput {
+    /// The slot of a reply, or of a message that uses the run's transport.
+    Message(u32),
+    /// The slot of a message that bypasses the run's streams.
+    Datagram(u32),
+    Connection(EndId, ConnectionOutput),
+}
+
+/// An output on a connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ConnectionOutput {
+    Connect,
+    /// A message slot.
+    Message(u32),
+    Shutdown,
+    Close,
+    Abort,
+}
+
+impl Kernel {
+    /// Applies one call of the node on `host`. An output waits for the sync `gate`.
+    #[inline(never)]
+    pub(in crate::kernel) fn apply_network_call(
+        &mut self,
+        host: NodeId,
+        call: NetworkCall<MessageInfo>,
+        gate: Option<SyncId>,
+    ) {
+        let connection = match call {
+            NetworkCall::SendDatagram { to, message } => {
+                return self.send_datagram(host, to, message, gate);
+            }
+            NetworkCall::Connect { connection, local, peer } => {
+                self.create_connection(host, connection, local, peer);
+                connection
+            }
+            NetworkCall::Send { connection, .. }
+            | NetworkCall::Shutdown(connection)
+            | NetworkCall::Close(connection)
+            | NetworkCall::Abort(connection)
+            | NetworkCall::SetReading { connection, .. }
+            | NetworkCall::SetKeepalive { connection, .. } => connection,
+        };
+        // The node may use a connection in the step that reports its failure.
+        let Some(&id) = self.core.connections.handles.get(&(host, connection)) else {
+            return self.drop_network_call(call);
+        };
+        let end = &mut self.core.connections[id];
+        end.is_released |= matches!(call, NetworkCall::Close(_) | NetworkCall::Abort(_));
+        let output = match call {
+            NetworkCall::SendDatagram { .. } => unreachable!("a datagram has no connection"),
+            NetworkCall::Connect { .. } => ConnectionOutput::Connect,
+            NetworkCall::Send { message, .. } => {
+                let peer = end.peer;
+                ConnectionOutput::Message(self.store_message(host, peer, message))
+            }
+            NetworkCall::Shutdown(_) => ConnectionOutput::Shutdown,
+            NetworkCall::Close(_) => ConnectionOutput::Close,
+            NetworkCall::Abort(_) => ConnectionOutput::Abort,
+            NetworkCall::SetReading { is_on, .. } => {
+                end.receiver.is_paused = !is_on;
+                return self.core.wake_reader(id);
+            }
+            NetworkCall::SetKeepalive { is_on, .. } => {
+                end.has_keepalive = is_on;
+                return self.core.update_timeouts(id);
+            }
+        };
+        self.output_after(gate, id, output);
+    }
+
+    /// Frees the message of a call that will not be applied.
+    pub(in crate::kernel) fn drop_network_call(&mut self, mut call: NetworkCall<MessageInfo>) {
+        if let Some(message) = call.message_mut() {
+            self.nodes.discard(message.payload);
+        }
+    }
+
+    fn create_connection(
+        &mut self,
+        host: NodeId,
+        handle: ConnectionId,
+        local: SocketAddrV4,
+        peer: SocketAddrV4,
+    ) {
+        let to = host_at(*peer.ip(), host, self.core.hosts.len());
+        let to = to.expect("the context has checked the address");
+        let word = self.draw_word(host, to);
+        self.core.network.contacts.add(host, to);
+        let connections = &mut self.core.connections;
+        let id = connections.insert((host, to), word, false);
+        connections.handles.insert((host, handle), id);
+        connections[id.peer()].address = peer;
+        let end = &mut connections[id];
+        end.address = local;
+        end.handle = Some(handle);
+        end.is_attached = true;
+    }
+
+    fn draw_word(&mut self, from: NodeId, to: NodeId) -> u64 {
+        if from == to {
+            return 0;
+        }
+        self.core.hosts[from.index()].machine.network_word(&self.core.shared.streams, from)
+    }
+
+    /// Stores a message that has not left its host, and returns its slot.
+    fn store_message(&mut self, from: NodeId, to: NodeId, info: MessageInfo) -> u32 {
+        let MessageInfo { payload, kind, size, digest } = info;
+        let (word, on_network) = (self.draw_word(from, to), false);
+        let message = InFlight { from, to, word, digest, size, payload, kind, on_network };
+        self.core.messages.insert(message)
+    }
+
+    fn send_datagram(&mut self, from: NodeId, to: NodeId, info: MessageInfo, gate: Option<SyncId>) {
+        if from == to || !self.core.network.has_streams() {
+            return self.send(from, to, info, gate);
+        }
+        let slot = self.store_message(from, to, info);
+        match gate {
+            None => self.release_output(HeldOutput::Datagram(slot)),
+            Some(sync) => self.hold_output(from, HeldOutput::Datagram(slot), sync),
+        }
+    }
+
+    /// Sends an output, unless it must wait for `gate` or for an earlier output of the same end.
+    fn output_after(&mut self, gate: Option<SyncId>, id: EndId, output: ConnectionOutput) {
+        let end = &mut self.core.connections[id];
+        let Some(gate) = gate.max(end.gated.map(|earlier| earlier.gate)) else {
+            return self.send_output(id, output);
+        };
+        let count = end.gated.map_or(0, |earlier| earlier.count) + 1;
+        end.gated = Some(GatedOutputs { count, gate });
+        let host = end.host;
+        self.hold_output(host, HeldOutput::Connection(id, output), gate);
+    }
+
+    fn hold_output(&mut self, host: NodeId, output: HeldOutput, gate: SyncId) {
+        self.core.hosts[host.index()].cold().outbox.push_back((gate, output));
+        if let Some(slot) = output.message_slot() {
+            self.core.trace_queued(host, slot);
+        }
+    }
+
+    /// Sends an output whose sync has completed.
+    pub(in crate::kernel) fn release_output(&mut self, output: HeldOutput) {
+        match output {
+            HeldOutput::Message(slot) => self.leave(slot),
+            HeldOutput::Datagram(slot) => {
+                self.record_departure(slot);
+                self.route_datagram(slot);
+            }
+            HeldOutput::Connection(id, output) if self.core.is_attached(id) => {
+                let gated = &mut self.core.connections[id].gated;
+                *gated = gated
+                    .filter(|gated| gated.count > 1)
+                    .map(|gated| GatedOutputs { count: gated.count - 1, ..gated });
+                self.send_output(id, output);
+            }
+            HeldOutput::Connection(..) => self.drop_output(output),
+        }
+    }
+
+    /// Drops an output after a crash or a failed sync.
+    pub(in crate::kernel) fn drop_output(&mut self, output: HeldOutput) {
+        if let Some(slot) = output.message_slot() {
+            self.drop_message(slot);
+        }
+        let HeldOutput::Connection(id, _) = output else { return };
+        // A crashed process has written nothing after this output, so its stream has no gap.
+        if !self.core.is_attached(id) || !self.is_up(self.core.connections[id].host) {
+            return;
+        }
+        // Later messages would follow a gap, so the connection must end here.
+        self.abort(id, ConnectionError::Aborted);
+        let end = &mut self.core.connections[id];
+        end.gated = None;
+        if end.is_released {
+            self.detach(id);
+        }
+        self.free_if_unused(id);
+    }
+
+    fn send_output(&mut self, id: EndId, output: ConnectionOutput) {
+        match output {
+            ConnectionOutput::Message(slot) => {
+                self.record_departure(slot);
+                self.queue_message(id, slot);
+            }
+            ConnectionOutput::Connect => {
+                self.record_call(id, 0, "opens a connection to");
+                self.core.connections[id].phase = Phase::Connecting;
+                self.queue_control(id, Content::Syn);
+            }
+            ConnectionOutput::Shutdown => {
+                self.record_call(id, 1, "ends its stream to");
+                self.shut_down(id);
+            }
+            ConnectionOutput::Close => {
+                self.record_call(id, 2, "closes its connection to");
+                self.close(id);
+            }
+            ConnectionOutput::Abort => {
+                self.record_call(id, 3, "aborts its connection to");
+                self.detach(id);
+                self.abort(id, ConnectionError::Aborted);
+            }
+        }
+        self.free_if_unused(id);
+    }
+
+    /// Adds an output without a message to the digest and the trace.
+    fn record_call(&mut self, id: EndId, code: u64, verb: &str) {
+        let (host, peer) = self.core.connections.link(id);
+        let port = self.core.connections[id.peer()].address.port();
+        let detail = code << 48 | u64::from(port) << 32 | u64::from(peer.number());
+        self.core.digest.fold2(TAG | u64::from(host.number()), detail);
+        let what = TraceEvent::ConnectionCall { peer };
+        self.core.trace(Some(host), what, &format_args!("{verb} {peer}:{port}"));
+    }
+}
+
+impl HeldOutput {
+    fn message_slot(self) -> Option<u32> {
+        match self {
+            HeldOutput::Message(slot)
+            | HeldOutput::Datagram(slot)
+            | HeldOutput::Connection(_, ConnectionOutput::Message(slot)) => Some(slot),
+            HeldOutput::Connection(..) => None,
+        }
+    }
+}

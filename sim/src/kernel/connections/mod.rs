@@ -1,0 +1,92 @@
+//! Connections: one mechanism for `ctx.connect` and for the streams that `ctx.send` opens.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `calls.rs` | the node's calls, and their wait for a sync |
+//! | `transmission.rs` | the send queue, retransmission and the window |
+//! | `arrival.rs` | the handshake, and the answer to each segment |
+//! | `reading.rs` | the receive queue, and the node's handlers |
+//! | `closing.rs` | close, reset, timeouts and crashes |
+//! | `streams.rs` | the choice of a connection for `ctx.send` |
+//!
+//! An [`EndId`] from an event or an outbox may be stale, so each entry point checks it first. Each
+//! entry point calls `free_if_unused` last, and no other function frees a connection that it uses.
+
+mod arrival;
+mod calls;
+mod closing;
+mod reading;
+mod streams;
+mod transmission;
+
+pub(crate) use self::calls::HeldOutput;
+use crate::kernel::Kernel;
+use crate::kernel::core::Core;
+use crate::network::EndId;
+use crate::util::id::NodeId;
+
+impl Kernel {
+    /// The number of connections that take memory. A connection counts until both ends are closed
+    /// and its last segment has arrived.
+    pub fn connection_count(&self) -> usize {
+        self.core.connections.count()
+    }
+
+    /// Starts the timeouts of the connections that a new cut affects.
+    pub(super) fn on_cut(&mut self, from: NodeId, to: NodeId) {
+        for id in self.core.ends_on_link(from, to) {
+            self.core.update_timeouts(id);
+        }
+    }
+
+    /// Resumes the connections of a link after its last cut or its last clog is released.
+    pub(super) fn on_link_released(&mut self, from: NodeId, to: NodeId) {
+        for id in self.core.ends_on_link(from, to) {
+            let sender = &mut self.core.connections[id].sender;
+            sender.losses = None;
+            sender.is_backing_off = false;
+            self.core.report_reads(id);
+            self.flush(id);
+            self.core.update_timeouts(id);
+            self.free_if_unused(id);
+        }
+    }
+
+    /// Retransmits immediately after a lossy fault ends. Otherwise the exponential backoff could
+    /// outlast the heal. The `dead_link` deadline stays, because another fault may still drop the
+    /// segment.
+    pub(super) fn retransmit_now(&mut self, links: &[(NodeId, NodeId)]) {
+        for &(from, to) in links {
+            for id in self.core.ends_on_link(from, to) {
+                let sender = &mut self.core.connections[id].sender;
+                if sender.losses.is_some() {
+                    sender.is_backing_off = false;
+                    self.flush(id);
+                    self.free_if_unused(id);
+                }
+            }
+        }
+    }
+}
+
+impl Core {
+    /// The ends that send on a link. Faults do not affect the connections of a host to itself.
+    fn ends_on_link(&self, from: NodeId, to: NodeId) -> Vec<EndId> {
+        if from == to {
+            return Vec::new();
+        }
+        self.connections.ends.on_link((from, to)).collect()
+    }
+
+    /// Whether the link on which the end sends is cut.
+    fn is_cut(&self, id: EndId) -> bool {
+        let (from, to) = self.connections.link(id);
+        from != to && self.network.is_cut(from, to)
+    }
+
+    /// Whether the link on which the end sends is cut or clogged.
+    fn is_blocked(&self, id: EndId) -> bool {
+        let (from, to) = self.connections.link(id);
+        from != to && self.network.is_blocked(from, to)
+    }
+}

@@ -1,0 +1,261 @@
+//! The send queue of an end: transmission, retransmission and flow control.
+
+use std::time::Duration;
+
+use crate::kernel::Kernel;
+use crate::kernel::core::{Core, InternalEvent};
+use crate::kernel::messages::InFlight;
+use crate::network::{
+    CONNECTION_WINDOW, Cargo, Content, Delivery, EndId, LossStreak, Packet, Phase, Segment,
+};
+use crate::util::id::NodeId;
+use crate::util::time::SimTime;
+
+/// The result of one transmission attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Attempt {
+    Left,
+    /// The segment must be retransmitted.
+    Lost,
+    /// The link's queue is full.
+    Full,
+}
+
+impl Kernel {
+    /// Appends a message that has left its node to the send queue.
+    pub(super) fn queue_message(&mut self, id: EndId, slot: u32) {
+        let InFlight { kind, word, size, on_network, .. } = *self.core.messages.get(slot);
+        let is_closed = self.core.connections[id].phase == Phase::Closed;
+        if on_network {
+            self.trace_sent(slot, if is_closed { "lost" } else { "streams" });
+        }
+        if is_closed {
+            self.core.counts.lost += u64::from(on_network);
+            return self.drop_message(slot);
+        }
+        let content = Content::Message(slot);
+        self.queue_segment(id, Segment { content, kind, word, size, attempts: 0 });
+    }
+
+    pub(super) fn queue_control(&mut self, id: EndId, content: Content) {
+        let segment = self.core.connections.control_segment(id, content);
+        self.queue_segment(id, segment);
+    }
+
+    fn queue_segment(&mut self, id: EndId, segment: Segment) {
+        self.core.connections[id].sender.segments.push_back(segment);
+        self.flush(id);
+        self.core.update_timeouts(id);
+    }
+
+    /// Transmits queued segments, after the ends that already wait for the same link.
+    pub(super) fn flush(&mut self, id: EndId) {
+        let link = self.core.connections.link(id);
+        if !self.core.connections.waiting_for_link.contains_key(&link) {
+            self.transmit_queued(id);
+        } else if self.core.next_segment(id).is_some() {
+            self.core.wait_for_link(id);
+        }
+    }
+
+    /// Transmits queued segments until one is lost or must wait.
+    fn transmit_queued(&mut self, id: EndId) {
+        while let Some(segment) = self.core.next_segment(id) {
+            // TCP never retransmits a reset. It repeats the last segment of the handshake only
+            // while the peer asks for it.
+            let is_reset = segment.content == Content::Reset;
+            let is_peer_closed = self.core.connections[id.peer()].phase == Phase::Closed;
+            let is_needless_ack = segment.content == Content::Ack && is_peer_closed;
+            if is_needless_ack || (is_reset && self.core.is_cut(id)) {
+                self.core.skip_segment(id);
+                continue;
+            }
+            if self.core.is_blocked(id) {
+                return;
+            }
+            match self.core.transmit(id, segment) {
+                Attempt::Left => {}
+                Attempt::Lost if is_reset => self.core.skip_segment(id),
+                Attempt::Lost => return self.on_segment_lost(id),
+                Attempt::Full => return self.core.wait_for_link(id),
+            }
+        }
+    }
+
+    /// Schedules a retransmission. The last one happens at the `dead_link` deadline, so a
+    /// connection survives if its link has recovered by then.
+    fn on_segment_lost(&mut self, id: EndId) {
+        let now = self.core.now;
+        let sender = &mut self.core.connections[id].sender;
+        sender.segments[sender.in_flight].attempts += 1;
+        let LossStreak { since, count } =
+            sender.losses.unwrap_or(LossStreak { since: now, count: 0 });
+        sender.losses = Some(LossStreak { since, count: count + 1 });
+        let deadline = since.saturating_add(self.core.network.timeouts.dead_link);
+        if count > 0 && now >= deadline {
+            return self.time_out(id);
+        }
+        self.core.back_off(id, count, deadline);
+    }
+
+    pub(in crate::kernel) fn on_retransmit(&mut self, id: EndId, turn: u32) {
+        let connections = &mut self.core.connections;
+        if connections.contains(id) && connections[id].sender.retransmit_turn == turn {
+            connections[id].sender.is_backing_off = false;
+            self.flush(id);
+            self.free_if_unused(id);
+        }
+    }
+
+    /// Lets the waiting ends of a link transmit in turn, until its queue is full again.
+    pub(in crate::kernel) fn on_link_ready(&mut self, from: NodeId, to: NodeId) {
+        let Some(mut waiting) = self.core.connections.waiting_for_link.remove(&(from, to)) else {
+            return;
+        };
+        while let Some(id) = waiting.pop_front() {
+            if !self.core.connections.contains(id) {
+                continue;
+            }
+            let sender = &mut self.core.connections[id].sender;
+            sender.waits_for_link = false;
+            let in_flight_before = sender.in_flight;
+            self.transmit_queued(id);
+            let sender = &self.core.connections[id].sender;
+            if !sender.waits_for_link {
+                self.free_if_unused(id);
+                continue;
+            }
+            // An end keeps its place until it has transmitted, or large messages could starve.
+            if sender.in_flight == in_flight_before {
+                waiting.push_front(id);
+            } else {
+                waiting.push_back(id);
+            }
+            self.core.connections.waiting_for_link.insert((from, to), waiting);
+            return;
+        }
+    }
+
+    /// Handles the peer's report that it has read `bytes`.
+    pub(in crate::kernel) fn on_window_update(&mut self, id: EndId, bytes: u64) {
+        let connections = &mut self.core.connections;
+        if !connections.contains(id) || connections[id].phase == Phase::Closed {
+            return;
+        }
+        connections[id].sender.window_used -= bytes;
+        connections[id].receiver.credit += bytes;
+        self.flush(id);
+        self.core.update_timeouts(id);
+        self.core.wake_reader(id);
+        self.free_if_unused(id);
+    }
+}
+
+impl Core {
+    /// The first segment that is not in flight, unless the end must keep it back.
+    fn next_segment(&self, id: EndId) -> Option<Segment> {
+        let end = &self.connections[id];
+        let segment = *end.sender.segments.get(end.sender.in_flight)?;
+        let awaits_handshake = end.phase == Phase::Connecting && segment.content != Content::Syn;
+        let awaits_window = matches!(segment.content, Content::Message(_)) && end.is_window_full();
+        let must_wait = end.sender.is_backing_off || awaits_handshake || awaits_window;
+        (!must_wait).then_some(segment)
+    }
+
+    /// Removes the next segment, which must not be a message.
+    fn skip_segment(&mut self, id: EndId) {
+        let sender = &mut self.connections[id].sender;
+        sender.segments.remove(sender.in_flight);
+        sender.losses = None;
+    }
+
+    fn wait_for_link(&mut self, id: EndId) {
+        if !std::mem::replace(&mut self.connections[id].sender.waits_for_link, true) {
+            let link = self.connections.link(id);
+            self.connections.waiting_for_link.entry(link).or_default().push_back(id);
+        }
+    }
+
+    fn transmit(&mut self, id: EndId, segment: Segment) -> Attempt {
+        let (from, to) = self.connections.link(id);
+        let (size, turn) = (segment.size, self.connections[id].sender.arrival_turn);
+        if from == to {
+            self.schedule_segment(id, turn, self.now);
+        } else if !self.network.admits(from, to, size) {
+            return Attempt::Full;
+        } else if let Delivery::Arrives(at) =
+            self.network.route_segment((from, to), segment, self.now)
+        {
+            let cargo = Cargo::Segment { end: id, turn };
+            let delay_ns = at.nanos() - self.now.nanos();
+            self.transmit_packet(from, to, Packet { cargo, size, delay_ns });
+        } else {
+            self.transmit_packet(from, to, Packet { cargo: Cargo::Lost, size, delay_ns: 0 });
+            return Attempt::Lost;
+        }
+        let end = &mut self.connections[id];
+        end.sender.in_flight += 1;
+        end.sender.losses = None;
+        if !end.is_stream {
+            end.sender.window_used += size;
+        }
+        Attempt::Left
+    }
+
+    /// Schedules a segment to arrive at `at`, but not before the earlier segments of its end.
+    pub(in crate::kernel) fn schedule_segment(&mut self, id: EndId, turn: u32, at: SimTime) {
+        if self.is_current_turn(id, turn) {
+            let sender = &mut self.connections[id].sender;
+            sender.last_arrival = sender.last_arrival.max(at);
+            let at = sender.last_arrival;
+            self.push_internal(at, InternalEvent::SegmentArrival { end: id, turn });
+        }
+    }
+
+    /// Whether a segment that left in this turn is still in flight.
+    pub(super) fn is_current_turn(&self, id: EndId, turn: u32) -> bool {
+        self.connections.contains(id) && self.connections[id].sender.arrival_turn == turn
+    }
+
+    /// Returns the segments in flight to the send queue, because the peer ignored the first one.
+    pub(super) fn take_back_segments(&mut self, id: EndId) {
+        let end = &mut self.connections[id];
+        let sender = &mut end.sender;
+        for segment in sender.segments.iter_mut().take(sender.in_flight) {
+            segment.attempts += 1;
+            if !end.is_stream {
+                sender.window_used -= segment.size;
+            }
+        }
+        sender.in_flight = 0;
+        sender.arrival_turn = sender.arrival_turn.wrapping_add(1);
+        sender.last_arrival = self.now;
+    }
+
+    /// Pauses transmission. The pause doubles with each earlier failure, and ends by `deadline`.
+    pub(super) fn back_off(&mut self, id: EndId, failures: u32, deadline: SimTime) {
+        let factor = 1_u32.checked_shl(failures).unwrap_or(u32::MAX);
+        let pause = self.network.timeouts.retransmit.saturating_mul(factor);
+        let at = self.now.saturating_add(pause.max(Duration::from_nanos(1))).min(deadline);
+        let sender = &mut self.connections[id].sender;
+        sender.is_backing_off = true;
+        sender.retransmit_turn = sender.retransmit_turn.wrapping_add(1);
+        let turn = sender.retransmit_turn;
+        self.push_internal(at, InternalEvent::Retransmit { end: id, turn });
+    }
+
+    /// Sends a window update once the node has read half a window. The update does not join the
+    /// send queue, because that queue may itself wait for the peer's window.
+    pub(super) fn report_reads(&mut self, id: EndId) {
+        let end = &self.connections[id];
+        let is_due = end.phase == Phase::Open && end.receiver.unreported >= CONNECTION_WINDOW / 2;
+        if !is_due || self.is_blocked(id) {
+            return;
+        }
+        let (from, to) = self.connections.link(id);
+        let delay_ns = if from == to { 0 } else { self.network.mean_latency_ns(from, to) };
+        let bytes = std::mem::take(&mut self.connections[id].receiver.unreported);
+        let update = InternalEvent::WindowUpdate { end: id.peer(), bytes };
+        self.push_internal(self.now.saturating_add_nanos(delay_ns), update);
+    }
+}

@@ -1,0 +1,117 @@
+//! The listeners and connections of one process. A handler changes them at once, so that its later
+//! calls see the result of its earlier ones.
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+use crate::network::{CONNECTION_WINDOW, ConnectionId};
+use crate::util::id::NodeId;
+
+/// The listeners and connections of one process.
+#[derive(Debug, Default)]
+pub(crate) struct ConnectionTable {
+    pub(super) listeners: BTreeMap<SocketAddrV4, Listener>,
+    pub(super) handles: BTreeMap<ConnectionId, Handle>,
+    /// The number of ids so far, in all incarnations.
+    pub(super) issued: u32,
+}
+
+#[derive(Debug)]
+pub(crate) struct Listener {
+    pub(crate) is_accepting: bool,
+    /// The directory of the embedded protocol that listens; empty for the top-level node.
+    pub(super) owner: String,
+}
+
+/// The process's view of one connection.
+#[derive(Debug)]
+pub(crate) struct Handle {
+    pub(crate) local: SocketAddrV4,
+    pub(crate) remote: SocketAddrV4,
+    /// Whether the socket layer has data for its program, or has not passed on the connection.
+    pub(crate) has_unread: bool,
+    pub(super) peer: NodeId,
+    /// Like [`Listener::owner`].
+    pub(super) owner: String,
+    /// The bytes that the node has sent, and that the peer has not reported as read.
+    pub(super) window_used: u64,
+    pub(super) is_shut_down: bool,
+}
+
+impl ConnectionTable {
+    /// The listener for connections to `address`.
+    pub(crate) fn listener(&self, address: SocketAddrV4) -> Option<&Listener> {
+        let wildcard = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, address.port());
+        self.listeners.get(&address).or_else(|| self.listeners.get(&wildcard))
+    }
+
+    pub(super) fn insert(
+        &mut self,
+        owner: String,
+        peer: NodeId,
+        local: SocketAddrV4,
+        remote: SocketAddrV4,
+    ) -> ConnectionId {
+        self.issued += 1;
+        let id = ConnectionId(self.issued);
+        let (has_unread, is_shut_down) = (false, false);
+        let handle =
+            Handle { local, remote, has_unread, peer, owner, window_used: 0, is_shut_down };
+        self.handles.insert(id, handle);
+        id
+    }
+
+    /// Adds an incoming connection. Returns `None` if the process does not listen on `local`.
+    pub(crate) fn accept(
+        &mut self,
+        peer: NodeId,
+        local: SocketAddrV4,
+        remote: SocketAddrV4,
+    ) -> Option<ConnectionId> {
+        let owner = self.listener(local)?.owner.clone();
+        Some(self.insert(owner, peer, local, remote))
+    }
+
+    pub(crate) fn handle_mut(&mut self, id: ConnectionId) -> Option<&mut Handle> {
+        self.handles.get_mut(&id)
+    }
+
+    /// Returns false if the connection was not in the table.
+    pub(crate) fn remove(&mut self, id: ConnectionId) -> bool {
+        self.handles.remove(&id).is_some()
+    }
+
+    pub(crate) fn room(&self, id: ConnectionId) -> u64 {
+        let writable = self.handles.get(&id).filter(|handle| !handle.is_shut_down);
+        writable.map_or(0, |handle| CONNECTION_WINDOW.saturating_sub(handle.window_used))
+    }
+
+    /// Counts `bytes` against the window.
+    pub(crate) fn charge(&mut self, id: ConnectionId, bytes: u64) {
+        if let Some(handle) = self.handles.get_mut(&id) {
+            handle.window_used += bytes;
+        }
+    }
+
+    /// Returns `bytes` to the window.
+    pub(crate) fn refund(&mut self, id: ConnectionId, bytes: u64) {
+        if let Some(handle) = self.handles.get_mut(&id) {
+            handle.window_used = handle.window_used.saturating_sub(bytes);
+        }
+    }
+
+    pub(crate) fn has_unread(&self, id: ConnectionId) -> bool {
+        self.handles.get(&id).is_some_and(|handle| handle.has_unread)
+    }
+
+    /// Whether the protocol with this directory owns the connection, or embeds its owner.
+    pub(crate) fn is_under(&self, id: ConnectionId, directory: &str) -> bool {
+        self.handles.get(&id).is_some_and(|handle| handle.owner.starts_with(directory))
+    }
+
+    /// Forgets all listeners and connections when the process ends.
+    pub(crate) fn clear(&mut self) {
+        self.listeners.clear();
+        self.handles.clear();
+    }
+}

@@ -1,0 +1,334 @@
+//! Non-blocking TCP and UDP sockets, for runtimes that host code which was not written for seedbed.
+//!
+//! [`Sockets`] turns the kernel's connections into byte streams, and owns the ports and names of
+//! one process. Its calls need no [`Context`], so a runtime can make them from a system call. Each
+//! step of the runtime's node has three parts:
+//!
+//! 1. Pass the event to [`Sockets::on_connection`] or [`Sockets::on_datagram`].
+//! 2. Wake the threads that wait for [`Sockets::take_changed`], and run the program.
+//! 3. Call [`Sockets::flush`].
+//!
+//! ```
+//! # use seedbed_sim::{sockets::*, *};
+//! # use serde::{Deserialize, Serialize};
+//! #[derive(Clone, Debug, Serialize, Deserialize, Message)]
+//! struct Bytes(Payload);
+//!
+//! /// Greets each client on port 7, and closes its connection.
+//! #[derive(Serialize)]
+//! struct Greeter {
+//!     #[serde(skip)]
+//!     sockets: Sockets,
+//!     #[serde(skip)]
+//!     listener: SocketId,
+//! }
+//!
+//! impl Node for Greeter {
+//!     type Service = ();
+//!     type Message = Bytes;
+//!     type Timer = Never;
+//!     type Params = ();
+//!     const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
+//!
+//!     fn boot(ctx: &mut Context<'_, Self>, _: &()) -> Self {
+//!         let mut sockets = Sockets::new(ctx);
+//!         let listener = sockets.open(SocketKind::Tcp);
+//!         sockets.bind(listener, "0.0.0.0:7".parse().unwrap()).unwrap();
+//!         sockets.listen(listener, 128).unwrap();
+//!         sockets.flush(ctx, |_, payload| Bytes(payload));
+//!         Greeter { sockets, listener }
+//!     }
+//!
+//!     fn on_connection(
+//!         &mut self,
+//!         ctx: &mut Context<'_, Self>,
+//!         connection: ConnectionId,
+//!         event: ConnectionEvent<Bytes>,
+//!     ) {
+//!         self.sockets.on_connection(ctx, connection, event.map(|message| message.0));
+//!         while let Ok(client) = self.sockets.accept(self.listener) {
+//!             assert_eq!(self.sockets.write(client, b"hello"), Ok(5));
+//!             self.sockets.close(client);
+//!         }
+//!         self.sockets.flush(ctx, |_, payload| Bytes(payload));
+//!     }
+//!
+//!     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, message: Bytes) {
+//!         self.sockets.on_datagram(message.0);
+//!     }
+//! }
+//!
+//! let mut harness = testing::NodeHarness::<Greeter>::new(NodeId::host(0), 2, (), 0);
+//! harness.boot();
+//! let (_, effects) = harness.accept(NodeId::host(1), 7).unwrap();
+//! assert_eq!(effects.len(), 2, "one message, and the close");
+//! ```
+
+mod events;
+mod ports;
+mod tcp;
+mod types;
+mod udp;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+use self::events::Action;
+use self::tcp::{Backlog, ByteStream};
+pub use self::types::{Payload, Readiness, SocketError, SocketId, SocketKind, SocketResult};
+use self::udp::Mailbox;
+pub use crate::network::address_of;
+use crate::network::{ConnectionId, TransportNeeds};
+use crate::node::Node;
+use crate::node::context::Context;
+use crate::util::id::NodeId;
+
+/// The address of a socket that is not bound.
+const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
+
+/// The sockets of one process. The calls follow those of Linux; see the [module](self).
+///
+/// A call panics if its socket has been closed.
+#[derive(Debug)]
+pub struct Sockets {
+    me: NodeId,
+    hosts: usize,
+    sockets: BTreeMap<SocketId, Socket>,
+    opened: u64,
+    /// The sockets that hold each port. An accepted socket shares its listener's port instead.
+    ports: BTreeMap<(SocketKind, u16), Vec<SocketId>>,
+    /// The sequence number of the next ephemeral port.
+    next_port: u32,
+    /// The connection of each stream. An entry lasts until the socket's close has been flushed.
+    connections: BTreeMap<SocketId, ConnectionId>,
+    /// The inverse of `connections`.
+    streams: BTreeMap<ConnectionId, SocketId>,
+    /// The calls since the last flush, in order.
+    actions: Vec<Action>,
+    /// The sockets whose buffers have changed since the last flush.
+    touched: BTreeSet<SocketId>,
+    /// The sockets that have had an event since the last [`Sockets::take_changed`].
+    changed: BTreeSet<SocketId>,
+}
+
+#[derive(Debug)]
+struct Socket {
+    local: SocketAddrV4,
+    has_keepalive: bool,
+    state: SocketState,
+}
+
+#[derive(Debug)]
+enum SocketState {
+    /// A TCP socket that neither listens nor connects.
+    Fresh,
+    Listening(Backlog),
+    Stream(ByteStream),
+    Udp(Mailbox),
+}
+
+impl Socket {
+    fn kind(&self) -> SocketKind {
+        match self.state {
+            SocketState::Udp(_) => SocketKind::Udp,
+            _ => SocketKind::Tcp,
+        }
+    }
+}
+
+impl Sockets {
+    /// The [`Node::TRANSPORT`] of a node that uses sockets.
+    pub const TRANSPORT: TransportNeeds =
+        TransportNeeds::CONNECTIONS.union(TransportNeeds::DATAGRAMS);
+
+    /// Creates the sockets of a process that boots.
+    pub fn new<N: Node>(ctx: &Context<'_, N>) -> Sockets {
+        /// A restarted process starts at another port, so that it gets no replies to the old one.
+        const PORTS_PER_INCARNATION: u32 = 1_009;
+        Sockets {
+            me: ctx.me(),
+            hosts: ctx.shared.roles.len(),
+            sockets: BTreeMap::new(),
+            opened: 0,
+            ports: BTreeMap::new(),
+            next_port: (ctx.incarnation() - 1).wrapping_mul(PORTS_PER_INCARNATION),
+            connections: BTreeMap::new(),
+            streams: BTreeMap::new(),
+            actions: Vec::new(),
+            touched: BTreeSet::new(),
+            changed: BTreeSet::new(),
+        }
+    }
+
+    /// Creates a socket.
+    pub fn open(&mut self, kind: SocketKind) -> SocketId {
+        let state = match kind {
+            SocketKind::Tcp => SocketState::Fresh,
+            SocketKind::Udp => SocketState::Udp(Mailbox::default()),
+        };
+        self.insert(Socket { local: UNBOUND, has_keepalive: false, state })
+    }
+
+    fn insert(&mut self, socket: Socket) -> SocketId {
+        self.opened += 1;
+        let id = SocketId(self.opened);
+        self.sockets.insert(id, socket);
+        id
+    }
+
+    fn socket(&self, id: SocketId) -> &Socket {
+        self.sockets.get(&id).expect("the socket is closed")
+    }
+
+    fn socket_mut(&mut self, id: SocketId) -> &mut Socket {
+        self.sockets.get_mut(&id).expect("the socket is closed")
+    }
+
+    /// Starts a TCP connection. The socket becomes writable when the attempt ends, and
+    /// [`Sockets::take_error`] then has its result. For UDP, the call sets the only peer.
+    pub fn connect(&mut self, id: SocketId, address: SocketAddrV4) -> SocketResult {
+        let peer = self.route(address)?;
+        match &mut self.socket_mut(id).state {
+            SocketState::Fresh | SocketState::Udp(_) => {}
+            SocketState::Listening(_) => return Err(SocketError::AlreadyConnected),
+            SocketState::Stream(stream) => return Err(stream.second_connect_error()),
+        }
+        let local = self.source_for(id, peer)?;
+        let socket = self.socket_mut(id);
+        socket.local = local;
+        if let SocketState::Udp(mailbox) = &mut socket.state {
+            mailbox.peer = Some(peer);
+            return Ok(());
+        }
+        socket.state = SocketState::Stream(ByteStream::connecting(peer));
+        let has_keepalive = socket.has_keepalive;
+        self.actions.push(Action::Connect { socket: id, local, peer });
+        if has_keepalive {
+            self.set_keepalive(id, true);
+        }
+        Ok(())
+    }
+
+    /// Reads from a stream, or reads one datagram. For a stream, 0 means its end.
+    pub fn read(&mut self, id: SocketId, buffer: &mut [u8]) -> SocketResult<usize> {
+        self.receive_from(id, buffer).map(|(count, _)| count)
+    }
+
+    /// Like [`Sockets::read`], and returns the sender. A datagram loses the bytes that do not fit.
+    pub fn receive_from(
+        &mut self,
+        id: SocketId,
+        buffer: &mut [u8],
+    ) -> SocketResult<(usize, SocketAddrV4)> {
+        let (count, from) = self.peek_from(id, buffer)?;
+        match &mut self.socket_mut(id).state {
+            SocketState::Stream(stream) => stream.consume(count),
+            SocketState::Udp(mailbox) => mailbox.consume(),
+            SocketState::Fresh | SocketState::Listening(_) => {}
+        }
+        self.touched.insert(id);
+        Ok((count, from))
+    }
+
+    /// Like [`Sockets::receive_from`], but leaves the data in the socket.
+    pub fn peek_from(
+        &mut self,
+        id: SocketId,
+        buffer: &mut [u8],
+    ) -> SocketResult<(usize, SocketAddrV4)> {
+        match &mut self.socket_mut(id).state {
+            SocketState::Stream(stream) => Ok((stream.peek(buffer)?, stream.peer)),
+            SocketState::Udp(mailbox) => mailbox.peek(buffer),
+            SocketState::Fresh | SocketState::Listening(_) => Err(SocketError::NotConnected),
+        }
+    }
+
+    /// Sends to the connected peer. A stream takes only the bytes that fit into its window.
+    pub fn write(&mut self, id: SocketId, bytes: &[u8]) -> SocketResult<usize> {
+        match &self.socket(id).state {
+            SocketState::Stream(_) => self.write_stream(id, bytes),
+            SocketState::Udp(mailbox) => {
+                let peer = mailbox.peer.ok_or(SocketError::DestinationRequired)?;
+                self.send_to(id, bytes, peer)
+            }
+            SocketState::Fresh | SocketState::Listening(_) => Err(SocketError::BrokenPipe),
+        }
+    }
+
+    /// Closes a socket. A stream with unread data resets its peer, and so does each connection in
+    /// the backlog of a listener.
+    pub fn close(&mut self, id: SocketId) {
+        let must_reset = match &self.socket(id).state {
+            SocketState::Stream(stream) => stream.resets_on_close(),
+            _ => false,
+        };
+        self.remove(id, if must_reset { Action::Abort(id) } else { Action::Close(id) });
+    }
+
+    /// Closes a socket and resets its peer, like `close` with a zero `SO_LINGER`.
+    pub fn abort(&mut self, id: SocketId) {
+        self.remove(id, Action::Abort(id));
+    }
+
+    fn remove(&mut self, id: SocketId, end_of_stream: Action) {
+        self.release_port(id);
+        self.changed.remove(&id);
+        let socket = self.sockets.remove(&id).expect("the socket is closed");
+        match socket.state {
+            SocketState::Stream(_) => self.actions.push(end_of_stream),
+            SocketState::Listening(backlog) => {
+                self.actions.push(Action::StopListening(socket.local));
+                for waiting in backlog.waiting {
+                    self.abort(waiting);
+                }
+            }
+            SocketState::Fresh | SocketState::Udp(_) => {}
+        }
+    }
+
+    /// Sets `SO_KEEPALIVE`. Accepted sockets inherit it from their listener.
+    pub fn set_keepalive(&mut self, id: SocketId, is_on: bool) {
+        self.socket_mut(id).has_keepalive = is_on;
+        self.actions.push(Action::SetKeepalive { socket: id, is_on });
+    }
+
+    /// Returns and clears the pending error (`SO_ERROR`).
+    pub fn take_error(&mut self, id: SocketId) -> Option<SocketError> {
+        match &mut self.socket_mut(id).state {
+            SocketState::Stream(stream) => stream.error.take(),
+            _ => None,
+        }
+    }
+
+    /// The socket's own address. Its port is 0 until the socket is bound.
+    pub fn local_address(&self, id: SocketId) -> SocketAddrV4 {
+        self.socket(id).local
+    }
+
+    /// The address of the connected peer.
+    pub fn peer_address(&self, id: SocketId) -> SocketResult<SocketAddrV4> {
+        let peer = match &self.socket(id).state {
+            SocketState::Stream(stream) => stream.is_connected().then_some(stream.peer),
+            SocketState::Udp(mailbox) => mailbox.peer,
+            SocketState::Fresh | SocketState::Listening(_) => None,
+        };
+        peer.ok_or(SocketError::NotConnected)
+    }
+
+    /// The calls that would not block now.
+    pub fn readiness(&self, id: SocketId) -> Readiness {
+        match &self.socket(id).state {
+            SocketState::Fresh => Readiness::WRITABLE | Readiness::HUNG_UP,
+            SocketState::Listening(backlog) if backlog.waiting.is_empty() => Readiness::empty(),
+            SocketState::Listening(_) => Readiness::READABLE,
+            SocketState::Stream(stream) => stream.readiness(),
+            SocketState::Udp(mailbox) => mailbox.readiness(),
+        }
+    }
+
+    /// The sockets that have had an event since the last call. An edge-triggered `epoll` reports
+    /// their readiness again.
+    pub fn take_changed(&mut self) -> BTreeSet<SocketId> {
+        std::mem::take(&mut self.changed)
+    }
+}
