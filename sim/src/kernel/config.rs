@@ -172,7 +172,8 @@ pub struct Limits {
     pub events: u64,
     /// The number of events at one instant. This catches a node that messages itself forever.
     pub events_per_instant: u64,
-    /// Estimated memory in bytes: hosts, nodes, disks, clients, pending events and the history.
+    /// Estimated memory in bytes: hosts, nodes, disks, clients, connections, pending events and the
+    /// history.
     pub memory: u64,
 }
 

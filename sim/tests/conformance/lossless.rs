@@ -2,7 +2,7 @@
 //! stream reports a disconnect.
 
 use proptest::prelude::*;
-use seedbed_sim::{Capacity, Distribution, Fault, NodeId, Probability, Shaping};
+use seedbed_sim::{Capacity, CrashModel, Distribution, Fault, NodeId, Probability, Shaping};
 
 use crate::talker::{Heard, N1, N2, World, ms};
 
@@ -14,6 +14,8 @@ enum Act {
     Lossy { millis: u64 },
     Throttle { millis: u64 },
     Crash { first: bool, millis: u64 },
+    Kill { first: bool, millis: u64 },
+    Stop { first: bool, millis: u64 },
     Pause { first: bool, millis: u64 },
 }
 
@@ -26,6 +28,8 @@ fn act() -> impl Strategy<Value = Act> {
         1 => some().prop_map(|millis| Act::Lossy { millis }),
         1 => some().prop_map(|millis| Act::Throttle { millis }),
         1 => (any::<bool>(), some()).prop_map(|(first, millis)| Act::Crash { first, millis }),
+        1 => (any::<bool>(), some()).prop_map(|(first, millis)| Act::Kill { first, millis }),
+        1 => (any::<bool>(), some()).prop_map(|(first, millis)| Act::Stop { first, millis }),
         1 => (any::<bool>(), some()).prop_map(|(first, millis)| Act::Pause { first, millis }),
     ]
 }
@@ -47,6 +51,10 @@ fn fault(act: Act) -> Option<(Fault, u64)> {
             (Fault::Throttle(vec![(N1, N2), (N2, N1)].into(), capacity), millis)
         }
         Act::Crash { first, millis } => (Fault::Crash(host(first), None), millis),
+        Act::Kill { first, millis } => {
+            (Fault::Crash(host(first), Some(CrashModel::Process)), millis)
+        }
+        Act::Stop { first, millis } => (Fault::Stop(host(first)), millis),
         Act::Pause { first, millis } => (Fault::Pause(host(first)), millis),
     })
 }
@@ -118,7 +126,11 @@ proptest! {
                     sent[sender] += count;
                 }
             } else if let Some((fault, millis)) = fault(act) {
-                if let Fault::Crash(host, _) = fault {
+                // A paused host would stop later, at a time that this test does not know.
+                if matches!(fault, Fault::Stop(host) if world.sim.is_paused(host)) {
+                    continue;
+                }
+                if let Fault::Crash(host, _) | Fault::Stop(host) = fault {
                     crashes[host.index()].push(now * 1_000_000);
                 }
                 if let Some(hold) = world.sim.inject(fault) {
@@ -139,6 +151,7 @@ proptest! {
             prop_assert_eq!(verdict, Ok(()), "{} received {:?}", host, mine);
         }
         world.assert_fates();
+        prop_assert!(world.sim.connection_count() <= 1);
         prop_assert_eq!(world.sim.messages().in_flight_at_end, 0);
     }
 }

@@ -16,7 +16,7 @@ fn messages_sent_before_a_stop_arrive() {
         assert!(!world.sim.is_up(N1));
         let expected = ["11ms n2 has 1", "11ms n2 has 2", "11ms n2 loses n1"];
         assert_eq!(world.log_lines(50), expected);
-        assert_eq!(world.sim.messages().lost, 1);
+        assert_eq!(world.sim.messages().host_down, 1);
         // n1 is down, so it refuses the new connection.
         world.say(60, (N2, N1), 8, 1, 10);
         assert_eq!(world.log_lines(1_000), ["62ms n2 loses n1"]);
@@ -100,9 +100,9 @@ fn messages_after_a_restart_arrive_after_those_of_the_old_stream() {
 }
 
 /// A stopped host's stream loses its pending messages if a cut reaches the `dead_link` timeout. It
-/// also loses them if the host restarts and then crashes.
+/// also loses them if the host restarts and then loses power.
 #[test]
-fn a_long_cut_or_a_crash_ends_a_lingering_stream() {
+fn a_long_cut_or_a_power_failure_ends_a_lingering_stream() {
     let cut = || Fault::Cut(vec![(N1, N2)].into());
     let mut world = World::of_streams(2, |_| {});
     world.inject(5, cut());
@@ -119,6 +119,6 @@ fn a_long_cut_or_a_crash_ends_a_lingering_stream() {
     world.release(20, stop);
     world.inject(30, Fault::Crash(N1, None));
     world.release(40, hold);
-    assert_eq!(world.log_lines(60_000), ["41ms n2 loses n1"]);
+    assert_eq!(world.log_lines(60_000), ["10010ms n2 loses n1"]);
     world.assert_fates();
 }

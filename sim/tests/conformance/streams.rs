@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use seedbed_sim::{
-    Capacity, Distribution, Fault, HoldId, LinkConfig, MessageAction, MessageRule, NodeId,
-    Probability, STREAM_BROKEN, Shaping, Transport,
+    Capacity, CrashModel, Distribution, Fault, HoldId, LinkConfig, MessageAction, MessageRule,
+    NodeId, Probability, STREAM_BROKEN, Shaping, Transport,
 };
 
 use crate::talker::{Heard, MILLISECOND, N1, N2, N3, Order, TalkerParams, World, at, ms};
@@ -255,9 +255,9 @@ fn clogs_and_pauses_do_not_break_a_stream() {
     assert_eq!(world.log_lines(100_000), expected, "a full inbox must not drop stream messages");
 }
 
-/// A crash breaks the stream at once. The disconnect reaches the peer after the mean latency.
+/// A process crash closes the stream at once. The disconnect follows the messages in flight.
 #[test]
-fn a_crash_is_reported_one_latency_later() {
+fn a_process_crash_is_reported_one_latency_later() {
     let mut world = World::of_streams(3, |config| {
         let slow = Distribution::Constant(30 * MILLISECOND);
         let link = LinkConfig { latency: slow, ..config.network.everywhere.clone() };
@@ -266,15 +266,15 @@ fn a_crash_is_reported_one_latency_later() {
     });
     world.say(0, LINK, 0, 1, 10).say(20, (N2, N1), 1, 1, 10).say(20, LINK, 2, 1, 10);
     assert_eq!(world.log_lines(35), ["30ms n2 has 0"]);
-    let hold = world.inject(40, Fault::Crash(N2, None));
+    let hold = world.inject(40, Fault::Crash(N2, Some(CrashModel::Process)));
     assert_eq!(reached(&world), Some(40));
     // n1 has not received the disconnect yet. n3 has no stream to n2, so it receives none.
     world.say(60, LINK, 3, 1, 10).release(65, hold);
     world.say(68, (N2, N1), 4, 1, 10).say(75, LINK, 5, 1, 10);
-    let expected = ["70ms n1 loses n2", "98ms n1 has 4", "105ms n2 has 5"];
+    let expected = ["50ms n1 has 1", "70ms n1 loses n2", "98ms n1 has 4", "105ms n2 has 5"];
     assert_eq!(world.log_lines(1_000), expected);
     let messages = world.sim.messages();
-    assert_eq!((messages.lost, messages.host_down, messages.delivered), (3, 0, 3));
+    assert_eq!((messages.lost, messages.host_down, messages.delivered), (1, 1, 4));
     world.assert_fates();
 }
 
@@ -285,7 +285,7 @@ fn a_cut_delays_the_disconnect_after_a_crash() {
         let mut world = World::of_streams(2, |_| {});
         world.say(0, LINK, 0, 1, 10);
         let cut = world.inject(10, Fault::Cut(both_ways().into()));
-        let crash = world.inject(20, Fault::Crash(N2, None));
+        let crash = world.inject(20, Fault::Crash(N2, Some(CrashModel::Process)));
         world.release(30, crash);
         world.release(cut_end, cut);
         world.log_lines(60_000)
@@ -294,15 +294,31 @@ fn a_cut_delays_the_disconnect_after_a_crash() {
     assert_eq!(told(11_000), ["1ms n2 has 0", "10010ms n1 loses n2"]);
 }
 
-/// Sending to a host that is down reports an error one round trip later.
+/// After a power failure, the peer needs a timeout or a message from the rebooted host.
+#[test]
+fn a_power_failure_is_not_reported_at_once() {
+    let told = |speaks: bool| {
+        let mut world = World::of_streams(2, |_| {});
+        world.say(0, LINK, 0, 1, 10);
+        assert_eq!(world.log_lines(10), ["1ms n2 has 0"]);
+        let crash = world.inject(20, Fault::Crash(N2, None));
+        world.release(30, crash);
+        world.say(500, (N2, N1), 1, u64::from(speaks), 10);
+        world.log_lines(60_000)
+    };
+    assert_eq!(told(false), ["10020ms n1 loses n2"]);
+    assert_eq!(told(true), ["501ms n1 loses n2", "501ms n1 has 1"]);
+}
+
+/// Sending to a host whose process is down reports an error one round trip later.
 #[test]
 fn a_host_that_is_down_refuses_connections() {
     let mut world = World::of_streams(2, |_| {});
-    world.inject(0, Fault::Crash(N2, None));
+    world.inject(0, Fault::Crash(N2, Some(CrashModel::Process)));
     world.say(10, LINK, 0, 2, 10);
     assert_eq!(world.log_lines(100), ["12ms n1 loses n2"]);
     let messages = world.sim.messages();
-    assert_eq!((messages.host_down, messages.lost), (1, 1));
+    assert_eq!((messages.host_down, messages.lost), (2, 0));
     assert_eq!(reached(&world), None, "a refused connection must not count as a break");
 }
 
@@ -367,12 +383,11 @@ fn a_stream_waits_for_queue_space() {
     let expected =
         (0..1_000).map(|value| ((value + 2) * MILLISECOND, N2, Heard::Word { from: N1, value }));
     assert_eq!(seen, expected.collect::<Vec<_>>());
-    // A break drops both the queued messages and those that wait for queue space.
+    // A power failure drops the messages that wait for queue space. The link's queue survives.
     world.say(10_000, LINK, 0, 100, 125);
     world.inject(10_002, Fault::Crash(N1, None));
-    let seen = world.log_lines(20_000);
-    assert_eq!(seen[seen.len() - 1], "10003ms n2 loses n1");
-    assert!(seen.len() <= 3, "{seen:?}");
+    let seen = world.log_lines(30_000);
+    assert_eq!(seen[5..], ["10007ms n2 has 5", "20002ms n2 loses n1"]);
     world.assert_fates();
 }
 

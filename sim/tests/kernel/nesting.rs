@@ -326,7 +326,7 @@ fn embedded_protocol_receives_disconnects() {
     sim.wake_at(at(30), 0);
     assert_eq!(sim.run(at(30)), Stop::Wake(0));
     log.borrow_mut().clear();
-    sim.inject(Fault::Crash(N2, None)).unwrap();
+    sim.inject(Fault::Crash(N2, Some(seedbed_sim::CrashModel::Process))).unwrap();
     sim.run(at(31));
     assert_eq!(*log.borrow(), ["n1 journal loses n2", "n1 got 5"]);
     sim.restart(N2);

@@ -205,6 +205,8 @@ impl Kernel {
                 self.record_departure(slot);
                 self.queue_message(id, slot);
             }
+            // A later output may have aborted the connection while this one waited.
+            ConnectionOutput::Connect if self.core.connections[id].phase != Phase::Idle => {}
             ConnectionOutput::Connect => {
                 self.record_call(id, 0, "opens a connection to");
                 self.core.connections[id].phase = Phase::Connecting;

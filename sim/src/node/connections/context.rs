@@ -14,7 +14,8 @@ impl<N: Node> Context<'_, N> {
     /// Opens a connection to a port of a host, which may be this host. The node may send at once;
     /// its messages wait for the handshake.
     ///
-    /// Panics if `to` is not a host of the run, or if [`Node::TRANSPORT`] lacks `CONNECTIONS`.
+    /// Panics if [`Node::TRANSPORT`] lacks `CONNECTIONS`, or if `to` is not a host of the run. If
+    /// `to` could have come from a corrupted message, the connection is refused instead.
     ///
     /// ```
     /// # use seedbed_sim::*;
@@ -78,7 +79,15 @@ impl<N: Node> Context<'_, N> {
     /// assert_eq!(sim.connection_count(), 0);
     /// ```
     pub fn connect(&mut self, to: NodeId, port: u16) -> ConnectionId {
-        self.assert_is_host(to);
+        if to.number() as usize >= self.shared.roles.len() {
+            assert!(
+                self.shared.may_have_invalid_ids,
+                "{} connects to {to}, which is not a host of this run",
+                self.me
+            );
+            // No listener has port 0.
+            return self.connect(self.me, 0);
+        }
         let local_port = ephemeral_port(self.machine.connections_mut().issued);
         let local = SocketAddrV4::new(address_of(self.me), local_port);
         self.connect_from(local, SocketAddrV4::new(address_of(to), port))
@@ -189,6 +198,7 @@ impl<N: Node> Context<'_, N> {
 
     pub(crate) fn listen_on(&mut self, address: SocketAddrV4) {
         assert_declared::<N>(TransportNeeds::CONNECTIONS, "CONNECTIONS");
+        assert_ne!(address.port(), 0, "the port must be greater than 0");
         let listener = Listener { is_accepting: true, owner: self.directory.to_owned() };
         let earlier = self.machine.connections_mut().listeners.insert(address, listener);
         assert!(earlier.is_none(), "{} already listens on port {}", self.me, address.port());
@@ -224,11 +234,6 @@ impl<N: Node> Context<'_, N> {
             self.machine.connections_mut().charge(*connection, message.size());
         }
         self.push_call(call);
-    }
-
-    fn assert_is_host(&self, to: NodeId) {
-        let is_host = (to.number() as usize) < self.shared.roles.len();
-        assert!(is_host, "{} connects to {to}, which is not a host of this run", self.me);
     }
 }
 

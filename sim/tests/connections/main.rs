@@ -1,0 +1,14 @@
+//! Connections and sockets. Each test shows one rule of `docs/semantics.md`, section "Connections".
+
+mod basics;
+mod crashes;
+mod declarations;
+mod faults;
+#[cfg(target_os = "linux")]
+mod loopback;
+mod machines;
+mod random;
+mod sockets;
+mod stale_read;
+mod syncs;
+mod world;
