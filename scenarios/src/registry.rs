@@ -206,6 +206,7 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
             }
         })),
         takes_inputs: words.takes_inputs,
+        transport: words.transport,
         service: has_clients(service).then(|| service.name().to_owned()),
         tolerance: Some(Callback(Arc::new(|params, hosts| {
             let valid = Some(params).filter(|given| invalid(given, &protocol.options()).is_empty());

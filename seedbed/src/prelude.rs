@@ -4,6 +4,7 @@
 //! |---|---|
 //! | the code of a host | [`Node`], [`Context`], [`Message`](trait@Message) |
 //! | state that survives a crash | [`journal`], [`Context::sync`], [`DiskHandle`] |
+//! | a node that needs streams, or opens connections | [`Node::TRANSPORT`], [`Context::connect`] |
 //! | its name and options | [`Protocol`], [`options!`] |
 //! | properties of every moment | [`invariant`], [`state_invariant`], [`View`], [`ensure`] |
 //! | a standard client API, with its workloads and checks | [`services`](crate::services) |
@@ -32,10 +33,10 @@ pub use serde::{Deserialize, Serialize};
 pub use serde_json::json;
 
 pub use crate::sim::{
-    Answer, ClientConfig, ClientView, Context, DiskError, DiskHandle, DiskResult, DiskView,
-    Embedded, EmbeddedOutput, Embeds, Invariant, InvariantError, InvariantResult, LocalTime,
-    Message, Milestone, Never, Next, Node, NodeId, Observation, OpId, Outcome, Probability, Retry,
-    Rng, Service, SimTime, Target, View, Watch, Workload, ensure, invariant, lift, state_invariant,
-    violation,
+    Answer, ClientConfig, ClientView, ConnectionEvent, ConnectionId, Context, DiskError,
+    DiskHandle, DiskResult, DiskView, Embedded, EmbeddedOutput, Embeds, Invariant, InvariantError,
+    InvariantResult, LocalTime, Message, Milestone, Never, Next, Node, NodeId, Observation, OpId,
+    Outcome, Probability, Retry, Rng, Service, SimTime, Target, TransportNeeds, View, Watch,
+    Workload, ensure, invariant, lift, state_invariant, violation,
 };
 pub use crate::{Registry, sweep};

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use seedbed_sim::{
     AnyWorkload, ClientConfig, ClientRecord, Config, Kernel, NodeId, Retry, Rng, Subject, Target,
-    Value,
+    TransportNeeds, Value,
 };
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -130,6 +130,8 @@ pub struct Vocabulary {
     pub receives: &'static [(&'static str, &'static [&'static str])],
     /// Whether the protocol reads a scenario's `inputs`.
     pub takes_inputs: bool,
+    /// The transports that the protocol depends on.
+    pub transport: TransportNeeds,
 }
 
 /// A published bug that can be planted, to test that a check finds it.

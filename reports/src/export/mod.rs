@@ -26,6 +26,7 @@ fn event_name<'a>(graph: &'a EventGraph, event: &Event) -> &'a str {
         Trigger::Durable => "sync completes",
         Trigger::DiskError => "disk error",
         Trigger::Disconnect => "disconnect",
+        Trigger::Connection => "connection",
         Trigger::Invoke => "invoke",
         Trigger::Continue => "continue",
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use seedbed_interface::Tolerance;
-use seedbed_sim::VecMap;
+use seedbed_sim::{TransportNeeds, VecMap};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -132,6 +132,8 @@ pub struct ProtocolEntry {
     pub schema: Value,
     /// Whether it reads a scenario's `inputs`.
     pub takes_inputs: bool,
+    /// The transports that it depends on.
+    pub transport: TransportNeeds,
     /// The service that it offers.
     pub service: Option<String>,
     /// The faults that it tolerates for a given number of hosts. If `None`, it tolerates all

@@ -142,13 +142,14 @@ link_struct! {
         pub port: Option<Bandwidth>,
         /// The total bandwidth between each zone and all other zones, per direction.
         pub uplink: Option<Bandwidth>,
-        /// The transport between hosts. Clients always use one connection per attempt.
+        /// The transport between hosts. Defaults to `datagram`, unless the protocol needs streams.
+        /// Clients always use one connection per attempt.
         pub transport: Option<Transport>,
-        /// The timeout after which a stream breaks. It applies while the link is cut or keeps
-        /// losing the same message. Defaults to 10s. Streams only.
+        /// The time after which a stream or connection fails if its peer does not answer. Defaults
+        /// to 10s.
         pub dead_link: Option<Nanos>,
-        /// The retransmission timeout, which doubles with each retry. Defaults to 200ms. Streams
-        /// only.
+        /// The retransmission timeout of streams and connections, which doubles with each retry.
+        /// Defaults to 200ms.
         pub retransmit: Option<Nanos>,
         /// Uses measured wide-area latencies. The scenario's zones must be regions of that data
         /// set.
@@ -182,7 +183,7 @@ pub enum Transport {
     /// Messages are independent. Each can be silently lost, reordered or duplicated.
     Datagram,
     /// One ordered stream per pair of hosts, with retransmission. A crash or long partition
-    /// breaks the stream: messages in flight are lost, and both ends are notified.
+    /// breaks the stream: messages in flight may be lost, and both ends are notified.
     Stream,
 }
 
@@ -190,7 +191,7 @@ pub enum Transport {
 pub const QUEUE_DEFAULT: Size = Size(64 * 1024);
 
 impl NetworkSettings {
-    /// Whether hosts talk over ordered streams.
+    /// Whether the scenario asks for streams. A protocol that needs streams gets them anyway.
     #[must_use]
     pub fn is_stream(&self) -> bool {
         self.transport == Some(Transport::Stream)

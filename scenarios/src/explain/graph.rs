@@ -65,6 +65,8 @@ pub enum Trigger {
     DiskError,
     /// A stream breaks.
     Disconnect,
+    /// A connection opens, has room again, ends or fails.
+    Connection,
     /// A client invokes an operation.
     Invoke,
     /// A slow step ends, or a client retries or times out.

@@ -208,6 +208,7 @@ impl EventGraph {
             Trigger::Durable => "completes a sync".to_owned(),
             Trigger::DiskError => format!("gets a disk error ({text})"),
             Trigger::Disconnect => format!("loses its connection to {text}"),
+            Trigger::Connection => text.to_string(),
             Trigger::Invoke => format!("invokes {text}"),
             Trigger::Continue if self.lanes[event.lane].is_client => "sends a request".to_owned(),
             Trigger::Continue => "finishes a slow step".to_owned(),

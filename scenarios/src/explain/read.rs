@@ -136,6 +136,7 @@ impl GraphBuilder {
             "durable" => Trigger::Durable,
             "sync-failed" | "disk-error" => Trigger::DiskError,
             "disconnected" => Trigger::Disconnect,
+            "connection" => Trigger::Connection,
             "handled" if line.peer == line.host => Trigger::Message,
             "handled" => return self.receive(lane, line),
             "invoke" => return self.invoke(lane, line),
@@ -173,6 +174,7 @@ impl GraphBuilder {
                 event.written += 1;
             }
             ("delivered", _) => event.notes.push(format!("reports {}", line.text)),
+            ("connection-call", _) => event.notes.push(line.text.clone()),
             ("status", _) => event.status.clone_from(&line.status),
             ("state", _) => event.changes.clone_from(&line.changed),
             ("ended", Some(index)) => {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use seedbed_sim::{
-    Capacity, LinkConfig, Links, NetworkConfig, NodeId, NodeSet, PortsConfig, StreamConfig,
+    Capacity, ConnectionTimeouts, LinkConfig, Links, NetworkConfig, NodeId, NodeSet, PortsConfig,
     Transport, VecMap, ZonesConfig,
 };
 
@@ -44,8 +44,10 @@ pub(super) fn build_network(scenario: &Scenario, topology: &Topology) -> Network
     zones.pairs = pairs.into_iter().map(|((from, to), class)| (from, to, class)).collect();
     let (checksum, addressee) = (general.checksum, general.addressee);
     let ports = ports(scenario, topology, names.len());
-    let transport = transport(general);
-    NetworkConfig { everywhere, zones, links, transport, checksum, addressee, ports }
+    // `Sim` switches to streams if the protocol needs them.
+    let transport = if general.is_stream() { Transport::Stream } else { Transport::Datagram };
+    let timeouts = timeouts(general);
+    NetworkConfig { everywhere, zones, links, transport, timeouts, checksum, addressee, ports }
 }
 
 /// The total bandwidth of each host and zone.
@@ -66,15 +68,12 @@ fn ports(scenario: &Scenario, topology: &Topology, zones: usize) -> PortsConfig 
     PortsConfig { hosts, zones: uplink.map_or_else(Vec::new, |rate| vec![Some(rate); zones]) }
 }
 
-fn transport(network: &NetworkSettings) -> Transport {
-    if !network.is_stream() {
-        return Transport::Datagram;
-    }
-    let usual = StreamConfig::default();
-    Transport::Stream(StreamConfig {
+fn timeouts(network: &NetworkSettings) -> ConnectionTimeouts {
+    let usual = ConnectionTimeouts::default();
+    ConnectionTimeouts {
         dead_link: network.dead_link.map_or(usual.dead_link, duration),
         retransmit: network.retransmit.map_or(usual.retransmit, duration),
-    })
+    }
 }
 
 /// Assigns hosts and clients to numbered zones.

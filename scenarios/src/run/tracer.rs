@@ -124,6 +124,7 @@ impl Recorder {
             E::Boot { .. }
                 | E::Handled { .. }
                 | E::Disconnected { .. }
+                | E::Connection { .. }
                 | E::TimerFired { .. }
                 | E::DiskError
         );
@@ -272,6 +273,7 @@ impl Recorder {
                 Some(node.failed_syncs.remove(0))
             }
             TraceEvent::Note | TraceEvent::Delivered => Some(step),
+            TraceEvent::ConnectionCall { .. } if !is_release => Some(step),
             _ => None,
         };
         line.cause = cause.filter(|cause| *cause != line.event);
@@ -410,6 +412,8 @@ fn describe<'a>(
             ("dropped", Some(kind), Some(from), Some(why.to_owned()))
         }
         TraceEvent::Disconnected { peer } => ("disconnected", None, Some(peer), None),
+        TraceEvent::Connection { peer } => ("connection", None, Some(peer), None),
+        TraceEvent::ConnectionCall { peer } => ("connection-call", None, Some(peer), None),
         TraceEvent::TimerSet { at, .. } => ("timer-set", None, None, Some(format!("for {at}"))),
         TraceEvent::TimerFired { .. } => ("timer-fired", None, None, None),
         TraceEvent::SyncStarted { .. } => ("sync", None, None, None),

@@ -149,7 +149,7 @@ fn a_stream_loses_nothing_and_a_crash_breaks_it() {
     assert_eq!((messages.lost, messages.sent), (0, messages.delivered + messages.in_flight_at_end));
     assert!(ticks(&lossy, "n1", "n2", 500..1000) < 50, "retransmissions must delay ticks");
     let crashed = streamed(json!({ "faults": [
-        { "crash": { "at": "500ms", "for": "500ms", "select": "n3" } } ] }));
+        { "crash": { "at": "500ms", "for": "500ms", "select": "n3", "lose": "nothing" } } ] }));
     let events = disconnects(&crashed);
     assert_eq!(events[0], (501, "n1".to_owned(), "n3".to_owned()));
     assert!(crashed.record.messages.host_down > 0);

@@ -31,6 +31,7 @@ mod stores;
 mod stories;
 mod tick;
 mod tracing;
+mod transport;
 mod vacuity;
 
 use std::path::Path;

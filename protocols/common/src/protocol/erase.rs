@@ -82,6 +82,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             kinds: P::Message::kinds().into_iter().map(String::from).collect(),
             receives: P::RECEIVES,
             takes_inputs: P::TAKES_INPUTS,
+            transport: P::TRANSPORT,
             ..Vocabulary::default()
         };
         for selector in P::selectors() {

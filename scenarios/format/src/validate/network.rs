@@ -1,10 +1,11 @@
 //! Validates network settings and latency distributions.
 
 use seedbed_interface::FaultClass;
+use seedbed_sim::TransportNeeds;
 
 use crate::latency::{Latency, Part, Shape};
 use crate::names::suggest;
-use crate::network::LinkFields;
+use crate::network::{LinkFields, Transport};
 use crate::path::Path;
 use crate::selector::Targets;
 use crate::units::{Nanos, Probability};
@@ -55,9 +56,17 @@ pub(super) fn check(at: &Cursor<'_>) {
 
 fn check_stream_settings(at: &Cursor<'_>) {
     let network = &at.scenario.network;
+    if network.transport == Some(Transport::Datagram)
+        && let Some(name) = at.vocabulary.protocol_that_needs(TransportNeeds::STREAMS)
+    {
+        let help = "remove `transport`, or write `\"transport\": \"stream\"`";
+        at.key("transport").error_with_help(format!("`{name}` needs streams"), help);
+    }
+    let ordered = TransportNeeds::STREAMS | TransportNeeds::CONNECTIONS;
+    let has_timeouts = network.is_stream() || at.vocabulary.protocol_that_needs(ordered).is_some();
     for (key, time) in [("dead_link", network.dead_link), ("retransmit", network.retransmit)] {
         let (Some(time), at) = (time, at.key(key)) else { continue };
-        if network.is_stream() {
+        if has_timeouts {
             at.error_if(time == Nanos::ZERO, "must be greater than 0");
         } else {
             let help = "write `\"transport\": \"stream\"`";
@@ -68,9 +77,21 @@ fn check_stream_settings(at: &Cursor<'_>) {
 
 /// Rejects a fault kind that has no effect on the stream transport.
 pub(crate) fn check_effect_on_streams(kind: &str, at: &Cursor<'_>) {
-    if kind == "duplicate" && at.scenario.network.is_stream() {
-        let help = "remove it, or write `\"transport\": \"datagram\"`";
-        at.error_with_help("streams never duplicate messages", help);
+    if kind != "duplicate" {
+        return;
+    }
+    for (name, protocol) in &at.vocabulary.protocols {
+        if protocol.transport.contains(TransportNeeds::DATAGRAMS) {
+            continue;
+        }
+        let help = if protocol.transport.contains(TransportNeeds::STREAMS) {
+            format!("remove it, because `{name}` needs streams")
+        } else if at.scenario.network.is_stream() {
+            "remove it, or write `\"transport\": \"datagram\"`".to_owned()
+        } else {
+            continue;
+        };
+        return at.error_with_help("streams never duplicate messages", help);
     }
 }
 

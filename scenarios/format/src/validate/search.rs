@@ -1,5 +1,6 @@
 //! Validates a search over schedules.
 
+use seedbed_sim::TransportNeeds;
 use serde_json::Value;
 
 use crate::script::with_random;
@@ -26,6 +27,11 @@ pub(super) fn check(root: &Cursor<'_>) {
     for (key, _, help) in conflicts.into_iter().filter(|(_, is_set, _)| *is_set) {
         root.key(key)
             .key_error(format!("this `{key}` cannot be combined with `search`"), Some(help));
+    }
+    let ordered = TransportNeeds::STREAMS | TransportNeeds::CONNECTIONS;
+    if let Some(name) = root.vocabulary.protocol_that_needs(ordered) {
+        let message = format!("a search reorders messages, but `{name}` needs them in order");
+        at.key_error(message, Some("remove `search`, and sweep with faults instead"));
     }
     if scenario.nodes.count() > HOSTS_MAX {
         let message = format!("a search supports at most {HOSTS_MAX} hosts");

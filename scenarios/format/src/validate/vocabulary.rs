@@ -1,6 +1,6 @@
 //! The names that a scenario's protocols define.
 
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
+use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, TransportNeeds};
 
 use crate::catalog::{Catalog, Entry, ProtocolEntry, ServiceEntry};
 use crate::names::suggest;
@@ -69,7 +69,11 @@ impl<'a> Vocabulary<'a> {
             kinds.extend([CLIENT_REQUEST, CLIENT_REPLY]);
         }
         let mut milestones = common(|entry| names(&entry.milestones));
-        milestones.extend(scenario.network.is_stream().then_some(seedbed_sim::STREAM_BROKEN));
+        let all_need_streams = is_complete
+            && protocols.iter().all(|(_, entry)| entry.transport.contains(TransportNeeds::STREAMS));
+        if scenario.network.is_stream() || all_need_streams {
+            milestones.push(seedbed_sim::STREAM_BROKEN);
+        }
         let mut reachable = Vec::new();
         for (_, entry) in &protocols {
             reachable.extend(names(&entry.milestones));
@@ -97,6 +101,12 @@ impl<'a> Vocabulary<'a> {
                 .try_fold(0_u64, |sum, count| Some(sum.saturating_add(count?))),
             protocols,
         }
+    }
+
+    /// The name of a protocol that has at least one of these needs.
+    pub(super) fn protocol_that_needs(&self, needs: TransportNeeds) -> Option<&str> {
+        let found = self.protocols.iter().find(|(_, entry)| entry.transport.intersects(needs));
+        found.map(|(name, _)| name.as_str())
     }
 
     /// Whether there is a host of this number.

@@ -46,9 +46,9 @@ enum Kind {
 }
 
 /// The fields of items, in the order in which `--about` shows them.
-const FIELDS: &str = "path kind of service roles selectors milestones message_kinds invariants \
-                      bugs protocol bug property source area details models fields example needs \
-                      evidence drawn params workloads";
+const FIELDS: &str = "path kind of service transport roles selectors milestones message_kinds \
+                      invariants bugs protocol bug property source area details models fields \
+                      example needs evidence drawn params workloads";
 
 impl ListArgs {
     pub fn execute(
@@ -152,10 +152,12 @@ fn protocols(laboratory: &Laboratory) -> Vec<Value> {
             let options = option_lines(&format!("{}.", kind.name), &kind.schema);
             [format!("{}: {}", kind.name, kind.about)].into_iter().chain(options)
         });
+        let transport = entry.transport.iter_names().map(|(need, _)| need.to_lowercase());
         json!({
             "name": name,
             "about": entry.about,
             "service": entry.service,
+            "transport": transport.collect::<Vec<String>>(),
             "roles": names(&entry.roles),
             "selectors": names(&entry.selectors),
             "milestones": names(&entry.milestones),
