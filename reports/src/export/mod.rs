@@ -27,6 +27,7 @@ fn event_name<'a>(graph: &'a EventGraph, event: &Event) -> &'a str {
         Trigger::Synced => "synced",
         Trigger::DiskError => "disk error",
         Trigger::Disconnect => "disconnect",
+        Trigger::Connection => "connection",
         Trigger::Invoke => "invoke",
         Trigger::Continue => "continue",
     }

@@ -71,7 +71,7 @@ impl Kernel {
         if was_up {
             self.take_down(id);
         }
-        self.reset_streams_of(id);
+        self.end_connections_of(id);
         if blank {
             self.blank_disk(id);
         }
@@ -96,8 +96,8 @@ impl Kernel {
         self.nodes.observe(Event::Crashed { host: id }, &mut self.core);
     }
 
-    /// Discards the node, its timers, its inbox and its outbox. The caller resets or closes its
-    /// streams.
+    /// Discards the node, its timers, its inbox and its outbox. The caller ends its
+    /// connections.
     pub(super) fn take_down(&mut self, id: NodeId) {
         self.core.up -= usize::from(!self.core.hosts[id.index()].is_spare);
         // A pause ends with the process and does not apply to the next incarnation.
@@ -126,8 +126,8 @@ impl Kernel {
         *host.cold() =
             ColdState { disk, disk_notices, fault_state, device_free_at, ..ColdState::default() };
         host.update_ready();
-        for (_, slot) in outbox {
-            self.drop_message(slot);
+        for (_, output) in outbox {
+            self.drop_output(output);
         }
         self.drop_effects(step.unwrap_or_default());
         for raw in inbox {
@@ -142,6 +142,7 @@ impl Kernel {
                 RawEffect::Send { message, .. } | RawEffect::Broadcast { message } => {
                     self.nodes.discard(message.payload);
                 }
+                RawEffect::Network(call) => self.drop_network_call(*call),
                 RawEffect::Reply { answer } => drop(self.core.client_messages.remove(answer)),
                 _ => {}
             }

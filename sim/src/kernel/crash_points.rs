@@ -254,6 +254,9 @@ fn disk_operations(list: &[RawEffect]) -> u64 {
 }
 
 fn is_output(effect: &RawEffect) -> bool {
+    if let RawEffect::Network(call) = effect {
+        return call.is_output();
+    }
     matches!(effect, RawEffect::Send { .. } | RawEffect::Broadcast { .. } | RawEffect::Reply { .. })
 }
 

@@ -7,7 +7,9 @@ use std::any::Any;
 
 use crate::kernel::Core;
 use crate::kernel::blocking::DiskNotice;
+use crate::network::ConnectionId;
 use crate::node::Answer;
+use crate::node::connections::ConnectionEvent;
 use crate::node::effects::{Inner, MessageInfo, RawEffect};
 use crate::util::id::{NodeId, OpId};
 use crate::util::value::Value;
@@ -25,6 +27,14 @@ pub(crate) trait Nodes {
     fn request(&mut self, host: NodeId, id: OpId, operation: &Value, core: &mut Core);
     fn disk_notice(&mut self, host: NodeId, notice: DiskNotice, core: &mut Core);
     fn disconnect(&mut self, host: NodeId, peer: NodeId, core: &mut Core);
+    /// A message in `event` is the slot of its payload.
+    fn connection(
+        &mut self,
+        host: NodeId,
+        id: ConnectionId,
+        event: ConnectionEvent<u32>,
+        core: &mut Core,
+    );
 
     /// Takes the effects of a handler that has panicked.
     fn take_effects(&mut self) -> Vec<RawEffect>;

@@ -386,7 +386,7 @@ impl<N: Node> Context<'_, N> {
     }
 
     /// Ends the process when the step ends, like `abort`. A supervisor restarts it after
-    /// `restart_after`. Unsynced writes stay in the page cache, and connections are reset.
+    /// `restart_after`. Unsynced writes stay in the page cache, and connections end.
     pub fn crash(&mut self) {
         self.effects().list.push(RawEffect::Crash);
     }

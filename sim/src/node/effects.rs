@@ -8,6 +8,7 @@ use crate::node::files::SyncToken;
 use crate::node::logs::LogLine;
 use crate::util::id::{HoldId, NodeId, OpId};
 
+use crate::node::connections::NetworkCall;
 use crate::node::payloads::Payloads;
 use crate::node::{Answer, Node, Ret};
 
@@ -23,6 +24,8 @@ pub(crate) enum RawEffect {
     Broadcast {
         message: MessageInfo,
     },
+    /// A call on a connection, or a datagram that ignores the transport.
+    Network(Box<NetworkCall<MessageInfo>>),
     /// During the step, `timer` indexes [`Effects::timers`]. Afterwards it indexes the host's
     /// timers.
     SetTimer {
@@ -160,7 +163,7 @@ impl<N: Node> Effects<N> {
     /// Stores a message. Its size and digest are computed after the step, because an enclosing node
     /// may still wrap the message.
     #[inline]
-    fn keep(&mut self, message: N::Message) -> MessageInfo {
+    pub(super) fn keep(&mut self, message: N::Message) -> MessageInfo {
         MessageInfo { payload: self.payloads.insert(message), kind: 0, size: 0, digest: 0 }
     }
 

@@ -7,7 +7,7 @@ use seedbed_sim::rng::{Purpose, Streams, hash_name, mix};
 use seedbed_sim::{
     Answer, Config, Context, Distribution, Embedded, EmbeddedOutput, Embeds, Fault, Item,
     LinkConfig, Message, Milestone, Node, NodeId, Observation, Op, OpId, Ret, Service, Sim, Stop,
-    StreamConfig, Transport, Watch, lift, violation,
+    Transport, Watch, lift, violation,
 };
 use serde::{Deserialize, Serialize};
 
@@ -319,14 +319,14 @@ fn embedded_busy_time_and_crash_apply_to_the_host() {
 /// The outer node forwards `on_disconnect`, and the embedded protocol can send from that handler.
 #[test]
 fn embedded_protocol_receives_disconnects() {
-    let streams = Transport::Stream(StreamConfig::default());
+    let streams = Transport::Stream;
     let (mut sim, log) = world_of::<Store<Journal>>(2, streams);
     declare(&mut sim, |store| &store.inner);
     submit(&mut sim, 5, 7);
     sim.wake_at(at(30), 0);
     assert_eq!(sim.run(at(30)), Stop::Wake(0));
     log.borrow_mut().clear();
-    sim.inject(Fault::Crash(N2, None)).unwrap();
+    sim.inject(Fault::Crash(N2, Some(seedbed_sim::CrashModel::Process))).unwrap();
     sim.run(at(31));
     assert_eq!(*log.borrow(), ["n1 journal loses n2", "n1 got 5"]);
     sim.restart(N2);

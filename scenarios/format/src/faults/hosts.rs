@@ -20,7 +20,7 @@ const AREA: Area = Area::Hosts;
 fault! {
     /// Crashes hosts. By default the power fails: memory and some unsynced writes are lost, and
     /// peers see only silence. With `"lose": "nothing"`, only the process dies: unsynced writes
-    /// stay in the page cache, and peers see their connections reset.
+    /// stay in the page cache, and peers see their connections end at once.
     pub struct Crash {
         /// The affected hosts.
         pub select: Targets,
