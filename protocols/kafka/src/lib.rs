@@ -16,8 +16,8 @@
 //! 6. A follower with a diverging log truncates it to the end of the last common leader epoch
 //!    (KIP-101, KIP-279).
 //!
-//! Brokers do not sync by default, and every simulated crash is a power failure. A broker that has
-//! crashed therefore leaves the ISR. If the ISR is empty, the controller elects an *eligible leader
+//! Brokers do not sync by default, and cannot tell a process crash from a power failure. A crashed
+//! broker therefore leaves the ISR. If the ISR is empty, the controller elects an *eligible leader
 //! replica*: one that has left the ISR, but has missed no commit and has not crashed (KIP-966). If
 //! there is none, it waits for all replicas and elects the longest log, which may lack acknowledged
 //! writes. If that log lacks the end of a transaction, the transaction hangs and blocks the

@@ -224,7 +224,7 @@ impl Node for Raft {
     /// page cache.
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
         planted!(self, SyncErrorRetried => return);
-        self.note(ctx, || format!("crashes after a failed sync ({error})"));
+        self.note(ctx, || format!("reboots after a failed sync ({error})"));
         ctx.reboot();
     }
 

@@ -9,6 +9,7 @@ mod disks;
 mod drawn;
 mod ends;
 mod faults;
+mod files;
 mod gallery;
 mod gossip;
 mod hosts;

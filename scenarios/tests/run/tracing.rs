@@ -350,8 +350,9 @@ fn the_document_names_every_line_type_and_field() {
         .find(|section| section.starts_with("Line types"))
         .expect("a section");
     let failed = traced(json!({ "params": { "calm": 5 } }));
+    let others = [failed, super::files::traced_storm(), super::transport::traced_greetings()];
     let mut seen = BTreeMap::new();
-    for line in RAFT_RUNS.iter().chain([&failed]).flat_map(lines) {
+    for line in RAFT_RUNS.iter().chain(&others).flat_map(lines) {
         let listed = *seen.entry(&line.what).or_insert_with(|| row(types, &line.what));
         let json = json!(line);
         for field in json.as_object().expect("an object").keys() {

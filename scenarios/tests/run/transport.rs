@@ -68,6 +68,12 @@ fn run(fields: &Value) -> Result<RunOutput, String> {
     Ok(plan.run(7, &RunOptions { trace: TraceLevel::Full, ..RunOptions::default() }))
 }
 
+/// A run with the line types of connections and streams.
+pub(super) fn traced_greetings() -> RunOutput {
+    let kill = json!({ "crash": { "at": "1s", "select": "n2", "lose": "nothing" } });
+    run(&json!({ "faults": [kill] })).expect("a valid scenario")
+}
+
 #[test]
 fn a_scenario_without_a_transport_gets_streams_and_can_set_their_timeouts() {
     let output = run(&json!({

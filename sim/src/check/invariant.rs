@@ -289,7 +289,8 @@ pub enum Observation<'a, N: Node> {
         /// The node's state after the boot.
         node: &'a N,
     },
-    /// A host has crashed. The crash model has already been applied to its disk.
+    /// A host has crashed or stopped. The crash model has already been applied to its disk. This
+    /// occurs a second time if the power fails while the process is down.
     Crashed {
         /// The host.
         host: NodeId,

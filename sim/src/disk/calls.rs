@@ -281,6 +281,11 @@ impl Contents {
         self.allocate(file, &self.path_for_faults(file), len)
     }
 
+    /// Whether `directory` is the one at `prefix`, or lies below it.
+    pub(crate) fn is_under(&self, directory: InodeId, prefix: &str) -> bool {
+        self.cache.names.path_of(directory).is_some_and(|path| path.starts_with(prefix))
+    }
+
     /// The current path of an open file. It is empty if the file has no name, or if no fault needs
     /// it: the search takes time.
     fn path_for_faults(&self, file: InodeId) -> String {

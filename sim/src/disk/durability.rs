@@ -1,6 +1,6 @@
 //! Syncs and crashes, which move operations from the journal to the durable tree.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::contents::Contents;
 use super::crash::{self, CrashLoss, CrashModel};
@@ -40,21 +40,32 @@ impl Contents {
             self.journal.in_flight.back_mut().expect("the sync is in flight").caller = caller;
             self.decide_all();
         }
-        let failed_path = |sync: &SyncInFlight| {
-            let failed = sync.failed.as_ref()?;
-            if request == SyncRequest::Starts(sync.id) {
-                return failed.values().next().cloned();
-            }
-            // Linux reports a failure once. A caller that already has the error gets `Ok` from a
-            // retry, although the data is lost (Rebello et al., ATC 2020, section 3).
-            if sync.caller == SyncCaller::Blocks {
-                return None;
-            }
-            inode.map_or(failed.values().next(), |inode| failed.get(&inode)).cloned()
+        // A sync of everything also fails with an earlier one, unless a call has returned that error.
+        let counts = |sync: &&SyncInFlight| {
+            request == SyncRequest::Starts(sync.id)
+                || (inode.is_none() && sync.caller != SyncCaller::Blocks)
         };
-        let path = self.journal.in_flight.iter().find_map(failed_path);
-        let error = self.unseen_error.take().or(path.map(|path| sync_error(&path)));
+        let syncs = self.journal.in_flight.iter().filter(counts);
+        let path = syncs.filter_map(|sync| sync.failed.as_ref()?.values().next()).next();
+        let unseen = self.unseen_error.take_if(|_| inode.is_none());
+        let error = unseen.or(path.map(|path| sync_error(path)));
         (request, error.map_or(Ok(()), Err))
+    }
+
+    /// The number of failed syncs of a file that a new handle need not report.
+    pub(crate) fn reported_sync_failures(&self, file: InodeId) -> u32 {
+        let failures = self.sync_failures.get(&file).copied().unwrap_or_default();
+        if failures.is_reported { failures.count } else { failures.count.saturating_sub(1) }
+    }
+
+    /// Returns the number of failed syncs of a file, which a handle is about to report.
+    ///
+    /// Linux reports a failure once to each open handle. A retry then succeeds, although the data is
+    /// lost (Rebello et al., ATC 2020, section 3).
+    pub(crate) fn report_sync_failures(&mut self, file: InodeId) -> u32 {
+        let Some(failures) = self.sync_failures.get_mut(&file) else { return 0 };
+        failures.is_reported = true;
+        failures.count
     }
 
     fn decide_all(&mut self) {
@@ -80,6 +91,15 @@ impl Contents {
             failed.retain(|_, path| failing.contains(&&**path));
             if !failed.is_empty() {
                 self.journal.postpone_names(&sync);
+                // Only data changes are left in the sync.
+                let mut damaged: BTreeSet<InodeId> =
+                    self.journal.covered(&sync).map(|operation| operation.file).collect();
+                damaged.retain(|file| failed.contains_key(file));
+                for file in damaged {
+                    let failures = self.sync_failures.entry(file).or_default();
+                    failures.count += 1;
+                    failures.is_reported = false;
+                }
             }
         }
         self.journal.in_flight[place].failed = Some(failed);
@@ -255,6 +275,7 @@ impl Contents {
     ) -> CrashLoss {
         self.open.clear();
         self.has_inherited_writes = false;
+        self.sync_failures.clear();
         self.unseen_error = None;
         let Self { cache, durable, journal, fingerprint, store, fault_state, kind, .. } = self;
         fingerprint.entry(OperationTag::Crash);

@@ -47,11 +47,14 @@ impl Kernel {
         if let Some(gate) = effects.iter().filter_map(RawEffect::gate).max() {
             rest.insert(1, RawEffect::Sync(SyncRequest::Joins(gate)));
         }
+        // `ctx.crash()` takes effect when the whole step has ended.
+        let crashes = effects.extract_if(.., |effect| matches!(effect, RawEffect::Crash));
+        rest.splice(1..1, crashes);
         let host = &mut self.core.hosts[id.index()];
         host.cold().step = Some(rest);
         host.update_ready();
         self.apply(id);
-        // One of the effects may have crashed the host.
+        // A fault may have crashed the host after one of its messages.
         if self.is_up(id) {
             self.start_device(id, request);
             self.core.hosts[id.index()].cold().blocked_on = request.sync();
@@ -68,7 +71,10 @@ impl Kernel {
         cold.blocked_on = None;
         let step = cold.step.as_mut().expect("a blocked step waits");
         step[0] = RawEffect::Nothing;
-        if !step.iter().any(RawEffect::is_block) {
+        // A step that a crash cuts short may have had further syncs.
+        let stops_step =
+            |effect: &RawEffect| matches!(effect, RawEffect::Block { .. } | RawEffect::Cut { .. });
+        if !step.iter().any(stops_step) {
             self.nodes.observe(Event::Unblocked { host: id }, &mut self.core);
         }
         self.on_step_end(id);

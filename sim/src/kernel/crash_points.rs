@@ -90,7 +90,7 @@ impl Kernel {
 
     /// Whether every step must take the slow path, even without disk access or busy time.
     pub(super) fn watches_steps(&self) -> bool {
-        self.has_slow_hosts || self.holds.watching_steps > 0
+        self.has_slow_hosts || self.holds.watching_steps > 0 || self.core.network.has_streams()
     }
 
     /// Tells the kernel whether active faults need to see steps, disk operations or sends.
@@ -179,13 +179,18 @@ impl Kernel {
         self.triggered = self.armed(from, is_wanted).map(|armed| (from, armed.hold));
     }
 
-    /// Applies the effects of a step, and stops early if a send triggers a crash.
-    pub(super) fn apply_until_sent(&mut self, id: NodeId) {
+    /// Applies the effects of a step with one send for each receiver. A message stays behind the
+    /// earlier ones of its stream, and the step stops early if a send triggers a crash.
+    pub(super) fn apply_each_send(&mut self, id: NodeId) {
         let list = std::mem::take(&mut self.core.effects);
         let mut list = self.expand_broadcasts(id, list).into_iter();
         let (mut gate, mut end) = (None, StepEnd::Completes);
         while let Some(effect) = list.next() {
-            self.apply_one(id, effect, &mut gate, &mut end);
+            if let RawEffect::Send { to, message } = effect {
+                self.send(id, to, message, gate.max(self.stream_gate(id, to)));
+            } else {
+                self.apply_one(id, effect, &mut gate, &mut end);
+            }
             if self.triggered.is_some() {
                 let rest: Vec<_> = list.collect();
                 let operation = marks(&rest).next();

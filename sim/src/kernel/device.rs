@@ -136,8 +136,7 @@ impl Kernel {
         if has_succeeded || applied {
             self.nodes.observe(Event::Durable { host: id }, &mut self.core);
         }
-        // Even after a failure, an output may leave: it may need only an earlier file or directory
-        // sync, and have been queued behind the dropped outputs.
+        // After a failure, outputs that wait only for an earlier sync may still leave.
         let is_paused = self.core.hosts[id.index()].is_paused();
         if !is_paused {
             self.open_gates(id);

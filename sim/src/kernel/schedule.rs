@@ -44,7 +44,7 @@ pub enum InputEvent {
     Timer(u64),
     /// The operation with this number from [`Kernel::ask`] arrives.
     Request(u64),
-    /// The host crashes, loses its unsynced writes, and boots again.
+    /// The host loses power and its unsynced writes, and boots again.
     Restart,
 }
 
@@ -269,7 +269,7 @@ impl Kernel {
     /// Copies the hosts and the messages in flight from another scheduled run of the same
     /// configuration. Invariants, clients and random streams are not copied. Returns false if the
     /// protocol does not implement [`Node::try_clone`](crate::Node::try_clone), if it uses a
-    /// [`FileSystem`](crate::FileSystem), or if this run has stopped.
+    /// [`FileSystem`](crate::FileSystem) or `start_sync`, or if this run has stopped.
     pub fn copy_from(&mut self, other: &Kernel) -> bool {
         // The copy of a node would share its owned handles with the original.
         let has_handles = other.core.hosts.iter().any(|host| host.machine.has_mount());

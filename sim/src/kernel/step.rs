@@ -262,8 +262,8 @@ impl Kernel {
     /// Applies the effects of a step in program order.
     #[inline(never)]
     pub(super) fn apply(&mut self, id: NodeId) {
-        if self.always_slow && self.awaits_send(id) {
-            return self.apply_until_sent(id);
+        if self.always_slow && (self.core.network.has_streams() || self.awaits_send(id)) {
+            return self.apply_each_send(id);
         }
         let mut list = std::mem::take(&mut self.core.effects);
         let mut gate = None;
@@ -331,7 +331,7 @@ impl Kernel {
                     *end = StepEnd::Stops;
                 }
             }
-            RawEffect::DiskAt(_) | RawEffect::Nothing => {}
+            RawEffect::DiskAt(_) | RawEffect::Bookmark(_) | RawEffect::Nothing => {}
             RawEffect::Cut { hold, operation } => *end = StepEnd::Interrupted { hold, operation },
         }
     }

@@ -155,6 +155,7 @@ impl<N: Node> TypedNodes<N> {
                 | RawEffect::Crash
                 | RawEffect::ReadyToStop
                 | RawEffect::DiskAt(_)
+                | RawEffect::Bookmark(_)
                 | RawEffect::Cut { .. }
                 | RawEffect::Nothing => {}
             }

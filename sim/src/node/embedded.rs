@@ -9,11 +9,12 @@ use std::ops::Deref;
 
 use serde::{Serialize, Serializer};
 
-use crate::disk::DiskError;
+use crate::disk::{DiskError, DiskResult};
 use crate::network::ConnectionId;
 use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
 use crate::node::effects::{Effects, Inner, RawEffect};
+use crate::node::files::SyncToken;
 use crate::node::{Answer, Item, Message, Node, Ret};
 use crate::util::id::OpId;
 use crate::util::rng::hash_name;
@@ -198,6 +199,22 @@ impl<S: Node> Embedded<S> {
         Some(upward)
     }
 
+    /// Forwards the end of a sync to the embedded protocol and returns that protocol's outputs.
+    /// Returns `None` if the protocol did not start the sync.
+    pub fn synced<N: Embeds<S>>(
+        &mut self,
+        ctx: &mut Context<'_, N>,
+        token: SyncToken,
+        result: &DiskResult,
+    ) -> Option<Vec<EmbeddedOutput<S>>> {
+        let directory = &self.namespace.directory;
+        if !ctx.machine.with_disk(|disk| disk.contents_mut().is_under(token.root, directory)) {
+            return None;
+        }
+        let ((), upward) = self.run(ctx, |node, ctx| node.on_synced(ctx, token, result.clone()));
+        Some(upward)
+    }
+
     /// Forwards a sync error to the embedded protocol and returns that protocol's outputs. The
     /// forwarded path is relative to the protocol's directory. Returns `None` for a file outside
     /// it.
@@ -300,6 +317,7 @@ fn translate<S: Node, N: Embeds<S>>(
             | RawEffect::Crash
             | RawEffect::ReadyToStop
             | RawEffect::DiskAt(_)
+            | RawEffect::Bookmark(_)
             | RawEffect::Cut { .. }
             | RawEffect::Nothing => {}
         }

@@ -364,6 +364,7 @@ impl<N: Node> NodeHarness<N> {
             // The harness has no lifted invariants and no mid-step crashes.
             RawEffect::Inner(_)
             | RawEffect::DiskAt(_)
+            | RawEffect::Bookmark(_)
             | RawEffect::Cut { .. }
             | RawEffect::Nothing => {
                 return None;

@@ -54,6 +54,19 @@ fn only_a_machine_with_power_delivers_the_queue_of_a_dead_process() {
 }
 
 #[test]
+fn a_power_failure_after_a_process_crash_silences_the_machine() {
+    let mut world = World::new();
+    let ends = world.connect(0);
+    let clog = world.inject(10, Fault::Clog(vec![(N2, N1)].into()));
+    world.send(10, N2, ends.server, 1);
+    world.inject(10, kill(N2));
+    world.inject(15, power_failure(N2));
+    world.release(20, clog);
+    world.at(30, N1, |ctx| ctx.connect(N2, PORT));
+    assert_eq!(world.log(60_000), ["10030ms n1 TimedOut"]);
+}
+
+#[test]
 fn a_sender_retransmits_to_a_machine_without_power() {
     let send = |reboot_ms| {
         let mut world = World::new();
@@ -117,6 +130,17 @@ fn a_stream_to_a_machine_without_power_delivers_after_the_reboot() {
     world.at(10, N1, |ctx| ctx.send(N2, word(1)));
     world.release(500, hold);
     assert_eq!(world.log(60_000), ["613ms n2 receives 1"]);
+}
+
+#[test]
+fn a_stream_retransmits_as_soon_as_it_hears_from_the_rebooted_machine() {
+    let mut world = World::tuned(|config| config.network.transport = Transport::Stream);
+    let hold = world.inject(5, power_failure(N2));
+    world.at(10, N1, |ctx| ctx.send(N2, word(1)));
+    // The next retransmission would come after the timeout.
+    world.release(6_500, hold);
+    world.at(6_600, N2, |ctx| ctx.send(N1, word(2)));
+    assert_eq!(world.log(60_000), ["6601ms n1 receives 2", "6602ms n2 receives 1"]);
 }
 
 #[test]

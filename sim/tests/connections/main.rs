@@ -7,6 +7,7 @@ mod faults;
 #[cfg(target_os = "linux")]
 mod loopback;
 mod machines;
+mod programs;
 mod random;
 mod sockets;
 mod stale_read;

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use seedbed_sim::{
     Context, CrashModel, DiskFault, FailureMode, Fault, Invariant, InvariantResult, Observation,
-    Rate, TraceEntry, TraceEvent, Tracer, View, Watch,
+    Rate, TraceEntry, TraceEvent, Tracer, Transport, View, Watch,
 };
 
 use crate::world::{N1, N2, PORT, Peer, World, word};
@@ -29,6 +29,40 @@ fn later_outputs_stay_behind_one_that_waits_for_a_sync() {
         ctx.send_on(other.client, word(3));
     });
     let expected = ["13ms n2 reads 3", "21ms n2 reads 1", "21ms n2 reads 2", "21ms n2 end"];
+    assert_eq!(world.log(100), expected);
+}
+
+#[test]
+fn a_stream_keeps_program_order_across_a_sync() {
+    let mut world = World::tuned(|config| config.network.transport = Transport::Stream);
+    world.at(10, N1, |ctx| {
+        write_and_sync(ctx);
+        ctx.send(N2, word(1));
+    });
+    world.at(12, N1, |ctx| {
+        ctx.broadcast(word(2));
+        ctx.send_datagram(N2, word(3));
+    });
+    assert_eq!(world.log(100), ["13ms n2 receives 3", "21ms n2 receives 1", "21ms n2 receives 2"]);
+}
+
+#[test]
+fn a_failed_sync_breaks_a_stream_instead_of_leaving_a_gap() {
+    let mut world = World::tuned(|config| config.network.transport = Transport::Stream);
+    world.inject(5, Fault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0)));
+    world.at(10, N1, |ctx| {
+        ctx.send(N2, word(1));
+        write_and_sync(ctx);
+        ctx.send(N2, word(2));
+    });
+    world.at(15, N1, |ctx| ctx.send(N2, word(3)));
+    world.at(30, N1, |ctx| ctx.send(N2, word(4)));
+    let expected = [
+        "11ms n2 receives 1",
+        "20ms n1 disconnected",
+        "21ms n2 disconnected",
+        "31ms n2 receives 4",
+    ];
     assert_eq!(world.log(100), expected);
 }
 

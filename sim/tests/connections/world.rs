@@ -122,6 +122,10 @@ impl Node for Peer {
         self.log(ctx, &text);
     }
 
+    fn on_disconnect(&mut self, ctx: &mut Context<'_, Self>, _: NodeId) {
+        self.log(ctx, "disconnected");
+    }
+
     fn on_disk_error(&mut self, _: &mut Context<'_, Self>, _: DiskError) {}
 }
 

@@ -195,6 +195,24 @@ fn a_failed_sync_is_reported_once_and_its_data_stays_readable_until_the_power_fa
 }
 
 #[test]
+fn each_handle_of_a_file_reports_a_failed_sync_once() {
+    let mut host = with_fault(FailureMode::FailedSyncs(Rate::next(2)), "");
+    step(&mut host, |files| {
+        let open = |path| files.open(path, READ_WRITE).unwrap();
+        let (writer, reader, healthy) = (open("file"), open("file"), open("other"));
+        writer.write_all_at(b"new", 0).unwrap();
+        assert!(writer.sync().is_err());
+        assert!(open("file").sync().is_ok(), "the error was reported before this handle existed");
+        assert!(reader.sync().is_err() && reader.sync().is_ok());
+
+        writer.write_all_at(b"newer", 0).unwrap();
+        assert!(files.sync_all().is_err());
+        assert!(open("file").sync().is_err(), "no handle of the file has reported the error yet");
+        assert!(writer.sync().is_err() && healthy.sync().is_ok());
+    });
+}
+
+#[test]
 fn a_retry_in_the_same_step_stores_rewritten_data_and_pending_names() {
     let mut host = with_fault(FailureMode::FailedSyncs(Rate::next(1)), "");
     step(&mut host, |files| {

@@ -102,6 +102,31 @@ fn invariants_see_a_blocked_step_only_after_its_last_sync() {
 }
 
 #[test]
+fn invariants_never_see_a_step_that_a_crash_cuts_between_its_syncs() {
+    for salt in 0..40 {
+        let mut world = two_syncs();
+        let point = CrashPoint { at: CrashTiming::Disk, model: None, blank: false, salt };
+        world.sim.set_invariants(vec![spy("synced", Watch::HANDLED, |_, view| {
+            let has_synced_only_a = view.now() == at(20);
+            seedbed_sim::ensure(!has_synced_only_a, || "the step is shown too early".to_owned())
+        })]);
+        world.stop_at(1).inject(Fault::CrashAt(N1, point));
+        world.order_at(10, N1, 0).until(100);
+    }
+}
+
+#[test]
+fn an_exit_before_a_blocking_sync_waits_for_the_end_of_the_step() {
+    let mut world = World::obeying(2, |ctx, _, _| {
+        ctx.crash();
+        write(ctx, "a").sync().unwrap();
+        ctx.send(N2, word(1));
+    });
+    assert_eq!(world.order_at(10, N1, 0).seen(100), ["21ms n2 has 1 of n1"]);
+    assert!(!world.sim.is_up(N1));
+}
+
+#[test]
 fn a_stuck_disk_and_a_pause_each_keep_the_step_waiting() {
     let stuck = Fault::Disk(N1, DiskFault::new(FailureMode::Stuck, 0));
     for fault in [stuck, Fault::Pause(N1)] {

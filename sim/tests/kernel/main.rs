@@ -7,6 +7,7 @@ mod clocks;
 mod crash;
 mod desk;
 mod digests;
+mod embedded_files;
 mod faults;
 mod gate;
 mod invariants;

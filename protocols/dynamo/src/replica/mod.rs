@@ -97,7 +97,7 @@ fn send<S: RingStore>(ctx: &mut Context<'_, S>, to: NodeId, message: RingMessage
     ctx.send(to, S::wrap(message));
 }
 
-/// A host crashes at any disk error, because only a restart reveals the contents of the disk.
+/// A host crashes at any disk error, because its memory and its files may now differ.
 pub(crate) fn crash_on_error<N: Node>(ctx: &mut Context<'_, N>, result: DiskResult) {
     if result.is_err() {
         ctx.crash();

@@ -76,7 +76,7 @@ impl Kafka {
         }
         let heartbeat = BrokerHeartbeat {
             broker_epoch,
-            // Every crash is a power failure here. It is clean only if all writes were synced.
+            // Any crash may have been a power failure. It is clean only if all writes were synced.
             is_clean: self.was_shutdown_clean || params.always_syncs(),
             wants_shutdown,
             metadata_offset: self.metadata.offset,

@@ -70,6 +70,9 @@ impl Node for Tiny {
             std::thread::sleep(Duration::from_secs(3600));
         }
         let number = if self.count == 5 && says_99 { 99 } else { self.count };
+        if number == 99 {
+            log::warn!(target: "tiny", "picks <{number}>");
+        }
         ctx.broadcast(Number(number));
         if self.count < 5 {
             ctx.set_timer(Next, Duration::from_millis(10));

@@ -23,6 +23,7 @@ impl Kernel {
             sender.in_flight -= 1;
             sender.ignored = 0;
             self.receive(to, content);
+            self.resume_if_ignored(to);
         }
         self.core.update_timeouts(from);
         if self.core.is_readable(to) {
@@ -62,6 +63,16 @@ impl Kernel {
         end.sender.ignored += 1;
         // `update_timeouts` sets the deadline.
         self.core.back_off(from, failures, SimTime::MAX);
+    }
+
+    /// Retransmits at once if the peer's machine has ignored this end, and has now sent a segment.
+    fn resume_if_ignored(&mut self, id: EndId) {
+        let sender = &mut self.core.connections[id].sender;
+        if sender.ignored > 0 {
+            sender.ignored = 0;
+            sender.is_backing_off = false;
+            self.flush(id);
+        }
     }
 
     fn receive(&mut self, id: EndId, content: Content) {

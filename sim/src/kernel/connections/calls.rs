@@ -181,6 +181,9 @@ impl Kernel {
 
     /// Drops an output after a crash or a failed sync.
     pub(in crate::kernel) fn drop_output(&mut self, output: HeldOutput) {
+        if let HeldOutput::Message(slot) = output {
+            self.break_stream_of(slot);
+        }
         if let Some(slot) = output.message_slot() {
             self.drop_message(slot);
         }

@@ -9,8 +9,9 @@
 //! | `closing.rs` | close, reset, timeouts and crashes |
 //! | `streams.rs` | the choice of a connection for `ctx.send` |
 //!
-//! An [`EndId`] from an event or an outbox may be stale, so each entry point checks it first. Each
-//! entry point calls `free_if_unused` last, and no other function frees a connection that it uses.
+//! An [`EndId`] from an event or an outbox may be stale, so each entry point checks it first. An
+//! entry point that can end a connection calls `free_if_unused` last. No other function frees a
+//! connection that it uses.
 
 mod arrival;
 mod calls;

@@ -3,7 +3,9 @@
 //! A stream has keepalive, and no handshake, port or window. A host uses one stream to each peer
 //! until it has handled that stream's disconnect. The messages of a newer stream wait until then.
 
+use crate::disk::SyncId;
 use crate::kernel::Kernel;
+use crate::kernel::connections::HeldOutput;
 use crate::kernel::core::Core;
 use crate::kernel::messages::InFlight;
 use crate::kernel::sim::STREAM_BROKEN;
@@ -15,8 +17,39 @@ use crate::util::id::NodeId;
 const TAG: u64 = 9 << 56;
 
 impl Kernel {
-    /// Sends a message on the stream to its receiver, and opens that stream if needed.
+    /// Sends a message on the stream to its receiver.
     pub(in crate::kernel) fn send_on_stream(&mut self, slot: u32) {
+        let id = self.stream_for(slot);
+        self.queue_message(id, slot);
+    }
+
+    /// Breaks the stream of a message that a failed sync drops. Later messages would follow a gap.
+    pub(super) fn break_stream_of(&mut self, slot: u32) {
+        let InFlight { from, to, .. } = *self.core.messages.get(slot);
+        if self.is_up(from) && self.uses_stream(from, to) {
+            let id = self.stream_for(slot);
+            self.note_broken_stream(id);
+            self.abort(id, ConnectionError::Aborted);
+        }
+    }
+
+    /// The sync for which the last message of a stream waits, if any.
+    pub(in crate::kernel) fn stream_gate(&self, from: NodeId, to: NodeId) -> Option<SyncId> {
+        let cold = self.core.hosts[from.index()].cold.as_ref();
+        let outbox = &cold.filter(|_| self.uses_stream(from, to))?.outbox;
+        outbox.iter().rev().find_map(|&(gate, output)| match output {
+            HeldOutput::Message(slot) if self.core.messages.get(slot).to == to => Some(gate),
+            _ => None,
+        })
+    }
+
+    fn uses_stream(&self, from: NodeId, to: NodeId) -> bool {
+        let is_to_other_host = to != from && (to.number() as usize) < self.core.hosts.len();
+        is_to_other_host && self.core.network.has_streams()
+    }
+
+    /// Returns the sender's end of the stream for a message, and opens that stream if needed.
+    fn stream_for(&mut self, slot: u32) -> EndId {
         let InFlight { from, to, word, .. } = *self.core.messages.get(slot);
         let id = self.core.current_stream(from, to).unwrap_or_else(|| {
             self.core.network.contacts.add(from, to);
@@ -25,7 +58,7 @@ impl Kernel {
             id
         });
         self.attach_stream(id);
-        self.queue_message(id, slot);
+        id
     }
 
     /// Opens an idle end if its process is running.

@@ -1,30 +1,51 @@
 //! An open file.
 
 use std::io::{self, SeekFrom};
+use std::sync::atomic::AtomicU32;
 
 use serde::{Serialize, Serializer};
 
-use crate::disk::{DiskErrorKind, DiskOperation, DiskResult, InodeId, Metadata, OpenFlags};
-use crate::node::files::SyncToken;
+use crate::disk::{
+    CallResult, Contents, DiskErrorKind, DiskOperation, DiskResult, InodeId, Metadata, OpenFlags,
+};
 use crate::node::files::mount::Mount;
+use crate::node::files::{FileSystem, SyncToken};
 
-/// An open file of a [`FileSystem`](crate::FileSystem), which has an example.
+/// An open file of a [`FileSystem`], which has an example.
 ///
 /// It implements [`io::Read`], [`io::Write`] and [`io::Seek`]. The handle refers to the file, not
 /// to its name, so it outlives a rename and a removal. Dropping it closes the file without a sync.
 #[derive(Debug)]
 pub struct File {
     mount: Mount,
-    inode: InodeId,
+    /// The root of the file system that opened the file.
+    root: InodeId,
+    pub(super) inode: InodeId,
     /// The path under which the file was opened. Errors name it.
-    path: Box<str>,
+    pub(super) path: Box<str>,
     flags: OpenFlags,
     position: u64,
+    /// The number of the file's failed syncs that this handle has reported, or need not report.
+    pub(super) reported_failures: AtomicU32,
 }
 
 impl File {
-    pub(super) fn new(mount: Mount, inode: InodeId, path: &str, flags: OpenFlags) -> File {
-        File { mount, inode, path: path.into(), flags, position: 0 }
+    pub(super) fn open(
+        files: &FileSystem,
+        contents: &mut Contents,
+        path: &str,
+        flags: OpenFlags,
+    ) -> CallResult<File> {
+        let inode = contents.open(files.root, path, flags)?;
+        Ok(File {
+            mount: files.mount.clone(),
+            root: files.root,
+            inode,
+            path: path.into(),
+            flags,
+            position: 0,
+            reported_failures: AtomicU32::new(contents.reported_sync_failures(inode)),
+        })
     }
 
     /// Returns the file's properties.
@@ -44,7 +65,10 @@ impl File {
             buffer[..bytes.len()].copy_from_slice(&bytes);
             Ok(bytes.len())
         });
-        self.mount.lock().reads.add(result.as_ref().map_or(0, |count| *count));
+        let mut state = self.mount.lock();
+        if state.disk.is_some() {
+            state.reads.add(result.as_ref().map_or(0, |count| *count));
+        }
         result
     }
 
@@ -102,15 +126,16 @@ impl File {
     ///
     /// # Errors
     /// After an I/O error, the data stays readable but never becomes durable, even if a later sync
-    /// succeeds. Write it again, or call [`Context::reboot`](crate::Context::reboot).
+    /// succeeds. Write it again, or call [`Context::reboot`](crate::Context::reboot). Each open handle
+    /// of the file reports the error once.
     pub fn sync(&self) -> DiskResult {
-        self.mount.sync(Some(self.inode), &self.path)
+        self.mount.sync(Some(self))
     }
 
     /// Like [`File::sync`], but nothing waits. The node gets the result in
     /// [`Node::on_synced`](crate::Node::on_synced).
     pub fn start_sync(&self) -> DiskResult<SyncToken> {
-        self.mount.start_sync(Some(self.inode), &self.path)
+        self.mount.start_sync(Some(self), self.root)
     }
 }
 

@@ -20,7 +20,12 @@ use crate::node::context::Context;
 ///
 /// See [`Context::start_sync`] for an example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct SyncToken(u64);
+pub struct SyncToken {
+    number: u64,
+    /// The directory of the protocol that started the sync.
+    #[serde(skip)]
+    pub(super) root: InodeId,
+}
 
 /// An owned handle of a host's disk, with the calls and errors of `std::fs` on Linux.
 ///
@@ -91,7 +96,8 @@ impl<N: Node> Context<'_, N> {
     /// }
     /// ```
     pub fn start_sync(&mut self) -> SyncToken {
-        self.machine.mount(self.shared).start_sync(None, "/").expect("a handler is running")
+        let FileSystem { mount, root } = self.file_system();
+        mount.start_sync(None, root).expect("a handler is running")
     }
 }
 
@@ -99,8 +105,7 @@ impl FileSystem {
     /// Opens a file. With only [`OpenFlags::READ`], it also opens a directory, for a sync.
     pub fn open(&self, path: impl AsRef<Path>, flags: OpenFlags) -> DiskResult<File> {
         self.call(DiskOperation::Open, path.as_ref(), |contents, path| {
-            let inode = contents.open(self.root, path, flags)?;
-            Ok(File::new(self.mount.clone(), inode, path, flags))
+            File::open(self, contents, path, flags)
         })
     }
 
@@ -208,7 +213,7 @@ impl FileSystem {
 
     /// Makes the whole disk durable, like `syncfs`. It blocks like [`File::sync`].
     pub fn sync_all(&self) -> DiskResult {
-        self.mount.sync(None, "/")
+        self.mount.sync(None)
     }
 
     fn call<T>(

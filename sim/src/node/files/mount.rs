@@ -3,6 +3,7 @@
 //! The kernel and the invariants borrow a host's disk, but a handle cannot. The host therefore
 //! moves its disk into the mount when a handler starts, and takes it back when the handler returns.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::disk::{
@@ -10,7 +11,7 @@ use crate::disk::{
     SyncCaller, SyncRequest,
 };
 use crate::node::effects::{RawEffect, StartedSync};
-use crate::node::files::SyncToken;
+use crate::node::files::{File, SyncToken};
 use crate::node::logs::{self, LogLine};
 use crate::node::machine::Reads;
 
@@ -31,12 +32,14 @@ pub(crate) struct MountState {
     /// The effects that the context has not yet collected.
     effects: Vec<HandleEffect>,
     syncs_started: u64,
+    bookmarks: u64,
 }
 
 /// The effects that a handle can cause. Unlike [`RawEffect`], this type is `Send`.
 #[derive(Debug)]
 enum HandleEffect {
     DiskAt(u64),
+    Bookmark(u64),
     Block { request: SyncRequest, operation: u64 },
     Notify(StartedSync),
     Log(LogLine),
@@ -61,13 +64,12 @@ impl Mount {
         result.map_err(|kind| DiskError::new(operation, path, kind))
     }
 
-    /// Syncs one inode, or everything if `inode` is `None`. The rest of the step waits for it.
-    pub(super) fn sync(&self, inode: Option<InodeId>, path: &str) -> DiskResult {
+    /// Syncs a file or directory, or everything if `file` is `None`. The rest of the step waits.
+    pub(super) fn sync(&self, file: Option<&File>) -> DiskResult {
         let mut state = self.lock();
-        let disk = state.disk_for_sync(path)?;
-        let (request, result) = disk.request_sync_with_result(inode, SyncCaller::Blocks);
-        let operation = disk.operation_next();
-        if request != SyncRequest::Nothing {
+        let (request, result) = state.request_sync(file, SyncCaller::Blocks)?;
+        if let Some(disk) = state.disk.as_ref().filter(|_| request != SyncRequest::Nothing) {
+            let operation = disk.operation_next();
             state.mark();
             state.push(HandleEffect::Block { request, operation });
             state.mark();
@@ -75,16 +77,27 @@ impl Mount {
         result
     }
 
-    /// Like [`Mount::sync`], but nothing waits. The node gets the result later.
-    pub(super) fn start_sync(&self, inode: Option<InodeId>, path: &str) -> DiskResult<SyncToken> {
+    /// Like [`Mount::sync`], but nothing waits. The protocol whose directory is `root` gets the
+    /// result later.
+    pub(super) fn start_sync(&self, file: Option<&File>, root: InodeId) -> DiskResult<SyncToken> {
         let mut state = self.lock();
-        let disk = state.disk_for_sync(path)?;
-        let (request, result) = disk.request_sync_with_result(inode, SyncCaller::IsNotified);
+        let (request, result) = state.request_sync(file, SyncCaller::IsNotified)?;
         state.syncs_started += 1;
-        let token = SyncToken(state.syncs_started);
+        let token = SyncToken { number: state.syncs_started, root };
         state.mark();
         state.push(HandleEffect::Notify(StartedSync { request, token, result }));
         Ok(token)
+    }
+
+    /// Marks the current place among the step's effects, and returns the number of that mark.
+    pub(crate) fn bookmark(&self) -> u64 {
+        let mut state = self.lock();
+        state.bookmarks += 1;
+        let number = state.bookmarks;
+        if state.disk.is_some() {
+            state.push(HandleEffect::Bookmark(number));
+        }
+        number
     }
 
     /// Moves the effects of the handles to the step's list.
@@ -92,6 +105,7 @@ impl Mount {
         for effect in self.lock().effects.drain(..) {
             list.push(match effect {
                 HandleEffect::DiskAt(operation) => RawEffect::DiskAt(operation),
+                HandleEffect::Bookmark(number) => RawEffect::Bookmark(number),
                 HandleEffect::Block { request, operation } => {
                     RawEffect::Block { request, operation }
                 }
@@ -103,9 +117,24 @@ impl Mount {
 }
 
 impl MountState {
-    fn disk_for_sync(&mut self, path: &str) -> DiskResult<&mut Disk> {
-        let error = || DiskError::new(DiskOperation::Sync, path, DiskErrorKind::OutsideStep);
-        self.disk.as_mut().ok_or_else(error)
+    /// Returns the request, and the result that the sync will have. Fails only outside a step.
+    fn request_sync(
+        &mut self,
+        file: Option<&File>,
+        caller: SyncCaller,
+    ) -> DiskResult<(SyncRequest, DiskResult)> {
+        let path = file.map_or("/", |file| &file.path);
+        let error = |kind| DiskError::new(DiskOperation::Sync, path, kind);
+        let disk = self.disk.as_mut().ok_or_else(|| error(DiskErrorKind::OutsideStep))?;
+        let (request, result) = disk.request_sync_with_result(file.map(|file| file.inode), caller);
+        let Some(file) = file else { return Ok((request, result)) };
+        // The file's data may have been lost in the sync of another handle.
+        let failures = disk.contents_mut().report_sync_failures(file.inode);
+        let has_new_failure = file.reported_failures.swap(failures, Ordering::Relaxed) < failures;
+        if has_new_failure || result.is_err() {
+            return Ok((request, Err(error(DiskErrorKind::Io))));
+        }
+        Ok((request, Ok(())))
     }
 
     /// Records the number of the next disk operation, so that a crash can fall before it.

@@ -1,5 +1,6 @@
 //! The exchange with the kernel: events come in, and the calls of a step go out.
 
+use std::collections::VecDeque;
 use std::net::SocketAddrV4;
 
 use super::tcp::{ByteStream, StreamPhase};
@@ -8,6 +9,8 @@ use crate::network::{ConnectionError, ConnectionId};
 use crate::node::Node;
 use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
+use crate::node::effects::RawEffect;
+use crate::node::files::mount::Mount;
 
 /// A call that waits for [`Sockets::flush`].
 #[derive(Debug)]
@@ -23,6 +26,45 @@ pub(super) enum Action {
     SendDatagram(Payload),
 }
 
+/// The calls since the last flush, in order.
+#[derive(Debug)]
+pub(super) struct ActionQueue {
+    /// Records the place of each call among the disk calls and the effects of its step.
+    mount: Mount,
+    waiting: VecDeque<QueuedAction>,
+}
+
+#[derive(Debug)]
+struct QueuedAction {
+    /// The number of the call's [`RawEffect::Bookmark`].
+    bookmark: u64,
+    action: Action,
+}
+
+impl ActionQueue {
+    pub(super) fn new(mount: Mount) -> ActionQueue {
+        ActionQueue { mount, waiting: VecDeque::new() }
+    }
+
+    pub(super) fn push(&mut self, action: Action) {
+        self.waiting.push_back(QueuedAction { bookmark: self.mount.bookmark(), action });
+    }
+
+    /// Takes the oldest call, unless it was made after `bookmark`.
+    fn pop_until(&mut self, bookmark: u64) -> Option<Action> {
+        self.waiting.front().filter(|oldest| oldest.bookmark <= bookmark)?;
+        self.waiting.pop_front().map(|oldest| oldest.action)
+    }
+
+    /// The bytes of the oldest call, if it writes to `socket`.
+    fn next_write_to(&mut self, socket: SocketId) -> Option<&mut Vec<u8>> {
+        match &mut self.waiting.front_mut()?.action {
+            Action::Write { socket: next, payload } if *next == socket => Some(&mut payload.bytes),
+            _ => None,
+        }
+    }
+}
+
 impl Sockets {
     /// Handles an event from [`Node::on_connection`]. Ignores connections that the node opened or
     /// accepted without this layer.
@@ -35,10 +77,11 @@ impl Sockets {
         if let ConnectionEvent::Accepted { .. } = event {
             return self.on_accepted(ctx, connection);
         }
-        let known = self.streams.get(&connection).filter(|id| self.sockets.contains_key(id));
+        let known = self.by_connection.get(&connection).filter(|id| self.sockets.contains_key(id));
         let Some(&id) = known else { return };
         let Ok(stream) = self.stream_mut(id) else { return };
         stream.room = ctx.room(connection);
+        let is_accepted = stream.phase != StreamPhase::Unaccepted;
         match event {
             ConnectionEvent::Accepted { .. } | ConnectionEvent::Writable => {}
             ConnectionEvent::Connected => stream.phase = StreamPhase::Open,
@@ -51,7 +94,10 @@ impl Sockets {
             ConnectionEvent::Failed(error) => stream.fail(error),
         }
         self.touched.insert(id);
-        self.changed.insert(id);
+        // The program does not know a socket that waits in a backlog.
+        if is_accepted {
+            self.changed.insert(id);
+        }
     }
 
     fn on_accepted<N: Node>(&mut self, ctx: &mut Context<'_, N>, connection: ConnectionId) {
@@ -64,7 +110,7 @@ impl Sockets {
         let state = SocketState::Stream(stream);
         let id = self.insert(Socket { local: handle.local, has_keepalive: false, state });
         self.connections.insert(id, connection);
-        self.streams.insert(connection, id);
+        self.by_connection.insert(connection, id);
         if self.socket(listener).has_keepalive {
             self.set_keepalive(id, true);
         }
@@ -84,7 +130,16 @@ impl Sockets {
         ctx: &mut Context<'_, N>,
         mut wrap: impl FnMut(SocketKind, Payload) -> N::Message,
     ) {
-        for action in std::mem::take(&mut self.actions) {
+        for effect in std::mem::take(&mut ctx.effects().list) {
+            if let RawEffect::Bookmark(bookmark) = effect {
+                while let Some(action) = self.actions.pop_until(bookmark) {
+                    self.apply(ctx, action, &mut wrap);
+                }
+            }
+            ctx.effects().list.push(effect);
+        }
+        // A call from outside a step has no place among the effects.
+        while let Some(action) = self.actions.pop_until(u64::MAX) {
             self.apply(ctx, action, &mut wrap);
         }
         for id in std::mem::take(&mut self.touched) {
@@ -104,11 +159,9 @@ impl Sockets {
             Action::Connect { socket, local, peer } => {
                 let connection = ctx.connect_from(local, peer);
                 self.connections.insert(socket, connection);
-                self.streams.insert(connection, socket);
+                self.by_connection.insert(connection, socket);
             }
-            Action::Write { socket, payload } => {
-                ctx.send_on(self.connections[&socket], wrap(SocketKind::Tcp, payload));
-            }
+            Action::Write { socket, payload } => self.send_bytes(ctx, socket, payload, wrap),
             Action::SetKeepalive { socket, is_on } => {
                 if let Some(&connection) = self.connections.get(&socket) {
                     ctx.set_keepalive(connection, is_on);
@@ -117,7 +170,7 @@ impl Sockets {
             Action::Shutdown(socket) => ctx.shutdown(self.connections[&socket]),
             Action::Close(socket) | Action::Abort(socket) => {
                 let Some(connection) = self.connections.remove(&socket) else { return };
-                self.streams.remove(&connection);
+                self.by_connection.remove(&connection);
                 if let Action::Close(_) = action {
                     ctx.close(connection);
                 } else {
@@ -129,6 +182,31 @@ impl Sockets {
                 ctx.send_datagram(to, wrap(SocketKind::Udp, payload));
             }
         }
+    }
+
+    /// Sends the bytes of one write. With buggify, they may travel with the next write, or in two
+    /// parts.
+    fn send_bytes<N: Node>(
+        &mut self,
+        ctx: &mut Context<'_, N>,
+        socket: SocketId,
+        mut payload: Payload,
+        wrap: &mut impl FnMut(SocketKind, Payload) -> N::Message,
+    ) {
+        if let Some(next) = self.actions.next_write_to(socket)
+            && ctx.buggify("merge-tcp-writes")
+        {
+            next.splice(..0, payload.bytes);
+            return;
+        }
+        let connection = self.connections[&socket];
+        let len = payload.bytes.len() as u64;
+        if len > 1 && ctx.buggify("split-tcp-write") {
+            let at = ctx.rng().range(1..len) as usize;
+            let first = Payload { bytes: payload.bytes.drain(..at).collect(), ..payload };
+            ctx.send_on(connection, wrap(SocketKind::Tcp, first));
+        }
+        ctx.send_on(connection, wrap(SocketKind::Tcp, payload));
     }
 
     /// Tells the kernel whether a socket can take more, which causes back pressure on its peers.

@@ -6,7 +6,11 @@
 //!
 //! 1. Pass the event to [`Sockets::on_connection`] or [`Sockets::on_datagram`].
 //! 2. Wake the threads that wait for [`Sockets::take_changed`], and run the program.
-//! 3. Call [`Sockets::flush`].
+//! 3. Call [`Sockets::flush`]. Each call then takes its place among the step's other effects. A
+//!    write that precedes a blocking sync therefore leaves before the data is durable.
+//!
+//! With buggify, the layer splits some writes and merges others, because TCP keeps no message
+//! boundaries. A node that uses sockets must not also call `ctx.listen` or `ctx.connect`.
 //!
 //! ```
 //! # use seedbed_sim::{sockets::*, *};
@@ -73,7 +77,7 @@ mod udp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use self::events::Action;
+use self::events::{Action, ActionQueue};
 use self::tcp::{Backlog, ByteStream};
 pub use self::types::{Payload, Readiness, SocketError, SocketId, SocketKind, SocketResult};
 use self::udp::Mailbox;
@@ -102,9 +106,9 @@ pub struct Sockets {
     /// The connection of each stream. An entry lasts until the socket's close has been flushed.
     connections: BTreeMap<SocketId, ConnectionId>,
     /// The inverse of `connections`.
-    streams: BTreeMap<ConnectionId, SocketId>,
+    by_connection: BTreeMap<ConnectionId, SocketId>,
     /// The calls since the last flush, in order.
-    actions: Vec<Action>,
+    actions: ActionQueue,
     /// The sockets whose buffers have changed since the last flush.
     touched: BTreeSet<SocketId>,
     /// The sockets that have had an event since the last [`Sockets::take_changed`].
@@ -142,7 +146,7 @@ impl Sockets {
         TransportNeeds::CONNECTIONS.union(TransportNeeds::DATAGRAMS);
 
     /// Creates the sockets of a process that boots.
-    pub fn new<N: Node>(ctx: &Context<'_, N>) -> Sockets {
+    pub fn new<N: Node>(ctx: &mut Context<'_, N>) -> Sockets {
         /// A restarted process starts at another port, so that it gets no replies to the old one.
         const PORTS_PER_INCARNATION: u32 = 1_009;
         Sockets {
@@ -153,8 +157,8 @@ impl Sockets {
             ports: BTreeMap::new(),
             next_port: (ctx.incarnation() - 1).wrapping_mul(PORTS_PER_INCARNATION),
             connections: BTreeMap::new(),
-            streams: BTreeMap::new(),
-            actions: Vec::new(),
+            by_connection: BTreeMap::new(),
+            actions: ActionQueue::new(ctx.machine.mount(ctx.shared)),
             touched: BTreeSet::new(),
             changed: BTreeSet::new(),
         }

@@ -187,6 +187,7 @@ impl Sockets {
         let id = id.ok_or(SocketError::WouldBlock)?;
         self.stream_mut(id)?.phase = StreamPhase::Open;
         self.touched.extend([listener, id]);
+        self.changed.insert(id);
         Ok(id)
     }
 

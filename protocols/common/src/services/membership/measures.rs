@@ -172,7 +172,8 @@ impl<N: Node<Service = Membership>> Measure<N> for DetectionMeasure {
             Observation::Delivered { host, item } => self.on_update(host, item, world),
             Observation::Crashed { host } if !self.left.contains(&host) => {
                 let crash = Crash { since: world.now(), known_to: VecSet::new(), is_over: false };
-                self.down.insert(host, crash);
+                // The power can fail while the process is already down.
+                self.down.entry(host).or_insert(crash);
             }
             Observation::Booted { host, .. } => {
                 self.down.remove(&host);

@@ -110,3 +110,12 @@ fn the_rows_of_a_killed_sweep_are_shown_and_escaped() {
     shows(&lab, "page.html", &["59 of 60 runs", "no failure file", "<td>&lt;script&gt;"]);
     assert!(!lab.read("page.html").contains("<script"));
 }
+
+#[test]
+fn the_page_of_a_failure_shows_the_lines_of_the_crate_log() {
+    let lab = TestDir::new();
+    lab.failing("failing.json");
+    lab.expect(100, "sweep failing.json --out out");
+    let page = lab.read(&format!("out/{}", links(&lab, "out/index.html")[0]));
+    assert!(page.contains(" warn</strong> tiny: picks &lt;99&gt;"), "{page}");
+}

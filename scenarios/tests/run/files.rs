@@ -1,0 +1,184 @@
+//! Storage code on an owned handle, under the crashes of scenarios.
+
+use std::path::Path;
+use std::time::Duration;
+
+use seedbed_common::Protocol;
+use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
+use seedbed_scenarios::{Registry, RunPlan};
+use seedbed_sim::{
+    Context, DiskResult, FileSystem, Invariant, LogLevel, Message, Node, NodeId, Observation,
+    SyncToken, Watch, ensure, invariant,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::lines;
+
+/// Counts every 100 ms, and announces each number once it is durable. After a restart, it announces
+/// the number that it has recovered.
+#[derive(Serialize)]
+struct Counter {
+    files: FileSystem,
+    count: u64,
+    #[serde(skip)]
+    skips: Option<SkippedSync>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Message)]
+struct Announcement(u64);
+
+#[derive(Clone, Debug, Default, Deserialize)]
+struct CounterParams {
+    skips: Option<SkippedSync>,
+}
+
+/// The mistakes.
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum SkippedSync {
+    File,
+    Directory,
+    Recovery,
+}
+
+const PERIOD: Duration = Duration::from_millis(100);
+
+impl Counter {
+    fn save(&self) -> DiskResult {
+        let file = self.files.create("count.tmp")?;
+        file.write_all_at(&self.count.to_le_bytes(), 0)?;
+        if self.skips != Some(SkippedSync::File) {
+            file.sync()?;
+        }
+        self.files.rename("count.tmp", "count")?;
+        if self.skips != Some(SkippedSync::Directory) {
+            self.files.sync_dir("/")?;
+        }
+        Ok(())
+    }
+}
+
+impl Node for Counter {
+    type Service = ();
+    type Message = Announcement;
+    type Timer = ();
+    type Params = CounterParams;
+
+    fn boot(ctx: &mut Context<'_, Self>, params: &CounterParams) -> Self {
+        let files = ctx.file_system();
+        let bytes = files.read("count").unwrap_or_default();
+        let count = bytes.try_into().map_or(0, u64::from_le_bytes);
+        ctx.log(LogLevel::Info, || format!("recovered {count}"));
+        if params.skips == Some(SkippedSync::Recovery) {
+            ctx.send(ctx.me(), Announcement(count));
+        }
+        ctx.start_sync();
+        Counter { files, count, skips: params.skips }
+    }
+
+    fn on_synced(&mut self, ctx: &mut Context<'_, Self>, _: SyncToken, result: DiskResult) {
+        result.expect("the disk works");
+        ctx.send(ctx.me(), Announcement(self.count));
+        ctx.set_timer((), PERIOD);
+    }
+
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, (): ()) {
+        self.count += 1;
+        self.save().expect("the disk works");
+        ctx.send(ctx.me(), Announcement(self.count));
+        ctx.set_timer((), PERIOD);
+    }
+
+    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Announcement) {}
+}
+
+impl Protocol for Counter {
+    const NAME: &'static str = "counter";
+    const ABOUT: &'static str = "counts in a file";
+
+    fn invariants(_: &CounterParams) -> Vec<Box<dyn Invariant<Self>>> {
+        let mut highest = 0;
+        vec![invariant("monotonic", "the count never falls", Watch::SENT, move |seen, _| {
+            let Observation::Sent { message: &Announcement(count), .. } = *seen else {
+                return Ok(());
+            };
+            highest = count.max(highest);
+            ensure(count == highest, || format!("{count} follows {highest}"))
+        })]
+    }
+}
+
+fn plan(skips: Option<&str>, file_system: &str, faults: &Value) -> RunPlan {
+    let scenario = json!({
+        "format_version": 1, "name": "test", "protocol": "counter", "nodes": 1,
+        "params": { "skips": skips }, "faults": faults,
+        "hosts": [{ "select": "all", "disk": { "latency": "20ms", "file_system": file_system } }],
+        "end": { "heal_at": "5s", "settle": "5s" },
+    });
+    let registry = Registry::new().with(seedbed_common::entry::<Counter>());
+    let loaded = load_text(Path::new("test.json"), &scenario.to_string(), &[], &registry.catalog());
+    let scenario = loaded.unwrap_or_else(|errors| panic!("{errors}")).scenario;
+    registry.plans(&scenario).expect("a plan").remove(0)
+}
+
+/// The number of seeds out of 100 in which the count falls.
+fn failures(skips: Option<&str>, file_system: &str, faults: &Value) -> usize {
+    let plan = plan(skips, file_system, faults);
+    let verdicts = (0..100).map(|seed| plan.run(seed, &RunOptions::default()).record.verdict);
+    let verdicts: Vec<Verdict> = verdicts.collect();
+    assert!(verdicts.iter().all(|verdict| matches!(verdict, Verdict::Pass | Verdict::Fail)));
+    verdicts.iter().filter(|verdict| **verdict == Verdict::Fail).count()
+}
+
+fn storm() -> Value {
+    json!([{ "random": { "from": "100ms", "until": "4800ms", "kinds": ["crash"],
+        "times": [40, 60], "for": ["1ms", "10ms"] } }])
+}
+
+/// A run with the line types of files, process crashes and logs.
+pub(super) fn traced_storm() -> RunOutput {
+    let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
+    plan(None, "posix", &storm()).run(0, &options)
+}
+
+#[test]
+fn a_storm_draws_both_kinds_of_crash_at_each_moment() {
+    let output = traced_storm();
+    let faults = lines(&output).iter().filter(|line| line.what == "fault");
+    let texts: Vec<&str> = faults.map(|line| line.text.as_str()).collect();
+    for verb in ["kill", "crash"] {
+        for moment in ["for", "in a write takes effect", "between disk calls takes effect"] {
+            let wanted = format!("{verb} n1 {moment}");
+            assert!(texts.iter().any(|text| text.starts_with(&wanted)), "{wanted}: {texts:?}");
+        }
+    }
+}
+
+#[test]
+fn a_storm_finds_each_missing_sync_and_passes_the_correct_code() {
+    assert_eq!(failures(None, "posix", &storm()), 0);
+    for skips in ["file", "directory", "recovery"] {
+        assert!(failures(Some(skips), "posix", &storm()) > 0, "{skips}");
+    }
+}
+
+#[test]
+fn ext4_forgives_only_the_missing_sync_of_the_file() {
+    assert_eq!(failures(Some("file"), "ext4", &storm()), 0);
+    assert!(failures(Some("directory"), "ext4", &storm()) > 0);
+}
+
+#[test]
+fn trusting_the_page_cache_fails_only_if_a_power_failure_follows_a_process_crash() {
+    // The first save renames at about 125 ms, and its directory is durable 20 ms later.
+    let crashes = |first: &str, second: &str| {
+        json!([{ "crash": { "at": "135ms", "select": "n1", "lose": first, "for": "1ms" } },
+            { "crash": { "at": "140ms", "select": "n1", "lose": second, "for": "1ms" } }])
+    };
+    assert_eq!(failures(Some("recovery"), "posix", &crashes("nothing", "strict")), 100);
+    assert_eq!(failures(Some("recovery"), "posix", &crashes("strict", "strict")), 0);
+    assert_eq!(failures(Some("recovery"), "posix", &crashes("nothing", "nothing")), 0);
+    assert_eq!(failures(None, "posix", &crashes("nothing", "strict")), 0);
+}
