@@ -90,7 +90,7 @@
 //! - Each host has a [`disk`] and two clocks ([`clock`]). A power failure may lose unsynced writes,
 //!   and a process crash leaves them in the page cache. [`Context::sync`] makes earlier writes
 //!   durable before later outputs leave the host. [`FileSystem`] offers the same disk to code that
-//!   was written for `std::fs`.
+//!   was written for the standard library's files.
 //! - A disk may also fail, lose acknowledged writes, corrupt data, fill up or slow down:
 //!   [`DiskFault`].
 //! - A [`Fault`] *holds* its links or host until it is released. [`Kernel::heal`] releases the

@@ -38,7 +38,17 @@ fn the_kernel_has_almost_no_dependencies() {
         .collect();
     assert_eq!(
         names,
-        ["bitflags", "libm", "rand_chacha", "seedbed-derive", "seedbed-outcome", "serde", "slab"]
+        [
+            "bitflags",
+            "libm",
+            "log",
+            "rand_chacha",
+            "seedbed-derive",
+            "seedbed-outcome",
+            "serde",
+            "slab",
+            "tracing-core"
+        ]
     );
 }
 

@@ -224,19 +224,23 @@ fn a_crash_in_a_write_has_no_effect_without_a_write() {
 }
 
 #[test]
-fn half_of_the_random_crashes_happen_in_a_write() {
+fn half_of_the_random_crashes_are_kills_and_half_wait_for_the_disk() {
     let scenario = json!({ "workloads": [{ "adds": { "clients": 3 } }],
         "faults": [{ "random": { "from": "100ms", "until": "1400ms", "kinds": ["crash"],
             "select": "n1", "times": [1, 1], "for": ["50ms", "60ms"] } }] });
     let plan = plan(scenario);
-    let mut written = 0;
+    let mut drawn = Vec::new();
     for seed in 0..200 {
         let output = plan.run(seed, &RunOptions::default());
         assert_eq!(output.record.faults["crash"], 1);
-        written += u64::from(output.drawn[0].starts_with("crash n1 in a write"));
+        drawn.extend(output.drawn);
     }
-    // Half of the 200 crashes should wait for a write. Allow three standard deviations.
-    assert!((79..=121).contains(&written), "{written} of 200");
+    let count = |text: &str| drawn.iter().filter(|line| line.contains(text)).count();
+    // Each range allows three standard deviations.
+    assert!((79..=121).contains(&count("kill n1")), "{drawn:?}");
+    assert!((79..=121).contains(&count("n1 at")), "{drawn:?}");
+    assert!((32..=68).contains(&count("n1 in a write")), "{drawn:?}");
+    assert!((32..=68).contains(&count("n1 between disk calls")), "{drawn:?}");
 }
 
 #[test]

@@ -164,7 +164,7 @@ fn random_crashes_stay_within_the_tolerance() {
     let mut most = 0;
     for line in super::lines(&tolerant) {
         match line.what.as_str() {
-            "crash" => down += 1,
+            "crash" | "process-crash" => down += 1,
             "boot" if line.incarnation != Some(1) => down -= 1,
             _ => {}
         }
@@ -187,7 +187,8 @@ fn random_faults_affect_only_the_selected_hosts() {
         "select": ["n2"] } }] }));
     for seed in 0..10 {
         for line in plan.run(seed, &RunOptions::default()).drawn {
-            assert!(line.starts_with("crash n2 at") || line.starts_with("pause n2 at"), "{line}");
+            let expected = ["crash n2 at", "kill n2 at", "pause n2 at"];
+            assert!(expected.iter().any(|start| line.starts_with(start)), "{line}");
         }
     }
 }

@@ -56,7 +56,7 @@ impl Protocol for Greeter {
 fn run(fields: &Value) -> Result<RunOutput, String> {
     let mut scenario = json!({
         "format_version": 1, "name": "test", "protocol": "greeter", "nodes": 2, "boot_spread": "0",
-        "contract": "beyond", "end": { "heal_at": "2s", "settle": "2s" },
+        "contract": "beyond", "end": { "heal_at": "2s", "settle": "5s" },
     });
     for (key, value) in fields.as_object().expect("an object") {
         scenario[key] = value.clone();

@@ -12,7 +12,7 @@ use super::error::DiskErrorKind::{
     AlreadyExists, DirectoryNotEmpty, InvalidInput, IsADirectory, NoSpace, NotADirectory, NotFound,
 };
 use super::inode::InodeId;
-use super::names::Entry;
+use super::names::EntryName;
 
 bitflags! {
     /// How to open a file. The flags are those of `open(2)`.
@@ -63,7 +63,7 @@ pub struct DirEntry {
 #[derive(Debug)]
 struct Resolved {
     /// The last name of the path. `None` for the root, and if the path ends with `.` or `..`.
-    entry: Option<Entry>,
+    entry: Option<EntryName>,
     /// `None` if the last name does not exist.
     inode: Option<InodeId>,
     /// The directories above, from the root downwards.
@@ -104,7 +104,7 @@ impl Contents {
             } else if name != "." {
                 resolved.ancestors.push(directory);
                 resolved.inode = self.cache.names.lookup(directory, name);
-                resolved.entry = Some(Entry { directory, name: name.into() });
+                resolved.entry = Some(EntryName { directory, name: name.into() });
             }
         }
         Ok(resolved)
@@ -219,7 +219,7 @@ impl Contents {
         }
     }
 
-    fn path_of_entry(&self, entry: &Entry) -> String {
+    fn path_of_entry(&self, entry: &EntryName) -> String {
         self.cache.names.path_of_entry(entry).unwrap_or_default()
     }
 }

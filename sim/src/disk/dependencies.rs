@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::inode::InodeId;
 use super::journal::{Change, Operation};
-use super::names::Entry;
+use super::names::EntryName;
 
 /// The rules that say when a change of a name becomes durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub enum FileSystemKind {
 pub(super) struct Dependencies {
     kind: FileSystemKind,
     /// Changes of one name are durable in order.
-    entries: BTreeSet<Entry>,
+    entries: BTreeSet<EntryName>,
     /// A directory disappears only after its entries.
     removed_directories: BTreeSet<InodeId>,
     /// A move between two directories needs the directories to be where they were at that time.
@@ -59,7 +59,7 @@ impl Dependencies {
         if !operation.change.is_of_names() {
             return self.needs_data_of.contains(&operation.file);
         }
-        let is_needed = |entry: &Entry| {
+        let is_needed = |entry: &EntryName| {
             self.entries.contains(entry) || self.removed_directories.contains(&entry.directory)
         };
         self.needs_all_names

@@ -40,7 +40,8 @@ impl Contents {
             self.journal.in_flight.back_mut().expect("the sync is in flight").caller = caller;
             self.decide_all();
         }
-        // A sync of everything also fails with an earlier one, unless a call has returned that error.
+        // A sync of everything also fails with an earlier one, unless a call has returned that
+        // error.
         let counts = |sync: &&SyncInFlight| {
             request == SyncRequest::Starts(sync.id)
                 || (inode.is_none() && sync.caller != SyncCaller::Blocks)
@@ -60,8 +61,8 @@ impl Contents {
 
     /// Returns the number of failed syncs of a file, which a handle is about to report.
     ///
-    /// Linux reports a failure once to each open handle. A retry then succeeds, although the data is
-    /// lost (Rebello et al., ATC 2020, section 3).
+    /// Linux reports a failure once to each open handle. A retry then succeeds, although the data
+    /// is lost (Rebello et al., ATC 2020, section 3).
     pub(crate) fn report_sync_failures(&mut self, file: InodeId) -> u32 {
         let Some(failures) = self.sync_failures.get_mut(&file) else { return 0 };
         failures.is_reported = true;

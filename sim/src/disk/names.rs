@@ -12,7 +12,7 @@ const LINEAR_SEARCH_MAX: usize = 8;
 /// A name in a directory. It identifies the directory by id, so it survives a rename of that
 /// directory.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Entry {
+pub(super) struct EntryName {
     pub(super) directory: InodeId,
     pub(super) name: Box<str>,
 }
@@ -101,12 +101,12 @@ impl Names {
         self.files().find(|(_, file)| *file == inode).map(|(path, _)| path)
     }
 
-    pub(super) fn path_of_entry(&self, entry: &Entry) -> Option<String> {
+    pub(super) fn path_of_entry(&self, entry: &EntryName) -> Option<String> {
         Some([self.path_of(entry.directory)?, &entry.name].concat())
     }
 
     /// Gives `inode` a name. Returns the inode that had this name before, if any.
-    pub(super) fn link(&mut self, entry: &Entry, inode: InodeId) -> Option<InodeId> {
+    pub(super) fn link(&mut self, entry: &EntryName, inode: InodeId) -> Option<InodeId> {
         let replaced = self.unlink(entry);
         self.directory_mut(entry.directory).entries.insert(entry.name.clone(), inode);
         if let Some(path) = self.path_of_entry(entry) {
@@ -116,7 +116,7 @@ impl Names {
     }
 
     /// Removes a name. Returns the inode that had it, if any.
-    pub(super) fn unlink(&mut self, entry: &Entry) -> Option<InodeId> {
+    pub(super) fn unlink(&mut self, entry: &EntryName) -> Option<InodeId> {
         let inode = self.directories.get_mut(&entry.directory)?.entries.remove(&entry.name)?;
         if let Some(path) = self.path_of_entry(entry) {
             self.remove_from_index(&path, inode);

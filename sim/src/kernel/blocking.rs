@@ -1,9 +1,9 @@
 //! Syncs whose caller gets the result: those that block a step, and those that notify the node.
 //!
-//! A handler cannot be suspended, so it runs to its end at once. The kernel then applies its effects
-//! up to the first blocking sync, waits for the disk, and continues. A crash during the wait
-//! discards the rest of the step, including its disk operations. The node's state is ahead of the
-//! disk meanwhile, so invariants get their `Handled` only after the step's last sync.
+//! A handler cannot be suspended, so it runs to its end at once. The kernel then applies its
+//! effects up to the first blocking sync, waits for the disk, and continues. A crash during the
+//! wait discards the rest of the step, including its disk operations. The node's state is ahead of
+//! the disk meanwhile, so invariants get their `Handled` only after the step's last sync.
 
 use crate::disk::{DiskError, DiskResult, SyncId, SyncRequest};
 use crate::kernel::Kernel;

@@ -31,8 +31,8 @@ pub struct Config {
     /// The default effect of a power failure on unsynced writes. It must not be
     /// [`CrashModel::Process`].
     pub crash_model: CrashModel,
-    /// The maximum number of datagrams and client requests queued for a paused or busy host. Further
-    /// ones are dropped. Streams and connections never drop a message for this reason.
+    /// The maximum number of datagrams and client requests queued for a paused or busy host.
+    /// Further ones are dropped. Streams and connections never drop a message for this reason.
     pub inbox: usize,
     /// Ends a run that does not end by itself.
     pub limits: Limits,

@@ -96,8 +96,8 @@ pub struct Kernel {
     joined: BTreeSet<NodeId>,
     /// Whether the configuration changes the processor of any host.
     has_slow_hosts: bool,
-    /// Whether the kernel needs to see every step: a processor is slow, a crash waits for a step, or
-    /// hosts use streams.
+    /// Whether the kernel needs to see every step: a processor is slow, a crash waits for a step,
+    /// or hosts use streams.
     always_slow: bool,
     /// Whether a tracer, an observer, a fault or a schedule needs to see each message that leaves.
     watches_sends: bool,

@@ -125,8 +125,8 @@ impl DiskHandle<'_> {
     /// process crash they may be only in the page cache, and a power failure could take them away
     /// later. `journal::open` calls it for you.
     ///
-    /// The rest of the step waits for the sync, as after [`File::sync`](crate::File::sync). The call
-    /// is free if the previous process has left no unsynced writes.
+    /// The rest of the step waits for the sync, as after [`File::sync`](crate::File::sync). The
+    /// call is free if the previous process has left no unsynced writes.
     ///
     /// # Errors
     /// If the sync fails, the host reboots when the step ends. The page cache would otherwise keep

@@ -288,7 +288,8 @@ fn action() -> impl Strategy<Value = Action> {
     ];
     prop_oneof![
         16 => change(),
-        2 => prop::collection::vec(change(), 0..4).prop_map(|undone| Action::CrashProcess { undone }),
+        2 => prop::collection::vec(change(), 0..4)
+            .prop_map(|undone| Action::CrashProcess { undone }),
         2 => Just(Action::SyncAll),
         2 => path().prop_map(|path| Action::SyncFile { path }),
         2 => (0..DIRECTORIES.len()).prop_map(|directory| Action::SyncDirectory { directory }),

@@ -36,6 +36,7 @@ const BY_SCENARIO: &[Bug] = &[
     Bug::TornTailIsDamage,
     Bug::DamagedLogStartsEmpty,
     Bug::SnapshotRenamedBeforeSync,
+    Bug::RecoveredLogTrusted,
 ];
 
 /// The conditions that expose a bug fastest.

@@ -50,6 +50,7 @@ impl Plan {
                 CrashModel::Ordered,
                 CrashModel::Torn,
                 CrashModel::Reorder,
+                CrashModel::Process,
             ],
             is_lossy: true,
         }

@@ -158,8 +158,8 @@ impl Kernel {
         self.free_if_unused(id);
     }
 
-    /// Fails an end that got no answer. The probes of a peer with keepalive got no answer either, so
-    /// that peer fails too.
+    /// Fails an end that got no answer. The probes of a peer with keepalive got no answer either,
+    /// so that peer fails too.
     pub(super) fn time_out(&mut self, id: EndId) {
         self.note_broken_stream(id);
         let mut ends = [id, id.peer()];

@@ -126,8 +126,8 @@ impl File {
     ///
     /// # Errors
     /// After an I/O error, the data stays readable but never becomes durable, even if a later sync
-    /// succeeds. Write it again, or call [`Context::reboot`](crate::Context::reboot). Each open handle
-    /// of the file reports the error once.
+    /// succeeds. Write it again, or call [`Context::reboot`](crate::Context::reboot). Each open
+    /// handle of the file reports the error once.
     pub fn sync(&self) -> DiskResult {
         self.mount.sync(Some(self))
     }

@@ -27,7 +27,7 @@ pub struct SyncToken {
     pub(super) root: InodeId,
 }
 
-/// An owned handle of a host's disk, with the calls and errors of `std::fs` on Linux.
+/// An owned handle of a host's disk, with the standard library's file calls and Linux's errors.
 ///
 /// The handle is `Clone`, `Send`, `Sync` and `'static`, so it fits behind the storage trait of
 /// another crate. Absolute and relative paths both start at the root of the disk, or at the
