@@ -176,6 +176,7 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     let mut milestones = vec![
         (seedbed_sim::RESTARTED, "a host has booted again after a crash"),
         (seedbed_sim::UNSYNCED_DATA_LOST, "a crash has lost writes that were not synced"),
+        (seedbed_sim::UNSYNCED_DATA_KEPT, "a process crash has left writes unsynced"),
     ];
     milestones.extend(words.milestones);
     let service = protocol.service();

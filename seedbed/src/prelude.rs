@@ -34,10 +34,10 @@ pub use serde_json::json;
 
 pub use crate::sim::{
     Answer, ClientConfig, ClientView, ConnectionEvent, ConnectionId, Context, DiskError,
-    DiskHandle, DiskResult, DiskView, Embedded, EmbeddedOutput, Embeds, FileSystem, Invariant,
-    InvariantError, InvariantResult, LocalTime, LogLevel, Message, Milestone, Never, Next, Node,
-    NodeId, Observation, OpId, OpenFlags, Outcome, Probability, Retry, Rng, Service, SimTime,
-    SyncToken, Target, TransportNeeds, View, Watch, Workload, ensure, invariant, lift,
+    DiskHandle, DiskResult, DiskView, Embedded, EmbeddedOutput, Embeds, File, FileSystem,
+    Invariant, InvariantError, InvariantResult, LocalTime, LogLevel, Message, Milestone, Never,
+    Next, Node, NodeId, Observation, OpId, OpenFlags, Outcome, Probability, Retry, Rng, Service,
+    SimTime, SyncToken, Target, TransportNeeds, View, Watch, Workload, ensure, invariant, lift,
     state_invariant, violation,
 };
 pub use crate::{Registry, sweep};

@@ -130,7 +130,7 @@ pub use disk::{
 };
 pub use kernel::config::{Config, Cpu, DiskConfig, HostConfig, Limits};
 pub use kernel::counters::MessageCounts;
-pub use kernel::sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_LOST};
+pub use kernel::sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST};
 pub use kernel::trace::{TraceEntry, TraceEvent, Tracer};
 pub use kernel::{
     ClockFault, Condition, CrashPoint, CrashTiming, Fault, Input, InputEvent, Kernel,

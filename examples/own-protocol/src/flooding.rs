@@ -95,8 +95,9 @@ impl Node for Flooding {
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
-        // After a process crash, the file may have values that are only in the page cache. That is
-        // safe here, because the node syncs before every message.
+        // After a process crash, the file may have values that are only in the page cache. If this
+        // sync fails, the machine reboots.
+        _ = ctx.disk().sync_before_recovery();
         let known = match ctx.disk().read(KNOWN) {
             // A torn value at the end was never acknowledged, so it is safe to drop.
             Ok(bytes) => values_in(&bytes).collect(),

@@ -15,7 +15,7 @@
 
 use seedbed_common::Protocol;
 use seedbed_kafka::{Kafka, KafkaParams, protocols};
-use seedbed_protocol_tests::{Conversation, assert_seeds_pass, str};
+use seedbed_protocol_tests::{Conversation, assert_seeds_pass_with_power_failures, str};
 
 /// A scenario with these further `params` and `fields`. The transcript begins at 1 s, when all
 /// brokers have registered. Idle fetches wait for so long that they do not appear in it.
@@ -373,5 +373,5 @@ fn a_heartbeat_must_be_shorter_than_its_session() {
 /// In this seed, every consumer restarts shortly before the heal, so the group ends up empty.
 #[test]
 fn an_empty_consumer_group_is_stable() {
-    assert_seeds_pass(protocols(), "kafka/synced", &[702]);
+    assert_seeds_pass_with_power_failures(protocols(), "kafka/synced", &[702]);
 }

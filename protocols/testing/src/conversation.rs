@@ -187,6 +187,7 @@ impl Conversation {
                 line.text.clone()
             }
             "crash" => "crashes".to_owned(),
+            "process-crash" => "has a process crash".to_owned(),
             "stopped" => "stops".to_owned(),
             "boot" if line.incarnation != Some(1) => "restarts".to_owned(),
             _ => return None,

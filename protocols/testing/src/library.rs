@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use libtest_mimic::{Arguments, Failed, Trial};
 use seedbed_interface::AnyProtocol;
 use seedbed_scenarios::format::{
-    DiskFiles, Document, Expect, ExpectedViolation, FileKind, Scenario, load,
+    DiskFiles, Document, Expect, ExpectedViolation, Fault, FileKind, RandomKind, Scenario, load,
 };
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
@@ -52,8 +52,33 @@ pub fn test_library(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
 /// # Panics
 /// If a seed does not pass.
 pub fn assert_seeds_pass(protocols: Vec<&'static dyn AnyProtocol>, name: &str, seeds: &[u64]) {
+    assert_pass_with(&protocols.into_iter().collect(), name, &[], seeds);
+}
+
+/// Like [`assert_seeds_pass`], for seeds that failed when `random` drew only power failures. The
+/// runs get those crashes again.
+///
+/// # Panics
+/// If a seed does not pass.
+pub fn assert_seeds_pass_with_power_failures(
+    protocols: Vec<&'static dyn AnyProtocol>,
+    name: &str,
+    seeds: &[u64],
+) {
     let registry: Registry = protocols.into_iter().collect();
-    for plan in plans(&registry, name, &[]) {
+    let mut settings = Vec::new();
+    for (index, fault) in scenario(&registry, name, &[]).faults.iter().enumerate() {
+        if matches!(fault, Fault::Random(random) if random.kinds.contains(&RandomKind::Crash)) {
+            settings.push(format!(r#"faults[{index}].random.lose=["torn"]"#));
+            settings.push(format!(r#"faults[{index}].random.in=["write"]"#));
+        }
+    }
+    assert!(!settings.is_empty(), "{name} has no random crashes");
+    assert_pass_with(&registry, name, &settings, seeds);
+}
+
+fn assert_pass_with(registry: &Registry, name: &str, settings: &[String], seeds: &[u64]) {
+    for plan in plans(registry, name, settings) {
         for seed in seeds {
             let record = run(&plan, *seed);
             assert_eq!(record.verdict, Verdict::Pass, "{name} seed {seed}: {:?}", record.message);

@@ -81,7 +81,7 @@ fn rows(graph: &EventGraph, story: Option<&Story>) -> Vec<SequenceRow> {
             }
         } else if let Some(status) = &event.status {
             add_note(&status.to_string());
-        } else if matches!(event.trigger, Trigger::Crash | Trigger::Stop | Trigger::Restart) {
+        } else if event.trigger.takes_host_down() || event.trigger == Trigger::Restart {
             add_note(event_name(graph, event));
         }
         while let Some(message) = unhandled.next_if(|next| next.sent <= index) {

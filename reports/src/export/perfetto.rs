@@ -147,7 +147,7 @@ fn statuses(graph: &EventGraph, lane: &Lane) -> Vec<TrackSlice> {
             (Some(status), _) if status.name.is_empty() => format!("{default}{status}"),
             (Some(status), _) => status.to_string(),
             (None, Trigger::Boot | Trigger::Restart) => default.to_owned(),
-            (None, Trigger::Crash | Trigger::Stop) => "down".to_owned(),
+            (None, trigger) if trigger.takes_host_down() => "down".to_owned(),
             (None, _) => continue,
         };
         if let Some(last) = slices.last_mut() {

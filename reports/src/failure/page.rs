@@ -1,7 +1,7 @@
 //! The HTML page of a failure. Its script replaces the static diagram with an interactive one.
 
 use maud::{Markup, PreEscaped, html};
-use seedbed_scenarios::explain::{EventGraph, Explanation, Lane, LogEntry, Story};
+use seedbed_scenarios::explain::{EventGraph, Explanation, Lane, Story};
 use seedbed_scenarios::text::{count_of, seconds};
 
 use super::pack::pack;
@@ -178,11 +178,14 @@ fn log(graph: &EventGraph, story: &Story) -> Markup {
         lines.extend(event.log.iter().map(|line| (event, line)));
     }
     let total = lines.len();
-    let is_detail = |line: &LogEntry| ["debug", "trace"].contains(&line.level.as_str());
-    if total > LOG_LINES_MAX && !lines.iter().all(|(_, line)| is_detail(line)) {
-        lines.retain(|(_, line)| !is_detail(line));
-    }
-    let shown = &lines[lines.len().saturating_sub(LOG_LINES_MAX)..];
+    // Details get only the places that the more important lines leave free.
+    let mut surplus = total.saturating_sub(LOG_LINES_MAX);
+    lines.retain(|(_, line)| {
+        let is_dropped = surplus > 0 && line.is_detail();
+        surplus -= usize::from(is_dropped);
+        !is_dropped
+    });
+    let shown = &lines[surplus..];
     html! {
         @if total > 0 {
             h2 { "Log" }

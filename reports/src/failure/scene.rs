@@ -313,7 +313,9 @@ fn statuses(graph: &EventGraph, lane: usize) -> Vec<Band> {
     for event in graph.lanes[lane].events.iter().map(|index| &graph.events[*index]) {
         match event.trigger {
             Trigger::Boot | Trigger::Restart => (status, outage) = (&default, None),
-            Trigger::Crash => outage = Some(("down", "crashed")),
+            Trigger::PowerFailure => outage = Some(("down", "no power")),
+            Trigger::Reboot => outage = Some(("down", "rebooting")),
+            Trigger::ProcessCrash => outage = Some(("down", "process crashed")),
             Trigger::Stop => outage = Some(("down", "stopped")),
             Trigger::Pause => outage = Some(("paused", "paused")),
             Trigger::Resume => outage = None,

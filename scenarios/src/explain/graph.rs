@@ -3,6 +3,7 @@
 //! Fields of type `usize` are indices into the lists of [`EventGraph`]. Times are virtual
 //! nanoseconds.
 
+use seedbed_sim::LogLevel;
 use serde::Serialize;
 
 use crate::run::{Change, FaultSource, Omission, Status};
@@ -47,9 +48,13 @@ pub enum Trigger {
     Boot,
     /// The host boots again.
     Restart,
-    /// The host crashes, and is down until it restarts.
-    Crash,
-    /// The host stops gracefully, and is down until it restarts.
+    /// The host loses power.
+    PowerFailure,
+    /// The node resets its machine.
+    Reboot,
+    /// Only the host's process crashes.
+    ProcessCrash,
+    /// The host stops gracefully.
     Stop,
     /// The host is paused.
     Pause,
@@ -74,6 +79,14 @@ pub enum Trigger {
     /// A slow step ends, or a client retries or times out.
     #[default]
     Continue,
+}
+
+impl Trigger {
+    /// Whether the host is down from this event until it restarts.
+    #[must_use]
+    pub fn takes_host_down(self) -> bool {
+        matches!(self, Self::PowerFailure | Self::Reboot | Self::ProcessCrash | Self::Stop)
+    }
 }
 
 /// One step of a host or client.
@@ -107,8 +120,6 @@ pub struct Event {
     pub written: usize,
     /// The node's log lines. A story never quotes them.
     pub log: Vec<LogEntry>,
-    /// For a crash: whether only the process died.
-    pub is_process_crash: bool,
     /// The operation that ended.
     pub ended: Option<usize>,
     /// The new status, if it changed. A boot resets the status to the default.
@@ -128,6 +139,14 @@ pub struct LogEntry {
     pub level: String,
     /// The text, which may have several lines.
     pub text: String,
+}
+
+impl LogEntry {
+    /// Whether the level is `debug` or `trace`.
+    #[must_use]
+    pub fn is_detail(&self) -> bool {
+        [LogLevel::Debug, LogLevel::Trace].iter().any(|level| level.name() == self.level)
+    }
 }
 
 /// The outcome of a message.

@@ -98,9 +98,10 @@ impl Selection<'_> {
         let graph = self.graph;
         let (mut leaders, mut down) = (Vec::new(), Vec::new());
         for lane in waiting.iter().copied().chain(0..graph.lanes.len()) {
-            let Some(latest) = graph.history(lane, self.last).next() else { continue };
-            if matches!(graph.events[latest].trigger, Trigger::Crash | Trigger::Stop) {
-                down.push(latest);
+            // The power can also fail while the process is down. The first crash counts.
+            let takes_down = |event: &usize| graph.events[*event].trigger.takes_host_down();
+            if let Some(crash) = graph.history(lane, self.last).take_while(takes_down).last() {
+                down.push(crash);
             } else if let Some((event, status)) =
                 graph.status(lane, self.last).filter(|status| status.1.epoch.is_some())
             {

@@ -198,12 +198,9 @@ impl EventGraph {
         match event.trigger {
             Trigger::Boot => "boots".to_owned(),
             Trigger::Restart => "restarts".to_owned(),
-            Trigger::Crash if event.is_process_crash && text.is_empty() => {
-                "has a process crash".to_owned()
-            }
-            Trigger::Crash if event.is_process_crash => format!("has a process crash ({text})"),
-            Trigger::Crash if text.is_empty() => "crashes".to_owned(),
-            Trigger::Crash => format!("crashes ({text})"),
+            Trigger::PowerFailure => with_details("loses power", &text),
+            Trigger::Reboot => with_details("reboots its machine", &text),
+            Trigger::ProcessCrash => with_details("has a process crash", &text),
             Trigger::Stop => "stops".to_owned(),
             Trigger::Pause => "is paused".to_owned(),
             Trigger::Resume => "resumes".to_owned(),
@@ -243,6 +240,10 @@ pub(super) fn join(parts: &[String]) -> String {
         [most @ .., last] if !most.is_empty() => format!("{} and {last}", most.join(", ")),
         _ => parts.concat(),
     }
+}
+
+fn with_details(phrase: &str, details: &str) -> String {
+    if details.is_empty() { phrase.to_owned() } else { format!("{phrase} ({details})") }
 }
 
 #[cfg(test)]

@@ -130,7 +130,9 @@ impl GraphBuilder {
         let trigger = match line.what.as_str() {
             "boot" if line.incarnation == Some(1) => Trigger::Boot,
             "boot" => Trigger::Restart,
-            "crash" | "process-crash" => Trigger::Crash,
+            "crash" if line.kind.is_some() => Trigger::Reboot,
+            "crash" => Trigger::PowerFailure,
+            "process-crash" => Trigger::ProcessCrash,
             "synced" => Trigger::Synced,
             "stopped" => Trigger::Stop,
             "pause" => Trigger::Pause,
@@ -148,7 +150,6 @@ impl GraphBuilder {
             _ => return self.add_effect(lane, line),
         };
         let event = self.begin(lane, trigger, line);
-        self.graph.events[event].is_process_crash = line.what == "process-crash";
         if trigger == Trigger::Message {
             self.graph.events[event].own_kind = line.kind.clone().unwrap_or_default();
         }

@@ -295,11 +295,12 @@ impl Selection<'_> {
 
     /// Adds the last crash, pause or disk error of a host up to `until`, if it may matter.
     pub(super) fn outage(&mut self, lane: usize, until: usize) {
-        use Trigger::{Crash, DiskError, Pause, Restart, Resume, Stop};
+        use Trigger::{DiskError, Pause, Restart, Resume};
         let graph = self.graph;
         let trigger = |event: usize| graph.events[event].trigger;
         let mut events = graph.history(lane, until).filter(|index| {
-            matches!(trigger(*index), Crash | DiskError | Pause | Restart | Resume | Stop)
+            trigger(*index).takes_host_down()
+                || matches!(trigger(*index), DiskError | Pause | Restart | Resume)
         });
         let Some(latest) = events.next() else { return };
         // A restart can lose state, so even an early one may matter. There are two exceptions. If

@@ -132,17 +132,20 @@ impl Selection<'_> {
 
     /// The role and status of a host, and its last outage.
     fn condition(&self, lane: usize) -> String {
-        use Trigger::{Crash, Pause, Restart, Resume, Stop};
+        use Trigger::{Pause, Restart, Resume};
         let graph = self.graph;
         let mut parts = Vec::from_iter(graph.lanes[lane].role.clone());
         let status = graph.status(lane, self.last).map(|(_, status)| status.to_string());
         let status = status.filter(|status| !status.is_empty() && !parts.contains(status));
         let mut events = graph.history(lane, self.last).map(|index| &graph.events[index]);
         let has_booted = events.clone().next().is_some();
-        let outage =
-            events.find(|event| matches!(event.trigger, Crash | Pause | Restart | Resume | Stop));
+        let outage = events.find(|event| {
+            event.trigger.takes_host_down() || matches!(event.trigger, Pause | Restart | Resume)
+        });
         match outage.map(|event| (event.trigger, seconds(event.time_ns))) {
-            Some((Crash | Stop, time)) => parts.push(format!("down since {time}")),
+            Some((trigger, time)) if trigger.takes_host_down() => {
+                parts.push(format!("down since {time}"))
+            }
             Some((Pause, time)) => {
                 parts.extend(status.into_iter().chain([format!("paused since {time}")]))
             }

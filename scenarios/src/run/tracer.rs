@@ -218,6 +218,7 @@ impl Recorder {
             text: match more {
                 None => text,
                 Some(more) if text.is_empty() => more,
+                Some(more) if what == "crash" => format!("{more}: {text}"),
                 Some(more) => format!("{text} ({more})"),
             },
             ..TraceLine::default()
@@ -398,14 +399,12 @@ fn describe<'a>(
         TraceEvent::Boot { incarnation } => {
             ("boot", None, None, Some(format!("incarnation {incarnation}")))
         }
-        TraceEvent::Crash { operations_lost: 0, .. } => ("crash", None, None, None),
-        TraceEvent::Crash { operations_lost, bytes_lost } => {
-            let lost = format!(
-                "{}, {} lost",
-                count_of(operations_lost, "disk operation"),
-                count_of(bytes_lost, "byte")
-            );
-            ("crash", None, None, Some(lost))
+        TraceEvent::Crash { operations_lost, bytes_lost, is_reboot } => {
+            let lost = (operations_lost > 0).then(|| {
+                let operations = count_of(operations_lost, "disk operation");
+                format!("{operations}, {} lost", count_of(bytes_lost, "byte"))
+            });
+            ("crash", is_reboot.then_some("reboot"), None, lost)
         }
         TraceEvent::ProcessCrash { operations_unsynced } => {
             let operations = count_of(operations_unsynced, "unsynced disk operation");

@@ -404,6 +404,13 @@ const CASES: &[(&str, &str, &str)] = &[
          \"kinds\": [\"crash\"], \"times\": [5, 2], \"for\": [\"2s\", \"1s\"] } },",
     ),
     (
+        "a random crash that erases the disk",
+        "\"faults\": [",
+        "\"faults\": [ { \"random\": { \"from\": \"1s\", \"until\": \"5s\", \
+         \"kinds\": [\"pause\"], \"times\": [1, 2], \"for\": [\"1s\", \"2s\"], \
+         \"lose\": [\"everything\"] } },",
+    ),
+    (
         "unknown random kind",
         "\"faults\": [",
         "\"faults\": [ { \"random\": { \"from\": \"1s\", \"until\": \"5s\", \

@@ -1,5 +1,7 @@
 //! Host and clock faults, observed through the ticks that each host sends every 10 ms.
 
+use std::collections::BTreeSet;
+
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
 use serde_json::{Value, json};
 
@@ -241,6 +243,24 @@ fn half_of_the_random_crashes_are_kills_and_half_wait_for_the_disk() {
     assert!((79..=121).contains(&count("n1 at")), "{drawn:?}");
     assert!((32..=68).contains(&count("n1 in a write")), "{drawn:?}");
     assert!((32..=68).contains(&count("n1 between disk calls")), "{drawn:?}");
+}
+
+#[test]
+fn random_crashes_use_the_given_models_and_points() {
+    for (lose, points, allowed) in [
+        ("nothing", json!([]), ["kill n1 at"].as_slice()),
+        ("reorder", json!(["send"]), &["crash n1 at", "crash n1 after a send at"]),
+    ] {
+        let plan = plan(json!({ "faults": [{ "random": { "from": "100ms", "until": "1400ms",
+            "kinds": ["crash"], "select": "n1", "times": [1, 1], "for": ["50ms", "60ms"],
+            "lose": [lose], "in": points } }] }));
+        let mut seen = BTreeSet::new();
+        for seed in 0..20 {
+            let drawn = plan.run(seed, &RunOptions::default()).drawn.remove(0);
+            seen.insert(allowed.iter().position(|start| drawn.starts_with(start)).expect(&drawn));
+        }
+        assert_eq!(seen.len(), allowed.len());
+    }
 }
 
 #[test]

@@ -113,7 +113,7 @@ fn two_leases_show_both_holders_and_the_restart_between_them() {
 fn a_repeated_commit_shows_what_the_restart_lost() {
     let story = explained("mapreduce/bugs/over-forgotten", 1).story;
     let commit = "reduce 0 of job 0 as committed";
-    assert_steps(&story, &[commit, "n1 crashes;", "with 0 finished reduce tasks", commit]);
+    assert_steps(&story, &[commit, "n1 loses power", "with 0 finished reduce tasks", commit]);
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn a_liveness_failure_shows_who_waits_for_whom() {
     let Explanation { story, graph, .. } = explained("raft/bugs/handover-without-end", 1);
     let wait = story.waits.iter().find(|wait| wait.text.contains("timeout-now")).expect("a wait");
     assert_eq!([wait.from, wait.to[0]].map(|lane| &graph.lanes[lane].name), ["n2", "n1"]);
-    assert_steps(&story, &["n1 crashes", "starts a leadership transfer to n1"]);
+    assert_steps(&story, &["n1 loses power", "starts a leadership transfer to n1"]);
 }
 
 #[test]

@@ -87,6 +87,9 @@ impl Contents {
         if path.is_empty() {
             return Err(NotFound);
         }
+        if path.contains('\0') {
+            return Err(InvalidInput);
+        }
         let mut resolved = Resolved {
             entry: None,
             inode: Some(root),

@@ -278,13 +278,15 @@ impl Contents {
         self.has_inherited_writes = false;
         self.sync_failures.clear();
         self.unseen_error = None;
-        let Self { cache, durable, journal, fingerprint, store, fault_state, kind, .. } = self;
-        fingerprint.entry(OperationTag::Crash);
         let happened: Vec<&Operation> =
-            journal.live().take_while(|operation| operation.number < end).collect();
-        let mut loss = CrashLoss::default();
-        let fates = crash::fates(model, *kind, &happened, draw);
-        for (&Operation { file, ref change, .. }, fate) in happened.into_iter().zip(fates) {
+            self.journal.live().take_while(|operation| operation.number < end).collect();
+        let fates = crash::fates(model, self.kind, &happened, draw);
+        let description = self.describe_losses(&happened, &fates);
+        let mut loss = CrashLoss { description, ..CrashLoss::default() };
+
+        let Self { cache, durable, journal, fingerprint, store, fault_state, .. } = self;
+        fingerprint.entry(OperationTag::Crash);
+        for (&Operation { file, ref change, .. }, fate) in journal.live().zip(fates) {
             fingerprint.word(fate);
             let written = journal.written(change);
             let survivors = &written[..super::inode::index(fate.min(written.len() as u64))];

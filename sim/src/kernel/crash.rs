@@ -6,7 +6,7 @@ use crate::kernel::core::{InternalEvent, Slot};
 use crate::kernel::erased_nodes::Event;
 use crate::kernel::faults::{Fault, tag};
 use crate::kernel::host::ColdState;
-use crate::kernel::sim::UNSYNCED_DATA_LOST;
+use crate::kernel::sim::{UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST};
 use crate::kernel::trace::TraceEvent;
 use crate::node::effects::RawEffect;
 use crate::util::id::NodeId;
@@ -49,9 +49,10 @@ impl Kernel {
         blank: bool,
     ) -> bool {
         let Some(host) = self.core.hosts.get(id.index()) else { return false };
+        // A crash must not undo the node's reaction to a failed sync.
+        let is_reboot = model == Some(CrashModel::Process) && host.machine.is_rebooting;
         let model = match model {
-            // A crash must not undo the node's reaction to a failed sync.
-            Some(CrashModel::Process) if host.machine.is_rebooting => self.core.crash_model,
+            Some(_) if is_reboot => self.core.crash_model,
             Some(model) => model,
             None => self.core.crash_model,
         };
@@ -75,23 +76,26 @@ impl Kernel {
         if blank {
             self.blank_disk(id);
         }
-        self.report_crash(id, loss);
+        self.report_crash(id, &loss, is_reboot);
         true
     }
 
     /// Tells the digest, the trace and the invariants of a crash.
-    fn report_crash(&mut self, id: NodeId, CrashLoss { operations, bytes }: CrashLoss) {
+    fn report_crash(&mut self, id: NodeId, loss: &CrashLoss, is_reboot: bool) {
         let host = &self.core.hosts[id.index()];
+        let operations_unsynced = host.machine.disk.unsynced_operations();
+        let (operations_lost, bytes_lost) = (loss.operations, loss.bytes);
         let (tag, what) = if host.has_power {
-            let operations_unsynced = host.machine.disk.unsynced_operations();
             (tag::PROCESS_CRASH, TraceEvent::ProcessCrash { operations_unsynced })
         } else {
-            (tag::CRASH, TraceEvent::Crash { operations_lost: operations, bytes_lost: bytes })
+            (tag::CRASH, TraceEvent::Crash { operations_lost, bytes_lost, is_reboot })
         };
-        self.core.fold_fault(tag | u64::from(id.number()), operations);
-        self.core.trace(Some(id), what, &"");
-        if operations > 0 {
+        self.core.fold_fault(tag | u64::from(id.number()), operations_lost);
+        self.core.trace(Some(id), what, &loss.description);
+        if operations_lost > 0 {
             self.core.reach_by_name(UNSYNCED_DATA_LOST);
+        } else if operations_unsynced > 0 {
+            self.core.reach_by_name(UNSYNCED_DATA_KEPT);
         }
         self.nodes.observe(Event::Crashed { host: id }, &mut self.core);
     }

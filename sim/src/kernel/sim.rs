@@ -190,6 +190,8 @@ impl<N: Node> Sim<N> {
 pub const RESTARTED: &str = "restarted";
 /// A built-in milestone. A run reaches it when a crash loses unsynced writes.
 pub const UNSYNCED_DATA_LOST: &str = "unsynced-data-lost";
+/// A built-in milestone. A run reaches it when a process crash leaves writes in the page cache.
+pub const UNSYNCED_DATA_KEPT: &str = "unsynced-data-kept";
 /// A built-in milestone of the stream transport. A run reaches it when a stream breaks.
 pub const STREAM_BROKEN: &str = "stream-broken";
 
@@ -197,6 +199,7 @@ fn kernel_milestones<N: Node>(has_streams: bool) -> Vec<Milestone<N>> {
     let mut milestones = vec![
         Milestone::reported(RESTARTED, "a host has booted again after a crash"),
         Milestone::reported(UNSYNCED_DATA_LOST, "a crash has lost writes that were not synced"),
+        Milestone::reported(UNSYNCED_DATA_KEPT, "a process crash has left writes unsynced"),
     ];
     if has_streams {
         let about = "a crash or a long cut has broken a stream between two hosts";

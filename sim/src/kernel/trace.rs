@@ -56,12 +56,14 @@ pub enum TraceEvent<'a> {
         /// The number of boots so far, starting at 1.
         incarnation: u32,
     },
-    /// A host lost power.
+    /// A host lost power, or rebooted its machine. The text names the first lost operations.
     Crash {
         /// The number of unsynced disk operations lost.
         operations_lost: u64,
         /// The number of unsynced bytes lost.
         bytes_lost: u64,
+        /// Whether the node called `ctx.reboot()`.
+        is_reboot: bool,
     },
     /// The process of a host crashed. Its machine keeps running.
     ProcessCrash {

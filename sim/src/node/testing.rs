@@ -116,8 +116,10 @@ pub enum Effect<M, T, R, I> {
     Note(String),
     /// Add a log line to the trace.
     Log(LogLevel, String),
-    /// Crash or reboot.
+    /// End the process.
     Crash,
+    /// Reset the machine.
+    Reboot,
     /// Let a graceful stop go on.
     ReadyToStop,
     /// The duration of the step. Always the last effect.
@@ -143,6 +145,7 @@ impl<M: Debug, T: Debug, R: Debug, I: Debug> Debug for Effect<M, T, R, I> {
             Effect::Reached(milestone) => write!(f, "reached {milestone}"),
             Effect::Note(text) => write!(f, "note {text:?}"),
             Effect::Crash => write!(f, "crash"),
+            Effect::Reboot => write!(f, "reboot"),
             Effect::ReadyToStop => write!(f, "ready to stop"),
             Effect::Busy(time) => write!(f, "busy for {time:?}"),
         }
@@ -359,6 +362,7 @@ impl<N: Node> NodeHarness<N> {
             RawEffect::Log(line) => Effect::Log(line.level, line.text),
             RawEffect::Reached(milestone) => Effect::Reached(milestone),
             RawEffect::Note(text) => Effect::Note(text),
+            RawEffect::Crash if self.machine.is_rebooting => Effect::Reboot,
             RawEffect::Crash => Effect::Crash,
             RawEffect::ReadyToStop => Effect::ReadyToStop,
             // The harness has no lifted invariants and no mid-step crashes.

@@ -20,7 +20,7 @@ fn per_file_syncs_do_not_grow_the_journal() {
     }
     // Two creations and twenty writes.
     let loss = crash_strictly(&mut disk.clone());
-    assert_eq!(loss, CrashLoss { operations: 22, bytes: 160 });
+    assert_eq!((loss.operations, loss.bytes), (22, 160));
     sync(&mut disk, SyncScope::All);
     let views = [disk.view(), disk.durable()];
     let [cached, durable] = views.map(|view| view.read("wal").unwrap());

@@ -10,7 +10,8 @@ fn a_strict_crash_keeps_only_durable_state() {
     let id = starts(&mut disk, SyncScope::All);
     disk.append("new", b"file").unwrap();
     let loss = crash_strictly(&mut disk);
-    assert_eq!(loss, CrashLoss { operations: 4, bytes: 8 });
+    assert_eq!((loss.operations, loss.bytes), (4, 8));
+    assert_eq!(loss.description, "write to log, rename of log to moved, creation of new, …");
     assert_eq!(files(disk.view()), [("log", &b"durable"[..])]);
     assert_eq!(files(disk.durable()), files(disk.view()));
     assert!(!disk.complete_sync(id));
@@ -39,7 +40,7 @@ fn an_ordered_crash_keeps_a_prefix_of_the_operations() {
                 disk.append("a", byte).unwrap();
             }
             let loss = crash_drawing(&mut disk, CrashModel::Ordered, &[(4, kept)]);
-            assert_eq!(loss, CrashLoss { operations: 3 - kept, bytes: 3 - kept });
+            assert_eq!((loss.operations, loss.bytes), (3 - kept, 3 - kept));
             disk.read("a").unwrap().to_vec()
         })
         .collect();
@@ -55,7 +56,9 @@ fn a_torn_crash_cuts_the_next_write_at_a_sector_boundary() {
             // The write covers bytes 500 to 1500, so it crosses the boundaries at 512 and 1024.
             let loss = crash_drawing(&mut disk, CrashModel::Torn, &[(2, 0), (3, boundary)]);
             let len = disk.view().len("a").unwrap();
-            assert_eq!(loss, CrashLoss { operations: 1, bytes: 1500 - len });
+            assert_eq!((loss.operations, loss.bytes), (1, 1500 - len));
+            let expected = if len == 500 { "write to a" } else { "part of a write to a" };
+            assert_eq!(loss.description, expected);
             assert!(disk.read("a").unwrap()[500..].iter().all(|byte| *byte == 2));
             len
         })
@@ -104,7 +107,7 @@ fn a_surviving_write_preserves_the_creation_of_its_file() {
     disk.append("a", b"2").unwrap();
     let loss = crash_drawing(&mut disk, CrashModel::Reorder, &[(2, 0), (2, 0), (2, 1)]);
     assert_eq!(files(disk.view()), [("a", &b"\x002"[..])]);
-    assert_eq!(loss, CrashLoss { operations: 1, bytes: 1 });
+    assert_eq!((loss.operations, loss.bytes), (1, 1));
 }
 
 #[test]
@@ -163,7 +166,8 @@ fn blanking_a_disk_drops_all_files_and_pending_syncs() {
     disk.append("log", b"durable").unwrap();
     let changes = disk.view().changed_since("log", &mut cursor);
     assert_eq!((changes.keep, &*changes.new), (0, &b"durable"[..]));
-    assert_eq!(crash_strictly(&mut disk), CrashLoss { operations: 2, bytes: 7 });
+    let loss = crash_strictly(&mut disk);
+    assert_eq!((loss.operations, loss.bytes), (2, 7));
     assert!(!disk.blank(), "the disk is already blank");
     assert!(!Disk::default().blank());
 }

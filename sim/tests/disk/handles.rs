@@ -37,6 +37,20 @@ fn handles_fit_behind_a_storage_trait() {
 }
 
 #[test]
+fn the_debug_text_of_a_handle_omits_the_disk() {
+    let text = step(&mut host(FileSystemKind::Posix), |files| {
+        format!("{files:?} {:?}", files.create("log").unwrap())
+    });
+    assert_eq!(text, r#"FileSystem File { path: "log", position: 0 }"#);
+}
+
+#[test]
+fn a_path_cannot_contain_a_zero_byte() {
+    let result = step(&mut host(FileSystemKind::Posix), |files| files.write("a\0b", b""));
+    assert_eq!(result.unwrap_err().kind, DiskErrorKind::InvalidInput);
+}
+
+#[test]
 fn a_handle_works_in_later_steps_but_not_between_them() {
     let mut host = host(FileSystemKind::Posix);
     let mut file = step(&mut host, |files| files.create("log")).unwrap();

@@ -134,6 +134,13 @@ fn harness_supports_roles_and_clock_drift() {
 }
 
 #[test]
+fn a_reboot_differs_from_a_crash() {
+    let mut harness = NodeHarness::<SampleNode>::new(ME, 3, 40, 0);
+    harness.boot();
+    assert_eq!(harness.step(|_, ctx| ctx.reboot()), [Effect::Reboot]);
+}
+
+#[test]
 fn effects_implement_debug_and_equality() {
     let effects: [EffectOf<SampleNode>; 4] = [
         Effect::Send { to: OTHER, message: Note("a".to_owned()) },

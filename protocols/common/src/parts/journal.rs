@@ -19,7 +19,7 @@
 //!     ctx.sync(); // `append` does not sync.
 //!     Ok(term)
 //! }
-//! // For an invariant: the last term that is sure to survive a crash.
+//! // For an invariant: the last term that is sure to survive a power failure.
 //! fn durable_term<N: Node>(world: &View<'_, N>, host: NodeId) -> Option<u64> {
 //!     journal::inspect(&world.durable(host), "terms").pop()
 //! }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
 use super::kind::{Area, CommonFields, FaultDeclaration, FaultKind, Manual, fault, manual};
-use super::{Fault, RandomKind};
+use super::{CrashLoss, CrashMoment, Fault, RandomKind};
 use crate::notation::{Notations, deserialize_by_notations, only_key};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
@@ -72,6 +72,13 @@ pub struct RandomFaults {
     pub stable: Option<Nanos>,
     /// The candidate hosts. Defaults to all.
     pub select: Option<Targets>,
+    /// The crash models that a `crash` chooses from. The default is `["torn", "nothing"]`: half
+    /// are power failures, and half are process crashes.
+    pub lose: Option<Vec<CrashLoss>>,
+    /// Half of the crashes wait for one of these points. The default is `["write", "disk"]`. With
+    /// `[]`, no crash waits.
+    #[serde(rename = "in")]
+    pub moments: Option<Vec<CrashMoment>>,
     /// Injects only the faults with these numbers, counted from 1. The run still generates the
     /// others, so the listed faults keep their times and targets. `shrink` writes this field.
     #[schemars(extend("range" = Ranges { valid: "1..10000", usual: "1..1000" }))]

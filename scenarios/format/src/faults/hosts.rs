@@ -40,7 +40,8 @@ fault! {
          `lose: everything` a replaced machine. `in` targets the moments at which crashes tend to \
          expose bugs.",
     example: r#"{ "crash": { "at": "2s", "select": "leader", "for": "1s" } }"#,
-    evidence: "`messages.host_down`, and the milestone `unsynced-data-lost` if writes were lost.",
+    evidence: "`messages.host_down`. A power failure that loses writes reaches the milestone \
+         `unsynced-data-lost`, and a process crash that leaves some reaches `unsynced-data-kept`.",
     fault_class: FaultClass::Crashes,
 }
 

@@ -6,7 +6,7 @@ use seedbed_sim::VecMap;
 
 use seedbed_interface::FaultClass;
 
-use crate::faults::{CommonFields, Fault, RandomFaults};
+use crate::faults::{CommonFields, CrashLoss, Fault, RandomFaults, RandomKind};
 use crate::path::Path;
 use crate::placement::{Condition, Every};
 use crate::selector::{Selector, Targets};
@@ -159,12 +159,30 @@ pub(crate) fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
     let (shortest, longest) = random.duration;
     check_range(shortest, longest, &at.key("for"));
     at.key("for").error_if(longest == Nanos::ZERO, "the maximum of `for` must be greater than 0");
+    check_random_crashes(random, at);
     let at = at.key("kinds");
     at.error_if(random.kinds.is_empty(), "`kinds` must name at least one kind");
     for (index, (kind, at)) in at.each(&random.kinds).enumerate() {
         at.error_if(random.kinds[..index].contains(kind), "this kind is listed twice");
         check_effect_on_streams(kind.key(), &at);
         contract::check_tolerated(kind.fault_class(), &at);
+    }
+}
+
+fn check_random_crashes(random: &RandomFaults, at: &Cursor<'_>) {
+    for (key, is_set) in [("lose", random.lose.is_some()), ("in", random.moments.is_some())] {
+        if is_set && !random.kinds.contains(&RandomKind::Crash) {
+            let message = format!("`{key}` applies only to crashes");
+            at.key(key).key_error(message, Some("add `\"crash\"` to `kinds`"));
+        }
+    }
+    let Some(losses) = &random.lose else { return };
+    let at = at.key("lose");
+    at.error_if(losses.is_empty(), "`lose` must name at least one crash model");
+    for (loss, at) in at.each(losses) {
+        if *loss == CrashLoss::Everything {
+            at.error_with_help("a random crash cannot erase the disk", "use the fault `crash`");
+        }
     }
 }
 

@@ -58,7 +58,10 @@ pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> 
     };
     let crash = |host: NodeId, model: Option<CrashModel>| match model {
         Some(CrashModel::Process) => with(host, "lose", json!("nothing")),
-        _ => select(host),
+        Some(CrashModel::Strict) => with(host, "lose", json!("strict")),
+        Some(CrashModel::Ordered) => with(host, "lose", json!("ordered")),
+        Some(CrashModel::Reorder) => with(host, "lose", json!("reorder")),
+        Some(CrashModel::Torn) | None => select(host),
     };
     match &hold.fault {
         Fault::Cut(links) => match hold.host {
@@ -71,7 +74,12 @@ pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> 
         Fault::Crash(host, model) => vec![crash(*host, *model)],
         Fault::CrashAt(host, point) => {
             let mut timed = crash(*host, point.model);
-            timed["in"] = json!(if point.at == CrashTiming::Disk { "disk" } else { "write" });
+            timed["in"] = json!(match point.at {
+                CrashTiming::Step => "step",
+                CrashTiming::Disk => "disk",
+                CrashTiming::Write => "write",
+                CrashTiming::Send(_) => "send",
+            });
             vec![timed, crash(*host, point.model)]
         }
         Fault::Slow(host, cpu) => {

@@ -16,8 +16,27 @@ use crate::format::{
 use crate::run::build::{cpu, duration};
 use crate::run::world::World;
 
-pub(super) const BETWEEN_DISK_CALLS: &str = "between disk calls";
-pub(super) const IN_A_WRITE: &str = "in a write";
+/// The kernel's model for a `lose`. For `everything`, the model does not matter.
+pub(super) fn crash_model(loss: CrashLoss) -> Option<CrashModel> {
+    match loss {
+        CrashLoss::Nothing => Some(CrashModel::Process),
+        CrashLoss::Strict => Some(CrashModel::Strict),
+        CrashLoss::Ordered => Some(CrashModel::Ordered),
+        CrashLoss::Torn => Some(CrashModel::Torn),
+        CrashLoss::Reorder => Some(CrashModel::Reorder),
+        CrashLoss::Everything => None,
+    }
+}
+
+/// The kernel's timing for an `in`, and its description.
+pub(super) fn crash_timing(moment: CrashMoment) -> (CrashTiming, &'static str) {
+    match moment {
+        CrashMoment::Step => (CrashTiming::Step, "in a step"),
+        CrashMoment::Disk => (CrashTiming::Disk, "between disk calls"),
+        CrashMoment::Write => (CrashTiming::Write, "in a write"),
+        CrashMoment::Send => (CrashTiming::Send(None), "after a send"),
+    }
+}
 
 impl Director {
     pub(super) fn fire_crash(
@@ -28,29 +47,19 @@ impl Director {
         world: &mut World,
     ) -> Option<FireResult> {
         let hosts = self.resolver(world, rng).hosts(&crash.select)?;
-        let (model, blank) = match crash.lose {
-            CrashLoss::Nothing => (Some(CrashModel::Process), false),
-            CrashLoss::Strict => (Some(CrashModel::Strict), false),
-            CrashLoss::Ordered => (Some(CrashModel::Ordered), false),
-            CrashLoss::Torn => (Some(CrashModel::Torn), false),
-            CrashLoss::Reorder => (Some(CrashModel::Reorder), false),
-            CrashLoss::Everything => (None, true),
+        let model = crash_model(crash.lose);
+        let blank = crash.lose == CrashLoss::Everything;
+        let Some(moment) = crash.moment else {
+            let wipe = || FaultTarget::of_hosts("crash and wipe", &hosts, Fault::Wipe);
+            let target = if blank { wipe() } else { target_crash(&hosts, model) };
+            return Some(self.take(firing, target, world));
         };
-        let (at, what) = match crash.moment {
+        let (at, what) = match &crash.kind {
+            Some(kind) => (CrashTiming::Send(world.kind_index(kind)), format!("after a {kind}")),
             None => {
-                let wipe = || FaultTarget::of_hosts("crash and wipe", &hosts, Fault::Wipe);
-                let target = if blank { wipe() } else { target_crash(&hosts, model) };
-                return Some(self.take(firing, target, world));
+                let (at, what) = crash_timing(moment);
+                (at, what.to_owned())
             }
-            Some(CrashMoment::Step) => (CrashTiming::Step, "in a step".to_owned()),
-            Some(CrashMoment::Disk) => (CrashTiming::Disk, BETWEEN_DISK_CALLS.to_owned()),
-            Some(CrashMoment::Write) => (CrashTiming::Write, IN_A_WRITE.to_owned()),
-            Some(CrashMoment::Send) => match &crash.kind {
-                Some(kind) => {
-                    (CrashTiming::Send(world.kind_index(kind)), format!("after a {kind}"))
-                }
-                None => (CrashTiming::Send(None), "after a send".to_owned()),
-            },
         };
         let point = CrashPoint { at, model, blank, salt: rng.next() };
         let mut fired = FireResult::Idle;

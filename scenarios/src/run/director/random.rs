@@ -4,17 +4,17 @@
 
 use std::time::Duration;
 
-use seedbed_sim::rng::{Purpose, Rng, Streams};
+use seedbed_sim::rng::{Purpose, Rng, Streams, mix};
 use seedbed_sim::{
-    ClockFault, Cpu, CrashModel, CrashPoint, CrashTiming, Distribution, Fault, Links, NodeId,
-    NodeSet, Probability, Shaping, SimTime,
+    ClockFault, Cpu, CrashPoint, Distribution, Fault, Links, NodeId, NodeSet, Probability, Shaping,
+    SimTime,
 };
 use serde_json::json;
 
 use super::decisions::bodies_of;
 use super::holds::{FaultTarget, links_of, list};
 use super::hosts::{
-    BETWEEN_DISK_CALLS, IN_A_WRITE, describe_clock, step_clocks, target_clocks, target_crash,
+    crash_model, crash_timing, describe_clock, step_clocks, target_clocks, target_crash,
     target_crash_at, target_pause,
 };
 use super::network::{describe_delay, draw_capacity, effect_of, target_clog, target_throttle};
@@ -25,7 +25,8 @@ use super::select::Resolver;
 use super::waiting::WRITE_TIMEOUT;
 use super::{Action, Director, FireResult, Firing, POLL, SELECTOR_TIMEOUT};
 use crate::format::{
-    self, BRIDGE_HOSTS_MIN, Nanos, PAIRWISE_HOSTS_MAX, RING_HOSTS_MIN, RandomFaults, RandomKind,
+    self, BRIDGE_HOSTS_MIN, CrashLoss, CrashMoment, Nanos, PAIRWISE_HOSTS_MAX, RING_HOSTS_MIN,
+    RandomFaults, RandomKind,
 };
 use crate::run::build::duration;
 use crate::run::world::World;
@@ -149,8 +150,8 @@ impl Director {
             is_drawn: true,
         };
         let pool = self.pool_of(&random, &mut drawn.rng, world);
-        let fired =
-            self.inject_random(&mut drawn, &firing, &pool, world).unwrap_or(FireResult::Idle);
+        let fired = self.inject_random(&random, &mut drawn, &firing, &pool, world);
+        let fired = fired.unwrap_or(FireResult::Idle);
         if fired == FireResult::Effective {
             self.count(&firing);
             if firing.lasts.is_none() {
@@ -184,6 +185,7 @@ impl Director {
     /// Injects a random fault. Returns `None` if it cannot affect any host now.
     fn inject_random(
         &mut self,
+        random: &RandomFaults,
         draw: &mut Draw,
         firing: &Firing,
         pool: &[NodeId],
@@ -204,7 +206,8 @@ impl Director {
                 (fired, format!("swizzle-clog {}", list(&hosts)), vec![json!({ "select": names })])
             }
             _ => {
-                let target = self.resolver(world, &mut draw.rng).target_random(draw.kind, pool)?;
+                let mut resolver = self.resolver(world, &mut draw.rng);
+                let target = resolver.target_random(random, draw.kind, pool)?;
                 let bodies = bodies_of(&target, &self.topology.members);
                 let text = target.text.clone();
                 (self.take(firing, target, world), text, bodies)
@@ -231,11 +234,16 @@ impl Director {
 }
 
 impl Resolver<'_> {
-    fn target_random(&mut self, kind: RandomKind, pool: &[NodeId]) -> Option<FaultTarget> {
+    fn target_random(
+        &mut self,
+        random: &RandomFaults,
+        kind: RandomKind,
+        pool: &[NodeId],
+    ) -> Option<FaultTarget> {
         let (world, rng) = (self.world, &mut *self.rng);
         let members = &self.director.topology.members;
         match kind {
-            RandomKind::Crash => self.draw_crash(pool),
+            RandomKind::Crash => self.draw_crash(random, pool),
             RandomKind::Pause => {
                 let running = |host: &NodeId| world.is_up(*host) && !world.is_paused(*host);
                 let running: Vec<_> = pool.iter().copied().filter(running).collect();
@@ -338,9 +346,8 @@ impl Resolver<'_> {
         down + expected < crashes_max
     }
 
-    /// Half of the random crashes are power failures, and half kill only the process. Half of each
-    /// kind wait for the host's next write. They fall between its disk calls, or into its sync.
-    fn draw_crash(&mut self, pool: &[NodeId]) -> Option<FaultTarget> {
+    /// Half of the random crashes wait for a point in the host's work.
+    fn draw_crash(&mut self, random: &RandomFaults, pool: &[NodeId]) -> Option<FaultTarget> {
         if !self.allows_another_crash() {
             return None;
         }
@@ -351,15 +358,15 @@ impl Resolver<'_> {
         let up: Vec<_> = pool.iter().copied().filter(free).collect();
         let host = *rng.pick(&up)?;
         let salt = rng.next();
-        let [waits, kills, is_in_sync] = [63, 62, 61].map(|bit| salt >> bit & 1 == 1);
-        let model = kills.then_some(CrashModel::Process);
-        if !waits || !director.can_wait_for_write(world.now()) {
+        let losses = random.lose.as_deref().unwrap_or(&[CrashLoss::Torn, CrashLoss::Nothing]);
+        let moments = random.moments.as_deref().unwrap_or(&[CrashMoment::Write, CrashMoment::Disk]);
+        // One word decides everything, so that these fields do not shift later draws.
+        let choice = |number, count: usize| (mix(salt, number) % count as u64) as usize;
+        let model = crash_model(losses[choice(1, losses.len())]);
+        if salt >> 63 == 0 || moments.is_empty() || !director.can_wait_for_write(world.now()) {
             return Some(target_crash(&[host], model));
         }
-        let (at, when) = match is_in_sync {
-            true => (CrashTiming::Write, IN_A_WRITE),
-            false => (CrashTiming::Disk, BETWEEN_DISK_CALLS),
-        };
+        let (at, when) = crash_timing(moments[choice(2, moments.len())]);
         Some(target_crash_at(host, 0, CrashPoint { at, model, blank: false, salt }, when))
     }
 }

@@ -78,6 +78,7 @@ impl<N: Node> Context<'_, N> {
     /// assert_eq!(sim.view().node(NodeId::host(1)).unwrap().answer, Some(42));
     /// assert_eq!(sim.connection_count(), 0);
     /// ```
+    #[track_caller]
     pub fn connect(&mut self, to: NodeId, port: u16) -> ConnectionId {
         if to.number() as usize >= self.shared.roles.len() {
             assert!(
@@ -96,6 +97,7 @@ impl<N: Node> Context<'_, N> {
     /// Accepts connections on a port, until the process ends or calls [`Context::stop_listening`].
     ///
     /// Panics if the host already listens on it, or if [`Node::TRANSPORT`] lacks `CONNECTIONS`.
+    #[track_caller]
     pub fn listen(&mut self, port: u16) {
         self.listen_on(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, port));
     }
@@ -109,6 +111,7 @@ impl<N: Node> Context<'_, N> {
     ///
     /// Messages beyond [`Context::room`] wait on this host until the peer has read earlier ones.
     /// The call does nothing after [`Context::shutdown`].
+    #[track_caller]
     pub fn send_on(&mut self, connection: ConnectionId, message: N::Message) {
         let table = self.machine.connections_mut();
         if table.handles.get(&connection).is_some_and(|handle| !handle.is_shut_down) {
@@ -178,6 +181,7 @@ impl<N: Node> Context<'_, N> {
     /// Like [`Context::send`], but always sends a datagram, even if the run uses streams.
     ///
     /// Panics if [`Node::TRANSPORT`] lacks `DATAGRAMS`.
+    #[track_caller]
     pub fn send_datagram(&mut self, to: NodeId, message: N::Message) {
         assert_declared::<N>(TransportNeeds::DATAGRAMS, "DATAGRAMS");
         if to.number() as usize >= self.shared.roles.len() {
@@ -238,6 +242,7 @@ impl<N: Node> Context<'_, N> {
 }
 
 /// Scenarios are validated against the declaration, so it must be complete.
+#[track_caller]
 fn assert_declared<N: Node>(need: TransportNeeds, name: &str) {
     assert!(
         N::TRANSPORT.contains(need),

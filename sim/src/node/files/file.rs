@@ -1,5 +1,6 @@
 //! An open file.
 
+use std::fmt;
 use std::io::{self, SeekFrom};
 use std::sync::atomic::AtomicU32;
 
@@ -15,7 +16,6 @@ use crate::node::files::{FileSystem, SyncToken};
 ///
 /// It implements [`io::Read`], [`io::Write`] and [`io::Seek`]. The handle refers to the file, not
 /// to its name, so it outlives a rename and a removal. Dropping it closes the file without a sync.
-#[derive(Debug)]
 pub struct File {
     mount: Mount,
     /// The root of the file system that opened the file.
@@ -182,6 +182,13 @@ impl io::Seek for File {
         };
         self.position = position.ok_or(io::ErrorKind::InvalidInput)?;
         Ok(self.position)
+    }
+}
+
+/// Shows the path and the position.
+impl fmt::Debug for File {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("File").field("path", &self.path).field("position", &self.position).finish()
     }
 }
 

@@ -3,6 +3,7 @@
 mod file;
 pub(crate) mod mount;
 
+use std::fmt;
 use std::path::Path;
 
 use serde::{Serialize, Serializer};
@@ -64,7 +65,7 @@ pub struct SyncToken {
 /// # Errors
 /// Each call returns a [`DiskError`], which `?` converts to an [`std::io::Error`]. Disk faults
 /// reach the call that they affect.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct FileSystem {
     mount: Mount,
     root: InodeId,
@@ -234,5 +235,12 @@ impl FileSystem {
 impl Serialize for FileSystem {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_unit()
+    }
+}
+
+/// Omits the contents of the disk, because crates log their storage.
+impl fmt::Debug for FileSystem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("FileSystem")
     }
 }

@@ -1,6 +1,6 @@
 //! Measures that compare the costs of replicated file systems.
 
-use seedbed_sim::{Answer, Node, NodeId, Observation, VecMap, View, Watch};
+use seedbed_sim::{Answer, Node, NodeId, Observation, VecMap, VecSet, View, Watch};
 
 use super::{FileRet, Files};
 use crate::Measure;
@@ -29,6 +29,7 @@ pub trait StorageCosts: Node<Service = Files> {
 
 #[derive(Default)]
 struct CostTally {
+    down: VecSet<NodeId>,
     lost: u64,
     repair_reads: u64,
     stored_per_byte: Option<f64>,
@@ -38,7 +39,7 @@ struct CostTally {
 /// The costs of storage, repair and metadata. The last `list` of a run triggers the count.
 pub fn cost_measures<N: StorageCosts>() -> Vec<Box<dyn Measure<N>>> {
     tallied(
-        Watch::SENT | Watch::CRASHED | Watch::REPLIED,
+        Watch::SENT | Watch::BOOTED | Watch::CRASHED | Watch::REPLIED,
         CostTally::observe::<N>,
         vec![
             Formula::new(
@@ -68,7 +69,9 @@ impl CostTally {
     fn observe<N: StorageCosts>(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) {
         match *seen {
             Observation::Sent { message, .. } => self.repair_reads += N::repair_bytes(message),
-            Observation::Crashed { host } => {
+            Observation::Booted { host, .. } => _ = self.down.remove(&host),
+            // The power can fail while the process is already down.
+            Observation::Crashed { host } if self.down.insert(host) => {
                 let lost = N::pieces(world, host).iter().map(|piece| piece.bytes).sum();
                 if lost > 0 {
                     self.lost = lost;

@@ -1,0 +1,56 @@
+//! The text that tells a user which operations a power failure has lost.
+
+use std::collections::BTreeMap;
+
+use super::contents::Contents;
+use super::crash::{self, Fate};
+use super::inode::InodeId;
+use super::journal::{Change, Operation};
+use super::names::EntryName;
+
+/// The text names at most this many different losses.
+const LOSSES_MAX: usize = 3;
+
+impl Contents {
+    /// Names the lost operations, as in `write to a.tmp, rename of a.tmp to a`. Call it before the
+    /// survivors reach the durable tree.
+    pub(super) fn describe_losses(&self, operations: &[&Operation], fates: &[Fate]) -> String {
+        // The path that each file had at the time of the operation, unless it is the durable one.
+        let mut new_paths: BTreeMap<InodeId, String> = BTreeMap::new();
+        let mut losses: Vec<String> = Vec::new();
+        for (Operation { file, change, .. }, &fate) in operations.iter().copied().zip(fates) {
+            let durable_path = || self.durable.names.path_of(*file).map(str::to_owned);
+            let path = new_paths.get(file).cloned().or_else(durable_path);
+            let path = path.unwrap_or_else(|| "a removed file".to_owned());
+            if let Some(entry) = change.entries().last() {
+                new_paths.insert(*file, self.last_known_path(entry));
+            }
+            if fate == crash::KEPT {
+                continue;
+            }
+            let loss = match change {
+                Change::Write { .. } if fate == crash::LOST => format!("write to {path}"),
+                Change::Write { .. } => format!("part of a write to {path}"),
+                Change::Truncate { .. } | Change::Allocate { .. } => format!("resize of {path}"),
+                Change::Create(_) => format!("creation of {}", new_paths[file]),
+                Change::Rename(_) => format!("rename of {path} to {}", new_paths[file]),
+                Change::Remove(_) => format!("removal of {path}"),
+            };
+            if losses.contains(&loss) {
+                continue;
+            }
+            if losses.len() == LOSSES_MAX {
+                losses.push("…".to_owned());
+                break;
+            }
+            losses.push(loss);
+        }
+        losses.join(", ")
+    }
+
+    fn last_known_path(&self, entry: &EntryName) -> String {
+        let cached = self.cache.names.path_of_entry(entry);
+        let path = cached.or_else(|| self.durable.names.path_of_entry(entry));
+        path.unwrap_or_else(|| entry.name.to_string())
+    }
+}
