@@ -113,6 +113,7 @@ impl Protocol for Counter {
 fn plan(skips: Option<&str>, file_system: &str, faults: &Value) -> RunPlan {
     let scenario = json!({
         "format_version": 1, "name": "test", "protocol": "counter", "nodes": 1,
+        "boot_spread": "0",
         "params": { "skips": skips }, "faults": faults,
         "hosts": [{ "select": "all", "disk": { "latency": "20ms", "file_system": file_system } }],
         "end": { "heal_at": "5s", "settle": "5s" },
@@ -123,13 +124,18 @@ fn plan(skips: Option<&str>, file_system: &str, faults: &Value) -> RunPlan {
     registry.plans(&scenario).expect("a plan").remove(0)
 }
 
-/// The number of seeds out of 100 in which the count falls.
-fn failures(skips: Option<&str>, file_system: &str, faults: &Value) -> usize {
+/// The messages of the failures among 100 seeds.
+fn failures(skips: Option<&str>, file_system: &str, faults: &Value) -> Vec<String> {
     let plan = plan(skips, file_system, faults);
-    let verdicts = (0..100).map(|seed| plan.run(seed, &RunOptions::default()).record.verdict);
-    let verdicts: Vec<Verdict> = verdicts.collect();
-    assert!(verdicts.iter().all(|verdict| matches!(verdict, Verdict::Pass | Verdict::Fail)));
-    verdicts.iter().filter(|verdict| **verdict == Verdict::Fail).count()
+    let mut messages = Vec::new();
+    for seed in 0..100 {
+        let record = plan.run(seed, &RunOptions::default()).record;
+        if record.verdict != Verdict::Pass {
+            assert_eq!(record.verdict, Verdict::Fail);
+            messages.extend(record.message);
+        }
+    }
+    messages
 }
 
 fn storm() -> Value {
@@ -158,27 +164,32 @@ fn a_storm_draws_both_kinds_of_crash_at_each_moment() {
 
 #[test]
 fn a_storm_finds_each_missing_sync_and_passes_the_correct_code() {
-    assert_eq!(failures(None, "posix", &storm()), 0);
+    assert_eq!(failures(None, "posix", &storm()).len(), 0);
     for skips in ["file", "directory", "recovery"] {
-        assert!(failures(Some(skips), "posix", &storm()) > 0, "{skips}");
+        assert!(!failures(Some(skips), "posix", &storm()).is_empty(), "{skips}");
     }
 }
 
 #[test]
-fn ext4_forgives_only_the_missing_sync_of_the_file() {
-    assert_eq!(failures(Some("file"), "ext4", &storm()), 0);
-    assert!(failures(Some("directory"), "ext4", &storm()) > 0);
+fn ext4_forgives_only_the_missing_sync_of_a_file_that_replaces_another() {
+    let loses_later_count = |skips, file_system| {
+        failures(Some(skips), file_system, &storm()).iter().any(|text| text != "0 follows 1")
+    };
+    // The first rename replaces no file, so ext4 does not store its data first.
+    assert!(!loses_later_count("file", "ext4"));
+    assert!(loses_later_count("file", "posix"));
+    assert!(loses_later_count("directory", "ext4"));
 }
 
 #[test]
 fn trusting_the_page_cache_fails_only_if_a_power_failure_follows_a_process_crash() {
-    // The first save renames at about 125 ms, and its directory is durable 20 ms later.
+    // The first save renames at 120 ms. After the restart, the read and the sync take 20 ms each.
     let crashes = |first: &str, second: &str| {
-        json!([{ "crash": { "at": "135ms", "select": "n1", "lose": first, "for": "1ms" } },
-            { "crash": { "at": "140ms", "select": "n1", "lose": second, "for": "1ms" } }])
+        json!([{ "crash": { "at": "125ms", "select": "n1", "lose": first, "for": "1ms" } },
+            { "crash": { "at": "150ms", "select": "n1", "lose": second, "for": "1ms" } }])
     };
-    assert_eq!(failures(Some("recovery"), "posix", &crashes("nothing", "strict")), 100);
-    assert_eq!(failures(Some("recovery"), "posix", &crashes("strict", "strict")), 0);
-    assert_eq!(failures(Some("recovery"), "posix", &crashes("nothing", "nothing")), 0);
-    assert_eq!(failures(None, "posix", &crashes("nothing", "strict")), 0);
+    assert_eq!(failures(Some("recovery"), "posix", &crashes("nothing", "strict")).len(), 100);
+    assert_eq!(failures(Some("recovery"), "posix", &crashes("strict", "strict")).len(), 0);
+    assert_eq!(failures(Some("recovery"), "posix", &crashes("nothing", "nothing")).len(), 0);
+    assert_eq!(failures(None, "posix", &crashes("nothing", "strict")).len(), 0);
 }

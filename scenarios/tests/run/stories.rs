@@ -230,6 +230,6 @@ fn a_liveness_failure_ends_with_the_state_of_each_host() {
 
 #[test]
 fn a_crash_loop_shows_the_crash_that_started_it() {
-    let story = explained("raft/bugs/torn-tail-is-damage", 0).story;
+    let story = explained("raft/bugs/torn-tail-is-damage", 2).story;
     assert_steps(&story, &["bytes lost", "cannot boot"]);
 }

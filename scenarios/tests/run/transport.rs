@@ -96,7 +96,7 @@ fn a_scenario_without_a_transport_gets_streams_and_can_set_their_timeouts() {
 fn a_scenario_cannot_contradict_the_protocol() {
     let cases = [
         (json!({ "network": { "transport": "datagram" } }), "network.transport: `greeter` needs"),
-        (json!({ "network": { "duplicate": "1%" } }), "because `greeter` needs streams"),
+        (json!({ "network": { "duplicate": "1%" } }), "network.duplicate: streams never"),
         (json!({ "search": [{}] }), "`greeter` needs them in order"),
     ];
     for (fields, expected) in cases {
