@@ -149,8 +149,7 @@ fn still_failing(
     let failed = AtomicU32::new(0);
     parallel_for(options.jobs, options.futures as usize, &|number| {
         let mut scenario = Scenario::clone(&unit.scenario);
-        // Drop the later reseeds that a novelty search added. They would switch all continuations
-        // to the same seed.
+        // Drop the later reseeds. They would switch all continuations to the same seed.
         scenario.reseeds.retain(|reseed| reseed.at.0 < at_ns);
         let other = mix(output.record.seed, number as u64 + 1) as u32;
         scenario.reseeds.push(Reseed { at: Nanos(at_ns), seed: other });

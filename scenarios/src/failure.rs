@@ -116,10 +116,8 @@ impl FailureReport {
         let nothing = Recording::default();
         let recording = output.recording.as_ref().unwrap_or(&nothing);
         let at = output.violation.as_ref();
-        let mut scenario = Value::clone(&unit.json);
-        if !record.reseeds.is_empty() {
-            scenario["reseeds"] = json!(record.reseeds);
-        }
+        let unit = &unit.for_seed(seed);
+        let scenario = Value::clone(&unit.json);
         let inputs =
             unit.scenario.given.read_files().map(|(path, bytes)| {
                 (path.display().to_string(), hex(canonical::hash_content(bytes)))

@@ -2,7 +2,9 @@
 
 pub mod canonical;
 pub mod causality;
+pub mod crash_points;
 pub mod determinism;
+mod draw;
 pub mod explain;
 pub mod failure;
 pub mod histogram;

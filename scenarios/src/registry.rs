@@ -2,15 +2,18 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::rc::Rc;
+use std::sync::{Arc, LazyLock};
 
 use seedbed_interface::ranges::invalid;
-use seedbed_interface::{AnyProtocol, AnyService, BugInfo, NameAndAbout, OptionsError};
+use seedbed_interface::{AnyParams, AnyProtocol, AnyService, BugInfo, NameAndAbout, OptionsError};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, Service, VecMap};
 use serde_json::Value;
 
+use crate::draw::Generator;
 use crate::format;
+use crate::format::draw::DrawRequest;
 use crate::format::{
     Band, Callback, Catalog, Document, Entry, Nanos, OptionsCheck, Path, ProtocolEntry, Scenario,
     ServiceEntry,
@@ -18,7 +21,9 @@ use crate::format::{
 use crate::library::{DiskAndLibrary, Library};
 use crate::run::build::build;
 use crate::run::topology::NO_ROLE;
-use crate::run::{INVARIANTS, PROMISED, PROPERTIES, RunOptions, RunOutput, execute, measure_names};
+use crate::run::{
+    PROMISED, PROPERTIES, QUALITY_CHECKS, RunOptions, RunOutput, execute, measure_names,
+};
 use crate::unit::Reachable;
 
 type Protocol = &'static dyn AnyProtocol;
@@ -49,6 +54,12 @@ impl RunPlan {
     #[must_use]
     pub fn run(&self, seed: u64, options: &RunOptions) -> RunOutput {
         execute::run(self.protocol, &self.scenario, seed, options)
+    }
+
+    /// The scenario's options for this protocol.
+    pub(crate) fn params(&self) -> Rc<dyn AnyParams> {
+        let given = self.scenario.params_of(self.protocol.name());
+        self.protocol.params(given).expect("a plan has valid options")
     }
 
     /// The names of the history checks of the protocol's service.
@@ -115,9 +126,13 @@ impl Registry {
             services: services
                 .map(|service| (service.name().to_owned(), service_entry(service)))
                 .collect(),
-            checks: [bounds(measure_names()), entries(&[(PROMISED, promised)])].concat(),
+            checks: [
+                bounds(measure_names()),
+                entries(&[(PROMISED, promised)]),
+                entries(QUALITY_CHECKS),
+            ]
+            .concat(),
             measures: entries(measure_names()),
-            invariants: entries(INVARIANTS),
             properties: entries(PROPERTIES),
         }
     }
@@ -194,41 +209,58 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
         invariants: entries(&words.invariants),
         measures: bounds(&measures),
         schema: protocol.options(),
-        params: Some(OptionsCheck::new(|document, path, value| {
-            let mut wrong = document.errors_at(path, value, &|value| protocol.params(value).err());
-            if wrong.is_empty() {
-                wrong = out_of_range(document, path, value, &protocol.options());
-            }
-            match protocol.params(value) {
-                Ok(params) if wrong.is_empty() => {
-                    wrong_options(document, path, value, params.check().err())
-                }
-                _ => wrong,
-            }
-        })),
+        params: Some(params_check(protocol)),
         takes_inputs: words.takes_inputs,
         transport: words.transport,
         service: has_clients(service).then(|| service.name().to_owned()),
-        tolerance: Some(Callback(Arc::new(|params, hosts| {
-            let valid = Some(params).filter(|given| invalid(given, &protocol.options()).is_empty());
-            let params = valid.and_then(|given| protocol.params(given).ok());
-            let params = params.or(protocol.params(&Value::Null).ok()).expect("default params");
+        names_cores,
+        ..callbacks(protocol)
+    }
+}
+
+fn params_check(protocol: Protocol) -> OptionsCheck {
+    let schema = protocol.options();
+    OptionsCheck::new(move |document, path, value| {
+        let mut wrong = document.errors_at(path, value, &|value| protocol.params(value).err());
+        if wrong.is_empty() {
+            wrong = out_of_range(document, path, value, &schema);
+        }
+        match protocol.params(value) {
+            Ok(params) if wrong.is_empty() => {
+                wrong_options(document, path, value, params.check().err())
+            }
+            _ => wrong,
+        }
+    })
+}
+
+/// An entry with the functions through which validation asks the protocol.
+fn callbacks(protocol: Protocol) -> ProtocolEntry {
+    // Protocol code may panic on a value outside its range, so it sees only valid options.
+    let schema = Arc::new(protocol.options());
+    let read = move |given: &Value| {
+        protocol.params(given).ok().filter(|_| invalid(given, &schema).is_empty())
+    };
+    let (read_for_roles, read_for_bound) = (read.clone(), read.clone());
+    let generator = LazyLock::new(move || Generator::new(protocol));
+    ProtocolEntry {
+        tolerance: Some(Callback(Arc::new(move |given, hosts| {
+            let params = read(given).or_else(|| read(&Value::Null)).expect("default params");
             params.tolerance(usize::try_from(hosts).unwrap_or(usize::MAX))
         }))),
-        check_roles: Some(Callback(Arc::new(|params, count| {
-            let is_valid = invalid(params, &protocol.options()).is_empty();
-            protocol.params(params).ok().filter(|_| is_valid)?.check_roles(count).err()
+        check_roles: Some(Callback(Arc::new(move |given, count| {
+            read_for_roles(given)?.check_roles(count).err()
         }))),
-        names_cores,
-        liveness_bound: Some(Callback(Arc::new(|params, hosts| {
-            if !invalid(params, &protocol.options()).is_empty() {
-                return None;
-            }
-            let params = protocol.params(params).ok()?;
+        liveness_bound: Some(Callback(Arc::new(move |given, hosts| {
+            let params = read_for_bound(given)?;
             let hosts = usize::try_from(hosts).unwrap_or(usize::MAX);
             let bound = params.convergence_bound(hosts) + params.liveness_bound(hosts);
             u64::try_from(bound.as_nanos()).ok().map(Nanos)
         }))),
+        completion: Some(Callback(Arc::new(move |scenario: &mut Value, request: &DrawRequest| {
+            generator.complete(scenario, request)
+        }))),
+        ..ProtocolEntry::default()
     }
 }
 

@@ -21,10 +21,13 @@ const SEEDS: u64 = 3;
 #[must_use]
 pub fn warnings(plan: &RunPlan) -> Vec<OptionsError> {
     let criteria = Criteria::of(&plan.scenario);
-    if criteria.planted || criteria.expects_violation() || !plan.scenario.search.is_empty() {
+    let is_meant_to_fail = criteria.planted || criteria.expects_violation();
+    if is_meant_to_fail || criteria.is_drawn || !plan.scenario.search.is_empty() {
         return Vec::new();
     }
-    stuck_without_faults(plan).or_else(|| undecided_check(plan)).into_iter().collect()
+    let unusual = plan.params().check_usual().err().map(|error| error.inside("params"));
+    let found = stuck_without_faults(plan).or_else(|| undecided_check(plan));
+    unusual.into_iter().chain(found).collect()
 }
 
 /// Runs [`SEEDS`] seeds of a changed scenario. Returns the first record if all are `wanted`.

@@ -50,8 +50,8 @@ pub mod advanced {
     pub use seedbed_common::options::Options;
     pub use seedbed_common::{
         CLIENTS_FINISHED, CleanupOps, Content, FileRange, Flow, HistoryMeasure, HistoryMeasureFn,
-        HistoryRecord, HostInfo, InitialFile, InputFile, RunTotals, calls, checker_history,
-        client_config, parse_options, translate_history,
+        HistoryRecord, HostInfo, InitialFile, InputFile, Properties, RunTotals, STABLE_LEADER,
+        STEADY_TRAFFIC, calls, checker_history, client_config, parse_options, translate_history,
     };
 }
 
@@ -62,12 +62,12 @@ use seedbed_cli::ProgramInfo;
 #[doc(inline)]
 pub use seedbed_checkers as checkers;
 #[doc(inline)]
-pub use seedbed_common::{parts, services, words};
+pub use seedbed_common::{draw, parts, services, words};
 #[cfg(feature = "standard")]
 pub use seedbed_protocols as protocols;
 
 pub use crate::registry::Registry;
-pub use crate::sweep::{ScenarioSource, Sweep, sweep};
+pub use crate::sweep::{ScenarioSource, Sweep, sweep, sweep_protocol};
 
 /// The whole program: reads the command line, executes the command, and returns the exit code.
 #[must_use]

@@ -13,7 +13,7 @@
 //! | states that a run should reach | [`Milestone`] |
 //! | bugs that test your checks | [`bugs!`], [`planted!`] |
 //! | a node that contains another protocol | [`Embeds`], [`Embedded`] |
-//! | tests | [`sweep`] |
+//! | tests | [`sweep_protocol`], [`sweep`] |
 
 #[doc(no_inline)]
 pub use std::collections::{BTreeMap, BTreeSet};
@@ -40,4 +40,4 @@ pub use crate::sim::{
     SimTime, SyncToken, Target, TransportNeeds, View, Watch, Workload, ensure, invariant, lift,
     state_invariant, violation,
 };
-pub use crate::{Registry, sweep};
+pub use crate::{Registry, sweep, sweep_protocol};

@@ -10,7 +10,7 @@ use crate::Registry;
 
 /// Prepares a sweep of the protocol `P` in a test. The scenario is a path from the root of the
 /// package, a built-in name, or a JSON value. A value may omit `format_version`, `name` and
-/// `protocol`.
+/// `protocol`. A built-in scenario in `suites/` runs with `P` in place of its own protocol.
 ///
 /// ```
 /// use seedbed::prelude::*;
@@ -33,9 +33,21 @@ pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
         protocol: P::NAME,
         scenario: scenario.into(),
         settings: Vec::new(),
+        known: Vec::new(),
         seeds: None,
         require_reached: false,
     })
+}
+
+/// Prepares a sweep in which each seed draws the options, hosts, clients and faults of `P`, like
+/// `sweep --protocol`. It runs 2,000 seeds by default.
+///
+/// ```
+/// # use seedbed::{protocols::paxos::Paxos, sweep_protocol};
+/// sweep_protocol::<Paxos>().seeds(20).assert_passes();
+/// ```
+pub fn sweep_protocol<P: Protocol>() -> Sweep {
+    sweep::<P>(ScenarioSource::Drawn)
 }
 
 /// A sweep in a test; see [`sweep`].
@@ -53,6 +65,13 @@ impl Sweep {
     /// Sets a field of the scenario, like `--set`: `.set("network.loss", "5%")`.
     pub fn set(mut self, path: &str, value: impl Display) -> Sweep {
         self.0.settings.push(format!("{path}={value}"));
+        self
+    }
+
+    /// Lists a known failure by its signature, or by its property. The sweep then fails only on
+    /// other failures.
+    pub fn known(mut self, failure: &str, reason: &str) -> Sweep {
+        self.0.known.push(serde_json::json!({ "failure": failure, "reason": reason }));
         self
     }
 

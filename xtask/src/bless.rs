@@ -4,7 +4,7 @@ use anyhow::Result;
 use clap::Args;
 use xshell::cmd;
 
-use crate::bugs::{gallery, planted, strategies, table};
+use crate::bugs::{gallery, planted, table};
 use crate::{digests, pictures, template};
 
 #[derive(Args)]
@@ -21,12 +21,10 @@ impl BlessArgs {
         template::rewrite()?;
         println!("== the digests of new scenarios");
         digests::record_new()?;
-        println!("== the pages about planted bugs");
-        planted::rewrite_all(self.measure)?;
         if self.measure {
             gallery::GalleryArgs::default().run()?;
             table::TableArgs::default().run()?;
-            strategies::StrategiesArgs::default().run()?;
+            planted::PlantedBugsArgs::default().run()?;
             pictures::PicturesArgs::default().run()?;
         }
         println!("== golden files, schemas, reference pages, and the outputs in the documents");

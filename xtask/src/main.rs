@@ -35,12 +35,10 @@ enum Command {
     Gallery(bugs::gallery::GalleryArgs),
     /// Shrinks one failure of each planted bug, and checks that the result passes without the bug.
     Shrinking(bugs::shrinking::ShrinkingArgs),
-    /// Measures how many seeds find each planted bug, and writes docs/reference/NAME-bugs.md.
+    /// Finds each planted bug with drawn scenarios, and writes docs/reference/planted-bugs.md.
     PlantedBugs(bugs::planted::PlantedBugsArgs),
     /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
     BugTable(bugs::table::TableArgs),
-    /// Compares the strategies of `sweep`, and writes docs/reference/strategies.md.
-    Strategies(bugs::strategies::StrategiesArgs),
     /// Builds docs/ as a site in target/site, and checks its links. Needs mdBook.
     Site,
     /// Checks the links of the API documentation that `cargo doc` wrote to target/doc/seedbed.
@@ -62,7 +60,6 @@ fn main() -> Result<()> {
         Command::Shrinking(args) => args.run(),
         Command::PlantedBugs(args) => args.run(),
         Command::BugTable(args) => args.run(),
-        Command::Strategies(args) => args.run(),
         Command::Site => site::build(),
         Command::ApiLinks => links::check_api(),
         Command::LargeClusters(args) => args.run(),

@@ -14,7 +14,7 @@
 use std::fmt;
 
 use seedbed::prelude::*;
-use seedbed::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet, delivered_once};
+use seedbed::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
 
 /// The file that holds the values a host knows, eight bytes each.
 const KNOWN: &str = "known";
@@ -237,7 +237,7 @@ impl Protocol for Flooding {
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![acked_is_durable(), delivered_once()]
+        vec![acked_is_durable()]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -218,4 +218,8 @@ impl Protocol for LastWriterWins {
     fn liveness_bound(params: &LastWriterWinsParams, _: usize) -> Duration {
         params.exchange.duration() * 20
     }
+
+    fn guarantees(_: &LastWriterWinsParams) -> Vec<&'static str> {
+        vec!["eventual-convergence"]
+    }
 }

@@ -93,8 +93,10 @@ mod sstable;
 use std::time::Duration;
 
 use seedbed_chubby::{self as chubby, Chubby, ChubbyParams};
+use seedbed_common::draw::{Json, between, json};
 use seedbed_common::parts::roles::{NODE, require_hosts};
 use seedbed_common::services::files::FileSystem;
+use seedbed_common::services::kv::drawn_load;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Content, HostInfo, InitialFile, InputFile, Measure, OptionsError, Protocol,
@@ -317,6 +319,21 @@ impl Protocol for Bigtable {
 
     fn liveness_bound(params: &BigtableParams, hosts: usize) -> Duration {
         Gfs::liveness_bound(&params.gfs, hosts) + 10 * params.retry.duration()
+    }
+
+    fn drawn_fields(_: &BigtableParams) -> Json {
+        json!({
+            // Each tablet and each chunk has its own traffic.
+            "params": { "tablets": between(1, 4), "gfs": { "replicas": between(2, 3) } },
+            "nodes": { GFS_MASTER: 1, NODE: between(3, 5) },
+            "workloads": [drawn_load(&["get", "append", "delete", "compare_and_set", "scan"])],
+            "checks": ["promised"],
+        })
+    }
+
+    fn check_usual_params(params: &BigtableParams) -> Result<(), OptionsError> {
+        Gfs::check_usual_params(&params.gfs).map_err(|error| error.inside("gfs"))?;
+        Chubby::check_usual_params(&params.chubby).map_err(|error| error.inside("chubby"))
     }
 }
 

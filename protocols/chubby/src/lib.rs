@@ -66,6 +66,7 @@ mod store;
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, entry,
@@ -210,5 +211,21 @@ impl Protocol for Chubby {
         // The master extends a dead session once more, if it holds a `keep-alive`.
         let session = params.lease.duration() * 5 / 2;
         election + session + params.lock_delay.duration()
+    }
+
+    fn check_usual_params(params: &ChubbyParams) -> Result<(), OptionsError> {
+        Raft::check_usual_params(&params.raft).map_err(|error| error.inside("raft"))
+    }
+
+    fn drawn_fields(_: &ChubbyParams) -> Json {
+        let options = json!({
+            "clients": between(2, 7),
+            "names": between(1, 2),
+            "locking": between("0%", "100%"),
+            "shared": one_of(["0%", "30%"]),
+            "writes": between("10%", "60%"),
+            "pause": between("30ms", "1s"),
+        });
+        json!({ "nodes": between(3, 7), "workloads": [{ "locks": options }], "checks": ["promised"] })
     }
 }

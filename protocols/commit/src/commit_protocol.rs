@@ -36,6 +36,9 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
     /// The option `bug`.
     fn bug(params: &Self::Params) -> Option<Bug>;
 
+    /// The most coordinators that a drawn cluster has.
+    const COORDINATORS_MAX: u32 = 1;
+
     /// The tolerated faults. Crashes may block transactions, but every host keeps its log.
     fn tolerance(hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }

@@ -154,6 +154,7 @@ impl CommitProtocol for PaxosCommit {
     type Body = PaxosCommitMessage;
     type Params = PaxosCommitParams;
     const NAME: &'static str = "paxos-commit";
+    const COORDINATORS_MAX: u32 = 3;
     const ABOUT: &'static str = "Paxos Commit, and its faster variant";
     const BUGS: &'static [BugInfo] = bugs::OF_PAXOS_COMMIT;
     const MILESTONES: &'static [(&'static str, &'static str)] = &[

@@ -4,9 +4,11 @@
 //!   registry entry. [`options!`] declares its options, and [`bugs!`] its planted bugs.
 //! - [`TestableService`] describes the client operations, workloads and history checks of a
 //!   service. [`services`] has the standard ones.
+//! - [`draw`] declares the values from which a seed draws a scenario.
 //! - [`parts`] has building blocks, such as a write-ahead log and version vectors.
 //! - [`words`] formats lists, counts and bytes for the descriptions of messages.
 
+pub mod draw;
 pub mod options;
 pub mod parts;
 mod protocol;
@@ -19,6 +21,7 @@ pub use protocol::erase::entry;
 pub use protocol::history::{checker_history, translate_history};
 pub use protocol::measure::{Flow, Measure, RunTotals};
 pub use protocol::mix::{ClientState, OperationMix, client_config};
+pub use protocol::properties::Properties;
 pub use protocol::service::{
     CheckKind, CleanupOps, HistoryMeasure, HistoryMeasureFn, HistoryRecord, TestableService,
     WorkloadKind, WorkloadPlan, parse_options,
@@ -26,7 +29,7 @@ pub use protocol::service::{
 pub use protocol::{Protocol, Selector};
 pub use seedbed_interface::{
     AnyProtocol, BugInfo, CLIENTS_FINISHED, Content, FaultClass, FileRange, HostInfo, InitialFile,
-    InputFile, OptionsError, RoleKind, Status, Tolerance, units,
+    InputFile, OptionsError, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Status, Tolerance, units,
 };
 #[doc(hidden)]
 pub use seedbed_sim as sim;

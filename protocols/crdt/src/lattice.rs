@@ -24,6 +24,10 @@ pub trait Crdt:
     const NAME: &'static str;
     /// A one-line description.
     const ABOUT: &'static str;
+    /// The history checks that the replicated type passes.
+    fn guarantees() -> Vec<&'static str> {
+        Self::Service::guarantees()
+    }
 
     /// Computes an operation's result and delta on the replica `me`, without changing the state.
     /// Returns `None` if this type does not support the operation.

@@ -81,10 +81,6 @@ impl<C: Crdt> Protocol for Replicated<C> {
     const ABOUT: &'static str = C::ABOUT;
     const OPTIONS: fn() -> Schema = Params::schema;
 
-    fn progress(&self) -> Vec<u64> {
-        vec![self.deltas.len() as u64]
-    }
-
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         vec![invariants::merge_is_join()]
     }
@@ -114,5 +110,9 @@ impl<C: Crdt> Protocol for Replicated<C> {
 
     fn liveness_bound(_: &Params, hosts: usize) -> Duration {
         Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32
+    }
+
+    fn guarantees(_: &Params) -> Vec<&'static str> {
+        C::guarantees()
     }
 }

@@ -62,6 +62,10 @@ impl Crdt for LwwMap {
     const NAME: &'static str = "lww-map";
     const ABOUT: &'static str = "a replicated map in which the later write wins, by logical time";
 
+    fn guarantees() -> Vec<&'static str> {
+        vec!["eventual-convergence"]
+    }
+
     /// Runs the operation on a copy of the local values, and writes the results. A condition
     /// therefore sees only this host's values, and two hosts can both succeed.
     fn prepare(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {
@@ -107,6 +111,10 @@ impl Crdt for SingleRegister {
     type Service = Kv;
     const NAME: &'static str = "lww-register";
     const ABOUT: &'static str = "one replicated register in which the later write wins";
+
+    fn guarantees() -> Vec<&'static str> {
+        vec!["eventual-convergence"]
+    }
 
     fn prepare(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {
         let mut keys = op.read_key().into_iter().chain(op.changes());

@@ -83,7 +83,9 @@ mod siblings;
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, json, one_of};
 use seedbed_common::services::FINAL_READ_TIME;
+use seedbed_common::services::kv::drawn_load;
 use seedbed_common::{AnyProtocol, Measure, OptionsError, Protocol, Schema, Tolerance, entry};
 use seedbed_sim::{Invariant, Milestone};
 
@@ -169,5 +171,19 @@ impl Protocol for Dynamo {
 
     fn liveness_bound(params: &DynamoParams, hosts: usize) -> Duration {
         params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32
+    }
+
+    fn drawn_fields(params: &DynamoParams) -> Json {
+        let mut fields = params.ring.drawn_fields();
+        fields["workloads"] = json!([drawn_load(&["get"])]);
+        fields["checks"] = json!(["promised", "replicas-converged"]);
+        // Section 4.4: the union of the siblings has every addition to the cart.
+        if params.reconcile == Reconcile::Siblings && params.clock_limit.is_none() {
+            let mut cart = fields.clone();
+            cart["workloads"] = json!([drawn_load(&["get"]), { "cart": {} }]);
+            cart["checks"] = json!(["eventual-convergence", "nothing-lost", "reads-sound"]);
+            return one_of([fields, cart]);
+        }
+        fields
     }
 }

@@ -51,7 +51,6 @@ mod rules;
 
 use std::time::Duration;
 
-use seedbed_common::services::consensus::agreement;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Measure, Protocol, RoleKind, Schema, Status, Tolerance, entry, options,
@@ -106,7 +105,7 @@ impl<R: Rules> Protocol for Rounds<R> {
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![invariants::one_proposal_per_round(), agreement()]
+        vec![invariants::one_proposal_per_round()]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
+use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::journal;
 use seedbed_common::services::files::{self, FileSystem, INPUT, StorageCosts, StoredPiece};
 use seedbed_common::{
@@ -13,7 +15,7 @@ use seedbed_common::{
 use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
-use crate::chunkserver::{CHUNK_PREFIX, Chunkserver, chunk_at, path_of};
+use crate::chunkserver::{CHUNK_PREFIX, chunk_at, path_of};
 use crate::extents::{self, Extents};
 use crate::invariants;
 use crate::master::Master;
@@ -36,10 +38,6 @@ impl Protocol for Gfs {
     const ABOUT: &'static str = "the Google File System: replicated chunks with a single master";
     const OPTIONS: fn() -> Schema = GfsParams::schema;
     const TAKES_INPUTS: bool = true;
-
-    fn progress(&self) -> Vec<u64> {
-        self.chunkserver().map(Chunkserver::progress).unwrap_or_default()
-    }
 
     fn invariants(_: &GfsParams) -> Vec<Box<dyn Invariant<Self>>> {
         invariants::all()
@@ -166,6 +164,23 @@ impl Protocol for Gfs {
     /// The longest time without a primary, plus some retries.
     fn liveness_bound(params: &GfsParams, _: usize) -> Duration {
         2 * params.lease.duration() + 20 * params.retry.duration()
+    }
+
+    fn check_usual_params(params: &GfsParams) -> Result<(), OptionsError> {
+        check_margin("heartbeat", params.heartbeat, "`dead_after`", params.dead_after)?;
+        check_margin("heartbeat", params.heartbeat, "`lease`", params.lease)
+    }
+
+    fn drawn_fields(params: &GfsParams) -> Json {
+        let replicas = params.replicas;
+        json!({
+            "nodes": {
+                params::MASTER: 1,
+                params::SHADOW: one_of([0, 0, 1]),
+                params::CHUNKSERVER: between(replicas, replicas + 3),
+                params::CLIENT: one_of([0, 0, 1, 2]),
+            },
+        })
     }
 }
 

@@ -56,6 +56,7 @@ mod replica;
 mod session;
 mod stamp;
 
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::services::kv::Text;
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, Protocol, Schema, Tolerance, entry, options};
@@ -154,5 +155,15 @@ impl Protocol for Hat {
 
     fn tolerance(_: &HatParams, hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
+    }
+
+    /// Each zone is a region with a copy of every key.
+    fn drawn_fields(_: &HatParams) -> Json {
+        one_of([
+            json!({ "nodes": between(1, 3), "zones": {} }),
+            json!({ "nodes": 2, "zones": { "east": ["n1"], "west": ["n2"] } }),
+            json!({ "nodes": 4, "zones": { "east": ["n1", "n2"], "west": ["n3", "n4"] } }),
+            json!({ "nodes": 5, "zones": { "east": ["n1", "n2", "n3"], "west": ["n4", "n5"] } }),
+        ])
     }
 }

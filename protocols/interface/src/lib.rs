@@ -20,7 +20,7 @@ pub use path::{Path, Segment};
 pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,
     ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError,
-    RoleKind, Setup, Status, TargetedOp, Verdict, Vocabulary,
+    RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Setup, Status, TargetedOp, Verdict, Vocabulary,
 };
 pub use snapshot::{Part, PartKey, Snapshot};
 pub use tolerance::{FaultClass, Tolerance};

@@ -25,7 +25,7 @@ pub type NameAndAbout = (&'static str, &'static str);
 /// An operation of a service, and the host to try first.
 pub type TargetedOp = (Value, Target);
 
-/// Given the available hosts, returns the operations that undo a workload's changes.
+/// Given the available hosts, returns operations that a workload adds after the heal.
 pub type CleanupOps = Box<dyn Fn(&[NodeId]) -> Vec<TargetedOp>>;
 
 /// The history of client operations, in order.
@@ -160,6 +160,13 @@ pub struct BugInfo {
 /// operations.
 pub const CLIENTS_FINISHED: &str = "clients-finished";
 
+/// A guarantee: faults of followers alone do not replace the leader, as long as it keeps its
+/// majority.
+pub const STABLE_LEADER: &str = "stable-leader";
+
+/// A guarantee: the traffic of a healed and idle system does not keep growing.
+pub const STEADY_TRAFFIC: &str = "steady-traffic";
+
 /// The input of a simulation.
 pub struct Setup<'a> {
     /// Hosts, network and limits.
@@ -183,12 +190,21 @@ pub trait AnyParams {
     /// # Errors
     /// Returns the first inconsistency.
     fn check(&self) -> Result<(), OptionsError>;
+    /// Checks that the options suit each other, so that the protocol makes progress.
+    ///
+    /// # Errors
+    /// Returns the first unsuitable option.
+    fn check_usual(&self) -> Result<(), OptionsError>;
+    /// The scenario fields that the protocol declares for drawn scenarios, or `null`.
+    fn drawn_fields(&self) -> Json;
+    /// The same for its service. The protocol's fields replace these.
+    fn drawn_fields_of_service(&self) -> Json;
     /// Checks the number of hosts with each role.
     ///
     /// # Errors
     /// Says which hosts are missing or too many.
     fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String>;
-    /// The history checks that the protocol claims to pass.
+    /// The history checks and other properties that the protocol claims.
     fn guarantees(&self) -> Vec<&'static str>;
     /// Whether the guarantees hold only for clients that stay with one host.
     fn needs_sticky_clients(&self) -> bool;
@@ -237,9 +253,6 @@ pub trait AnyRun {
 
     /// The size of the host's encoded node state, or 0 while the host is down.
     fn memory(&self, host: NodeId) -> u64;
-    /// Counters that summarize a node's progress, such as its term. The novelty search uses them to
-    /// find rare states. Empty while the host is down.
-    fn progress(&self, host: NodeId) -> Vec<u64>;
 
     /// Sets the params that a host uses from its next boot on. The run's digest includes `text` in
     /// place of the params.
@@ -318,6 +331,8 @@ pub struct ClientPlan {
     /// The operations that undo the workload's changes. Each client runs them after the heal,
     /// before its final operations.
     pub cleanup: CleanupOps,
+    /// Final operations that follow those of the service.
+    pub final_operations: CleanupOps,
     /// Whether each client stays with one host.
     pub is_sticky: bool,
 }
@@ -359,8 +374,8 @@ impl OptionsError {
     /// The same error, for options that are nested under `key`.
     #[must_use]
     pub fn inside(self, key: &str) -> Self {
-        let path =
-            if self.path.is_empty() { key.to_owned() } else { format!("{key}.{}", self.path) };
+        let is_field = !self.path.is_empty() && !self.path.starts_with('[');
+        let path = format!("{key}{}{}", if is_field { "." } else { "" }, self.path);
         OptionsError { path, ..self }
     }
 }

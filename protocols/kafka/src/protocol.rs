@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, between, json, maybe, one_of};
+use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
     BugInfo, FaultClass, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status,
     Tolerance,
@@ -179,6 +181,43 @@ impl Protocol for Kafka {
         params.transaction_timeout.duration()
             + params.replica_lag_time_max.duration()
             + ATTEMPTS_UNTIL_LIVE * attempt
+    }
+
+    fn check_usual_params(params: &KafkaParams) -> Result<(), OptionsError> {
+        let (interval, session) = (params.broker_heartbeat_interval, params.broker_session_timeout);
+        check_margin("broker_heartbeat_interval", interval, "`broker_session_timeout`", session)?;
+        let (interval, session) = (params.heartbeat_interval, params.session_timeout);
+        check_margin("heartbeat_interval", interval, "`session_timeout`", session)
+    }
+
+    fn drawn_fields(params: &KafkaParams) -> Json {
+        let partitions = params.num_partitions;
+        let producers = |transactions: &str| {
+            json!({ "produce": {
+                "clients": between(1, 2),
+                "partitions": partitions,
+                "length": between(1, 3),
+                "keys": one_of([None, Some(3)]),
+                "transactions": transactions,
+                "aborts": one_of(["0%", "30%"]),
+            }})
+        };
+        let poll = json!({ "poll": { "clients": 1, "partitions": partitions, "commits": "20%" } });
+        let consume = json!({ "consume": { "clients": between(1, 2) } });
+        let checks: &[&str] =
+            if Kafka::guarantees(params).is_empty() { &[] } else { &["promised"] };
+        let replicas = params.replication_factor;
+        json!({
+            // Each partition has its own traffic.
+            "params": { "num_partitions": between(1, 3), "replication_factor": between(1, 3) },
+            "nodes": {
+                "broker": between(replicas, replicas + 2),
+                "controller": one_of([0, 0, 1]),
+                "client": one_of([0, 0, 1]),
+            },
+            "workloads": [producers("0%"), maybe(producers("100%")), maybe(poll), maybe(consume)],
+            "checks": checks,
+        })
     }
 }
 

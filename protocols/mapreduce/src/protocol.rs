@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
+use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::services::files::{self, FileSystem};
 use seedbed_common::{
     BugInfo, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile, Measure, OptionsError,
@@ -16,7 +18,7 @@ use crate::jobs::JobSet;
 use crate::message::FILES;
 use crate::node::{COORDINATOR, MapReduce, WORKER};
 use crate::params::MapReduceParams;
-use crate::worker::{BytesTransferred, Worker};
+use crate::worker::BytesTransferred;
 use crate::{invariants, measures};
 
 /// The longest time that a job in the scenario library takes without faults.
@@ -31,10 +33,6 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         schema
     };
     const TAKES_INPUTS: bool = true;
-
-    fn progress(&self) -> Vec<u64> {
-        self.worker().map(Worker::progress).unwrap_or_default()
-    }
 
     fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
         let mut all = invariants::all();
@@ -124,6 +122,25 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     fn liveness_bound(params: &Self::Params, hosts: usize) -> Duration {
         let detection = 2 * params.worker_timeout.duration();
         F::liveness_bound(&params.files, hosts) + detection + JOB_TIME
+    }
+
+    fn check_usual_params(params: &Self::Params) -> Result<(), OptionsError> {
+        check_margin("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout)?;
+        F::check_usual_params(&params.files).map_err(|error| error.inside("files"))
+    }
+
+    fn drawn_fields(_: &Self::Params) -> Json {
+        // These rates spread a small job over the time of the faults.
+        let rate = between("1kB/s", "20kB/s");
+        let text = json!({ "files": between(1, 6), "size": between("500B", "4000B") });
+        let job = json!({ "run": one_of(["wc", "indexer"]), "reduces": between(1, 4) });
+        json!({
+            "params": { "map_rate": rate, "reduce_rate": rate },
+            "nodes": { COORDINATOR: 1, WORKER: between(3, 5) },
+            "inputs": [{ "random_text": text }],
+            "workloads": [{ "job": job }],
+            "checks": ["promised"],
+        })
     }
 }
 

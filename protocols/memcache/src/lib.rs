@@ -51,6 +51,8 @@ mod web;
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::services::kv::drawn_load;
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, Measure, Protocol, Schema, Tolerance, entry, options};
 use seedbed_sim::{Invariant, Milestone};
@@ -172,5 +174,23 @@ impl Protocol for Memcache {
     /// A change takes two hops, and each may need several attempts.
     fn convergence_bound(params: &MemcacheParams, _: usize) -> Duration {
         Duration::from_secs(1) + 20 * params.batch_interval.duration()
+    }
+
+    fn drawn_fields(params: &MemcacheParams) -> Json {
+        let checks: &[&str] = if params.leases { &["promised"] } else { &[] };
+        let one_region = json!({
+            // `cold` is for the hosts of one zone.
+            "params": { "cold": false },
+            "nodes": { DATABASE: 1, WEB: between(1, 3), MEMCACHED: between(1, 2), GUTTER: between(0, 1) },
+            "zones": {},
+            "workloads": [drawn_load(&["get", "delete"])],
+            "checks": checks,
+        });
+        let mut two_regions = one_region.clone();
+        two_regions["nodes"] = json!({
+            DATABASE: ["n1", "n5"], WEB: ["n2", "n6"], MEMCACHED: ["n3", "n7"], GUTTER: ["n4", "n8"],
+        });
+        two_regions["zones"] = json!({ "master": "n1..n4", "replica": "n5..n8" });
+        one_of([one_region, two_regions])
     }
 }

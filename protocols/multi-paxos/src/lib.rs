@@ -95,8 +95,10 @@ mod storage;
 
 use std::time::Duration;
 
+use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::parts;
 use seedbed_common::parts::heartbeat::check_interval;
+use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
@@ -179,6 +181,8 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     const NAME: &'static str = M::NAME;
     const ABOUT: &'static str = M::ABOUT;
     const OPTIONS: fn() -> Schema = Params::schema;
+    // The status shows the round of a ballot. Several hosts may lead in one round, in turn.
+    const EXEMPT_FROM: &'static [&'static str] = &["election-safety"];
 
     fn check_params(params: &Params) -> Result<(), OptionsError> {
         if params.shortest_timeout() > params.longest_timeout() {
@@ -225,10 +229,6 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         parts::leader::selectors()
     }
 
-    fn progress(&self) -> Vec<u64> {
-        vec![self.promised.round, self.replica.applied, self.votes.len() as u64]
-    }
-
     fn status(&self) -> Status {
         let (name, kind) = match &self.leadership {
             Some(leadership) if leadership.is_elected => ("leader", RoleKind::Leader),
@@ -245,7 +245,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     }
 
     fn guarantees(_: &Params) -> Vec<&'static str> {
-        vec![M::GUARANTEE]
+        vec![M::GUARANTEE, STEADY_TRAFFIC]
     }
 
     /// The protocol does not claim to tolerate lost disks: data is lost if a majority loses theirs.
@@ -257,5 +257,10 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
 
     fn liveness_bound(params: &Params, _: usize) -> Duration {
         params.longest_timeout() * TIMEOUTS_UNTIL_LIVE
+    }
+
+    fn check_usual_params(params: &Params) -> Result<(), OptionsError> {
+        let [shortest, _] = params.election_timeout;
+        check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
     }
 }

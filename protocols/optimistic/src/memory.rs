@@ -19,7 +19,9 @@
 
 use std::fmt;
 
+use seedbed_common::draw::{Json, json};
 use seedbed_common::parts::causality::VersionVector;
+use seedbed_common::services::kv::drawn_load;
 use seedbed_common::services::kv::{Keys, Kv, KvOp, KvRet};
 use seedbed_common::units::Nanos;
 use seedbed_common::words::list;
@@ -267,5 +269,11 @@ impl Protocol for SharedMemory {
 
     fn tolerance(_: &MemoryParams, _: usize) -> Tolerance {
         Tolerance { clocks: true, lacks_recovery: true, ..Tolerance::default() }
+    }
+
+    fn drawn_fields(_: &MemoryParams) -> Json {
+        let mut load = drawn_load(&["get"]);
+        load["kv"]["sticky"] = json!(true);
+        json!({ "workloads": [load], "checks": ["promised"] })
     }
 }

@@ -1,7 +1,7 @@
 //! The invariants of Paxos. They read messages and synced disks, never a node's memory.
 
 use seedbed_common::parts::journal::Tail;
-use seedbed_common::services::consensus::{Decided, agreement, instance_violation};
+use seedbed_common::services::consensus::{Decided, instance_violation};
 use seedbed_sim::Observation::{self, Crashed, Delivered, Sent};
 use seedbed_sim::{Invariant, NodeId, VecMap, View, Watch, ensure, invariant};
 
@@ -14,7 +14,6 @@ use crate::safety::{self, Claim, Fact, Synod, Value};
 pub(crate) fn all() -> Vec<Box<dyn Invariant<Paxos>>> {
     let mut all = vec![acceptor_durable()];
     all.extend(safety::invariants());
-    all.push(agreement());
     all
 }
 

@@ -172,10 +172,13 @@ mod terms;
 use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
+use seedbed_common::parts::heartbeat::check_margin;
+use seedbed_common::services::log::DURABLE_TERM;
 use seedbed_common::{
     AnyProtocol, CLIENTS_FINISHED, FaultClass, FileRange, Measure, OptionsError, Protocol,
     RoleKind, Schema, Selector, Status, Tolerance, entry,
 };
+use seedbed_common::{STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
 pub use bugs::{BUGS, Bug};
@@ -206,10 +209,6 @@ impl Protocol for Raft {
     fn check_params(params: &RaftParams) -> Result<(), OptionsError> {
         let [shortest, _] = params.election_timeout;
         check_interval("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
-    }
-
-    fn progress(&self) -> Vec<u64> {
-        vec![self.term(), self.commit(), self.log().last_index()]
     }
 
     fn status(&self) -> Status {
@@ -304,5 +303,21 @@ impl Protocol for Raft {
     /// needs a longer timeout or larger batches.
     fn liveness_bound(params: &RaftParams, _: usize) -> Duration {
         params.election_timeout_max() * ELECTION_TIMEOUTS_UNTIL_LIVE
+    }
+
+    /// One lost heartbeat must not start an election.
+    fn check_usual_params(params: &RaftParams) -> Result<(), OptionsError> {
+        let [shortest, _] = params.election_timeout;
+        check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
+    }
+
+    /// Without `pre_vote` and `check_quorum`, a follower that was cut off deposes the leader when
+    /// it returns (thesis, sections 9.6 and 4.2.3).
+    fn guarantees(params: &RaftParams) -> Vec<&'static str> {
+        let mut all = vec!["log-consistent", DURABLE_TERM, STEADY_TRAFFIC];
+        if params.pre_vote && params.check_quorum {
+            all.push(STABLE_LEADER);
+        }
+        all
     }
 }

@@ -152,7 +152,7 @@ fn unit_name(slot: &UnitInfo) -> String {
 /// Renders a failure group. `links` is `None` if its shortest run has no failure file.
 fn card(slot: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> Markup {
     html! {
-        article.card.alert[!slot.standard.tolerates(&group.property)] {
+        article.card.alert[!slot.standard.tolerates(&group.signature)] {
             h3 {
                 (group.property) " violated in " (count_of(group.runs, "run"))
                 @if let Some(url) = links.and_then(|links| links.page.as_ref()) {

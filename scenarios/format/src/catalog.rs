@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::document::Document;
+use super::draw::Completion;
 use super::error::Error;
 use super::path::Path;
 use super::units::Nanos;
@@ -100,8 +101,6 @@ pub struct Catalog {
     pub checks: Vec<Entry>,
     /// Measures that every protocol has.
     pub measures: Vec<Entry>,
-    /// Invariants that every protocol has, beside its own.
-    pub invariants: Vec<Entry>,
     /// Properties that every protocol can violate (`node-panicked`).
     pub properties: Vec<Entry>,
 }
@@ -145,6 +144,8 @@ pub struct ProtocolEntry {
     pub names_cores: bool,
     /// Its liveness bound, from its `params` and the number of hosts.
     pub liveness_bound: Option<Callback<BoundOf>>,
+    /// Draws the fields that a scenario leaves to the seed.
+    pub completion: Option<Callback<Completion>>,
 }
 
 /// The catalog entry of a service, shared by all protocols that offer it.

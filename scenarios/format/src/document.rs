@@ -41,6 +41,8 @@ pub struct Document {
     /// Which source each top-level field is from.
     pub(super) origins: VecMap<String, usize>,
     pub(super) settings: Vec<Setting>,
+    /// Whether a setting has replaced the protocol that the file names.
+    pub(super) has_other_protocol: bool,
 }
 
 /// A file's JSON object and its source, before `extends` is merged.
@@ -169,6 +171,7 @@ impl Document {
         settings: &[String],
     ) -> Result<Document, Errors> {
         let mut document = read_with_bases(files, path, bytes)?;
+        let own_protocol = document.value["protocol"].clone();
         let mut errors = Vec::new();
         for text in settings {
             let applied = Setting::parse(text)
@@ -179,6 +182,8 @@ impl Document {
             }
         }
         Errors::check(errors)?;
+        document.has_other_protocol =
+            !own_protocol.is_null() && own_protocol != document.value["protocol"];
         Ok(document)
     }
 

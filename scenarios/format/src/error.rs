@@ -52,6 +52,8 @@ pub enum ErrorKind {
     Meaning,
     /// A path or value in `--set` is invalid.
     CommandLine,
+    /// The scenario does not apply to the protocol that `--set` has chosen.
+    Skipped,
 }
 
 /// A location in a source file.
@@ -174,6 +176,7 @@ impl ErrorKind {
             ErrorKind::Shape => "shape",
             ErrorKind::Meaning => "meaning",
             ErrorKind::CommandLine => "command line",
+            ErrorKind::Skipped => "other protocol",
         }
     }
 }
@@ -245,6 +248,25 @@ impl Errors {
     #[must_use]
     pub fn is_command_line(&self) -> bool {
         self.0.iter().all(Error::is_command_line)
+    }
+
+    /// The reason why a scenario does not apply to a protocol.
+    pub(super) fn skipped(reason: String) -> Errors {
+        Error::new(ErrorKind::Skipped, Path::root(), reason).into()
+    }
+
+    /// Whether the scenario only does not apply to the protocol that `--set` has chosen.
+    #[must_use]
+    pub fn is_skip(&self) -> bool {
+        self.0.iter().all(|error| error.kind == ErrorKind::Skipped)
+    }
+
+    /// Says that the errors are in the scenario that this seed has drawn.
+    pub(super) fn of_seed(mut self, seed: u64) -> Errors {
+        for error in &mut self.0 {
+            error.message += &format!(" (in the scenario that seed {seed} draws)");
+        }
+        self
     }
 
     /// Blames the errors on these `--set` options. Use it if the file is valid without them.

@@ -136,7 +136,8 @@ pub(super) fn read_with_bases(
         }
         sources.push(parsed.source);
     }
-    Ok(Document { sources, value: Value::Object(fields), origins, settings: Vec::new() })
+    let value = Value::Object(fields);
+    Ok(Document { sources, value, origins, settings: Vec::new(), has_other_protocol: false })
 }
 
 /// Removes `extends` from a file's fields, and reads the base file.

@@ -11,6 +11,8 @@
 //! 3. [`validate()`]: check names against a [`Catalog`], and times against the end of the run.
 //! 4. [`inputs`]: read the input files.
 //!
+//! A scenario that leaves fields to the seed passes stages 2 to 4 once for each seed; see [`draw`].
+//!
 //! **Every error has a location.** The types derive serde's traits and `JsonSchema`, but do not
 //! read through `tag`, `flatten` or `untagged`, which lose the location. A variant is an object
 //! with one key. Mutually exclusive fields are all `Option`s, and a method (`placement()`,
@@ -23,6 +25,7 @@ pub mod catalog;
 mod comments;
 pub mod decode;
 pub mod document;
+pub mod draw;
 pub mod end;
 pub mod error;
 pub mod expect;
@@ -31,6 +34,7 @@ pub mod faults;
 mod files;
 pub mod hosts;
 pub mod inputs;
+mod known;
 pub mod latency;
 mod named;
 pub mod names;
@@ -46,6 +50,7 @@ pub mod set;
 pub mod spec;
 pub mod speed;
 pub mod study;
+mod swap;
 pub use seedbed_interface::{path, ranges, units};
 pub mod validate;
 pub mod wan;
@@ -65,6 +70,7 @@ pub use faults::*;
 pub use files::{FileKind, nearest_path, open_regular, read_regular};
 pub use hosts::*;
 pub use inputs::{Blank, Input, InputPaths, LoadedInputs, Numbers, RandomText};
+pub use known::KnownBug;
 pub use latency::*;
 pub use named::Named;
 pub use network::*;
@@ -98,6 +104,8 @@ pub struct LoadedScenario {
     pub document: Document,
     /// The scenario.
     pub scenario: Scenario,
+    /// The parts that were dropped, because `--set` chose a protocol to which they do not apply.
+    pub dropped: Vec<String>,
 }
 
 /// Loads a scenario file from disk, through all stages.
@@ -122,9 +130,17 @@ pub fn load_from(
     settings: &[String],
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
-    let loaded =
-        Document::read(files, path, settings).and_then(|read| load_document(files, read, catalog));
-    let Err(errors) = loaded else { return loaded };
+    let loaded = Document::read(files, path, settings).and_then(|read| {
+        if read.has_other_protocol {
+            swap::load_adapted(files, read, catalog)
+        } else {
+            load_document(files, read, catalog)
+        }
+    });
+    let errors = match loaded {
+        Err(errors) if !errors.is_skip() => errors,
+        loaded => return loaded,
+    };
     // A setting can cause an error in another field. Load the file without the settings to find out
     // whether they are the cause.
     let is_file_right = !settings.is_empty() && load_from(files, path, &[], catalog).is_ok();
@@ -152,7 +168,7 @@ pub fn load_text(
 /// See [`load`].
 pub fn load_document(
     files: &dyn Files,
-    document: Document,
+    mut document: Document,
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
     if document.value().get("scenario").is_some_and(serde_json::Value::is_string) {
@@ -160,8 +176,12 @@ pub fn load_document(
         let message = "this is a study, not a scenario";
         return Err(document.error(&Path::root(), message, help).into());
     }
+    known::apply_pins(&mut document)?;
+    if draw::is_template(document.value()) {
+        return draw::load_template(files, document, catalog);
+    }
     let mut scenario = document.decode()?;
     validate(&document, &scenario, catalog)?;
     scenario.given = inputs::read_inputs(files, &document, &scenario)?;
-    Ok(LoadedScenario { document, scenario })
+    Ok(LoadedScenario { document, scenario, dropped: Vec::new() })
 }

@@ -26,7 +26,7 @@ pub(crate) fn keys(schema: &Schema) -> impl Iterator<Item = &str> {
 /// A warning for each value of a scenario that is outside its usual range.
 #[must_use]
 pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorReport> {
-    let LoadedScenario { document, scenario } = loaded;
+    let LoadedScenario { document, scenario, .. } = loaded;
     let root = Path::root();
     let mut parts = vec![(root.clone(), SCENARIO.as_value())];
     let of_hosts = (0..scenario.hosts.len()).map(|index| root.key("hosts").index(index));
@@ -57,14 +57,15 @@ pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorRe
 
 /// The JSON schema of scenario files.
 ///
-/// It also allows `$comment` in every object, and lets a file with `extends` omit required fields.
+/// It also allows `$comment` in every object, and lets a file with `extends` or `draw` omit required fields.
 #[must_use]
 pub fn schema() -> Value {
     let mut schema = for_editors(&SCENARIO);
     schema["title"] = json!("A seedbed scenario");
     schema["properties"]["params"]["type"] = json!("object");
     let required = schema.as_object_mut().and_then(|keywords| keywords.remove("required"));
-    schema["anyOf"] = json!([{ "required": ["extends"] }, { "required": required }]);
+    schema["anyOf"] =
+        json!([{ "required": ["extends"] }, { "required": ["draw"] }, { "required": required }]);
     schema
 }
 

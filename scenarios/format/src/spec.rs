@@ -12,11 +12,13 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
+use super::draw::{DrawnFields, Template};
 use super::end::{End, Limits};
 use super::expect::{Check, Contract, Expect, Measure};
-use super::faults::Fault;
+use super::faults::{Fault, RandomKind};
 use super::hosts::{HOSTS_MAX, HostSettings, Nodes};
 use super::inputs::{Input, LoadedInputs};
+use super::known::KnownBug;
 use super::named::Named;
 use super::network::NetworkSettings;
 use super::notation::{
@@ -54,6 +56,13 @@ pub struct Scenario {
     /// The protocol, or a list of protocols that offer the same service. Each protocol runs
     /// separately.
     pub protocol: Protocols,
+    /// The fields that each seed draws from the declarations of the protocol. Values that the file
+    /// gives for them stay. Loading removes this field.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub draw: DrawnFields,
+    /// The kinds of faults that `draw` leaves out.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub draw_without: Vec<RandomKind>,
     /// The protocol's options. With several protocols, an object keyed by protocol name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub params: Value,
@@ -124,6 +133,9 @@ pub struct Scenario {
     /// The expected result of a sweep: `"pass"`, or a specific violation.
     #[serde(default)]
     pub expect: Expect,
+    /// Known bugs. A sweep counts their failures, or avoids them, and fails only on new ones.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub known: Vec<KnownBug>,
     /// Whether the faults stay `within` the protocol's stated tolerance, or go `beyond` it.
     #[serde(default)]
     pub contract: Contract,
@@ -141,6 +153,9 @@ pub struct Scenario {
     /// The loaded contents of `inputs`.
     #[serde(skip)]
     pub given: LoadedInputs,
+    /// Set if the file leaves fields to the seed. The other fields are then those of seed 0.
+    #[serde(skip)]
+    pub template: Option<Template>,
 }
 
 fn default_boot_spread() -> Nanos {

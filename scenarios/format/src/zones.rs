@@ -101,7 +101,7 @@ fn positions(selector: &Selector, hosts: &[Host]) -> Vec<usize> {
 /// Warns of hosts without a zone, and of zones that may name client hosts by mistake.
 #[must_use]
 pub fn zone_warnings(loaded: &LoadedScenario) -> Vec<ErrorReport> {
-    let LoadedScenario { document, scenario } = loaded;
+    let LoadedScenario { document, scenario, .. } = loaded;
     if scenario.zones.is_empty() {
         return Vec::new();
     }

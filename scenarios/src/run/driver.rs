@@ -5,6 +5,7 @@ use std::time::Duration;
 use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, VecMap, Violation};
 
 use super::director::{Director, Reminder};
+use super::qualities::Leadership;
 use super::world::World;
 use super::{RunOptions, Warning};
 use crate::format::{Check, EndShape, MilestoneCheck, Scenario, Since};
@@ -49,6 +50,8 @@ pub(crate) struct Driver<'a> {
     pub(super) were_clients_late: bool,
     /// Why the run was extended. A run that then reaches a limit reports this.
     pub(super) suspicion: Option<String>,
+    /// The leader at the first fault, for the check `stable-leader`.
+    pub(super) first_leader: Option<Leadership>,
     /// The milestone checks that have begun, with their deadlines.
     milestone_checks: Vec<(SimTime, &'a MilestoneCheck)>,
     /// The watch id and the name of the milestone that ends the run.
@@ -79,6 +82,7 @@ impl<'a> Driver<'a> {
             checks_liveness,
             were_clients_late: false,
             suspicion: None,
+            first_leader: None,
             milestone_checks: Vec::new(),
             end_watch: None,
             end_reached: false,
@@ -148,6 +152,7 @@ impl<'a> Driver<'a> {
                 },
                 Stop::Wake(tag) => {
                     let due = self.director.on_wake(tag, self.world);
+                    self.look_at_leader()?;
                     self.on_due(due)?;
                 }
                 Stop::Condition(watch) => match &self.end_watch {

@@ -22,17 +22,16 @@ use super::judge::{
     open_operations,
 };
 use super::latency::Demand;
-use super::ledger::{IN_ORDER, Ledger, attach_ledger};
+use super::ledger::{Ledger, attach_ledger};
 use super::meter::Meter;
 use super::received::received_in;
 use super::record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
 use super::recording::TraceLevel;
 use super::script::Script;
 use super::search::{Findings, SEARCH, SEARCH_DELIVERIES, SEARCH_STATES, Search};
-use super::situations::StateSampler;
 use super::tracer::{Recorder, SharedRecorder};
 use super::world::World;
-use super::{RUN_PANICKED, RunOptions, RunOutput, ViolationPoint, limits, panics};
+use super::{INVALID_DRAW, RUN_PANICKED, RunOptions, RunOutput, ViolationPoint, limits, panics};
 use crate::format::{Contract, Expect, Scenario};
 
 /// A milestone's name, when it was first reached, and when it was first reached after the heal.
@@ -68,14 +67,24 @@ struct FinalResults {
     clients_finished: Option<Duration>,
 }
 
-/// Runs a validated scenario for one of its protocols. A panic becomes the verdict of the run.
+/// Runs a validated scenario for one of its protocols. If the scenario leaves fields to the seed,
+/// draws them first. A panic becomes the verdict of the run.
 pub(crate) fn run(
     protocol: &'static dyn AnyProtocol,
     scenario: &Scenario,
     seed: u64,
     options: &RunOptions,
 ) -> RunOutput {
-    let run = AssertUnwindSafe(|| simulate(protocol, scenario, seed, options));
+    let run = AssertUnwindSafe(|| match scenario.template.as_ref().map(|all| all.draw(seed)) {
+        None => simulate(protocol, scenario, seed, options),
+        Some(Ok(drawn)) => simulate(protocol, &drawn.scenario, seed, options),
+        Some(Err(errors)) => {
+            let message = errors.list()[0].to_string();
+            let record =
+                RunRecord::aborted(&scenario.name, protocol.name(), seed, INVALID_DRAW, message);
+            RunOutput { record, ..RunOutput::default() }
+        }
+    });
     panics::observed(|| catch_unwind(run)).unwrap_or_else(|payload| {
         let message = format!("the run panicked outside a handler: {}", panic_message(&*payload));
         let message = panics::with_location(&message);
@@ -108,7 +117,8 @@ fn drive(
     driver.warn_of_slow_recovery();
     ending.clients_finished = driver.clients_finished_after();
     ending.checked = Some(driver.check_until_converged()?);
-    Ok(())
+    driver.watch_traffic()?;
+    driver.look_at_leader()
 }
 
 fn simulate(
@@ -130,7 +140,7 @@ fn simulate(
     let mut search =
         Search::plan(scenario, seed, &built.topology, protocol.service(), &factory, interrupt);
     let mut run = built.simulation(protocol, &is_judged, &|name| scenario.wants_measure(name));
-    let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service(), is_judged(IN_ORDER));
+    let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
     if options.keep_going {
         run.kernel_mut().keep_going();
     }
@@ -151,7 +161,6 @@ fn simulate(
     let mut world = World::new(protocol, run, built, scenario.protocol.is_list());
     world.meter = meter;
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
-    world.sampler = options.situations.then(StateSampler::default);
     let bound = world.convergence + params.liveness_bound(hosts);
     let checks_liveness = judges(scenario, &*params, CLIENTS_FINISHED);
     let mut driver = Driver::new(&mut world, director, scenario, options, bound, checks_liveness);
@@ -209,7 +218,7 @@ impl FinishedRun<'_> {
         let demand = Demand::of(&self.world);
         let (mut record, violation) = self.judge(protocol, &demand);
         let (world, options) = (&mut self.world, self.options);
-        let (meter, sampler) = (world.meter.take(), world.sampler.take());
+        let meter = world.meter.take();
         let run = &*world.run;
         record.series = meter.map(|meter| meter.finish(run, &self.director.spans));
         let faults_active = self.director.describe_active(world);
@@ -254,7 +263,7 @@ impl FinishedRun<'_> {
             drawn: self.director.drawn,
             searched: self.findings.lines,
             decisions: self.director.decisions,
-            situations: sampler.map(|sampler| sampler.seen).unwrap_or_default(),
+            crash_points: run.kernel().passed_points().to_vec(),
         }
     }
 

@@ -1,17 +1,14 @@
-//! Tracks commits and traffic for scripts, and checks that hosts apply operations in log order.
+//! Tracks commits and traffic for scripts.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use seedbed_interface::AnyService;
-use seedbed_sim::{Kernel, NodeId, Observer, ObserverEvent, VecMap, VecSet};
+use seedbed_sim::{Kernel, NodeId, Observer, ObserverEvent, VecMap};
 use serde_json::Value;
 
 use crate::format::{Scenario, Step};
-
-/// The property that operations are applied in the order of the log.
-pub(crate) const IN_ORDER: &str = "applied-in-order";
 
 /// The operations that hosts have applied and the messages that they have sent. Entries are never
 /// removed.
@@ -19,7 +16,6 @@ pub(crate) const IN_ORDER: &str = "applied-in-order";
 pub(crate) struct Ledger {
     /// For each log index, the operations applied there and the hosts that applied them.
     delivered: VecMap<u64, Vec<(Value, BTreeSet<NodeId>)>>,
-    progress: BTreeMap<NodeId, ApplyProgress>,
     /// Traffic by sender, receiver and kind. Messages from a host to itself are not counted.
     sent: BTreeMap<(NodeId, NodeId, u16), Sent>,
 }
@@ -30,48 +26,9 @@ pub(crate) struct Sent {
     pub(crate) bytes: u64,
 }
 
-#[derive(Debug, Default)]
-struct ApplyProgress {
-    /// The last index applied since the host booted.
-    last: Option<u64>,
-    /// The highest index ever applied. After a restart, the host resumes at or before this index.
-    highest: u64,
-    /// Skipped indices. A host may skip entries that contain no client operation.
-    passed: VecSet<u64>,
-}
-
 impl Ledger {
-    /// Returns a violation message if `host` must not apply `index` now. Indices must increase
-    /// within an incarnation, and a host must not skip an index that any host applies.
-    fn check_order(&mut self, host: NodeId, index: u64) -> Option<String> {
-        let is_new = !self.delivered.contains_key(&index);
-        let progress = self.progress.entry(host).or_default();
-        let last = progress.last.unwrap_or(progress.highest.min(index.saturating_sub(1)));
-        if index <= last {
-            return Some(format!("{host} applied index {index} after index {last}"));
-        }
-        let between = last + 1..index;
-        let left_out = self.delivered.range(between.clone()).next().map(|(index, _)| *index);
-        progress.passed.extend(between);
-        progress.last = Some(index);
-        progress.highest = progress.highest.max(index);
-        if let Some(left_out) = left_out {
-            return Some(format!("{host} applied index {index}, but not {left_out}"));
-        }
-        if !is_new {
-            return None;
-        }
-        let passed_it =
-            |(_, progress): &(&NodeId, &ApplyProgress)| progress.passed.contains(&index);
-        let (other, progress) = self.progress.iter().find(passed_it)?;
-        Some(format!("{other} applied index {}, but not {index}", progress.highest))
-    }
-
     /// Records that the host installed everything up to `index` at once, as from a snapshot.
     fn catch_up(&mut self, host: NodeId, index: u64) {
-        let progress = self.progress.entry(host).or_default();
-        progress.last = Some(index);
-        progress.highest = progress.highest.max(index);
         for there in self.delivered.range_mut(..=index).map(|(_, there)| there) {
             for (_, hosts) in there.iter_mut().take(1) {
                 hosts.insert(host);
@@ -131,7 +88,6 @@ impl Ledger {
 struct LedgerObserver {
     ledger: Rc<RefCell<Ledger>>,
     service: &'static dyn AnyService,
-    judges_order: bool,
     counts_traffic: bool,
 }
 
@@ -140,13 +96,11 @@ pub(crate) fn attach_ledger(
     kernel: &mut Kernel,
     scenario: &Scenario,
     service: &'static dyn AnyService,
-    judges_order: bool,
 ) -> Rc<RefCell<Ledger>> {
     let ledger = Rc::new(RefCell::new(Ledger::default()));
     if !scenario.script.is_empty() {
         let counts_traffic = scenario.script.iter().any(counts_traffic);
-        let observer =
-            LedgerObserver { ledger: ledger.clone(), service, judges_order, counts_traffic };
+        let observer = LedgerObserver { ledger: ledger.clone(), service, counts_traffic };
         kernel.add_observer(Box::new(observer));
     }
     ledger
@@ -170,23 +124,19 @@ impl Observer for LedgerObserver {
                 }
                 return None;
             }
-            ObserverEvent::Booted { host } => {
-                ledger.progress.entry(*host).or_default().last = None;
-                return None;
-            }
+            ObserverEvent::Booted { .. } => return None,
             ObserverEvent::Delivered { host, item } => (*host, *item),
         };
         if let Some(index) = self.service.caught_up(item) {
             ledger.catch_up(host, index);
         }
         let (index, op) = self.service.committed(item)?;
-        let wrong = ledger.check_order(host, index);
         // Normalize the JSON, so that two spellings of one operation compare equal.
         let op = match self.service.parse_op(&op) {
             Ok(parsed) => self.service.op_json(&parsed),
             Err(_) => op,
         };
         ledger.add(host, index, op);
-        Some((IN_ORDER, wrong.filter(|_| self.judges_order)?))
+        None
     }
 }

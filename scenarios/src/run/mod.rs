@@ -17,6 +17,7 @@ mod liveness;
 mod meter;
 mod network;
 mod panics;
+mod qualities;
 mod received;
 mod record;
 mod recording;
@@ -24,17 +25,17 @@ mod script;
 mod search;
 pub mod seed;
 mod series;
-mod situations;
 pub(crate) mod topology;
 mod tracer;
 mod window;
 mod world;
 
-use seedbed_sim::Subject;
+use seedbed_sim::{PassedPoint, Subject};
 
 pub use director::Decision;
 pub use judge::{OPERATIONS_COMMITTED, PROMISED, measure_names};
 pub use limits::{INTERRUPTED, Interrupt};
+pub(crate) use qualities::QUALITY_CHECKS;
 pub(crate) use received::add_received;
 pub use received::{KindSet, Received};
 pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
@@ -43,15 +44,14 @@ pub use recording::{
 };
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
-pub use situations::Situation;
 pub use window::TraceWindow;
+pub(crate) use world::promised_checks;
 
 /// The property that a run violates if it panics outside the handlers of nodes.
 pub const RUN_PANICKED: &str = "run-panicked";
 
-/// The name and summary of each invariant that the runner checks for all protocols.
-pub const INVARIANTS: &[(&str, &str)] =
-    &[(ledger::IN_ORDER, "with a script: hosts apply operations in log order, without gaps")];
+/// The property of a run whose seed has drawn an invalid scenario. Its verdict is unknown.
+pub const INVALID_DRAW: &str = "invalid-draw";
 
 /// The name and summary of each property that the runner itself checks.
 pub const PROPERTIES: &[(&str, &str)] = &[
@@ -96,8 +96,6 @@ pub struct RunOptions {
     pub show: Vec<String>,
     /// Keeps the run's output files.
     pub files: bool,
-    /// Samples the state of the cluster for novelty search.
-    pub situations: bool,
     /// Lets the caller end the run early.
     pub interrupt: Option<Interrupt>,
 }
@@ -129,8 +127,8 @@ pub struct RunOutput {
     pub searched: Vec<String>,
     /// The injected random faults, in order.
     pub decisions: Vec<Decision>,
-    /// The distinct cluster states in order of appearance, if requested.
-    pub situations: Vec<Situation>,
+    /// The crash points of all hosts, if a fault has the field `point`.
+    pub crash_points: Vec<PassedPoint>,
 }
 
 /// The location of the first violation.

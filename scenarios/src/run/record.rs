@@ -61,7 +61,7 @@ pub struct RunRecord {
     pub faults: VecMap<String, u64>,
     /// The fault kinds that `swarm` switched off for this seed.
     pub swarm_off: Vec<String>,
-    /// The seed changes during the run, including those added by novelty search.
+    /// The seed changes during the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reseeds: Vec<Reseed>,
     /// Time series, if requested.

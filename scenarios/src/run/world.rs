@@ -6,16 +6,15 @@ use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_interface::{AnyProtocol, AnyRun, AnyService, CleanupOps};
+use seedbed_interface::{AnyParams, AnyProtocol, AnyRun, AnyService, CleanupOps};
 use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, NodeId,
-    NodeSet, SimTime, Stop,
+    SimTime, Stop,
 };
 use serde_json::Value;
 
 use super::build::{RunSetup, read_params};
 use super::meter::Meter;
-use super::situations::{HostSample, StateSampler};
 use super::topology::distinct;
 use crate::format::Scenario;
 
@@ -54,14 +53,14 @@ pub(crate) struct World {
     pub(crate) slowest_disk: Option<(NodeId, Duration)>,
     /// Collects time series, if requested.
     pub(crate) meter: Option<Box<Meter>>,
-    /// Samples cluster states, if requested.
-    pub(crate) sampler: Option<StateSampler>,
     /// The hosts of each `fault` line of the trace. `None` in a run without a full trace.
     pub(crate) fault_hosts: Option<Vec<Vec<NodeId>>>,
     pub(crate) protocol: &'static dyn AnyProtocol,
     selectors: Vec<&'static str>,
     /// The cleanup operations of each workload, which clients run after the heal.
     cleanup: Vec<CleanupOps>,
+    /// The final operations of each workload.
+    finals: Vec<CleanupOps>,
     /// The hosts that get the final operations.
     final_hosts: Vec<NodeId>,
     /// The length of the history when the clients last began to repeat their final operations.
@@ -71,6 +70,17 @@ pub(crate) struct World {
     pub(crate) param_changes: Vec<ParamChange>,
     /// Whether params are keyed by protocol.
     keyed: bool,
+}
+
+/// The checks that `promised` stands for: the guarantees that are history checks.
+pub(crate) fn promised_checks(
+    protocol: &dyn AnyProtocol,
+    params: &dyn AnyParams,
+) -> Vec<&'static str> {
+    let checks = protocol.service().checks();
+    let mut promised = params.guarantees();
+    promised.retain(|guarantee| checks.iter().any(|(name, _)| name == guarantee));
+    promised
 }
 
 impl Deref for World {
@@ -99,22 +109,26 @@ impl World {
             (*host, Duration::from_nanos(sync.mean_ns()))
         };
         let disks = built.topology.hosts.iter().map(sync_time);
+        let slowest_disk = disks.min_by_key(|(_, time)| Reverse(*time));
+        let lacks_sticky_clients = built.params.needs_sticky_clients()
+            && built.workloads.iter().any(|plan| !plan.is_sticky);
+        let plans = built.workloads.into_iter();
+        let (cleanup, finals) = plans.map(|plan| (plan.cleanup, plan.final_operations)).unzip();
         World {
-            slowest_disk: disks.min_by_key(|(_, time)| Reverse(*time)),
+            slowest_disk,
             run,
             service: protocol.service(),
-            promises: built.params.guarantees(),
-            lacks_sticky_clients: built.params.needs_sticky_clients()
-                && built.workloads.iter().any(|plan| !plan.is_sticky),
+            promises: promised_checks(protocol, &*built.params),
+            lacks_sticky_clients,
             final_hosts: Vec::new(),
             last_round: None,
             convergence: built.params.convergence_bound(built.topology.members.len()),
             meter: None,
-            sampler: None,
             fault_hosts: None,
             protocol,
             selectors: protocol.vocabulary().selectors.iter().map(|(name, _)| *name).collect(),
-            cleanup: built.workloads.into_iter().map(|plan| plan.cleanup).collect(),
+            cleanup,
+            finals,
             params: built.host_params.into_iter().map(|(_, given)| given).collect(),
             param_changes: Vec::new(),
             keyed,
@@ -129,53 +143,16 @@ impl World {
         }
     }
 
-    /// Runs until the kernel stops, but not past `until`. Pauses between events to take samples.
+    /// Runs until the kernel stops, but not past `until`. Pauses between events to close the bins
+    /// of time series.
     pub(crate) fn run(&mut self, until: SimTime) -> Stop {
-        while let Some(pause) = self.next_look().filter(|pause| *pause < until) {
-            match self.run.kernel_mut().run(pause) {
-                Stop::Until => self.look(pause),
+        while let Some(meter) = self.meter.as_mut().filter(|meter| meter.bins.last() < until) {
+            match self.run.kernel_mut().run(meter.bins.last()) {
+                Stop::Until => meter.close_bin(&*self.run),
                 stop => return stop,
             }
         }
         self.run.kernel_mut().run(until)
-    }
-
-    fn next_look(&self) -> Option<SimTime> {
-        let bin = self.meter.as_ref().map(|meter| meter.bins.last());
-        bin.into_iter().chain(self.sampler.as_ref().map(StateSampler::next)).min()
-    }
-
-    fn look(&mut self, now: SimTime) {
-        if let Some(meter) = self.meter.as_mut().filter(|meter| meter.bins.last() == now) {
-            meter.close_bin(&*self.run);
-        }
-        if self.sampler.as_ref().is_some_and(|sampler| sampler.next() == now) {
-            let selected = self.selected();
-            let standing = |host: &NodeId| HostSample {
-                role: self.role_among(*host, &selected),
-                counters: self.run.progress(*host),
-            };
-            let hosts: Vec<HostSample> = self.members().iter().map(standing).collect();
-            if let Some(sampler) = &mut self.sampler {
-                sampler.look(&hosts);
-            }
-        }
-    }
-
-    /// Each selector of the protocol with the hosts that it matches now.
-    fn selected(&self) -> Vec<(&'static str, NodeSet)> {
-        self.selectors.iter().map(|name| (*name, NodeSet::new(&self.select(name)))).collect()
-    }
-
-    fn role_among(&self, host: NodeId, selected: &[(&str, NodeSet)]) -> String {
-        if host.is_client() {
-            return "client".to_owned();
-        }
-        if !self.is_up(host) {
-            return "down".to_owned();
-        }
-        let matching = selected.iter().filter(|(_, hosts)| hosts.contains(&host));
-        matching.map(|(name, _)| *name).collect::<Vec<_>>().join(",")
     }
 
     /// Overrides params of a host, starting with its next boot.
@@ -223,7 +200,8 @@ impl World {
     fn begin_final_operations(&mut self, wait: Duration) {
         let hosts = &self.final_hosts;
         let cleanup = self.cleanup.iter().flat_map(|of_workload| of_workload(hosts)).collect();
-        let finals = self.service.final_operations(hosts);
+        let mut finals = self.service.final_operations(hosts);
+        finals.extend(self.finals.iter().flat_map(|of_workload| of_workload(hosts)));
         self.run.kernel_mut().finish_clients(cleanup, wait, finals);
     }
 

@@ -9,6 +9,10 @@ use crate::run::{RUN_PANICKED, Warning};
 use crate::text::count_of;
 use crate::unit::{Criteria, point_plants_bug};
 
+/// Some drawn scenarios are too harsh for any operation to succeed, or too large for their limits.
+/// A sweep only warns of them while they stay below this share of its runs.
+const DRAWN_UNPROVEN_PERCENT: u64 = 2;
+
 /// The result of one unit of a sweep.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Judgement {
@@ -18,7 +22,7 @@ pub struct Judgement {
     pub runs: u64,
     /// The unmet criteria.
     pub findings: Vec<Finding>,
-    /// One line for each kind of warning. Warnings do not affect the result.
+    /// One line for each known bug, and for each kind of warning. They do not affect the result.
     pub warnings: Vec<String>,
     /// Whether all criteria are met. `None` if too few runs are available, as in a shard.
     pub as_expected: Option<bool>,
@@ -48,9 +52,11 @@ fn not_shown(text: String) -> Finding {
 pub fn judge(slot: &UnitInfo, tally: &UnitTally, whole: bool) -> Judgement {
     let standard = &*slot.standard;
     let mut findings = Vec::new();
+    let mut warnings = describe_known(standard, tally);
+    warnings.extend(describe_warnings(tally));
     let mut shown = None;
     match &standard.expect {
-        Expect::Pass => judge_runs(tally, &mut findings),
+        Expect::Pass => judge_runs(standard, tally, &mut findings, &mut warnings),
         Expect::Violation(expected) => {
             shown = tally.shown.map(|(_, seed)| (tally.shown_count, seed));
             let panic = tally.first_panic.as_ref().filter(|_| expected.property != RUN_PANICKED);
@@ -94,7 +100,7 @@ pub fn judge(slot: &UnitInfo, tally: &UnitTally, whole: bool) -> Judgement {
         runs: tally.runs,
         as_expected: decided.then_some(findings.is_empty()),
         findings,
-        warnings: describe_warnings(tally),
+        warnings,
         shown,
     }
 }
@@ -106,18 +112,53 @@ fn describe_warnings(tally: &UnitTally) -> Vec<String> {
     tally.warnings.iter().map(describe).collect()
 }
 
-fn judge_runs(tally: &UnitTally, findings: &mut Vec<Finding>) {
-    if tally.fail > 0 {
-        findings.push(violated(format!("{} failed", count_of(tally.fail, "run"))));
+/// The number of failing runs whose signature `is_wanted`.
+fn count_failures(tally: &UnitTally, is_wanted: &dyn Fn(&str) -> bool) -> u64 {
+    let groups = tally.failures.values().filter(|group| is_wanted(&group.signature));
+    groups.map(|group| group.runs).sum()
+}
+
+fn describe_known(standard: &Criteria, tally: &UnitTally) -> Vec<String> {
+    let mut lines = Vec::new();
+    for known in &standard.known {
+        let reason = &known.reason;
+        if let Some(failure) = &known.failure {
+            let runs =
+                count_of(count_failures(tally, &|signature| known.matches(signature)), "run");
+            lines.push(format!("known: {failure} in {runs} ({reason})"));
+        }
+        for (path, value) in known.pin.iter().flatten() {
+            lines.push(format!("pinned: {path}={value} ({reason})"));
+        }
+    }
+    lines
+}
+
+fn judge_runs(
+    standard: &Criteria,
+    tally: &UnitTally,
+    findings: &mut Vec<Finding>,
+    warnings: &mut Vec<String>,
+) {
+    let known = count_failures(tally, &|signature| standard.is_known(signature));
+    if tally.fail > known {
+        findings.push(violated(format!("{} failed", count_of(tally.fail - known, "run"))));
+    } else if known > 0 && known == tally.runs {
+        findings.push(not_shown("every run ended at a known failure".to_owned()));
     }
     let unproven = [
         ("reached no verdict (unknown)", tally.unknown, &tally.first_unknown),
         ("proved nothing (vacuous)", tally.vacuous, &tally.first_vacuous),
     ];
+    let is_rare = (tally.unknown + tally.vacuous) * 100 < tally.runs * DRAWN_UNPROVEN_PERCENT;
     for (what, runs, first) in unproven.into_iter().filter(|(_, runs, _)| *runs > 0) {
         let first = first.as_ref().map(|first| format!("; seed {}: {}", first.seed, first.why));
-        let runs = count_of(runs, "run");
-        findings.push(not_shown(format!("{runs} {what}{}", first.unwrap_or_default())));
+        let text = format!("{} {what}{}", count_of(runs, "run"), first.unwrap_or_default());
+        if standard.is_drawn && is_rare {
+            warnings.push(format!("warning: {text}"));
+        } else {
+            findings.push(not_shown(text));
+        }
     }
 }
 

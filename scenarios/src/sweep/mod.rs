@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! plan.rs       the runs and their order
-//! strategy.rs   search strategies
+//! turns.rs      the order of runs under a time limit
 //! grid.rs       the points of `--set` and `--vary`
 //! seeds.rs      seed ranges
 //! shard.rs      shards
@@ -35,9 +35,9 @@ mod shard;
 mod spread;
 mod stopwatch;
 mod store;
-mod strategy;
 mod tally;
 mod timeline;
+mod turns;
 mod unreached;
 mod workers;
 
@@ -61,7 +61,6 @@ pub use store::{
     Header, Row, StoreError, SweepSettings, discard_results, header_of, holds_results, peek_header,
     read_header, read_rows,
 };
-pub use strategy::{NOVELTY_RUNS_MAX, NoveltySearch, Strategy};
 pub use tally::{
     FailureGroup, FaultTally, InconclusiveRun, Tally, Totals, UnitTally, WarningTally,
 };

@@ -20,6 +20,7 @@ use super::store::{
     Header, Locator, PartStore, StoreError, holds_results, lock_folder, peek_header, results_of,
 };
 use super::tally::{FaultTally, Tally, UnitTally};
+use super::turns::Turns;
 use super::unreached::{Unreached, unreached};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::canonical;
@@ -109,7 +110,7 @@ pub fn run_sweep(
         build,
         options,
         watch,
-        jobs: Mutex::new(Box::new(plan.jobs())),
+        turns: Mutex::new(Turns::new(plan, options.time_max.is_some())),
         collected,
         begun,
         interrupt: Arc::default(),

@@ -31,7 +31,7 @@ impl Overview<'_> {
         let mut groups: VecMap<&str, (usize, FailureGroup)> = VecMap::new();
         for (unit, (tally, judgement)) in self.tallies.iter().zip(self.judgements).enumerate() {
             for (signature, new) in &tally.failures {
-                if judgement.slot.standard.tolerates(&new.property) == expected {
+                if judgement.slot.standard.tolerates(signature) == expected {
                     let (shortest, group) = groups.entry(signature).or_default();
                     if group.merge(new) {
                         *shortest = unit;

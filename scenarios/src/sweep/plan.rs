@@ -76,15 +76,19 @@ impl SweepPlan {
         self.units.iter().map(slot_of).collect()
     }
 
-    /// All runs in the order in which they start. Units take turns, so that a sweep that stops
-    /// early has covered each of them.
-    pub fn jobs(&self) -> impl Iterator<Item = Job> + Send {
+    /// A unit's run with this number in this shard, from 0. Returns `None` after its last run.
+    #[must_use]
+    pub fn job(&self, unit: usize, number: u64) -> Option<Job> {
+        let position = self.shard.position(number)?;
+        let seed = self.seeds.at(unit, self.units[unit].standard.own_seeds(), position)?;
+        Some(Job { unit, position, seed })
+    }
+
+    /// All runs. The units take turns.
+    pub fn jobs(&self) -> impl Iterator<Item = Job> {
         let rounds = 0..self.counts.iter().copied().max().unwrap_or(0);
-        rounds.map_while(|round| self.shard.position(round)).flat_map(move |position| {
-            (0..self.units.len()).filter_map(move |unit| {
-                let own = self.units[unit].standard.own_seeds();
-                Some(Job { unit, position, seed: self.seeds.at(unit, own, position)? })
-            })
+        rounds.flat_map(move |round| {
+            (0..self.units.len()).filter_map(move |unit| self.job(unit, round))
         })
     }
 }

@@ -16,7 +16,6 @@ use serde_json::{Value, json};
 use super::grid::{Vary, grid_points};
 use super::plan::{Job, SweepPlan, UnitInfo};
 use super::seeds::{RANDOM_MAX, Seeds};
-use super::strategy::Strategy;
 use crate::canonical;
 use crate::failure::{Build, Failure};
 use crate::format::{Study, open_regular};
@@ -86,8 +85,6 @@ pub struct SweepSettings<'a> {
     pub series: Option<SeriesOptions>,
     /// The study, if the sweep runs one.
     pub study: Option<&'a Study>,
-    /// The search strategy.
-    pub strategy: Strategy,
 }
 
 /// The header of a plan's results.
@@ -110,10 +107,6 @@ pub fn header_of(plan: &SweepPlan, build: &Build, made: &SweepSettings<'_>) -> H
     // Unused options are omitted, so they do not change the header.
     if let Some(series) = made.series {
         header["series"] = json!({ "bin_ns": series.bin_ns });
-    }
-    // The other strategies need no entry, because they only change settings that `set` records.
-    if made.strategy == Strategy::Novelty {
-        header["strategy"] = json!(made.strategy.name());
     }
     if let Some(study) = made.study {
         header["study"] = plain(study);
@@ -227,7 +220,7 @@ impl Header {
             ("grid", "other values of --set or --vary"),
             ("series", "another --series or --bin"),
             ("study", "another study file"),
-            ("strategy", "another --strategy"),
+            ("strategy", "--strategy, which no longer exists"),
         ];
         let differs = |name: &str| self.0.get(name) != other.0.get(name);
         parts.into_iter().find(|(name, _)| differs(name)).map(|(_, words)| words)

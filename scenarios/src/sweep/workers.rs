@@ -13,6 +13,7 @@ use super::plan::{Job, SweepPlan, UnitInfo};
 use super::stopwatch::Stopwatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;
+use super::turns::Turns;
 use crate::failure::{Build, FailureReport};
 use crate::replay::{digests_of, first_difference, run_with_digests};
 use crate::run::{Interrupt, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
@@ -119,7 +120,7 @@ pub(super) struct Work<'a> {
     pub(super) build: &'a Build,
     pub(super) options: &'a SweepOptions<'a>,
     pub(super) watch: &'a dyn SweepObserver,
-    pub(super) jobs: Mutex<Box<dyn Iterator<Item = Job> + Send + 'a>>,
+    pub(super) turns: Mutex<Turns>,
     pub(super) collected: Mutex<SweepState>,
     pub(super) begun: Stopwatch,
     /// The watchdog sets this flag to end the current runs.
@@ -150,10 +151,12 @@ impl Work<'_> {
 
     fn run_some(&self) {
         while !self.is_over() {
-            let next = self.jobs.lock().unwrap_or_else(PoisonError::into_inner).next();
-            let Some(job) = next else { return };
+            let turns = || self.turns.lock().unwrap_or_else(PoisonError::into_inner);
+            let Some(job) = turns().next(self.plan) else { return };
             if !self.locked().known.contains(&job) {
+                let watch = Stopwatch::start();
                 self.run_one(job);
+                turns().finish(job, watch.seconds());
             }
         }
     }
@@ -305,14 +308,10 @@ impl SweepState {
     ) {
         self.tally.add(standard, job, row);
         if let Some(signature) = &row.signature {
-            self.failures.offer(
-                signature,
-                standard.expects_violation(),
-                row.record.events,
-                (job, report),
-            );
+            let is_expected = standard.expects_violation() || standard.is_known(signature);
+            self.failures.offer(signature, is_expected, row.record.events, (job, report));
             // Expected violations do not count towards `--fail-fast`.
-            self.failed += u64::from(!standard.expects_violation());
+            self.failed += u64::from(!is_expected);
         }
         // The determinism check must not repeat a run that never ends.
         let is_lost = row.record.property.as_deref() == Some(NEVER_ENDS);

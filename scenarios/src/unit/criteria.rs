@@ -4,7 +4,7 @@ use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::format::{Check, Expect, Measure, Probability, Scenario};
+use crate::format::{Check, Expect, KnownBug, Measure, Probability, Scenario};
 use crate::run::RUN_PANICKED;
 
 /// The pass criteria of a scenario. They are stored in the results header, so that `merge` does not
@@ -31,6 +31,12 @@ pub struct Criteria {
     /// The kinds of faults that the scenario names, for reports. Empty in older results.
     #[serde(default)]
     pub faults: Vec<String>,
+    /// The known bugs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub known: Vec<KnownBug>,
+    /// Whether each seed draws its own scenario.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_drawn: bool,
 }
 
 impl Criteria {
@@ -41,6 +47,9 @@ impl Criteria {
             Check::Milestone(check) => Some(check.name.clone()),
             Check::Checker(_) | Check::Without(_) => None,
         });
+        // The faults of one seed say little about those of the others.
+        let is_drawn = scenario.template.is_some();
+        let faults = if is_drawn { VecSet::new() } else { scenario.fault_kinds() };
         Criteria {
             seeds: scenario.seeds,
             expect: scenario.expect.clone(),
@@ -49,7 +58,9 @@ impl Criteria {
             measures: scenario.measures.clone(),
             planted: plants_bug(&scenario.params),
             checked: Some(checked.collect()),
-            faults: scenario.fault_kinds().into_iter().map(str::to_owned).collect(),
+            faults: faults.into_iter().map(str::to_owned).collect(),
+            known: scenario.known.clone(),
+            is_drawn,
         }
     }
 
@@ -60,11 +71,18 @@ impl Criteria {
         names.map(String::as_str).collect::<VecSet<&str>>().into_iter().collect()
     }
 
-    /// Whether a violation of `property` counts as expected. A planted bug can violate other
+    /// Whether a failure with this signature counts as expected. A planted bug can violate other
     /// properties before the one that `expect` names.
     #[must_use]
-    pub fn tolerates(&self, property: &str) -> bool {
-        self.expects_violation() && property != RUN_PANICKED
+    pub fn tolerates(&self, signature: &str) -> bool {
+        let has_panicked = signature.split('/').next() == Some(RUN_PANICKED);
+        (self.expects_violation() && !has_panicked) || self.is_known(signature)
+    }
+
+    /// Whether `known` lists failures with this signature.
+    #[must_use]
+    pub fn is_known(&self, signature: &str) -> bool {
+        self.known.iter().any(|known| known.matches(signature))
     }
 
     /// The default number of seeds.

@@ -37,6 +37,18 @@ pub struct Unit {
     pub file_stem: String,
 }
 
+impl Unit {
+    /// The unit with the ordinary scenario that a seed draws. If the scenario leaves nothing to the
+    /// seed, or the draw is invalid, returns the same unit.
+    #[must_use]
+    pub fn for_seed(&self, seed: u64) -> Unit {
+        let drawn = self.scenario.template.as_ref().and_then(|template| template.draw(seed).ok());
+        let Some(drawn) = drawn else { return self.clone() };
+        let json = Arc::new(drawn.scenario.given.locate(drawn.document.value()));
+        Unit { scenario: Arc::new(drawn.scenario), json, ..self.clone() }
+    }
+}
+
 /// Executes runs. Tests substitute fake implementations.
 pub trait Runner: Sync {
     /// Runs a unit with a seed.

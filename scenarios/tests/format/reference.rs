@@ -94,47 +94,27 @@ fn code(cell: &str) -> &str {
     cell.split('`').nth(1).unwrap_or_default()
 }
 
-/// `cargo xtask planted-bugs` takes many minutes to generate these pages. This test checks only
-/// that they list exactly the planted bugs and the bugs that cannot be planted.
+/// `cargo xtask planted-bugs` takes minutes to generate the page. This test checks only that it has
+/// a result for each planted bug, and a reason for each miss.
 #[test]
-fn the_bug_pages_list_exactly_the_registered_bugs() {
-    let raft = include_str!("../../../xtask/unplantable/raft.json");
-    let kv = include_str!("../../../xtask/unplantable/kv.json");
-    let gossip = include_str!("../../../xtask/unplantable/gossip.json");
-    let family = ["swim", "heartbeat", "epidemic", "plumtree", "g-counter"];
-    assert_page_lists_bugs("raft", &["raft"], raft);
-    assert_page_lists_bugs("kv", &["kv"], kv);
-    assert_page_lists_bugs("gossip", &family, gossip);
-}
-
-fn assert_page_lists_bugs(name: &str, protocols: &[&str], unplantable: &str) {
-    let page = reference(&format!("{name}-bugs.md"));
-    let measure = "cargo xtask planted-bugs";
-    let again = format!("{measure} {name} --page");
-    let sections: Vec<&str> = page.split("\n## ").collect();
-    let named = |section: &str| -> Vec<String> {
-        rows(section).1.iter().map(|row| code(&row[0]).to_owned()).collect()
-    };
+fn the_page_of_planted_bugs_lists_them_all() {
+    let page = reference("planted-bugs.md");
+    let again = "run `cargo xtask planted-bugs --missed`";
+    let (planted, _unplantable) = page.split_once("\n## ").expect("two sections");
+    let (_, rows) = rows(planted);
+    let listed: Vec<&str> =
+        rows.iter().filter_map(|row| Some(code(&row[0]).split_once('/')?.1)).collect();
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
-    let planted: Vec<&str> =
-        protocols.iter().flat_map(|protocol| registry.bugs(protocol)).map(|bug| bug.name).collect();
-    // Skip the bugs of a hosted protocol. That protocol's own page lists them too.
-    let own: Vec<String> =
-        named(sections[0]).into_iter().filter(|name| !name.contains('/')).collect();
-    assert_eq!(own, planted, "{again}");
-    let listed: Vec<serde_json::Value> = serde_json::from_str(unplantable).expect("a list");
-    let listed: Vec<&str> = listed.iter().filter_map(|bug| bug["name"].as_str()).collect();
-    let left_out = sections.iter().find(|section| section.starts_with("Bugs that cannot"));
-    assert_eq!(left_out.map(|section| named(section)).unwrap_or_default(), listed, "{again}");
-    assert!(listed.iter().all(|name| !planted.contains(name)), "an unplantable bug is planted");
-    for (section, columns) in
-        sections.iter().filter(|section| section.contains("\n|")).map(|section| rows(section))
-    {
-        assert!(columns.iter().all(|row| row.len() == section.len()), "{section:?}");
+    for (protocol, _) in registry.protocols() {
+        for bug in registry.bugs(protocol) {
+            assert!(listed.contains(&bug.name), "{protocol}/{} is missing: {again}", bug.name);
+        }
     }
+    assert!(!page.contains("not measured yet"), "{again}");
+    assert!(!page.contains("The cause is open"), "give the reason in xtask/missed-bugs.json");
 }
 
-/// `examples/bug-table.rs` takes minutes to generate the page, so this checks only its structure.
+/// `cargo xtask bug-table` takes minutes to generate the page, so this checks only its structure.
 #[test]
 fn the_table_of_faults_and_bugs_has_every_row_and_column() {
     let (columns, rows) = rows(&reference("faults-and-bugs.md"));

@@ -128,6 +128,7 @@ impl<'s> Writer<'s> {
         self.choose_transport(wanted, place);
         // `kind` requires `"in": "send"`.
         if place.owner == "Crash" {
+            wanted.retain(|key| *key != "point");
             self.crash_of_kind = wanted.contains(&"kind");
             if self.crash_of_kind && !wanted.contains(&"in") {
                 wanted.push("in");

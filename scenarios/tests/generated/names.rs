@@ -40,7 +40,8 @@ impl Names {
         let mut kinds = entry.kinds.clone();
         kinds.extend(["client-request", "client-reply"].map(str::to_owned));
         let checkers = names(service.map_or(&[], |service| &service.checks));
-        let bounds = names(&catalog.checks);
+        let mut bounds = names(&catalog.checks);
+        bounds.retain(|name| !["stable-leader", "steady-traffic"].contains(&name.as_str()));
         let invariants = names(&entry.invariants);
         let properties =
             [&invariants[..], &checkers, &bounds, &names(&catalog.properties)].concat();

@@ -30,10 +30,13 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 9] = [
+const FIXED: [&str; 12] = [
     "$schema",
     "$comment",
     "extends",
+    "draw",
+    "draw_without",
+    "known",
     "format_version",
     "name",
     "about",

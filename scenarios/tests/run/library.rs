@@ -6,6 +6,7 @@ use std::sync::Mutex;
 
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Expect, FileKind, Measure, load, load_text};
+use seedbed_scenarios::library::is_listed;
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use seedbed_scenarios::study::load_study;
 use seedbed_scenarios::threads::parallel_for;
@@ -15,7 +16,7 @@ use walkdir::WalkDir;
 fn json_files(folder: &str) -> Vec<PathBuf> {
     let walk = WalkDir::new(Path::new(LIBRARY).join(folder)).sort_by_file_name().into_iter();
     let paths = walk.map(|entry| entry.expect("a readable folder").into_path());
-    paths.filter(|path| path.extension().is_some_and(|extension| extension == "json")).collect()
+    paths.filter(|path| is_listed(path)).collect()
 }
 
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");

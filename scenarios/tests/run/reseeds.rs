@@ -118,7 +118,7 @@ fn causality_finds_the_point_of_no_return() {
     assert_eq!(alone.failed, decided.failed, "the result must not depend on `jobs`");
 }
 
-/// A failure file records all reseeds of a run, regardless of their origin.
+/// A failure file records the reseeds of a run.
 #[test]
 fn a_failure_with_reseeds_reproduces() {
     let runner = RegistryRunner::new(Registry::new().with(seedbed_common::entry::<Tick>()));
@@ -133,9 +133,8 @@ fn a_failure_with_reseeds_reproduces() {
     let output = runner.run(&unit, 3, &RunOptions::default());
     assert_eq!(output.record.verdict, Verdict::Fail);
     assert_ne!(output.record.digest, runner.run(&plain, 3, &RunOptions::default()).record.digest);
-    // Like novelty search, build the report from the original scenario and the reseeded run.
     let build = Build::current("0", "test").expect("an executable file");
-    let failure = FailureReport::of(&plain, 3, &output, &build).failure;
+    let failure = FailureReport::of(&unit, 3, &output, &build).failure;
     assert_eq!(failure.scenario["reseeds"], scenario["reseeds"]);
     let again = runner.prepare(&failure.scenario, "tick").expect("a valid scenario");
     let again = runner.run(&again, failure.seed, &RunOptions::default());

@@ -15,12 +15,6 @@ fn with_params(params: Value, steps: Value) -> RunRecord {
     run(json!({ "script": steps, "end": null, "params": params }))
 }
 
-/// Runs a script without `applied-in-order`, because `tick` does not resend lost additions.
-fn lossy(steps: Value) -> RunRecord {
-    let checks = json!([{ "without": ["applied-in-order"] }]);
-    run(json!({ "script": steps, "end": null, "checks": checks }))
-}
-
 /// The property and the message of a script that fails.
 fn failure(record: RunRecord) -> (String, String) {
     assert_eq!(record.verdict, Verdict::Fail, "{:?}", record.message);
@@ -137,8 +131,8 @@ fn agree_resubmits_a_lost_operation_only_with_retry() {
             { "if": { "same": ["$A", "n1"], "steps": [{ "wait": "1s" }] } },
         ])
     };
-    assert_eq!(failure(lossy(steps(false))).0, "agree");
-    let record = lossy(steps(true));
+    assert_eq!(failure(script(steps(false))).0, "agree");
+    let record = script(steps(true));
     assert_eq!(record.verdict, Verdict::Pass);
     assert!((3_000..3_200).contains(&(record.virtual_time_ns / 1_000_000)));
 }
@@ -203,7 +197,7 @@ fn leaders_are_expected_among_connected_hosts() {
 
 #[test]
 fn repeat_if_and_chance_control_the_flow() {
-    let record = lossy(json!([
+    let record = script(json!([
         { "wait": "50ms" },
         { "repeat": { "times": 3, "steps": [
             { "submit": { "to": "n1", "op": 1, "bind": "S" } },
@@ -509,5 +503,5 @@ fn skipping_an_index_violates_applied_in_order() {
     let mut steps = agree(2).as_array().unwrap().clone();
     steps.push(json!({ "crash": { "select": "n3", "for": "100ms" } }));
     steps.push(json!({ "wait": "200ms" }));
-    assert_eq!(with_params(json!({}), json!(steps)).verdict, Verdict::Pass);
+    assert_eq!(with_params(json!({ "skips": 9 }), json!(steps)).verdict, Verdict::Pass);
 }

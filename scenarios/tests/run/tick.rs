@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use seedbed_common::services::ordered::{Position, applied_in_order};
 use seedbed_common::{
     CheckKind, FaultClass, HistoryRecord, OptionsError, Protocol, Selector, TestableService,
     Tolerance, WorkloadKind, WorkloadPlan, checker_history, parse_options,
@@ -49,6 +50,8 @@ pub struct Params {
     rival: bool,
     /// Host n3 ignores the addition at this index, but applies later ones.
     skips: Option<u64>,
+    /// A host sends one more copy of each tick for every second that it has run.
+    grows: bool,
     /// The term that the host reports.
     term: Option<u64>,
 }
@@ -187,7 +190,10 @@ impl Node for Tick {
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, Timer::Tick: Timer) {
         self.ticks += 1;
         assert!(self.params.panics != Some(self.ticks), "tick {} is too many", self.ticks);
-        ctx.broadcast(TickMessage::Tick);
+        let copies = if self.params.grows { 1 + self.ticks / 100 } else { 1 };
+        for _ in 0..copies {
+            ctx.broadcast(TickMessage::Tick);
+        }
         ctx.set_timer(Timer::Tick, TICK);
     }
 
@@ -225,7 +231,12 @@ impl Protocol for Tick {
     }
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![calm(params.calm.unwrap_or(u64::MAX))]
+        let mut all = vec![calm(params.calm.unwrap_or(u64::MAX))];
+        // Other tests lose additions, which `tick` does not resend.
+        if params.skips.is_some() {
+            all.push(applied_in_order(|added: &Added| Position::Operation(added.index)));
+        }
+        all
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -18,7 +18,7 @@ use seedbed_sim::panic_message;
 use serde_json::Value;
 
 use crate::files::expect_kind;
-use crate::{CommandError, Exit};
+use crate::{CommandError, Console, Exit};
 
 /// The protocols of this binary.
 #[derive(Debug)]
@@ -114,7 +114,12 @@ impl Laboratory {
 
     /// Reads a scenario file or a built-in scenario, and applies the settings. Returns one unit per
     /// protocol.
-    pub fn load_units(&self, name: &Path, settings: &[String]) -> Result<Vec<Unit>, CommandError> {
+    pub fn load_units(
+        &self,
+        console: &Console,
+        name: &Path,
+        settings: &[String],
+    ) -> Result<Vec<Unit>, CommandError> {
         let path = self.locate(name)?;
         if self.files.library.is_folder(&path) {
             let folder = name.display();
@@ -126,7 +131,9 @@ impl Laboratory {
             return Err(CommandError::bad_file(name, "this is a study: use `sweep`"));
         }
         expect_kind(&path, FileKind::Scenario)?;
-        units_of(self.load(&path, settings)?, point_of(settings)?)
+        let loaded = self.load(&path, settings)?;
+        console.print_stderr(&describe_dropped(&loaded));
+        units_of(loaded, point_of(settings)?)
     }
 
     /// Reads a scenario from a JSON value. Error messages use `name` as the file name.
@@ -185,6 +192,23 @@ impl Laboratory {
             )
         })
     }
+}
+
+/// The warning about the parts that a scenario has lost with its protocol. Empty if there are none.
+pub fn describe_dropped(loaded: &LoadedScenario) -> String {
+    if loaded.dropped.is_empty() {
+        return String::new();
+    }
+    let (name, protocol) = (&loaded.scenario.name, loaded.scenario.protocol.0.join(", "));
+    let dropped = loaded.dropped.join(", ");
+    format!(
+        "warning: {name} runs `{protocol}` without these parts of its own protocol: {dropped}\n"
+    )
+}
+
+/// The line about a scenario that does not apply to the chosen protocol.
+pub fn describe_skip(file: &Path, errors: &Errors) -> String {
+    format!("skipped {}: {}\n", file.display(), errors.list()[0].message())
 }
 
 fn point_of(settings: &[String]) -> Result<Point, CommandError> {

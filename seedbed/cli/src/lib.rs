@@ -16,6 +16,7 @@ mod panics;
 mod progress;
 mod regressions;
 mod reruns;
+mod selection;
 mod signals;
 mod sweep_page;
 mod sweep_verdict;

@@ -33,8 +33,8 @@ pub fn replay_all(
     }
     let files = json_files(folder).map_err(CommandError::disk(folder))?;
     for path in &files {
-        let replayed =
-            replay(path, laboratory).map_err(|error| exit = exit.or(error.report(console)));
+        let replayed = replay(path, laboratory, console)
+            .map_err(|error| exit = exit.or(error.report(console)));
         if let Ok(Some(record)) = replayed {
             exit = exit.or(Exit::Violated);
             let message = record.message.unwrap_or_default();
@@ -66,7 +66,9 @@ pub fn keep_new(
     for WrittenFailure { path, job, report } in written {
         // Use the unit's scenario, not the file, because `--set` and `--vary` may plant a bug.
         let standard = Criteria::of(&plan.units[job.unit].scenario);
-        let is_expected = standard.planted || standard.expects_violation();
+        let is_expected = standard.planted
+            || standard.expects_violation()
+            || standard.is_known(&report.failure.signature);
         if is_expected || !known.insert(report.failure.property.clone()) {
             continue;
         }
@@ -80,7 +82,11 @@ pub fn keep_new(
 }
 
 /// Replays a regression file. Returns the first run that violates its property again.
-fn replay(path: &Path, laboratory: &Laboratory) -> Result<Option<RunRecord>, CommandError> {
+fn replay(
+    path: &Path,
+    laboratory: &Laboratory,
+    console: &Console,
+) -> Result<Option<RunRecord>, CommandError> {
     let search = |unit: &Unit, seeds: RangeInclusive<u64>, property: Option<&String>| {
         let runs = seeds.map(|seed| laboratory.run(unit, seed, &RunOptions::default()));
         let is_violated = |record: &RunRecord| {
@@ -93,7 +99,7 @@ fn replay(path: &Path, laboratory: &Laboratory) -> Result<Option<RunRecord>, Com
         let unit = laboratory.unit_of_failure(path, &failure)?;
         return Ok(search(&unit, failure.seed..=failure.seed, Some(&failure.property)));
     }
-    for unit in laboratory.load_units(path, &[])? {
+    for unit in laboratory.load_units(console, path, &[])? {
         let (count, property) = match &unit.scenario.expect {
             Expect::Violation(expected) => (expected.within_seeds, Some(&expected.property)),
             _ => (unit.standard.own_seeds(), None),

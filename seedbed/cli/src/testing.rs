@@ -9,8 +9,8 @@ use std::time::Duration;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::sweep::{
-    Runner, SeedRange, Seeds, Shard, Strategy, SweepOptions, SweepOutcome, SweepPlan,
-    SweepSettings, WrittenFailure, header_of, run_sweep,
+    Runner, SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, Unit,
+    WrittenFailure, header_of, run_sweep,
 };
 use seedbed_scenarios::threads::parallel_for;
 use serde_json::{Value, json};
@@ -19,12 +19,16 @@ use crate::commands::{cores, sweep_text};
 use crate::console::{entropy, escape};
 use crate::pages::{has_page, write_page};
 use crate::progress::Reporter;
+use crate::selection::ScenarioOverrides;
 use crate::signals::STOP;
 use crate::text::{panic_help, push_field, replay_command, shell_path};
 use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The variable that overrides the seeds of all tests.
 const SEEDS: &str = "SEEDBED_SEEDS";
+
+/// The built-in folder whose scenarios suit any protocol of their service.
+const SUITES: &str = "suites";
 
 /// The number of seeds that a test runs twice.
 const REPEATED: usize = 4;
@@ -36,6 +40,8 @@ pub enum ScenarioSource {
     File(PathBuf),
     /// The content of a scenario file.
     Value(Value),
+    /// Each seed draws its own scenario.
+    Drawn,
 }
 
 impl From<&str> for ScenarioSource {
@@ -69,6 +75,8 @@ pub struct TestSweep {
     pub scenario: ScenarioSource,
     /// Overrides in the form `path=value`.
     pub settings: Vec<String>,
+    /// The entries of `known`. If there are any, they replace those of the scenario.
+    pub known: Vec<Value>,
     /// The number of seeds, if it differs from the scenario's.
     pub seeds: Option<u64>,
     /// Whether the test fails if a milestone or message kind is never reached.
@@ -109,7 +117,8 @@ impl TestSweep {
             return Ok(());
         }
         for group in &outcome.summary.signatures {
-            let written = sweep_text::representative(&plan, &outcome, &group.signature);
+            let written = sweep_text::representative(&plan, &outcome, &group.signature)
+                .filter(|_| !plan.units[0].standard.is_known(&group.signature));
             text.extend(written.map(|written| describe(&laboratory, &console, written)));
         }
         for finding in outcome.judgements.iter().flat_map(|judgement| &judgement.findings) {
@@ -140,10 +149,36 @@ impl TestSweep {
         Err(format!("none of {} seeds violates `{property}`{others}", seeds.len()))
     }
 
+    fn all_settings(&self) -> Vec<String> {
+        let mut settings = self.settings.clone();
+        if !self.known.is_empty() {
+            settings.push(format!("known={}", json!(self.known)));
+        }
+        settings
+    }
+
+    /// Loads a scenario as `--protocol` would.
+    fn load_as_own(
+        &self,
+        laboratory: &Laboratory,
+        paths: &[PathBuf],
+    ) -> Result<Vec<Unit>, CommandError> {
+        let protocol = Some(self.protocol.to_owned());
+        let selection = ScenarioOverrides { protocol, set: self.all_settings() }.select(paths);
+        let console = Console::quiet(String::new());
+        laboratory.load_units(&console, &selection.paths[0], &selection.settings)
+    }
+
     fn plan(&self) -> Result<(Laboratory, SweepPlan), CommandError> {
         let laboratory = Laboratory::new(self.registry.clone(), self.commit, Vec::new());
         let mut units = match &self.scenario {
-            ScenarioSource::File(path) => laboratory.load_units(path, &self.settings)?,
+            ScenarioSource::Drawn => self.load_as_own(&laboratory, &[])?,
+            ScenarioSource::File(path) if path.starts_with(SUITES) => {
+                self.load_as_own(&laboratory, std::slice::from_ref(path))?
+            }
+            ScenarioSource::File(path) => {
+                laboratory.load_units(&Console::quiet(String::new()), path, &self.all_settings())?
+            }
             ScenarioSource::Value(value) => {
                 let mut value = value.clone();
                 if let Some(fields) = value.as_object_mut() {
@@ -151,7 +186,11 @@ impl TestSweep {
                     fields.entry("name").or_insert(json!(self.protocol));
                     fields.entry("protocol").or_insert(json!(self.protocol));
                 }
-                laboratory.units_of_value(Path::new("scenario in code"), &value, &self.settings)?
+                laboratory.units_of_value(
+                    Path::new("scenario in code"),
+                    &value,
+                    &self.all_settings(),
+                )?
             }
         };
         units.retain(|unit| unit.protocol == self.protocol);
@@ -181,13 +220,7 @@ fn sweep(
     plan: &SweepPlan,
 ) -> Result<SweepOutcome, CommandError> {
     let build = laboratory.build()?;
-    let settings = SweepSettings {
-        set: &[],
-        vary: &[],
-        series: None,
-        study: None,
-        strategy: Strategy::Random,
-    };
+    let settings = SweepSettings::default();
     // Tests run in parallel, so each has a folder of its own. The path is absolute, because cargo
     // may have been called from another folder.
     let folder = env::current_dir().unwrap_or_default().join("failures");

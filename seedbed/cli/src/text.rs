@@ -58,6 +58,24 @@ pub fn failure_block(
     text
 }
 
+/// The scenario that a seed has drawn, with one field or fault per line. It is valid JSON.
+pub fn describe_drawn(scenario: &Value) -> String {
+    let mut lines = Vec::new();
+    for (name, value) in scenario.as_object().into_iter().flatten() {
+        let items = value.as_array().filter(|items| items.len() > 1 && items[0].is_object());
+        let text = match items {
+            _ if ["$schema", "about"].contains(&name.as_str()) => continue,
+            Some(items) => {
+                let items: Vec<String> = items.iter().map(Value::to_string).collect();
+                format!("[\n    {}\n  ]", items.join(",\n    "))
+            }
+            None => value.to_string(),
+        };
+        lines.push(format!("  \"{name}\": {text}"));
+    }
+    format!("// The seed has drawn this scenario.\n{{\n{}\n}}\n", lines.join(",\n"))
+}
+
 /// Says how to get the backtrace of a panic. Empty for other failures.
 pub fn panic_help(failure: &Failure) -> &'static str {
     let is_panic = [NODE_PANICKED, RUN_PANICKED].contains(&failure.property.as_str());

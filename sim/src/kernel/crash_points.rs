@@ -26,6 +26,9 @@ pub enum CrashTiming {
     /// Like `Step`, but during the next step that changes the disk. The crash can fall between any
     /// two of its disk calls, or during any of its blocking syncs.
     Disk,
+    /// At the host's [`PassedPoint`](crate::PassedPoint) with this number. The kernel numbers these points from the
+    /// moment at which the first such crash is injected, and across restarts.
+    Point(u64),
 }
 
 /// The settings of a crash at a chosen point.
@@ -56,6 +59,14 @@ pub(crate) struct PendingCrash {
     pub(crate) is_scheduled: bool,
 }
 
+/// The place at which a crash interrupts a step.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StepCut {
+    pub(super) hold: HoldId,
+    /// The number of outputs, blocking syncs and disk operations that precede the crash.
+    pub(super) kept: u64,
+}
+
 /// How a step ends for its host.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum StepEnd {
@@ -78,6 +89,9 @@ impl Kernel {
             point,
             is_scheduled: false,
         });
+        if matches!(point.at, CrashTiming::Point(_)) {
+            self.point_log.get_or_insert_default();
+        }
         self.watch_for_faults();
     }
 
@@ -90,20 +104,25 @@ impl Kernel {
 
     /// Whether every step must take the slow path, even without disk access or busy time.
     pub(super) fn watches_steps(&self) -> bool {
-        self.has_slow_hosts || self.holds.watching_steps > 0 || self.core.network.has_streams()
+        let has_step_faults = self.holds.watching_steps > 0 || self.point_log.is_some();
+        self.has_slow_hosts || has_step_faults || self.core.network.has_streams()
     }
 
     /// Tells the kernel whether active faults need to see steps, disk operations or sends.
     pub(super) fn watch_for_faults(&mut self) {
         let sends = self.holds.watching_sends > 0 || self.schedule.is_some();
-        self.core.shared.marks_disk = self.holds.watching_disks > 0;
+        self.core.shared.marks_disk = self.holds.watching_disks > 0 || self.point_log.is_some();
         self.watches_sends = sends || self.core.tracer.is_some() || !self.core.observers.is_empty();
         self.always_slow = self.watches_steps();
     }
 
     /// Returns the host's first pending crash that matches `is_wanted`. Skips already scheduled
     /// crashes.
-    fn armed(&self, id: NodeId, is_wanted: impl Fn(CrashTiming) -> bool) -> Option<PendingCrash> {
+    pub(super) fn armed(
+        &self,
+        id: NodeId,
+        is_wanted: impl Fn(CrashTiming) -> bool,
+    ) -> Option<PendingCrash> {
         let fault_state = self.core.hosts[id.index()].cold.as_ref()?.fault_state.as_ref()?;
         fault_state
             .armed
@@ -120,29 +139,38 @@ impl Kernel {
         }
         let changes_disk = disk_operations(&self.core.effects) > 0;
         let is_due = |at| at == CrashTiming::Step || (at == CrashTiming::Disk && changes_disk);
+        let mut cut = None;
         if let Some(armed) = self.armed(id, is_due) {
-            self.cut_step(id, &armed);
+            let all = self.expand_step(id);
+            let kept = scale(mix(armed.point.salt, lane::KEPT), all + 1);
+            cut = (all > 0).then_some(StepCut { hold: armed.hold, kept });
+        }
+        if self.point_log.is_some() {
+            cut = self.pass_points(id, cut);
+        }
+        if let Some(cut) = cut {
+            self.cut_step(id, cut);
         }
     }
 
-    /// Keeps a random prefix of the step's outputs, blocking syncs and disk operations. Replaces
-    /// the remaining effects with a crash.
-    fn cut_step(&mut self, id: NodeId, armed: &PendingCrash) {
+    /// Gives each send of the step an effect of its own. Returns the number of its outputs,
+    /// blocking syncs and disk operations.
+    pub(super) fn expand_step(&mut self, id: NodeId) -> u64 {
         let list = std::mem::take(&mut self.core.effects);
-        let mut list = self.expand_broadcasts(id, list);
-        let actions = list.iter().filter(|effect| is_action(effect)).count() as u64;
-        let all = actions + disk_operations(&list);
-        if all == 0 {
-            self.core.effects = list;
-            return;
-        }
-        let kept = scale(mix(armed.point.salt, lane::KEPT), all + 1);
+        self.core.effects = self.expand_broadcasts(id, list);
+        let list = &self.core.effects;
+        list.iter().filter(|effect| is_action(effect)).count() as u64 + disk_operations(list)
+    }
+
+    /// Replaces the effects after the cut with a crash.
+    fn cut_step(&mut self, id: NodeId, StepCut { hold, kept }: StepCut) {
+        let mut list = std::mem::take(&mut self.core.effects);
         let (index, operation) = truncation_point(&list, kept);
         let dropped = list.split_off(index);
         self.drop_effects(dropped);
-        list.push(RawEffect::Cut { hold: armed.hold, operation });
+        list.push(RawEffect::Cut { hold, operation });
         self.core.effects = list;
-        self.core.hosts[id.index()].fault_state().mark_scheduled(armed.hold);
+        self.core.hosts[id.index()].fault_state().mark_scheduled(hold);
     }
 
     /// Replaces each broadcast with one send per peer.
@@ -254,11 +282,11 @@ fn is_action(effect: &RawEffect) -> bool {
 }
 
 /// The number of disk operations in a step that records them.
-fn disk_operations(list: &[RawEffect]) -> u64 {
+pub(super) fn disk_operations(list: &[RawEffect]) -> u64 {
     marks(list).last().unwrap_or(0) - marks(list).next().unwrap_or(0)
 }
 
-fn is_output(effect: &RawEffect) -> bool {
+pub(super) fn is_output(effect: &RawEffect) -> bool {
     if let RawEffect::Network(call) = effect {
         return call.is_output();
     }
@@ -275,7 +303,7 @@ fn marks(list: &[RawEffect]) -> impl Iterator<Item = u64> + '_ {
 
 /// Finds where to truncate a step. `kept` is the number of actions and disk operations to keep.
 /// Returns an index into `list` and the number of a disk operation.
-fn truncation_point(list: &[RawEffect], kept: u64) -> (usize, u64) {
+pub(super) fn truncation_point(list: &[RawEffect], kept: u64) -> (usize, u64) {
     let mut left = kept;
     let mut operation = marks(list).next().unwrap_or(u64::MAX);
     for (index, effect) in list.iter().enumerate() {

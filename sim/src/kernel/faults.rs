@@ -10,7 +10,7 @@ use crate::kernel::Kernel;
 use crate::kernel::clocks::ClockFault;
 use crate::kernel::config::Cpu;
 use crate::kernel::core::{Core, InternalEvent, Slot};
-use crate::kernel::crash_points::CrashPoint;
+use crate::kernel::crash_points::{CrashPoint, CrashTiming};
 use crate::kernel::trace::TraceEvent;
 use crate::network::{Capacity, LinkEffect, LinkFilter, Links, MessageRule, NodeSet, Shaping};
 use crate::util::codec;
@@ -174,6 +174,10 @@ impl Kernel {
                 *cpu != Cpu::PLAIN && self.core.hosts.get(host.index()).is_some()
             }
             Fault::Clock(host, fault) => self.can_change_clock(*host, *fault),
+            // A numbered point may lie in a boot that is still to come.
+            Fault::CrashAt(host, CrashPoint { at: CrashTiming::Point(_), .. }) => {
+                self.core.hosts.get(host.index()).is_some()
+            }
             Fault::CrashAt(host, _) => self.is_up(*host),
         };
         if !takes_effect {

@@ -25,6 +25,7 @@ mod links;
 mod messages;
 mod milestone_tracker;
 mod operator;
+mod point_log;
 mod receipts;
 mod schedule;
 pub(crate) mod sim;
@@ -67,6 +68,7 @@ pub use self::limits::TrafficSample;
 pub(crate) use self::messages::ClientMessage;
 use self::operator::OperatorRequest;
 pub use self::operator::Submission;
+pub use self::point_log::PassedPoint;
 pub use self::schedule::{Input, InputEvent, Taken};
 
 /// A running simulation of any protocol. [`crate::Sim`] adds typed access.
@@ -103,6 +105,8 @@ pub struct Kernel {
     watches_sends: bool,
     /// A crash that the latest send triggered. The kernel has not applied it yet.
     triggered: Option<(NodeId, HoldId)>,
+    /// Present once a crash has waited for a numbered point.
+    point_log: Option<Box<point_log::PointLog>>,
     /// Present while the caller chooses each input.
     schedule: Option<Box<schedule::Schedule>>,
 }
@@ -190,6 +194,7 @@ impl Kernel {
             always_slow: false,
             watches_sends: false,
             triggered: None,
+            point_log: None,
             schedule: None,
         };
         kernel.always_slow = kernel.watches_steps();

@@ -52,6 +52,8 @@ pub enum Purpose {
     Buggify = 10,
     /// The choices of a search over schedules; the index is the stage.
     Search = 11,
+    /// The fields that a scenario leaves to the seed. The field's path identifies the stream.
+    Scenario = 12,
 }
 
 /// The source of every random stream of a run.

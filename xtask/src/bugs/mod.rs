@@ -6,7 +6,6 @@ mod scenarios;
 mod search;
 mod sections;
 pub mod shrinking;
-pub mod strategies;
 pub mod table;
 
 use std::path::PathBuf;

@@ -21,7 +21,9 @@ mod store;
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, json};
 use seedbed_common::parts::heartbeat::check_interval;
+use seedbed_common::services::kv::drawn_load;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     FaultClass, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance, options,
@@ -52,10 +54,6 @@ impl Protocol for PrimaryBackup {
 
     fn check_params(params: &PrimaryBackupParams) -> Result<(), OptionsError> {
         check_interval("heartbeat", params.heartbeat, "`timeout`", params.timeout)
-    }
-
-    fn progress(&self) -> Vec<u64> {
-        self.store.iter().map(|store| store.applied).collect()
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -106,5 +104,14 @@ impl Protocol for PrimaryBackup {
 
     fn liveness_bound(params: &PrimaryBackupParams, _: usize) -> Duration {
         params.timeout.duration() * 10
+    }
+
+    /// A partition can leave two primaries, and a crash can lose acknowledged writes.
+    fn guarantees(_: &PrimaryBackupParams) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    fn drawn_fields(_: &PrimaryBackupParams) -> Json {
+        json!({ "workloads": [drawn_load(&["get", "append"])], "checks": [] })
     }
 }

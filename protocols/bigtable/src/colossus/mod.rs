@@ -52,6 +52,7 @@ mod stripe;
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, between, json};
 use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::services::files::{StorageCosts, StoredPiece, cost_measures};
@@ -179,6 +180,25 @@ impl Protocol for Colossus {
 
     fn liveness_bound(params: &ColossusParams, hosts: usize) -> Duration {
         Bigtable::liveness_bound(&params.bigtable, hosts) + 10 * params.retry.duration()
+    }
+
+    fn drawn_fields(params: &ColossusParams) -> Json {
+        let fragments = params.data + params.parity;
+        let mut bigtable = Bigtable::drawn_fields(&params.bigtable);
+        let mut nodes = bigtable["nodes"].take();
+        nodes[D_SERVER] = between(fragments, fragments + 2);
+        json!({
+            "params": {
+                "bigtable": bigtable["params"],
+                "data": between(1, 4),
+                "parity": between(1, 3),
+            },
+            "nodes": nodes,
+        })
+    }
+
+    fn check_usual_params(params: &ColossusParams) -> Result<(), OptionsError> {
+        Bigtable::check_usual_params(&params.bigtable).map_err(|error| error.inside("bigtable"))
     }
 }
 

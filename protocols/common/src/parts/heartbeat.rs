@@ -29,3 +29,24 @@ pub fn check_interval(
     );
     Err(OptionsError::new(option, message))
 }
+
+/// Like [`check_interval`], but the timeout must last at least three intervals, so that it survives
+/// a lost or late heartbeat. Use it in [`check_usual_params`](crate::Protocol::check_usual_params).
+///
+/// # Errors
+/// Fails at `option` if `interval` is longer than a third of `timeout`.
+pub fn check_margin(
+    option: &str,
+    interval: Nanos,
+    timeout_name: &str,
+    timeout: Nanos,
+) -> Result<(), OptionsError> {
+    if interval.0 <= timeout.0 / 3 {
+        return Ok(());
+    }
+    let message = format!(
+        "`{option}` is {interval}, but should be at most a third of {timeout_name}, which is \
+         {timeout}"
+    );
+    Err(OptionsError::new(option, message))
+}

@@ -22,7 +22,7 @@ use seedbed_sim::{
 use serde_json::Value as Json;
 
 use crate::protocol::history::{has_observation, subject_of};
-use crate::{HistoryRecord, Measure, Protocol, RunTotals, Selector, TestableService};
+use crate::{HistoryRecord, Measure, Properties, Protocol, RunTotals, Selector, TestableService};
 
 /// The registry entry of a protocol.
 #[must_use]
@@ -85,10 +85,11 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             transport: P::TRANSPORT,
             ..Vocabulary::default()
         };
-        for selector in P::selectors() {
+        let properties = Properties::<P>::of_protocol(&P::Params::default());
+        for selector in properties.selectors {
             words.selectors.push((selector.name, selector.about));
         }
-        for milestone in P::milestones() {
+        for milestone in properties.milestones {
             if !milestone.is_run_level() {
                 continue;
             }
@@ -100,7 +101,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
                 }
             }
         }
-        for invariant in P::invariants(&P::Params::default()) {
+        for invariant in properties.invariants {
             words.invariants.push((invariant.name(), invariant.about()));
         }
         for measure in measures::<P>() {
@@ -123,8 +124,10 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
     fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun> {
         let params = setup.host_params.iter().map(|params| typed::<P>(&**params).clone());
         let mut sim = Sim::with_params(setup.config, params.collect());
-        let mut invariants = P::invariants(typed::<P>(&*setup.params));
+        let Properties { mut invariants, milestones, selectors, observer } =
+            Properties::<P>::of_protocol(typed::<P>(&*setup.params));
         invariants.retain(|invariant| (setup.is_judged)(invariant.name()));
+        invariants.extend(observer);
         let mut active = Vec::new();
         for measure in measures::<P>() {
             if (setup.is_measured)(measure.name()) {
@@ -134,13 +137,13 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             }
         }
         sim.set_invariants(invariants);
-        sim.set_milestones(P::milestones());
+        sim.set_milestones(milestones);
         sim.record_receivers(|node| match node.status().name {
             Cow::Borrowed(name) => name,
             // Drop computed status names. They could make the run's record grow without bound.
             Cow::Owned(_) => "",
         });
-        Box::new(TypedRun { sim, selectors: P::selectors(), measures: active })
+        Box::new(TypedRun { sim, selectors, measures: active })
     }
 
     fn status(&self, node: &dyn Any) -> Status {
@@ -166,6 +169,18 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
 
     fn check(&self) -> Result<(), OptionsError> {
         P::check_params(&self.0)
+    }
+
+    fn check_usual(&self) -> Result<(), OptionsError> {
+        P::check_usual_params(&self.0)
+    }
+
+    fn drawn_fields(&self) -> Json {
+        P::drawn_fields(&self.0)
+    }
+
+    fn drawn_fields_of_service(&self) -> Json {
+        P::Service::drawn_fields(&P::guarantees(&self.0))
     }
 
     fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
@@ -266,10 +281,6 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
         self.sim.view().node(host).map_or(0, codec::size_of)
     }
 
-    fn progress(&self, host: NodeId) -> Vec<u64> {
-        self.sim.view().node(host).map(P::progress).unwrap_or_default()
-    }
-
     fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str) {
         self.sim.set_params(host, typed::<P>(params).clone(), text);
     }
@@ -343,6 +354,9 @@ impl<S: TestableService> AnyService for Typed<S> {
             is_sticky: plan.is_sticky,
             program: Box::new(move |number| Box::new((plan.program)(number))),
             cleanup: Box::new(move |members| erase_operations::<S>((plan.cleanup)(members))),
+            final_operations: Box::new(move |members| {
+                erase_operations::<S>((plan.final_operations)(members))
+            }),
         }))
     }
 

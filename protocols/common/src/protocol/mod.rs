@@ -6,6 +6,7 @@ pub(crate) mod history;
 pub(crate) mod measure;
 pub(crate) mod mix;
 mod planted;
+pub(crate) mod properties;
 pub(crate) mod service;
 
 use std::fmt;
@@ -18,6 +19,7 @@ use seedbed_interface::{
 use seedbed_sim::{Embeds, Invariant, Milestone, Node, NodeId, Rng, View};
 use serde::de::DeserializeOwned;
 
+use crate::draw::Json;
 use crate::{Flow, Measure, Schema, TestableService};
 
 /// A protocol that scenarios can name: a [`Node`] with its properties and its contract.
@@ -74,9 +76,12 @@ pub trait Protocol:
     /// one of [`Protocol::roles`]. By default, it is enough that any host receives each kind.
     #[doc(hidden)]
     const RECEIVES: &'static [(&'static str, &'static [&'static str])] = &[];
+    /// The invariants of the service that do not apply to this protocol. Give the reason in a
+    /// comment.
+    const EXEMPT_FROM: &'static [&'static str] = &[];
 
     /// The properties that must hold at all times. If one event violates several, they are reported
-    /// in this order.
+    /// in this order. The invariants of the service follow them.
     fn invariants(_params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
         Vec::new()
     }
@@ -98,13 +103,6 @@ pub trait Protocol:
 
     /// The selectors that pick hosts by their state, such as `leader`.
     fn selectors() -> Vec<Selector<Self>> {
-        Vec::new()
-    }
-
-    /// A few counters that summarize the node's progress. Raft returns its term, commit index and
-    /// last log index. `sweep --strategy novelty` compares them across hosts to find rare states;
-    /// their absolute values do not matter.
-    fn progress(&self) -> Vec<u64> {
         Vec::new()
     }
 
@@ -159,6 +157,30 @@ pub trait Protocol:
         Ok(())
     }
 
+    /// Checks that valid options also suit each other, such as a heartbeat and its timeout.
+    /// `seedbed check` warns of other combinations, and a seed never draws them.
+    fn check_usual_params(params: &Self::Params) -> Result<(), OptionsError> {
+        let _ = params;
+        Ok(())
+    }
+
+    /// Scenario fields that replace the usual draw of `sweep --protocol`, written with the choices
+    /// of [`draw`](crate::draw). Use them for the roles that a cluster needs, or for the workloads
+    /// that the protocol supports. `workloads` and `checks` go together.
+    ///
+    /// The seed draws `params` first, so that field comes from a call with the default options.
+    ///
+    /// ```
+    /// # use seedbed_common::draw::{Json, between, json};
+    /// fn drawn_fields(_params: &()) -> Json {
+    ///     json!({ "nodes": { "relay": 1, "worker": between(1, 4) } })
+    /// }
+    /// ```
+    fn drawn_fields(params: &Self::Params) -> Json {
+        let _ = params;
+        Json::Null
+    }
+
     /// Checks the number of hosts that a scenario gives each role. The error names the fix.
     fn check_roles(params: &Self::Params, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
         let _ = (params, count);
@@ -166,9 +188,15 @@ pub trait Protocol:
     }
 
     /// The history checks that the protocol claims to pass with these options, such as
-    /// `linearizable`. The check `promised` runs them.
+    /// `linearizable`. The check `promised` runs them. The default is
+    /// [`TestableService::guarantees`].
+    ///
+    /// The list may also have [`STABLE_LEADER`](crate::STABLE_LEADER),
+    /// [`STEADY_TRAFFIC`](crate::STEADY_TRAFFIC) and
+    /// [`DURABLE_TERM`](crate::services::log::DURABLE_TERM). Drawn scenarios check those only for a
+    /// protocol that lists them.
     fn guarantees(_params: &Self::Params) -> Vec<&'static str> {
-        Vec::new()
+        Self::Service::guarantees()
     }
 
     /// The tolerated faults. By default all hosts may crash, but keep their disks.

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::options::Options;
 use crate::protocol::history::encoded_history;
-use crate::{ClientState, Measure, OperationMix, Schema};
+use crate::{ClientState, Measure, OperationMix, Properties, Protocol, Schema};
 
 /// Declares a [`Service`] from a name, an operation type and a result type. Both types need
 /// `Clone`, `Debug`, `Serialize` and `Deserialize`. Implement [`TestableService`] next.
@@ -117,6 +117,27 @@ pub trait TestableService: Service + Sized {
     /// The history checkers that `checks` can name.
     fn checks() -> Vec<CheckKind<Self>> {
         Vec::new()
+    }
+
+    /// The checks that a protocol must pass, unless it lists others in [`Protocol::guarantees`].
+    /// The default is all of [`TestableService::checks`].
+    fn guarantees() -> Vec<&'static str> {
+        Self::checks().iter().map(|check| check.name).collect()
+    }
+
+    /// The invariants, milestones and selectors of every protocol that offers the service.
+    /// `guarantees` are those of the protocol.
+    fn properties<P: Protocol<Service = Self>>(guarantees: &[&str]) -> Properties<P> {
+        let _ = guarantees;
+        Properties::default()
+    }
+
+    /// The `workloads` and `checks` of drawn scenarios, for a protocol with these guarantees; see
+    /// [`Protocol::drawn_fields`]. By default, a seed draws some of the workloads and their options,
+    /// and checks the guarantees.
+    fn drawn_fields(guarantees: &[&str]) -> Value {
+        let _ = guarantees;
+        Value::Null
     }
 
     /// Whether a result says something about the state, as that of a read does. A mere
@@ -262,12 +283,16 @@ pub struct WorkloadPlan<S: Service> {
     /// Operations that undo the workload's side effects, such as membership changes. Every client
     /// runs them after heal, before the final operations. Usually empty.
     pub cleanup: CleanupOps<S>,
+    /// Final operations that follow those of the service, for the given members. Usually empty.
+    pub final_operations: FinalOps<S>,
     /// Whether each client stays with one host. Some protocols promise more to such clients.
     pub is_sticky: bool,
 }
 
 /// Returns the cleanup operations for the given members, in execution order.
 pub type CleanupOps<S> = fn(members: &[NodeId]) -> Vec<(<S as Service>::Op, Target)>;
+
+type FinalOps<S> = Box<dyn Fn(&[NodeId]) -> Vec<(<S as Service>::Op, Target)>>;
 
 impl<S: Service> WorkloadPlan<S> {
     /// Creates a plan without cleanup operations.
@@ -276,8 +301,14 @@ impl<S: Service> WorkloadPlan<S> {
         config: ClientConfig,
         program: impl Fn(u32) -> Box<dyn Workload<S>> + 'static,
     ) -> Self {
-        let program = Box::new(program);
-        WorkloadPlan { clients, config, program, cleanup: |_| Vec::new(), is_sticky: false }
+        WorkloadPlan {
+            clients,
+            config,
+            program: Box::new(program),
+            cleanup: |_| Vec::new(),
+            final_operations: Box::new(|_| Vec::new()),
+            is_sticky: false,
+        }
     }
 }
 

@@ -54,6 +54,7 @@ use std::fmt;
 use seedbed_sim::{InvariantError, InvariantResult, NodeId, OpId, Outcome, Target, VecMap, ensure};
 use serde::{Deserialize, Serialize};
 
+use crate::draw::{Json, between, json, one_of};
 use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
@@ -267,6 +268,12 @@ impl TestableService for AtomicCommit {
     fn checks() -> Vec<CheckKind<Self>> {
         let about = "committed transactions read the counters in one order that respects real time";
         vec![CheckKind::from_calls("serializable", about, check_serializable)]
+    }
+
+    fn drawn_fields(_: &[&str]) -> Json {
+        let share = one_of(["0%", "5%", "30%"]);
+        let options = json!({ "keys": between(1, 10), "no": share, "read_only": share });
+        json!({ "workloads": [{ "transactions": options }], "checks": ["promised"] })
     }
 }
 

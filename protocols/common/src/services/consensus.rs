@@ -13,8 +13,8 @@
 //!
 //! # Delivered items
 //!
-//! A host delivers a [`Decided`] when it decides. It may deliver it again after a restart. Add
-//! [`agreement`] to the protocol's invariants to compare these items.
+//! A host delivers a [`Decided`] when it decides. It may deliver it again after a restart. The
+//! invariant [`agreement`] compares these items.
 //!
 //! # Retries
 //!
@@ -51,10 +51,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::protocol::erase::compile_once;
-use crate::units::Nanos;
+use crate::units::{Nanos, Rate};
 use crate::{
-    Call, CheckKind, OptionsError, TestableService, WorkloadKind, WorkloadPlan, client_config,
-    options, parse_options, service,
+    Call, CheckKind, OptionsError, Properties, Protocol, TestableService, WorkloadKind,
+    WorkloadPlan, client_config, options, parse_options, service,
 };
 
 service!(
@@ -99,6 +99,10 @@ options! {
         /// The number of clients. Each proposes in instance 1, then in instance 2, and so on.
         #[range("1..1000000", usual = "1..100")]
         clients: u32 = 3,
+        /// The rate of proposals, summed over all clients. If omitted, each client proposes again as
+        /// soon as it has a reply.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+        rate: Option<Rate> = None,
         /// Clients propose random numbers below this one.
         #[range("1..1000000000", usual = "2..1000000")]
         values: u64 = 2,
@@ -133,7 +137,7 @@ impl TestableService for Consensus {
     fn workloads() -> Vec<WorkloadKind<Self>> {
         let about = "clients compete in one instance after another";
         vec![WorkloadKind::new("proposals", about, |options: Proposals| {
-            let config = client_config(options.clients, None, options.timeout);
+            let config = client_config(options.clients, options.rate, options.timeout);
             Ok(WorkloadPlan::new(options.clients, config, move |_| Box::new(options.clone())))
         })]
     }
@@ -153,6 +157,10 @@ impl TestableService for Consensus {
             Value::Object(_) => parse_options(value),
             _ => Ok(Propose { instance: 1, value: parse_options(value)? }),
         }
+    }
+
+    fn properties<P: Protocol<Service = Self>>(_: &[&str]) -> Properties<P> {
+        Properties { invariants: vec![agreement()], ..Properties::default() }
     }
 }
 

@@ -88,6 +88,7 @@
 //!   [`convergence_bound`](crate::Protocol::convergence_bound), every client runs the service's
 //!   final operations. It repeats each until it succeeds, so a node must support them. They should
 //!   all succeed within [`liveness_bound`](crate::Protocol::liveness_bound).
+//! - **Invariants.** The invariants of a service apply to every protocol that offers it.
 //! - **Checks.** A check runs only if the scenario names it. The check `promised` runs those that
 //!   the protocol lists in [`guarantees`](crate::Protocol::guarantees).
 
@@ -101,6 +102,7 @@ pub mod jobs;
 pub mod kv;
 pub mod log;
 pub mod membership;
+pub mod ordered;
 pub mod set;
 pub mod transactions;
 

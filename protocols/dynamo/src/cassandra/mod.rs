@@ -59,8 +59,11 @@ mod write;
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::services::kv::Consistency;
+use seedbed_common::services::kv::drawn_load;
+use seedbed_common::units::Nanos;
 use seedbed_common::{Measure, OptionsError, Protocol, Schema, Tolerance};
 use seedbed_sim::{Invariant, Milestone};
 
@@ -132,5 +135,33 @@ impl Protocol for Cassandra {
 
     fn liveness_bound(params: &CassandraParams, hosts: usize) -> Duration {
         params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32
+    }
+
+    fn drawn_fields(params: &CassandraParams) -> Json {
+        let with = |workloads: Json, checks: &[&str]| {
+            let mut fields = params.ring.drawn_fields();
+            fields["workloads"] = workloads;
+            fields["checks"] = json!(checks);
+            fields
+        };
+        let load = json!([drawn_load(&["get", "delete"])]);
+        let mut alternatives = vec![with(load, &["promised", "replicas-converged"])];
+
+        // A periodic commit log loses acknowledged writes, and an expired tombstone revives a row.
+        let keeps_rows = params.sync_period.is_none() && params.grace >= Nanos::from_secs(3_600);
+        if keeps_rows {
+            let cart = json!([{ "cart": { "by": "columns", "removals": "30%" } }]);
+            alternatives.push(with(cart, &["nothing-lost", "reads-sound"]));
+        }
+        // Lightweight transactions need all hosts to agree on the replicas of a key.
+        if keeps_rows && !params.ring.random_tokens {
+            let mix = json!({ "get": 1, "put": 0, "append": 0, "compare_and_set": between(1, 3) });
+            let serial =
+                json!([{ "kv": { "keys": between(1, 3), "read_level": "serial", "mix": mix } }]);
+            let mut fields = with(serial, &["linearizable"]);
+            fields["spare"] = json!(0);
+            alternatives.push(fields);
+        }
+        one_of(alternatives)
     }
 }

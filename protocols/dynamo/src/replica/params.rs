@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::options;
 use seedbed_common::units::Nanos;
 use serde::{Deserialize, Serialize};
@@ -55,5 +56,16 @@ impl RingParams {
         let peers = hosts.max(2) as u32 - 1;
         let repair_cycle = self.repair.map_or(Duration::ZERO, Nanos::duration) * peers;
         self.gossip.duration() * 20 + repair_cycle * 2
+    }
+
+    /// The clusters of drawn scenarios.
+    pub(crate) fn drawn_fields(&self) -> Json {
+        let replicas = self.replicas;
+        json!({
+            // Quorums for each zone need zones of the right size.
+            "params": { "ring": { "replicas": between(1, 4), "per_zone": false } },
+            "nodes": between(replicas, replicas + 3),
+            "spare": one_of([0, 0, 1]),
+        })
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{BackoffParams, Contender};
 use crate::prelude::*;
+use seedbed_common::draw::{Json, between, json};
 
 impl Protocol for Contender {
     const NAME: &'static str = "backoff";
@@ -30,6 +31,10 @@ impl Protocol for Contender {
                 completion_time(world).is_some().then_some(calls as f64)
             }),
         ]
+    }
+
+    fn drawn_fields(_: &BackoffParams) -> Json {
+        json!({ "nodes": { "server": 1, "writer": between(1, 10) } })
     }
 }
 

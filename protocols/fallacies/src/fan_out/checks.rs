@@ -2,6 +2,7 @@
 
 use super::{FanOut, FanOutParams};
 use crate::prelude::*;
+use seedbed_common::draw::{Json, between, json};
 
 impl Protocol for FanOut {
     const NAME: &'static str = "fan-out";
@@ -55,6 +56,10 @@ impl Protocol for FanOut {
                 per_page(world, |web| web.hedged_requests as f64 / f64::from(web.params.requests()))
             }),
         ]
+    }
+
+    fn drawn_fields(_: &FanOutParams) -> Json {
+        json!({ "nodes": { "web": 1, "cache": between(1, 5) } })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::{General, GeneralParams};
 use crate::prelude::*;
+use seedbed_common::draw::{Json, json};
 
 impl Protocol for General {
     const NAME: &'static str = "oral-messages";
@@ -33,6 +34,11 @@ impl Protocol for General {
             let have_decided = world.nodes().all(|(_, node)| node.decision.is_some());
             have_decided.then(|| if disagreement(world).is_some() { 1.0 } else { 0.0 })
         })]
+    }
+
+    /// `traitor` is for single hosts.
+    fn drawn_fields(_: &GeneralParams) -> Json {
+        json!({ "params": { "traitor": false } })
     }
 }
 

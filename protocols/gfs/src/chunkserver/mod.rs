@@ -326,10 +326,4 @@ impl Chunkserver {
         assert!(removed.is_some(), "there is no replica of chunk {chunk} to delete");
         ctx.disk().remove(&path_of(chunk))
     }
-
-    /// The numbers of replicas, running clones and pending mutations.
-    pub(crate) fn progress(&self) -> Vec<u64> {
-        let counts = [self.replicas.len(), self.clones.len(), self.pending_mutations.len()];
-        counts.map(|count| count as u64).to_vec()
-    }
 }

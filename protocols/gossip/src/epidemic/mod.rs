@@ -55,6 +55,8 @@ mod rumors;
 
 use std::time::Duration;
 
+use seedbed_common::STEADY_TRAFFIC;
+use seedbed_common::draw::{Json, json, one_of};
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
@@ -91,10 +93,6 @@ impl Protocol for Epidemic {
     const NAME: &'static str = "epidemic";
     const ABOUT: &'static str = "rumor mongering, anti-entropy and direct mail (Demers et al.)";
     const OPTIONS: fn() -> Schema = EpidemicParams::schema;
-
-    fn progress(&self) -> Vec<u64> {
-        vec![self.known.len() as u64, self.hot_rumors.len() as u64]
-    }
 
     fn invariants(_: &EpidemicParams) -> Vec<Box<dyn Invariant<Self>>> {
         vec![withdrawn_not_known()]
@@ -143,5 +141,25 @@ impl Protocol for Epidemic {
     /// Hosts reply immediately, but a client needs time to query one host after another.
     fn liveness_bound(params: &EpidemicParams, hosts: usize) -> Duration {
         params.cycle.duration() * 20 + FINAL_READ_TIME * hosts as u32
+    }
+
+    /// A crash loses the values that only one host knows, and rumors alone may miss a host.
+    fn guarantees(_: &EpidemicParams) -> Vec<&'static str> {
+        vec!["reads-sound", STEADY_TRAFFIC]
+    }
+
+    fn drawn_fields(params: &EpidemicParams) -> Json {
+        let workloads = json!([{ "broadcast": {
+            "reads": one_of(["0%", "20%"]),
+            "withdrawals": one_of(["0%", "40%"]),
+        }}]);
+        let any_faults = json!({ "workloads": workloads, "checks": ["promised"] });
+        if params.anti_entropy.is_none() {
+            return any_faults;
+        }
+        let mut without_crashes = any_faults.clone();
+        without_crashes["draw_without"] = json!(["crash"]);
+        without_crashes["checks"] = json!(["promised", "nothing-lost"]);
+        one_of([any_faults, without_crashes])
     }
 }

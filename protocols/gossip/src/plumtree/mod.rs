@@ -45,11 +45,12 @@ mod views;
 
 use std::time::Duration;
 
+use seedbed_common::STEADY_TRAFFIC;
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
-use seedbed_common::services::broadcast::delivered_once;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
 pub use message::{PlumtreeMessage, ViewMessage};
@@ -68,14 +69,6 @@ impl Protocol for Plumtree {
     const NAME: &'static str = "plumtree";
     const ABOUT: &'static str = "self-repairing broadcast trees (Plumtree on HyParView)";
     const OPTIONS: fn() -> Schema = PlumtreeParams::schema;
-
-    fn progress(&self) -> Vec<u64> {
-        vec![self.known.len() as u64, self.missing.len() as u64, self.eager.len() as u64]
-    }
-
-    fn invariants(_: &PlumtreeParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![delivered_once()]
-    }
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![first_value("value-heard"), state_converged()]
@@ -119,5 +112,23 @@ impl Protocol for Plumtree {
 
     fn liveness_bound(_: &PlumtreeParams, hosts: usize) -> Duration {
         Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32
+    }
+
+    /// A crash loses the values that only one host knows.
+    fn guarantees(_: &PlumtreeParams) -> Vec<&'static str> {
+        vec!["reads-sound", STEADY_TRAFFIC]
+    }
+
+    fn drawn_fields(params: &PlumtreeParams) -> Json {
+        let workloads = json!([{ "broadcast": { "reads": one_of(["0%", "20%"]) } }]);
+        let any_faults =
+            json!({ "nodes": between(2, 12), "workloads": workloads, "checks": ["promised"] });
+        if params.repair.is_none() {
+            return any_faults;
+        }
+        let mut without_crashes = any_faults.clone();
+        without_crashes["draw_without"] = json!(["crash"]);
+        without_crashes["checks"] = json!(["promised", "nothing-lost"]);
+        one_of([any_faults, without_crashes])
     }
 }

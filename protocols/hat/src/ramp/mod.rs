@@ -41,6 +41,7 @@ mod message;
 mod node;
 mod partition;
 
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::services::kv::Text;
 use seedbed_common::units::Nanos;
 use seedbed_common::{Measure, Protocol, Schema, Tolerance, options};
@@ -127,5 +128,17 @@ impl Protocol for Ramp {
 
     fn tolerance(_: &RampParams, hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
+    }
+
+    /// RAMP rejects interactive transactions.
+    fn drawn_fields(_: &RampParams) -> Json {
+        let options = json!({
+            "interactive": false,
+            "shape": one_of(["mixed", "separate"]),
+            "keys": between(2, 10),
+            "length": between(1, 5),
+            "sticky": one_of([false, true]),
+        });
+        json!({ "workloads": [{ "transactions": options }], "checks": ["promised", "all-decided"] })
     }
 }

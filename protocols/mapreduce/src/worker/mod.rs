@@ -176,12 +176,6 @@ impl Worker {
             }
         }
     }
-
-    /// The numbers of running attempts, unacknowledged reports and stored map outputs.
-    pub(crate) fn progress(&self) -> Vec<u64> {
-        let counts = [self.attempts.len(), self.unacknowledged.len(), self.map_outputs.len()];
-        counts.map(|count| count as u64).to_vec()
-    }
 }
 
 /// Reports to the coordinator.

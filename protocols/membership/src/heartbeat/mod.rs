@@ -32,12 +32,13 @@ mod params;
 
 use std::time::Duration;
 
+use seedbed_common::STEADY_TRAFFIC;
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
-use seedbed_common::services::membership::no_resurrection;
 use seedbed_common::{FaultClass, OptionsError, Protocol, Schema, Tolerance};
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
 pub use message::{Beat, HeartbeatMessage};
@@ -57,14 +58,6 @@ impl Protocol for Heartbeat {
             Detector::After(timeout) => check_interval("period", params.period, "`after`", timeout),
             Detector::Phi(_) | Detector::ExponentialPhi(_) => Ok(()),
         }
-    }
-
-    fn progress(&self) -> Vec<u64> {
-        vec![self.live_peers().len() as u64]
-    }
-
-    fn invariants(_: &HeartbeatParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![no_resurrection()]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -98,5 +91,13 @@ impl Protocol for Heartbeat {
 
     fn liveness_bound(params: &HeartbeatParams, hosts: usize) -> Duration {
         params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32
+    }
+
+    fn guarantees(_: &HeartbeatParams) -> Vec<&'static str> {
+        vec!["rolls-agree", STEADY_TRAFFIC]
+    }
+
+    fn drawn_fields(_: &HeartbeatParams) -> Json {
+        json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) })
     }
 }

@@ -74,6 +74,8 @@ mod updates;
 
 use std::time::Duration;
 
+use seedbed_common::STEADY_TRAFFIC;
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::services::membership::MemberStatus;
@@ -92,10 +94,6 @@ impl Protocol for Swim {
     const NAME: &'static str = "swim";
     const ABOUT: &'static str = "group membership with probes and gossip (SWIM with Lifeguard)";
     const OPTIONS: fn() -> Schema = SwimParams::schema;
-
-    fn progress(&self) -> Vec<u64> {
-        vec![self.members.live_count() as u64, self.suspicions.count() as u64]
-    }
 
     fn invariants(params: &SwimParams) -> Vec<Box<dyn Invariant<Self>>> {
         invariants::all(params)
@@ -148,5 +146,13 @@ impl Protocol for Swim {
 
     fn liveness_bound(params: &SwimParams, hosts: usize) -> Duration {
         params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32
+    }
+
+    fn guarantees(_: &SwimParams) -> Vec<&'static str> {
+        vec!["rolls-agree", STEADY_TRAFFIC]
+    }
+
+    fn drawn_fields(_: &SwimParams) -> Json {
+        json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) })
     }
 }

@@ -61,11 +61,6 @@ impl TimeoutBounds {
 }
 
 impl Suspicions {
-    /// How many members are suspected.
-    pub fn count(&self) -> usize {
-        self.of.count()
-    }
-
     /// Starts a suspicion, or confirms it. Returns false if the accuser is already recorded, or if
     /// the suspicion has enough confirmations.
     pub fn add_accuser(

@@ -1,38 +1,15 @@
 //! Invariants of elections and leases.
 
-use std::mem::replace;
-
 use seedbed_common::words;
 use seedbed_sim::{
     Invariant, InvariantError, NodeId, Observation, VecMap, Watch, ensure, invariant,
     state_invariant, violation,
 };
 
-use super::{Leadership, LeadingTerms, slot_for};
+use super::{Leadership, LeadingTerms};
 use crate::log::Term;
 use crate::message::Message;
 use crate::node::Raft;
-
-/// Election Safety (figure 3): at most one leader can be elected in a given term.
-///
-/// Compares all leaders of the run, not only concurrent ones.
-pub(super) fn election_safety() -> Box<dyn Invariant<Raft>> {
-    let mut leaders: VecMap<Term, NodeId> = VecMap::new();
-    // The last term in which each host was seen to lead.
-    let mut last_led: Vec<Term> = Vec::new();
-    let about = "at most one leader can be elected in a given term";
-    state_invariant::<Raft>("election-safety", about, move |host, node, _| {
-        let Some(term) = node.leading_term() else { return Ok(()) };
-        if replace(slot_for(&mut last_led, host), term) == term {
-            return Ok(());
-        }
-        let first = *leaders.entry(term).or_insert(host);
-        ensure(first == host, || {
-            let message = format!("{first} and {host} were both elected leader in term {term}");
-            InvariantError::new(message).hosts(&[host, first])
-        })
-    })
-}
 
 /// One vote (section 5.2): each server votes for at most one candidate in a given term, even across
 /// crashes.

@@ -1,9 +1,6 @@
 //! Invariants of the logs and of the applied entries (figure 3).
 
-use seedbed_sim::{
-    Invariant, InvariantError, NodeId, Observation, VecMap, Watch, codec, ensure, invariant,
-    state_invariant,
-};
+use seedbed_sim::{Invariant, InvariantError, NodeId, VecMap, ensure, state_invariant};
 
 use super::{Leadership, LeadingTerms, SharedHistory, slot_for};
 use crate::log::{Index, LogCursor, Term};
@@ -83,28 +80,5 @@ pub(super) fn log_matching(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
             })?;
         }
         Ok(())
-    })
-}
-
-/// State Machine Safety (figure 3): if a server has applied a log entry at a given index to its
-/// state machine, no other server will ever apply a different log entry for the same index.
-///
-/// Checks every delivered entry, across all incarnations of all hosts.
-pub(super) fn state_machine_safety() -> Box<dyn Invariant<Raft>> {
-    let mut applied: Vec<Option<FirstSeen>> = Vec::new();
-    let about = "no two hosts apply different entries at one index";
-    invariant::<Raft>("state-machine-safety", about, Watch::DELIVERED, move |seen, _| {
-        let Observation::Delivered { host, item } = *seen else { return Ok(()) };
-        let index = item.index;
-        let hash = codec::digest_of(item);
-        if applied.len() <= index as usize {
-            applied.resize(index as usize + 1, None);
-        }
-        let first = *applied[index as usize].get_or_insert(FirstSeen { hash, host });
-        ensure(first.hash == hash, || {
-            let other = first.host;
-            let message = format!("{other} and {host} applied different entries at index {index}");
-            InvariantError::new(message).hosts(&[host, other]).item(format!("index {index}"))
-        })
     })
 }

@@ -64,6 +64,7 @@ mod logs;
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use seedbed_common::services::log::{election_safety, state_machine_safety};
 use seedbed_sim::{Invariant, NodeId};
 
 use crate::log::{Index, Term};
@@ -72,14 +73,15 @@ use history::History;
 
 type SharedHistory = Rc<RefCell<History>>;
 
-/// All invariants, in declared order.
+/// All invariants, in declared order. The list repeats two of the service `log`, because protocols
+/// that embed Raft lift it.
 pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
     let shared = SharedHistory::default();
     vec![
         durability::persist_before_send(shared.clone()),
         elections::one_vote(),
         durability::monotone(),
-        elections::election_safety(),
+        election_safety(),
         elections::lease_disjoint(),
         logs::leader_append_only(),
         logs::log_matching(shared.clone()),
@@ -92,7 +94,7 @@ pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
         commitment::committed_prefix(shared.clone()),
         commitment::electable(shared.clone()),
         durability::quorum_log(shared),
-        logs::state_machine_safety(),
+        state_machine_safety(),
     ]
 }
 

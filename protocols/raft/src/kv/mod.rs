@@ -75,10 +75,6 @@ impl Protocol for Kv {
         Raft::check_params(&params.raft).map_err(|error| error.inside("raft"))
     }
 
-    fn progress(&self) -> Vec<u64> {
-        self.raft().progress()
-    }
-
     fn status(&self) -> Status {
         self.raft().status()
     }
@@ -132,5 +128,9 @@ impl Protocol for Kv {
 
     fn liveness_bound(params: &KvParams, hosts: usize) -> Duration {
         Raft::liveness_bound(&params.raft, hosts)
+    }
+
+    fn check_usual_params(params: &KvParams) -> Result<(), OptionsError> {
+        Raft::check_usual_params(&params.raft).map_err(|error| error.inside("raft"))
     }
 }

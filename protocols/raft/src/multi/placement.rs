@@ -1,5 +1,6 @@
 //! The hosts of each group, and the group of each key.
 
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::options;
 use seedbed_common::parts::journal;
 use seedbed_common::units::Nanos;
@@ -63,6 +64,15 @@ impl GroupParams {
     /// The number of hosts that may crash, in any combination, without stopping a group.
     pub fn minority(&self, hosts: usize) -> usize {
         hosts.min(self.replicas as usize).saturating_sub(1) / 2
+    }
+
+    /// The clusters of drawn scenarios, for a protocol that has these options as `groups`.
+    pub fn drawn_fields(&self) -> Json {
+        json!({
+            // Each group has its own heartbeats.
+            "params": { "groups": { "count": between(2, 4), "replicas": one_of([1, 3, 3, 3]) } },
+            "nodes": between(self.replicas, self.replicas + 2),
+        })
     }
 
     /// The options of the replica of `group` on the host `me`.

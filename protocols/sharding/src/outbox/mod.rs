@@ -41,6 +41,7 @@ mod session;
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, json};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
@@ -130,5 +131,15 @@ impl Protocol for Outbox {
 
     fn convergence_bound(params: &OutboxParams, hosts: usize) -> Duration {
         Raft::liveness_bound(&params.groups.raft, hosts) + params.timeout.duration()
+    }
+
+    fn check_usual_params(params: &OutboxParams) -> Result<(), OptionsError> {
+        Raft::check_usual_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
+    }
+
+    fn drawn_fields(params: &OutboxParams) -> Json {
+        let mut fields = params.groups.drawn_fields();
+        fields["checks"] = json!(["promised", "all-settled"]);
+        fields
     }
 }

@@ -52,6 +52,8 @@ mod router;
 
 use std::time::Duration;
 
+use seedbed_common::draw::{Json, between, json};
+use seedbed_common::services::kv::drawn_load;
 use seedbed_common::units::Nanos;
 use seedbed_common::{OptionsError, Protocol, Schema, Selector, Status, Tolerance, options};
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
@@ -143,5 +145,23 @@ impl Protocol for ShardedKv {
     /// take seconds to transfer.
     fn convergence_bound(params: &ShardedParams, hosts: usize) -> Duration {
         Raft::liveness_bound(&params.groups.raft, hosts)
+    }
+
+    fn check_usual_params(params: &ShardedParams) -> Result<(), OptionsError> {
+        Raft::check_usual_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
+    }
+
+    fn drawn_fields(params: &ShardedParams) -> Json {
+        let reshard = json!({ "reshard": {
+            "clients": between(1, 2),
+            "groups": params.groups.count - 1,
+            "shards": params.shards,
+            "pause": between("50ms", "1s"),
+        }});
+        let load = drawn_load(&["get", "append", "delete", "compare_and_set", "versioned"]);
+        let mut fields = params.groups.drawn_fields();
+        fields["workloads"] = json!([load, reshard]);
+        fields["checks"] = json!(["promised", "shards-settled"]);
+        fields
     }
 }

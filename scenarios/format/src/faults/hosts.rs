@@ -34,6 +34,12 @@ fault! {
         pub moment: Option<CrashMoment>,
         /// The message kind for `"in": "send"`. Defaults to any kind.
         pub kind: Option<String>,
+        /// Delays the crash until the host's crash point with this number. Each output, blocking
+        /// sync and disk operation has a point before it, and each step has one at its end. The
+        /// count starts at 0 when the first such crash fires. `run --crash-points` writes this
+        /// field.
+        #[schemars(extend("range" = Ranges { valid: "0..1000000000000", usual: "0..1000000000000" }))]
+        pub point: Option<u64>,
     }
     lasts: "The downtime. By default the host stays down until a restart or a heal.",
     models: "A power failure or kernel panic. `lose: nothing` models `kill -9`, and \
@@ -52,6 +58,9 @@ impl FaultKind for Crash {
     }
 
     fn check(&self, at: &Cursor<'_>) {
+        if self.point.is_some() && self.moment.is_some() {
+            at.key("point").key_error("`point` cannot be combined with `in`", Some("keep one"));
+        }
         if let Some(kind) = &self.kind {
             if self.moment == Some(CrashMoment::Send) {
                 at.key("kind").require(NameKind::Kind, kind);

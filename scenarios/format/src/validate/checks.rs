@@ -2,6 +2,7 @@
 
 use crate::end::EndShape;
 use crate::expect::{Band, Check, Expect, Measure, MeasurePart, Since};
+use crate::known::{KnownBug, property_of};
 use crate::names::suggest;
 use crate::selector::Selector;
 
@@ -27,6 +28,13 @@ pub(super) fn check(root: &Cursor<'_>) {
     for (measure, at) in root.key("measures").each(&scenario.measures) {
         check_measure(measure, &at);
     }
+    for (known, at) in root.key("known").each(&scenario.known) {
+        check_known(known, &at);
+    }
+    if !scenario.draw_without.is_empty() {
+        let help = "write `\"draw\": true`, or remove this field";
+        root.key("draw_without").key_error("`draw_without` requires `draw`", Some(help));
+    }
     if let Expect::Violation(violation) = &scenario.expect {
         let at = root.key("expect").key("violation");
         if !root.vocabulary.milestones.contains(&violation.property.as_str()) {
@@ -34,6 +42,16 @@ pub(super) fn check(root: &Cursor<'_>) {
         }
         let none = violation.within_seeds == 0;
         at.key("within_seeds").error_if(none, "`within_seeds` must be at least 1");
+    }
+}
+
+fn check_known(known: &KnownBug, at: &Cursor<'_>) {
+    at.error_if(known.failure.is_some() == known.pin.is_some(), "set one of `failure` and `pin`");
+    at.key("reason").error_if(known.reason.trim().is_empty(), "`reason` must not be empty");
+    if let Some(property) = known.failure.as_deref().map(property_of)
+        && !at.vocabulary.milestones.contains(&property)
+    {
+        at.key("failure").require(NameKind::Property, property);
     }
 }
 

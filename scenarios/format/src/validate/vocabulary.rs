@@ -59,8 +59,7 @@ impl<'a> Vocabulary<'a> {
         let first = protocols.first().into_iter().flat_map(|(_, entry)| &entry.measures);
         checks.extend(first.filter(|entry| own_measures.contains(&entry.name.as_str())));
         checks.extend(service.into_iter().flat_map(|service| &service.checks));
-        let mut invariants = common(|entry| names(&entry.invariants));
-        invariants.extend(names(&catalog.invariants));
+        let invariants = common(|entry| names(&entry.invariants));
         let mut properties = invariants.clone();
         properties.extend(checks.iter().map(|entry| entry.name.as_str()));
         properties.extend(names(&catalog.properties));

@@ -75,7 +75,7 @@ pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> 
         Fault::CrashAt(host, point) => {
             let mut timed = crash(*host, point.model);
             timed["in"] = json!(match point.at {
-                CrashTiming::Step => "step",
+                CrashTiming::Step | CrashTiming::Point(_) => "step",
                 CrashTiming::Disk => "disk",
                 CrashTiming::Write => "write",
                 CrashTiming::Send(_) => "send",

@@ -49,16 +49,21 @@ impl Director {
         let hosts = self.resolver(world, rng).hosts(&crash.select)?;
         let model = crash_model(crash.lose);
         let blank = crash.lose == CrashLoss::Everything;
-        let Some(moment) = crash.moment else {
-            let wipe = || FaultTarget::of_hosts("crash and wipe", &hosts, Fault::Wipe);
-            let target = if blank { wipe() } else { target_crash(&hosts, model) };
-            return Some(self.take(firing, target, world));
-        };
-        let (at, what) = match &crash.kind {
-            Some(kind) => (CrashTiming::Send(world.kind_index(kind)), format!("after a {kind}")),
-            None => {
+        let (at, what) = match (crash.point, crash.moment, &crash.kind) {
+            (Some(number), _, _) => {
+                (CrashTiming::Point(number), format!("at crash point {number}"))
+            }
+            (None, Some(_), Some(kind)) => {
+                (CrashTiming::Send(world.kind_index(kind)), format!("after a {kind}"))
+            }
+            (None, Some(moment), None) => {
                 let (at, what) = crash_timing(moment);
                 (at, what.to_owned())
+            }
+            (None, None, _) => {
+                let wipe = || FaultTarget::of_hosts("crash and wipe", &hosts, Fault::Wipe);
+                let target = if blank { wipe() } else { target_crash(&hosts, model) };
+                return Some(self.take(firing, target, world));
             }
         };
         let point = CrashPoint { at, model, blank, salt: rng.next() };

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{CrashModel, Fault, HoldId, NodeId, SimTime};
+use seedbed_sim::{CrashModel, CrashTiming, Fault, HoldId, NodeId, SimTime};
 
 use super::holds::Hold;
 use super::hosts::target_crash;
@@ -27,6 +27,9 @@ pub(super) struct PendingFault {
     crashes: Option<NodeId>,
     /// The model of that crash.
     model: Option<CrashModel>,
+    /// Whether the crash waits for a numbered point. It then waits until the heal, and does not
+    /// change the random faults meanwhile.
+    is_numbered: bool,
 }
 
 impl Director {
@@ -39,10 +42,15 @@ impl Director {
                 Fault::CrashAt(host, point) => (Some(host), point.model),
                 _ => (None, None),
             };
+            let is_numbered = matches!(
+                hold.fault,
+                Fault::CrashAt(_, point) if matches!(point.at, CrashTiming::Point(_))
+            );
             let text = text.clone();
-            let waiting = PendingFault { firing: *firing, text, active, crashes, model };
+            let waiting =
+                PendingFault { firing: *firing, text, active, crashes, model, is_numbered };
             self.waiting.insert(id, waiting);
-            if crashes.is_some() {
+            if crashes.is_some() && !is_numbered {
                 let patience = if firing.is_drawn { WRITE_TIMEOUT } else { SELECTOR_TIMEOUT };
                 self.schedule(world, world.now() + patience, Action::GiveUp { hold: id });
             }
@@ -52,7 +60,7 @@ impl Director {
     /// Handles the kernel's report that a pending fault has taken effect.
     pub(crate) fn on_struck(&mut self, hold: HoldId, world: &mut World) {
         // A heal may already have ended the fault.
-        let Some(PendingFault { firing, text, active, crashes, model }) =
+        let Some(PendingFault { firing, text, active, crashes, model, .. }) =
             self.waiting.remove(&hold)
         else {
             return;
@@ -80,7 +88,7 @@ impl Director {
 
     /// Handles a crash point that was not reached in time. A random crash then happens immediately.
     pub(super) fn give_up(&mut self, hold: HoldId, world: &mut World) {
-        let Some(PendingFault { firing, text, active, crashes, model }) =
+        let Some(PendingFault { firing, text, active, crashes, model, .. }) =
             self.waiting.remove(&hold)
         else {
             return;
@@ -121,6 +129,7 @@ impl Director {
 
     /// The hosts with a pending crash.
     pub(super) fn awaited_crashes(&self) -> Vec<NodeId> {
-        self.waiting.values().filter_map(|waiting| waiting.crashes).collect()
+        let imminent = self.waiting.values().filter(|waiting| !waiting.is_numbered);
+        imminent.filter_map(|waiting| waiting.crashes).collect()
     }
 }

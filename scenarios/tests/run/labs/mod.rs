@@ -284,8 +284,7 @@ fn lab_pages_use_only_known_names() {
     let catalog = registry.catalog();
     let invariants = catalog.protocols.values().flat_map(|protocol| &protocol.invariants);
     let checkers = catalog.services.values().flat_map(|service| &service.checks);
-    let properties =
-        invariants.chain(checkers).chain(&catalog.invariants).chain(&catalog.properties);
+    let properties = invariants.chain(checkers).chain(&catalog.properties);
     let mut known: BTreeSet<&str> = properties.map(|entry| entry.name.as_str()).collect();
     known.extend(Step::NAMES.iter().chain(Fault::NAMES).chain(&["isolate", "params", "halves"]));
     known.extend(CHECKS.iter().map(|(name, _)| *name));

@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 use super::check_hosts::HostTable;
 use crate::error::{draw, list};
 use crate::files::{Files, find_files};
-use crate::laboratory::require_unique_name;
+use crate::laboratory::{describe_dropped, describe_skip, require_unique_name};
+use crate::selection::{ScenarioOverrides, Selection};
 use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The arguments of `check`.
@@ -19,8 +20,10 @@ use crate::{CommandError, Console, Exit, Laboratory};
 pub struct CheckArgs {
     /// Scenario and study files, folders of them, or built-in names. A scenario that is named
     /// directly also gets a list of its hosts and a few short trial runs.
-    #[arg(required = true, value_name = "PATH")]
+    #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
+    #[command(flatten)]
+    overrides: ScenarioOverrides,
 }
 
 impl CheckArgs {
@@ -29,18 +32,25 @@ impl CheckArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let files = find_files(laboratory, &self.paths)?;
+        let Selection { paths, settings } = self.overrides.select(&self.paths);
+        let files = find_files(laboratory, &paths)?;
         files.report_skipped(console);
         let Files { scenarios, studies, named, .. } = files;
         // List the hosts only of files that are named, because a folder may have hundreds.
         let mut hosts = Vec::new();
         let (mut names, mut wrong, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let mut skipped = 0;
         for file in &scenarios {
-            match laboratory.load(file, &[]) {
+            match laboratory.load(file, &settings) {
+                Err(errors) if errors.is_skip() => {
+                    console.print_stderr(&describe_skip(file, &errors));
+                    skipped += 1;
+                }
                 Ok(loaded) => {
+                    console.print_stderr(&describe_dropped(&loaded));
                     warnings.extend(unusual_values(&loaded, &laboratory.bench.catalog));
                     warnings.extend(zone_warnings(&loaded));
-                    if named.contains(file) {
+                    if named.contains(file) && loaded.scenario.template.is_none() {
                         warnings.extend(laboratory.trial_warnings(&loaded));
                         hosts.push(HostTable::of(&loaded.scenario));
                     }
@@ -56,7 +66,7 @@ impl CheckArgs {
             .iter()
             .map(|file| load_study(&laboratory.files, file, &laboratory.bench.catalog));
         wrong.extend(of_studies.filter_map(Result::err));
-        let (bad, all) = (wrong.len(), scenarios.len() + studies.len());
+        let (bad, all) = (wrong.len(), scenarios.len() + studies.len() - skipped);
         let fine = all - bad;
         let text = || {
             console.print(&hosts.iter().map(HostTable::to_text).collect::<String>());

@@ -30,9 +30,13 @@ pub struct RunSource {
 
 impl RunSource {
     /// The unit and the seed of the run.
-    pub fn load(&self, laboratory: &Laboratory) -> Result<(Unit, u64), CommandError> {
+    pub fn load(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<(Unit, u64), CommandError> {
         let path = &self.file;
-        let Some(seed) = self.seed.or_else(|| seed_in_scenario(laboratory, path)) else {
+        let Some(seed) = self.seed.or_else(|| seed_in_scenario(laboratory, console, path)) else {
             let failure = read_failure(laboratory, path, "add --seed")?;
             return Ok((laboratory.unit_of_failure(path, &failure)?, failure.seed));
         };
@@ -42,17 +46,18 @@ impl RunSource {
                 "a failure file has its own seed: omit --seed",
             ));
         }
-        let unit = laboratory.load_units(path, &[])?.into_iter().next();
-        Ok((unit.ok_or_else(|| CommandError::new(Exit::NothingRan, path.display()))?, seed))
+        let unit = laboratory.load_units(console, path, &[])?.into_iter().next();
+        let unit = unit.ok_or_else(|| CommandError::new(Exit::NothingRan, path.display()))?;
+        Ok((unit.for_seed(seed), seed))
     }
 }
 
 /// The field `default_seed`, if the file is a valid scenario that has one.
-fn seed_in_scenario(laboratory: &Laboratory, path: &Path) -> Option<u64> {
+fn seed_in_scenario(laboratory: &Laboratory, console: &Console, path: &Path) -> Option<u64> {
     if FileKind::of_file(path) != Some(FileKind::Scenario) {
         return None;
     }
-    laboratory.load_units(path, &[]).ok()?.first()?.scenario.default_seed
+    laboratory.load_units(console, path, &[]).ok()?.first()?.scenario.default_seed
 }
 
 /// The arguments of `explain`.
@@ -74,7 +79,7 @@ impl ExplainArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let (unit, seed) = self.run.load(laboratory)?;
+        let (unit, seed) = self.run.load(laboratory, console)?;
         let explanation = explain(&Reruns::new(laboratory, console, "explaining"), &unit, seed);
         let Some(explanation) = explanation else {
             let record = laboratory.run(&unit, seed, &RunOptions::default()).record;

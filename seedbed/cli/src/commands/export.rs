@@ -47,7 +47,7 @@ impl ExportArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let (unit, seed) = self.run.load(laboratory)?;
+        let (unit, seed) = self.run.load(laboratory, console)?;
         let plain = run_with_digests(laboratory, &unit, seed);
         let events = plain.record.events;
         let window = TraceWindow::of(&plain, unit.scenario.nodes.count());

@@ -186,8 +186,10 @@ fn checks(laboratory: &Laboratory) -> Vec<Value> {
             add(&entry.name, &entry.about, kind, of);
         }
     };
-    add_all(&catalog.checks, "bound", "all");
-    add_all(&catalog.invariants, "invariant", "all");
+    for entry in &catalog.checks {
+        let kind = if entry.options.is_some() { "bound" } else { "check" };
+        add_all(std::slice::from_ref(entry), kind, "all");
+    }
     add_all(&catalog.properties, "property", "all");
     for (name, service) in &catalog.services {
         add_all(&service.checks, "history checker", name);

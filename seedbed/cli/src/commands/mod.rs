@@ -4,6 +4,7 @@ mod check;
 mod check_hosts;
 mod compare;
 mod copy;
+mod crash_points;
 mod determinism;
 mod explain;
 mod export;

@@ -67,7 +67,7 @@ impl ReplayArgs {
             let message = "a failure file has its own seed and settings: omit --seed and --set";
             return Err(CommandError::new(Exit::CommandLine, message));
         }
-        let units = laboratory.load_units(&self.file, &self.set)?;
+        let units = laboratory.load_units(console, &self.file, &self.set)?;
         if units.len() > 1 && self.digest.is_some() {
             let message = "the scenario has several protocols: choose one with --set protocol=NAME";
             return Err(CommandError::new(Exit::CommandLine, message));

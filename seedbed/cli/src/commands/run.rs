@@ -15,23 +15,25 @@ use seedbed_scenarios::text::format_measure;
 use seedbed_sim::{NODE_PANICKED, VecMap};
 use serde_json::json;
 
+use super::crash_points::CrashPointArgs;
 use crate::files::write_file;
 use crate::pages::write_pages;
+use crate::selection::{ScenarioOverrides, Selection};
 use crate::signals::{self, STOP};
-use crate::text::{failure_block, glossary_hint, indented, push_field, seconds};
+use crate::text::{describe_drawn, failure_block, glossary_hint, indented, push_field, seconds};
 use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The arguments of `run`.
 #[derive(Debug, Args)]
 pub struct RunArgs {
     /// A scenario file, or a built-in name such as `raft/quickstart`.
-    scenario: PathBuf,
+    #[arg(required_unless_present = "protocol")]
+    scenario: Option<PathBuf>,
     /// The seed. Defaults to the scenario's `default_seed`, or 0.
     #[arg(long)]
     seed: Option<u64>,
-    /// Sets a field of the scenario: `network.loss=2%`.
-    #[arg(long, value_name = "PATH=VALUE")]
-    set: Vec<String>,
+    #[command(flatten)]
+    overrides: ScenarioOverrides,
     /// Ends the run at this virtual time: `3.2s`.
     #[arg(long, value_name = "TIME", value_parser = Nanos::parse)]
     until: Option<Nanos>,
@@ -57,6 +59,8 @@ pub struct RunArgs {
     /// folder.
     #[arg(long, value_name = "DIR")]
     output: Option<PathBuf>,
+    #[command(flatten)]
+    crash_points: CrashPointArgs,
 }
 
 impl RunArgs {
@@ -65,12 +69,24 @@ impl RunArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let units = laboratory.load_units(&self.scenario, &self.set)?;
+        let Selection { paths, settings } = self.overrides.select(self.scenario.as_slice());
+        let templates = laboratory.load_units(console, &paths[0], &settings)?;
+        let units: Vec<Unit> =
+            templates.iter().map(|unit| unit.for_seed(self.seed_of(unit))).collect();
         self.check_shown(&units)?;
         signals::catch_ctrl_c().map_err(CommandError::disk(Path::new("signal handlers")))?;
-        units.iter().try_fold(Exit::Success, |exit, unit| {
-            Ok(exit.or(self.run_unit(laboratory, console, unit, units.len() > 1)?))
-        })
+        let mut exit = Exit::Success;
+        for (template, unit) in templates.iter().zip(&units) {
+            if template.scenario.template.is_some() {
+                console.print_aside(&describe_drawn(&unit.json));
+            }
+            exit = exit.or(if self.crash_points.is_requested {
+                self.crash_points.execute(laboratory, console, unit, self.seed_of(unit))?
+            } else {
+                self.run_unit(laboratory, console, unit, units.len() > 1)?
+            });
+        }
+        Ok(exit)
     }
 
     fn seed_of(&self, unit: &Unit) -> u64 {
@@ -117,7 +133,6 @@ impl RunArgs {
             series: self.series.then_some(SeriesOptions { bin_ns }),
             show: self.show.clone(),
             files: folder.is_some(),
-            situations: false,
             interrupt: Some(Interrupt(Arc::new(|| STOP.load(Ordering::Relaxed)))),
         };
         let output = laboratory.run(unit, self.seed_of(unit), &options);

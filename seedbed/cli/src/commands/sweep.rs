@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use seedbed_reports::results::Results;
 use seedbed_scenarios::canonical;
 use seedbed_scenarios::format::{Errors, Nanos, Study, StudyVariant, settings_at};
@@ -15,19 +14,19 @@ use seedbed_scenarios::library::is_built_in;
 use seedbed_scenarios::run::SeriesOptions;
 use seedbed_scenarios::study::load_study;
 use seedbed_scenarios::sweep::{
-    Finding, NOVELTY_RUNS_MAX, NoveltySearch, Overview, Point, Row, Runner, ScenarioGrid,
-    SeedRange, Seeds, Shard, Strategy, SweepEnd, SweepOptions, SweepOutcome, SweepPlan,
-    SweepSettings, Unit, Vary, discard_results, first_seed_of, grid_points, header_of, peek_header,
-    plan_units, read_header, read_rows, run_sweep,
+    Finding, Overview, Point, Row, ScenarioGrid, SeedRange, Seeds, Shard, SweepEnd, SweepOptions,
+    SweepOutcome, SweepPlan, SweepSettings, Unit, Vary, discard_results, first_seed_of,
+    grid_points, header_of, plan_units, read_header, read_rows, run_sweep,
 };
 use serde_json::{Value, json};
 
 use crate::console::entropy;
 use crate::files::{Files, find_files};
-use crate::laboratory::{read_settings, require_unique_name};
+use crate::laboratory::{describe_dropped, describe_skip, read_settings, require_unique_name};
 use crate::next_steps::suggest_next_steps;
 use crate::pages::write_pages;
 use crate::progress::Reporter;
+use crate::selection::{ScenarioOverrides, Selection};
 use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
@@ -41,7 +40,7 @@ pub struct SweepArgs {
     /// Scenario files, folders of scenarios, or one study file. Built-in names such as `raft` or
     /// `raft/quickstart` work too, and `builtin:` is the whole library. Studies inside folders are
     /// skipped.
-    #[arg(required = true, value_name = "PATH")]
+    #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// The number or range of seeds: `200`, `5..10` (excludes 10), `random:50`. Defaults to each
     /// scenario's own number.
@@ -50,8 +49,8 @@ pub struct SweepArgs {
     /// Derives the first seed from a string, such as a commit hash.
     #[arg(long, value_name = "TEXT")]
     seed_from: Option<String>,
-    /// Starts no new run after this time: `10m`. Scenarios take turns. Without --seeds, the sweep
-    /// uses all of the time.
+    /// Starts no new run after this time: `10m`. Each scenario gets the same share of it. Without
+    /// --seeds, the sweep uses all of the time.
     #[arg(long = "for", value_name = "TIME", value_parser = Nanos::parse)]
     time_max: Option<Nanos>,
     /// The number of threads. Defaults to the number of cores.
@@ -65,9 +64,8 @@ pub struct SweepArgs {
     /// study also writes its picture there.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Sets a field of every scenario: `network.loss=2%`.
-    #[arg(long, value_name = "PATH=VALUE")]
-    set: Vec<String>,
+    #[command(flatten)]
+    overrides: ScenarioOverrides,
     /// Varies a field over these values: `network.loss=1%,2%`. Repeat the option to sweep a grid.
     #[arg(long, value_name = "PATH=A,B,C", value_parser = Vary::parse)]
     vary: Vec<Vary>,
@@ -78,11 +76,6 @@ pub struct SweepArgs {
     /// The bin width for --series: `100ms`. By default a run has at most 200 bins.
     #[arg(long, value_name = "TIME", value_parser = bin_width, requires = "series")]
     bin: Option<Nanos>,
-    /// The search strategy. `random` runs scenarios unchanged. `swarm` disables some fault kinds
-    /// for each seed. `pct` assigns priorities to links. `novelty` branches from rare states, with
-    /// up to 64 runs per seed.
-    #[arg(long, value_name = "S", default_value = "random", value_parser = strategies())]
-    strategy: Strategy,
     /// Starts no new run after N unexpected failures (default 1).
     #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
@@ -112,14 +105,6 @@ pub struct SweepArgs {
     check_determinism: bool,
 }
 
-fn strategies() -> impl TypedValueParser<Value = Strategy> {
-    let of_name = |name: String| {
-        let found = Strategy::ALL.into_iter().find(|strategy| strategy.name() == name);
-        found.expect("clap accepts only strategy names")
-    };
-    PossibleValuesParser::new(Strategy::ALL.map(Strategy::name)).map(of_name)
-}
-
 /// A shard and, for `--shard auto`, the name of the detected CI service.
 type ChosenShard = (Shard, Option<&'static str>);
 
@@ -137,14 +122,8 @@ impl SweepArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let is_novelty = self.strategy == Strategy::Novelty;
-        if self.check_determinism && is_novelty {
-            let message = "--check-determinism cannot be used with `--strategy novelty`, which \
-                 makes many runs per seed; use `replay` on the failures instead";
-            return Err(CommandError::new(Exit::CommandLine, message));
-        }
         let asked = self.read_scenarios(laboratory, console)?;
-        let (units, invalid) = asked.load_units(laboratory)?;
+        let (units, invalid) = asked.load_units(laboratory, console)?;
         let seeds = self.choose_seeds(asked.study.as_ref(), &units)?;
         let shard = self.announce_shard(console);
         let plan = SweepPlan::new(units, seeds, shard);
@@ -157,7 +136,6 @@ impl SweepArgs {
             vary: &asked.vary,
             series: self.series_options(),
             study: asked.study.as_ref(),
-            strategy: self.strategy,
         };
         let mut header = header_of(&plan, &build, &made);
         if !invalid.is_empty() {
@@ -180,10 +158,15 @@ impl SweepArgs {
         if let Some(out) = self.out.as_ref().filter(|_| self.overwrite) {
             discard_results(out)?;
         }
-        let explorer = NoveltySearch(laboratory);
-        let runs: &dyn Runner = if is_novelty { &explorer } else { laboratory };
-        let outcome =
-            run_sweep(&plan, &header, &build, runs, &options, &reporter, self.check_determinism);
+        let outcome = run_sweep(
+            &plan,
+            &header,
+            &build,
+            laboratory,
+            &options,
+            &reporter,
+            self.check_determinism,
+        );
         drop(reporter);
         let mut outcome = outcome?;
         if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
@@ -262,12 +245,11 @@ impl SweepArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<SweepRequest, CommandError> {
-        let setting = self.strategy.setting().map(|(path, value)| format!("{path}={value}"));
-        let set: Vec<String> = setting.into_iter().chain(self.set.iter().cloned()).collect();
-        let found = find_files(laboratory, &self.paths)?;
+        let Selection { paths, settings: set } = self.overrides.select(&self.paths);
+        let found = find_files(laboratory, &paths)?;
         found.report_skipped(console);
-        let Files { scenarios: mut files, studies, named, .. } = found;
-        let has_folder = named.len() < self.paths.len();
+        let Files { scenarios: files, studies, named, .. } = found;
+        let has_folder = named.len() < paths.len();
         // Studies take long, so those in a folder are skipped.
         let Some(named) = studies.iter().find(|study| named.contains(study)) else {
             if files.is_empty() {
@@ -276,9 +258,6 @@ impl SweepArgs {
                 return Err(CommandError::new(Exit::NothingRan, message));
             }
             let set = read_settings(&set)?;
-            if self.strategy == Strategy::Pct {
-                keep_suitable(&mut files, laboratory, console)?;
-            }
             return Ok(SweepRequest {
                 files,
                 has_folder,
@@ -289,8 +268,8 @@ impl SweepArgs {
         };
         let problem = if self.paths.len() > 1 {
             "it cannot be combined with other paths"
-        } else if set.len() > self.set.len() || !self.vary.is_empty() {
-            "it defines its own grid; omit --vary and --strategy, or edit a copy of the file"
+        } else if !self.vary.is_empty() {
+            "it defines its own grid; omit --vary, or edit a copy of the file"
         } else {
             let loaded = load_study(&laboratory.files, named, &laboratory.bench.catalog)?;
             let (files, study) = (vec![loaded.scenario], Some(loaded.study));
@@ -344,7 +323,7 @@ impl SweepArgs {
 
     fn choose_seeds(&self, study: Option<&Study>, units: &[Unit]) -> Result<Seeds, CommandError> {
         if let Some(file) = &self.rerun {
-            return pick_failed(file, units, self.strategy);
+            return pick_failed(file, units);
         }
         let from = self.seed_from.as_deref().map_or(0, first_seed_of);
         let own = study.and_then(|study| study.seeds).filter(|_| self.time_max.is_none());
@@ -397,8 +376,6 @@ impl SweepArgs {
 
     fn options(&self) -> SweepOptions<'static> {
         let out = self.out.clone();
-        // `novelty` makes several runs for each seed.
-        let runs = if self.strategy == Strategy::Novelty { NOVELTY_RUNS_MAX } else { 1 };
         SweepOptions {
             jobs: self.jobs.map_or_else(cores, NonZeroUsize::get),
             time_max: self.time_max.map(|time| Duration::from_nanos(time.0)),
@@ -408,7 +385,7 @@ impl SweepArgs {
             resume: self.resume,
             series: self.series_options(),
             stop: &STOP,
-            patience: Duration::from_nanos(self.stuck_after.0.saturating_mul(runs)),
+            patience: self.stuck_after.duration(),
         }
     }
 }
@@ -444,18 +421,7 @@ fn is_complete(plan: &SweepPlan, outcome: &SweepOutcome) -> bool {
 }
 
 /// The seeds that failed in a results file.
-fn pick_failed(file: &Path, units: &[Unit], strategy: Strategy) -> Result<Seeds, CommandError> {
-    // A rerun must use `novelty` if and only if the original sweep did. The other strategies need
-    // no check here, because they are scenario settings.
-    let novelty = Strategy::Novelty.name();
-    let found_by = peek_header(file).and_then(|header| header.0.get("strategy").cloned());
-    if found_by.is_some_and(|name| name == novelty) != (strategy == Strategy::Novelty) {
-        let with = if strategy == Strategy::Novelty { "without" } else { "with" };
-        let file = file.display();
-        let message =
-            format!("{file} was written {with} `--strategy {novelty}`; rerun it the same way");
-        return Err(CommandError::new(Exit::CommandLine, message));
-    }
+fn pick_failed(file: &Path, units: &[Unit]) -> Result<Seeds, CommandError> {
     let mut picked: BTreeMap<usize, BTreeSet<u64>> = BTreeMap::new();
     let mut unknown = BTreeSet::new();
     read_rows(file, |Row { record, point, signature }| {
@@ -513,39 +479,21 @@ impl SweepRequest {
     fn load_units(
         &self,
         laboratory: &Laboratory,
+        console: &Console,
     ) -> Result<(Vec<Unit>, Vec<Errors>), CommandError> {
         let points = grid_points(&self.set, &self.vary);
         let points = points.map_err(|error| CommandError::new(Exit::CommandLine, error))?;
         let variants = self.study.as_ref().map_or(&[][..], |study| &study.variants);
-        let (scenarios, wrong) = load_all(&self.files, &points, variants, laboratory);
+        let (scenarios, wrong) = load_all(&self.files, &points, variants, laboratory, console);
+        if scenarios.is_empty() && wrong.is_empty() {
+            let message = "none of these scenarios applies to the protocol";
+            return Err(CommandError::new(Exit::NothingRan, message));
+        }
         if scenarios.is_empty() || wrong.iter().any(Errors::is_command_line) {
             return Err(CommandError::Scenarios(wrong));
         }
         Ok((plan_units(scenarios).map_err(|error| CommandError::new(Exit::BadFile, error))?, wrong))
     }
-}
-
-/// Drops the scenarios that do not suit the `pct` strategy. Keeps invalid files, so that
-/// [`SweepRequest::load_units`] can report their errors.
-fn keep_suitable(
-    files: &mut Vec<PathBuf>,
-    laboratory: &Laboratory,
-    console: &Console,
-) -> Result<(), CommandError> {
-    let before = files.len();
-    files.retain(|file| {
-        laboratory.load(file, &[]).map_or(true, |loaded| Strategy::Pct.suits(&loaded.scenario))
-    });
-    if files.is_empty() {
-        let message = "`--strategy pct` supports none of these scenarios";
-        return Err(CommandError::new(Exit::NothingRan, message));
-    }
-    if files.len() < before {
-        let (count, why) =
-            (before - files.len(), "they have a script, too many hosts or no `heal_at`");
-        console.print_stderr(&format!("`pct` skips {count} of the scenarios: {why}\n"));
-    }
-    Ok(())
 }
 
 /// Loads each file at each point. Returns the valid scenarios and the errors.
@@ -554,18 +502,25 @@ fn load_all(
     points: &[Point],
     variants: &[StudyVariant],
     laboratory: &Laboratory,
+    console: &Console,
 ) -> (Vec<ScenarioGrid>, Vec<Errors>) {
     let (mut right, mut wrong) = (Vec::new(), Vec::new());
     let mut names = BTreeMap::new();
     for file in files {
+        let mut warnings = BTreeSet::new();
         let load = |point: &Point| {
             let loaded = laboratory.load(file, &settings_at(point, variants))?;
             require_unique_name(&loaded, file, &mut names)?;
+            warnings.insert(describe_dropped(&loaded));
             let json = loaded.scenario.given.locate(loaded.document.value());
             Ok((point.clone(), loaded.scenario, json))
         };
-        match points.iter().map(load).collect() {
-            Ok(scenario) => right.push(scenario),
+        match points.iter().map(load).collect::<Result<_, Errors>>() {
+            Ok(scenario) => {
+                console.print_stderr(&String::from_iter(warnings));
+                right.push(scenario);
+            }
+            Err(errors) if errors.is_skip() => console.print_stderr(&describe_skip(file, &errors)),
             Err(errors) => wrong.push(errors),
         }
     }

@@ -13,10 +13,12 @@ use seedbed_scenarios::sweep::{
     SweepPlan, Unit, UnitInfo, WrittenFailure,
 };
 use seedbed_scenarios::text::count_of;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::pages::has_page;
-use crate::text::{failure_block, glossary_hint, indented, replay_command, seconds, shell_path};
+use crate::text::{
+    failure_block, glossary_hint, indented, push_field, replay_command, seconds, shell_path,
+};
 use crate::{Console, Exit};
 
 /// How many failures are shown.
@@ -34,7 +36,7 @@ pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
 }
 
 pub fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
-    !plan.units[written.job.unit].standard.tolerates(&written.report.failure.property)
+    !plan.units[written.job.unit].standard.tolerates(&written.report.failure.signature)
 }
 
 /// Picks the shortest failure with this signature. Prefers unexpected failures to expected ones.
@@ -83,6 +85,9 @@ fn failure_blocks(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
             let name = unit_name(plan, &plan.units[written.job.unit]);
             let frequency = Some((signature.seeds, outcome.summary.seeds));
             text += &failure_block(console, &written.report, &name, frequency, &written.path);
+            if plan.units[written.job.unit].standard.is_drawn {
+                push_field(&mut text, "drawn", &summarize_drawn(&written.report.failure.scenario));
+            }
             text.push('\n');
         }
     }
@@ -91,6 +96,11 @@ fn failure_blocks(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
             writeln!(text, "and {}\n", count_of((shown - FAILURES_MAX) as u64, "more signature"));
     }
     text
+}
+
+/// The hosts and the options of a drawn scenario. The failure file has all of it.
+fn summarize_drawn(scenario: &Value) -> String {
+    format!("nodes {}, params {}", scenario["nodes"], scenario["params"]).replace('"', "")
 }
 
 /// Counts the required milestones and message kinds that no seed has reached. Empty if there are
@@ -261,7 +271,14 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
 fn fault_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let summary = &outcome.summary;
     let mut runs: BTreeMap<&str, u64> = BTreeMap::new();
-    for (unit, judgement) in plan.units.iter().zip(&outcome.judgements) {
+    let results = outcome.judgements.iter().zip(&outcome.tallies);
+    for (unit, (judgement, tally)) in plan.units.iter().zip(results) {
+        if unit.standard.is_drawn {
+            for kind in tally.faults.keys() {
+                *runs.entry(kind).or_default() += judgement.runs;
+            }
+            continue;
+        }
         for kind in unit.scenario.fault_kinds() {
             *runs.entry(kind).or_default() += judgement.runs;
         }

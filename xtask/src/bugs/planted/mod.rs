@@ -1,100 +1,167 @@
-//! Measures how many seeds it takes to find each planted bug, and writes a page such as
-//! `docs/reference/raft-bugs.md`. `subject.rs` lists the pages.
+//! Finds each planted bug with drawn scenarios, as `sweep --protocol NAME --set params.bug=BUG`
+//! would, and writes `docs/reference/planted-bugs.md`.
 //!
-//! ```console
-//! $ cargo xtask planted-bugs raft
-//! ```
-//!
-//! Each result is appended to the page's `.jsonl` file immediately, so an interrupted measurement
-//! can resume. Budgets count seeds, not time, so a build gives the same page on any machine.
-
-use anyhow::{Error, Result};
-use clap::Args;
-use seedbed_scenarios::Registry;
+//! The results are stored in `planted-bugs.jsonl` beside the page, so that a part can be measured
+//! again.
 
 mod page;
-mod results;
-mod subject;
-mod task;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+use clap::Args;
+use seedbed::prelude::BugInfo;
+use seedbed_scenarios::Registry;
+use seedbed_scenarios::run::{RunOptions, Verdict};
+use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
+use seedbed_scenarios::sweep::{Runner, Unit};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::reference;
 use crate::parallel::on_all_cores;
-use results::Results;
-use subject::{SUBJECTS, Subject};
-use task::{ScenarioKind, Task};
 
-#[derive(Args)]
+/// The number of seeds in which a bug must show.
+const SEEDS: u64 = 2_000;
+const RESULTS: &str = "planted-bugs.jsonl";
+
+#[derive(Args, Default)]
 pub struct PlantedBugsArgs {
-    /// The page, such as `raft`. Without options, measures its missing and outdated results.
-    #[arg(value_parser = subject_named)]
-    subject: &'static Subject,
-    /// Measures only these bugs, even if their results are up to date.
-    #[arg(long, value_delimiter = ',', value_name = "BUGS")]
-    only: Option<Vec<String>>,
-    /// Measures without the early-warning invariants.
+    /// Measures only the bugs whose name begins with one of these, such as `raft/` or
+    /// `kafka/no-leader-epochs`.
+    prefixes: Vec<String>,
+    /// Measures only the bugs that the stored results lack, or list as missed.
     #[arg(long)]
-    without_early: bool,
+    missed: bool,
     /// Writes the page from the stored results, without measuring.
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["prefixes", "missed"])]
     page: bool,
 }
 
-fn subject_named(name: &str) -> Result<&'static Subject, String> {
-    let known = SUBJECTS.map(|subject| subject.name).join(", ");
-    SUBJECTS.iter().find(|subject| subject.name == name).ok_or(format!("use one of {known}"))
+/// A planted bug, with the protocols that have it.
+struct DistinctBug {
+    /// The first protocol and the bug: `raft/commit-by-half`.
+    name: String,
+    info: BugInfo,
+    protocols: Vec<&'static str>,
 }
 
-/// Writes all pages. Measures the missing and outdated results only if `should_measure` is set.
-pub fn rewrite_all(should_measure: bool) -> Result<()> {
-    for subject in &SUBJECTS {
-        PlantedBugsArgs { subject, only: None, without_early: false, page: !should_measure }
-            .run()?;
-    }
-    Ok(())
+/// The result of the search for one bug.
+#[derive(Clone, Serialize, Deserialize)]
+struct BugSearch {
+    bug: String,
+    /// The number of seeds that ran. If the bug was found, the last of them failed.
+    seeds: u64,
+    /// The time of those runs, on one core.
+    cpu_ms: u64,
+    found: Option<BugSighting>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct BugSighting {
+    protocol: String,
+    property: String,
 }
 
 impl PlantedBugsArgs {
     pub fn run(&self) -> Result<()> {
-        let (registry, subject) = (crate::registry(), self.subject);
-        let results = measure(self, &registry).map_err(Error::msg)?;
-        let text = page::page(subject, &subject.bugs(&registry), &results);
-        Ok(std::fs::write(reference(&format!("{}.md", subject.page())), text)?)
-    }
-
-    /// The selected tasks, in page order.
-    fn tasks(&self, registry: &Registry) -> Result<Vec<Task>, String> {
-        let bugs = self.subject.bugs(registry);
-        let is_known = |name: &&String| bugs.iter().any(|bug| bug.name() == **name);
-        if let Some(name) = self.only.iter().flatten().find(|name| !is_known(name)) {
-            return Err(format!("unknown bug `{name}`"));
+        let runner = RegistryRunner::new(crate::registry());
+        let bugs = distinct_bugs(&runner.registry);
+        for prefix in &self.prefixes {
+            let is_known = bugs.iter().any(|bug| bug.name.starts_with(prefix));
+            ensure!(
+                is_known,
+                "no bug starts with `{prefix}`: use a name like `raft/commit-by-half`"
+            );
         }
-        let is_wanted = |name: &str| {
-            !self.page
-                && self.only.as_ref().is_none_or(|only| only.iter().any(|other| other == name))
+        let mut results = read_results()?;
+        results.retain(|name, _| bugs.iter().any(|bug| bug.name == *name));
+
+        let is_wanted = |bug: &&DistinctBug| {
+            let is_named = self.prefixes.iter().any(|prefix| bug.name.starts_with(prefix));
+            let is_found = results.get(&bug.name).is_some_and(|search| search.found.is_some());
+            !self.page && (is_named || self.prefixes.is_empty()) && !(self.missed && is_found)
         };
-        let wanted = bugs.iter().filter(|bug| is_wanted(&bug.name()));
-        let ways: &[ScenarioKind] =
-            if self.without_early { &ScenarioKind::WITHOUT_EARLY } else { &ScenarioKind::ALL };
-        let pairs = wanted.flat_map(|bug| ways.iter().map(move |way| (bug, *way)));
-        let task = |(bug, way)| Task::new(registry, self.subject, bug, way, self.without_early);
-        pairs.map(task).collect()
+        let wanted: Vec<&DistinctBug> = bugs.iter().filter(is_wanted).collect();
+        let mut written = Ok(());
+        on_all_cores(
+            &wanted,
+            |bug| search(&runner, bug),
+            |_, search| {
+                let outcome = search.found.as_ref().map_or("MISSED", |found| &found.property);
+                println!("{}: {outcome}, {} seeds, {} ms", search.bug, search.seeds, search.cpu_ms);
+                results.insert(search.bug.clone(), search);
+                written = write_results(&results);
+            },
+        );
+        written?;
+        Ok(fs::write(reference("planted-bugs.md"), page::page(&bugs, &results)?)?)
     }
 }
 
-fn measure(args: &PlantedBugsArgs, registry: &Registry) -> Result<Results, String> {
-    let mut results = Results::read(&reference(&format!("{}.jsonl", args.subject.page())))?;
-    let tasks = args.tasks(registry)?;
-    let is_due = |task: &Task| {
-        let known = results.of(&task.bug, task.way, task.without_early);
-        args.only.is_some() || known.is_none_or(|known| !task.is_current(known))
-    };
-    let due: Vec<Task> = tasks.into_iter().filter(is_due).collect();
-    let mut done = 0;
-    on_all_cores(&due, Task::measure, |_, measured| {
-        done += 1;
-        eprintln!("{done} of {}: {measured}", due.len());
-        results.add(measured);
+/// The planted bugs. Protocols that share their code also share its bugs.
+fn distinct_bugs(registry: &Registry) -> Vec<DistinctBug> {
+    let mut bugs: Vec<DistinctBug> = Vec::new();
+    for (protocol, _) in registry.protocols() {
+        for info in registry.bugs(protocol) {
+            match bugs.iter_mut().find(|known| known.info == *info) {
+                Some(known) => known.protocols.push(protocol),
+                None => bugs.push(DistinctBug {
+                    name: format!("{protocol}/{}", info.name),
+                    info: *info,
+                    protocols: vec![protocol],
+                }),
+            }
+        }
+    }
+    bugs
+}
+
+fn drawn_unit(runner: &RegistryRunner, protocol: &str, bug: Option<&str>) -> Unit {
+    let params = bug.map_or_else(|| json!({}), |bug| json!({ "bug": bug }));
+    let scenario = json!({
+        "format_version": 1, "name": "drawn", "protocol": protocol, "draw": true, "params": params,
     });
-    results.compact(&args.subject.bugs(registry));
+    runner.prepare(&scenario, protocol).expect("a valid scenario")
+}
+
+/// Tries seeds until one fails with the bug, and passes without it. If several protocols have the
+/// bug, they share the seeds.
+fn search(runner: &RegistryRunner, bug: &DistinctBug) -> BugSearch {
+    let with_control = |protocol: &&str| {
+        (drawn_unit(runner, protocol, Some(bug.info.name)), drawn_unit(runner, protocol, None))
+    };
+    let units: Vec<(Unit, Unit)> = bug.protocols.iter().map(with_control).collect();
+    #[expect(clippy::disallowed_methods, reason = "this task measures time")]
+    let begun = Instant::now();
+    let mut search = BugSearch { bug: bug.name.clone(), seeds: 0, cpu_ms: 0, found: None };
+    while search.seeds < SEEDS && search.found.is_none() {
+        let (planted, healthy) = &units[search.seeds as usize % units.len()];
+        let seed = search.seeds / units.len() as u64;
+        let run = |unit| runner.run(unit, seed, &RunOptions::default()).record;
+        let record = run(planted);
+        search.seeds += 1;
+        search.cpu_ms = begun.elapsed().as_millis() as u64;
+        if record.verdict == Verdict::Fail && run(healthy).verdict != Verdict::Fail {
+            let property = record.property.unwrap_or_default();
+            search.found = Some(BugSighting { protocol: record.protocol, property });
+        }
+    }
+    search
+}
+
+fn read_results() -> Result<BTreeMap<String, BugSearch>> {
+    let mut results = BTreeMap::new();
+    for line in fs::read_to_string(reference(RESULTS)).unwrap_or_default().lines() {
+        let search: BugSearch = serde_json::from_str(line)?;
+        results.insert(search.bug.clone(), search);
+    }
     Ok(results)
+}
+
+fn write_results(results: &BTreeMap<String, BugSearch>) -> std::io::Result<()> {
+    let lines = results.values().map(|search| format!("{}\n", json!(search)));
+    fs::write(reference(RESULTS), lines.collect::<String>())
 }

@@ -15,8 +15,8 @@
 //! # Delivered items
 //!
 //! A host delivers each value when it first learns it, also if a client has published it there.
-//! The service's measures, such as `reliability`, read these items. Add [`delivered_once`] to the
-//! protocol's invariants to forbid duplicates.
+//! The service's measures, such as `reliability`, read these items. The invariant
+//! [`delivered_once`] forbids duplicates.
 //!
 //! # Retries
 //!
@@ -62,8 +62,8 @@ use super::final_reads::{FinalReads, latency_measures};
 use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
-    CheckKind, HistoryMeasure, HistoryRecord, Measure, OperationMix, OptionsError, TestableService,
-    WorkloadKind, WorkloadPlan, workload_options,
+    CheckKind, HistoryMeasure, HistoryRecord, Measure, OperationMix, OptionsError, Properties,
+    Protocol, TestableService, WorkloadKind, WorkloadPlan, workload_options,
 };
 
 /// The `broadcast` service.
@@ -182,6 +182,10 @@ impl TestableService for Broadcast {
                 ),
             )),
         }
+    }
+
+    fn properties<P: Protocol<Service = Self>>(_: &[&str]) -> Properties<P> {
+        Properties { invariants: vec![delivered_once()], ..Properties::default() }
     }
 }
 

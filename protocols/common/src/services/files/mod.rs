@@ -74,6 +74,7 @@ use serde_json::Value;
 
 pub use costs::{StorageCosts, StoredPiece, cost_measures};
 
+use crate::draw::{Json, between, json, one_of, some_of};
 use crate::protocol::erase::compile_once;
 use crate::{
     CheckKind, Content, HistoryMeasure, HistoryRecord, OptionsError, Protocol, TestableService,
@@ -325,5 +326,15 @@ impl TestableService for Files {
 
     fn parse_op(value: &Value) -> Result<FileOp, OptionsError> {
         parse::operation(value)
+    }
+
+    fn drawn_fields(_: &[&str]) -> Json {
+        let size = between("24B", "200B");
+        let workloads = some_of([
+            json!({ "appends": { "reads": one_of(["0%", "10%", "50%"]), "record": size } }),
+            json!({ "writes": { "region": size } }),
+            json!({ "names": {} }),
+        ]);
+        json!({ "workloads": workloads, "checks": ["promised"] })
     }
 }

@@ -84,11 +84,13 @@ fn converged(records: &[HistoryRecord<Kv>], mut keys: KeyUsage) -> Verdict {
         // One client may begin its final reads while another still waits for its last write.
         let writes = calls.iter().filter(|call| !call.op.is_read() && call.ret().is_some());
         let quiet = writes.map(|write| write.ended).max().unwrap_or(SimTime::ZERO);
-        let mut final_reads = calls
+        let final_reads = calls
             .iter()
             .filter(|call| call.is_final && call.ret().is_some() && call.invoked >= quiet);
-        let Some(first) = final_reads.next() else { return Ok(()) };
+        // The first final read of each key, and the first of all keys.
+        let mut firsts = BTreeMap::new();
         for call in final_reads {
+            let first = *firsts.entry(call.op.read_key()).or_insert(call);
             ensure(call.ret() == first.ret(), || {
                 InvariantError::from("two final reads differ").item(first.id).item(call.id)
             })?;

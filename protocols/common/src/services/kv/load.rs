@@ -52,6 +52,10 @@ options! {
         /// `timeout`.
         #[range("1ms..1000h", usual = "10ms..5s")]
         pub attempt_timeout: Option<Nanos> = None,
+        /// After the heal, every client also gets this many keys from every host. This finds stale
+        /// copies that the final `read-all` bypasses, such as those in a cache.
+        #[range("0..1000", usual = "0..10")]
+        pub final_gets: u32 = 0,
     }
 }
 
@@ -122,7 +126,17 @@ impl LoadOptions {
         if let Some(timeout) = self.attempt_timeout {
             config.attempt_timeout = timeout.duration();
         }
-        Ok(operations.plan(self.clients, config))
+        let mut plan = operations.plan(self.clients, config);
+        let count = self.final_gets.min(self.keys);
+        plan.final_operations = Box::new(move |hosts| {
+            let mut gets = Vec::new();
+            for number in 1..=count {
+                let get = KvOp::Get(format!("k{number}").into());
+                gets.extend(hosts.iter().map(|host| (get.clone(), Target::Host(*host))));
+            }
+            gets
+        });
+        Ok(plan)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The `kv` service: a map from strings to strings.
 //!
 //! [`Keys::apply`] executes any operation on a local map, and [`Sessions`] deduplicates retries.
-//! A store with both needs to add only replication.
+//! A store with both needs to add only replication. [`KvOnLog`] builds one from any replicated log.
 //!
 //! # Operations
 //!
@@ -33,7 +33,8 @@
 //!
 //! A store that orders all operations delivers an [`Applied`] at each host for each operation
 //! that the host applies, in index order. The script step `committed` waits for these items.
-//! Other stores deliver nothing.
+//! The invariants `state-machine-safety` and `applied-in-order` compare them. Other stores deliver
+//! nothing.
 //!
 //! # Retries
 //!
@@ -62,7 +63,8 @@
 //!
 //! # Checks
 //!
-//! The service promises no consistency model. Each model is a check of its own.
+//! Each consistency model is a check of its own. A store promises `linearizable`, unless it lists
+//! other checks in [`Protocol::guarantees`].
 //!
 //! | name | demands |
 //! |---|---|
@@ -99,10 +101,12 @@
 
 mod accounts;
 mod cart;
+mod drawn;
 mod history;
 mod keys;
 mod load;
 mod lock;
+mod on_log;
 mod parse;
 mod probe;
 mod sessions;
@@ -112,20 +116,24 @@ mod staleness;
 use std::fmt;
 
 use seedbed_checkers::HistoryError;
-use seedbed_sim::{NodeId, Retry, Service, Target, VecMap};
+use seedbed_sim::{NodeId, Retry, Service, Target, VecMap, codec};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use smol_str::SmolStr;
 
+pub use drawn::drawn_load;
 pub use keys::{Keys, VersionedValue};
+pub use on_log::KvOnLog;
 pub use sessions::Sessions;
 pub use shards::{ShardConfig, ShardOp};
 
 use crate::parts::causality::CausalContext;
 use crate::protocol::erase::compile_once;
+use crate::services::ordered::{self, EntryContent, Position};
 use crate::words::bracketed;
 use crate::{
-    CheckKind, HistoryMeasure, HistoryRecord, OptionsError, TestableService, WorkloadKind,
+    CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Properties, Protocol, TestableService,
+    WorkloadKind,
 };
 
 /// The `kv` service.
@@ -410,5 +418,27 @@ impl TestableService for Kv {
 
     fn caught_up(item: &Applied) -> Option<u64> {
         item.op.is_none().then_some(item.index)
+    }
+
+    fn guarantees() -> Vec<&'static str> {
+        vec!["linearizable"]
+    }
+
+    fn properties<P: Protocol<Service = Kv>>(_: &[&str]) -> Properties<P> {
+        let content_of = |applied: &Applied| {
+            let digest = codec::digest_of(applied.op.as_ref()?);
+            Some(EntryContent { index: applied.index, digest, term: None })
+        };
+        let position_of = |applied: &Applied| match applied.op {
+            Some(_) => Position::Operation(applied.index),
+            None => Position::Snapshot(applied.index),
+        };
+        let invariants =
+            vec![ordered::state_machine_safety(content_of), ordered::applied_in_order(position_of)];
+        Properties { invariants, ..Properties::default() }
+    }
+
+    fn drawn_fields(guarantees: &[&str]) -> Value {
+        drawn::fields(guarantees)
     }
 }

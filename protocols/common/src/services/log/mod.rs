@@ -44,11 +44,27 @@
 //! |---|---|
 //! | `log-consistent` | Acknowledged appends keep their index, and respect real-time order. |
 //!
+//! # Invariants
+//!
+//! They read the delivered items, and the role and term of [`Protocol::status`].
+//!
+//! | name | demands |
+//! |---|---|
+//! | `election-safety` | At most one host leads each term. |
+//! | `state-machine-safety` | An index has one entry, on all hosts and across crashes. |
+//! | `applied-in-order` | Each host delivers the commands in order, and skips none. |
+//! | `durable-term` | A crash does not lower a term. Only if the protocol lists [`DURABLE_TERM`]. |
+//!
+//! The service also provides the selectors `leader` and `follower`, and the milestones
+//! `leader-elected`, `commit-after-restart` and `logs-agree`.
+//! [`KvOnLog`](crate::services::kv::KvOnLog) turns any log into a key/value store.
+//!
 //! # Offered by
 //!
 //! `raft`, `multi-paxos-log` and `forged-raft`.
 
 mod operator;
+mod properties;
 
 use std::fmt;
 use std::sync::Arc;
@@ -61,13 +77,16 @@ use seedbed_sim::{HistoryEvent, NodeId, Retry, Service, Target, VecMap};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use properties::{DURABLE_TERM, election_safety, state_machine_safety};
+
+use crate::draw::{between, json, maybe, one_of};
 use crate::protocol::erase::compile_once;
 use crate::protocol::history::process_of;
 use crate::protocol::mix::eight_attempts;
 use crate::units::{Nanos, Probability, Rate, Size};
 use crate::{
-    CheckKind, HistoryRecord, OperationMix, OptionsError, TestableService, WorkloadKind,
-    WorkloadPlan, client_config, options, words,
+    CheckKind, HistoryRecord, OperationMix, OptionsError, Properties, Protocol, TestableService,
+    WorkloadKind, WorkloadPlan, client_config, options, words,
 };
 
 /// The `log` service.
@@ -291,6 +310,20 @@ impl TestableService for Log {
 
     fn committed(item: &Committed) -> Option<(u64, Value)> {
         Some((item.index, plain(item.command.as_ref()?)))
+    }
+
+    fn properties<P: Protocol<Service = Log>>(guarantees: &[&str]) -> Properties<P> {
+        properties::all(guarantees)
+    }
+
+    fn drawn_fields(_: &[&str]) -> Value {
+        let clients = json!({ "log": {
+            "reads": one_of(["0%", "5%", "20%", "50%"]),
+            "payload": one_of([Value::Null, Value::Null, between("10B", "1500B")]),
+        }});
+        let operator =
+            json!({ "operator": { "lead": between("0%", "100%"), "least": between(1, 3) } });
+        json!({ "workloads": [clients, maybe(operator)], "checks": ["promised"] })
     }
 }
 

@@ -20,7 +20,7 @@
 //!
 //! A host delivers a [`MemberUpdate`] whenever the status of a member changes in its list. This
 //! includes its own leave and rejoin. The service's measures, such as `first_detection_ns`, read
-//! these items. So does [`no_resurrection`], which a protocol can add to its invariants.
+//! these items. So does the invariant [`no_resurrection`].
 //!
 //! # Retries
 //!
@@ -62,10 +62,11 @@ use serde_json::Value;
 
 pub use invariants::no_resurrection;
 
+use crate::draw::{Json, between, json, maybe};
 use crate::protocol::erase::compile_once;
 use crate::{
-    CheckKind, HistoryRecord, Measure, OptionsError, TestableService, WorkloadKind,
-    checker_history, words,
+    CheckKind, HistoryRecord, Measure, OptionsError, Properties, Protocol, TestableService,
+    WorkloadKind, checker_history, words,
 };
 
 /// The `membership` service.
@@ -258,6 +259,19 @@ impl TestableService for Membership {
                 format!("expected \"members\", \"leave\" or \"join\", not {value}"),
             )
         })
+    }
+
+    fn properties<P: Protocol<Service = Self>>(_: &[&str]) -> Properties<P> {
+        Properties { invariants: vec![no_resurrection()], ..Properties::default() }
+    }
+
+    fn drawn_fields(_: &[&str]) -> Json {
+        let churn = json!({ "churn": {
+            "clients": between(1, 2),
+            "away": between("100ms", "10s"),
+            "between": between("100ms", "10s"),
+        }});
+        json!({ "workloads": [{ "readers": {} }, maybe(churn)], "checks": ["promised"] })
     }
 }
 

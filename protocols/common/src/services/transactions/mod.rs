@@ -69,6 +69,7 @@ use seedbed_checkers::HistoryError;
 use seedbed_sim::{Never, NodeId, Service, Target};
 use serde::{Deserialize, Serialize};
 
+use crate::draw::{Json, between, json, one_of, some_of};
 use crate::protocol::erase::compile_once;
 use crate::services::kv::Text;
 use crate::{CheckKind, HistoryMeasure, HistoryRecord, TestableService, WorkloadKind, words};
@@ -183,5 +184,25 @@ impl TestableService for Transactions {
 
     fn history_text(records: &[HistoryRecord<Self>]) -> Result<String, HistoryError> {
         history::transactions(records).to_json_lines()
+    }
+
+    fn guarantees() -> Vec<&'static str> {
+        vec!["serializable"]
+    }
+
+    fn drawn_fields(_: &[&str]) -> Json {
+        let group = |shapes: &[&str], is_interactive: bool| {
+            json!({ "transactions": {
+                "shape": one_of(shapes),
+                "interactive": is_interactive,
+                "keys": between(2, 10),
+                "length": between(1, 5),
+                "aborts": one_of(["0%", "10%"]),
+                "sticky": one_of([false, true]),
+            }})
+        };
+        let interactive = group(&["mixed", "mixed", "withdrawal", "on-call"], true);
+        let one_shot = group(&["mixed", "separate", "separate"], false);
+        json!({ "workloads": some_of([interactive, one_shot]), "checks": ["promised"] })
     }
 }

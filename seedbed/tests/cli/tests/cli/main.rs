@@ -2,6 +2,7 @@
 
 mod codes;
 mod determinism;
+mod drawn;
 mod golden;
 mod hosts;
 mod losses;

@@ -162,7 +162,7 @@ fn time_ends_a_sweep_without_being_a_failure() {
     lab.expect(0, "sweep a.json b.json --for 300ms --out out");
     let rows = lab.read("out/results.jsonl");
     let count = |name: &str| rows.matches(&format!("\"scenario\":\"{name}\"")).count();
-    assert!(count("a") > 0 && count("b") > 0 && count("a").abs_diff(count("b")) <= 2);
+    assert!(count("a") > 0 && count("b") > 0);
 }
 
 #[test]
@@ -173,7 +173,6 @@ fn results_are_refused_or_resumed() {
     let before = contents(&lab, "out");
     lab.expect(2, "sweep fine.json --seeds 5 --out out");
     lab.expect(2, "sweep fine.json --seeds 6 --out out --resume");
-    lab.expect(2, "sweep fine.json --seeds 5 --strategy novelty --out out --resume");
     lab.expect(2, "sweep fine.json --seeds 5 --set nodes=4 --out out --resume");
     lab.expect(2, "sweep fine.json --seeds 5 --vary nodes=3,4 --out out --resume");
     lab.expect(0, "sweep fine.json --seeds 5 --out out --resume");

@@ -1,0 +1,96 @@
+//! Adapts a scenario to another protocol, for `--set protocol=NAME`.
+//!
+//! The scenario loses the options, milestones and measures of its own protocol. It does not apply
+//! to the other protocol if its hosts, workloads, faults or script cannot stay as they are.
+
+use serde_json::Value;
+
+use crate::extends::Files;
+use crate::{Catalog, Document, Error, Errors, LoadedScenario, Path, Segment, load_document};
+
+/// Loads a document in which `--set` has replaced the protocol.
+pub(crate) fn load_adapted(
+    files: &dyn Files,
+    mut document: Document,
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
+    let mut dropped = Vec::new();
+    // Each round removes a part of the document, or raises `settle` for good.
+    loop {
+        let errors = match load_document(files, document.clone(), catalog) {
+            Ok(loaded) => return Ok(LoadedScenario { dropped, ..loaded }),
+            Err(errors) => errors,
+        };
+        let name = document.value["protocol"].as_str().unwrap_or_default().to_owned();
+        let is_of_settings = |error: &Error| error.is_command_line() && !is_at(error, "protocol");
+        if !catalog.protocols.contains_key(&name) || errors.list().iter().any(is_of_settings) {
+            return Err(errors);
+        }
+
+        let skip = |why: &dyn std::fmt::Display| {
+            Errors::skipped(format!("this scenario does not apply to `{name}`: {why}"))
+        };
+        if document.value["expect"].is_object() {
+            return Err(skip(&"it expects a violation by its own protocol"));
+        }
+        let is_essential =
+            |error: &&Error| removable_part(error).is_none() && !is_at(error, "end.settle");
+        if let Some(error) = errors.list().iter().find(is_essential) {
+            return Err(skip(error));
+        }
+        let first = &errors.list()[0];
+        let change = match removable_part(first) {
+            Some(path) => remove(&mut document.value, &path),
+            None => raise_settle(&mut document, catalog, &name),
+        };
+        dropped.push(change.ok_or_else(|| skip(first))?);
+    }
+}
+
+fn is_at(error: &Error, path: &str) -> bool {
+    error.path().to_string() == path
+}
+
+/// The part with the error, if the scenario still has a meaning without it.
+fn removable_part(error: &Error) -> Option<Path> {
+    let segments = &error.path().0;
+    let Some(Segment::Key(field)) = segments.first() else { return None };
+    let depth = match field.as_str() {
+        "params" if error.path().last_key() != Some("bug") => segments.len().max(2),
+        "checks" if segments.get(2) == Some(&Segment::Key("without".to_owned())) => {
+            if segments.len() > 3 { 4 } else { 2 }
+        }
+        "checks" | "sometimes" | "unreachable" | "measures" | "known" => 2,
+        _ => return None,
+    };
+    Some(Path(segments.get(..depth)?.to_vec()))
+}
+
+/// Removes the value at a path, and names it.
+fn remove(scenario: &mut Value, path: &Path) -> Option<String> {
+    let parent = path.parent();
+    match (parent.find_mut(scenario)?, path.0.last()?) {
+        (Value::Object(fields), Segment::Key(key)) => fields.remove(key).map(|_| path.to_string()),
+        (Value::Array(items), Segment::Index(index)) if *index < items.len() => {
+            let item = items.remove(*index);
+            let names = [&item, &item["name"], &item["milestone"]["name"]];
+            let name = names.into_iter().find_map(Value::as_str).map(str::to_owned);
+            let name = name.or_else(|| item.as_object()?.keys().next().cloned());
+            let list = parent.last_key().unwrap_or_default();
+            Some(format!("{} in {list}", name.unwrap_or_default()))
+        }
+        _ => None,
+    }
+}
+
+/// Sets `end.settle` to the liveness bound of the protocol, and describes that.
+fn raise_settle(document: &mut Document, catalog: &Catalog, name: &str) -> Option<String> {
+    let scenario = document.decode().ok()?;
+    let bound_of = catalog.protocols.get(name)?.liveness_bound.as_ref()?;
+    let bound = (bound_of.0)(&scenario.params, scenario.nodes.count())?;
+    if scenario.end?.settle? >= bound {
+        return None;
+    }
+    document.value["end"]["settle"] = Value::from(bound.to_string());
+    Some(format!("end.settle (now {bound})"))
+}

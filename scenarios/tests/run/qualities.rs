@@ -1,0 +1,79 @@
+//! Checks for systems that are worse than they should be. Each finds a planted defect.
+
+use seedbed_scenarios::run::{RunOptions, Verdict};
+use seedbed_scenarios::sweep::Runner;
+use serde_json::{Value, json};
+
+use crate::templates::{runner, unit};
+
+/// The first property that one of 20 seeds violates.
+fn violated(protocol: &str, fields: Value) -> Option<String> {
+    let runner = runner();
+    let unit = unit(&runner, protocol, fields);
+    let mut records = (0..20).map(|seed| runner.run(&unit, seed, &RunOptions::default()).record);
+    records.find(|record| record.verdict == Verdict::Fail)?.property
+}
+
+#[test]
+fn without_pre_vote_a_returning_follower_replaces_a_healthy_leader() {
+    let scenario = |pre_vote| {
+        json!({
+            "nodes": 3,
+            "params": { "pre_vote": pre_vote },
+            "faults": [{ "partition": { "at": "2s", "isolate": "follower", "for": "2s" } }],
+            "end": { "heal_at": "5s", "settle": "3s" },
+            "checks": ["stable-leader"],
+        })
+    };
+    assert_eq!(violated("raft", scenario(true)), None);
+    assert_eq!(violated("raft", scenario(false)).as_deref(), Some("stable-leader"));
+}
+
+#[test]
+fn growing_traffic_is_found() {
+    let record =
+        |grows| crate::run(json!({ "params": { "grows": grows }, "checks": ["steady-traffic"] }));
+    assert_eq!(record(false).verdict, Verdict::Pass);
+    assert_eq!(record(true).property.as_deref(), Some("steady-traffic"));
+}
+
+#[test]
+fn a_term_that_a_crash_undoes_is_found() {
+    let catalog = runner().catalog;
+    let names = catalog.protocols["raft"].invariants.iter().map(|entry| entry.name.as_str());
+    let others: Vec<&str> = names.filter(|name| *name != "durable-term").collect();
+    let scenario = |bug: Option<&str>| {
+        json!({
+            "nodes": 3,
+            "params": { "bug": bug },
+            "faults": [{ "crash": { "every": "1s", "select": "all", "lose": "strict", "for": "100ms" } }],
+            "end": { "heal_at": "4s", "settle": "3s" },
+            "checks": [{ "without": others }],
+        })
+    };
+    assert_eq!(violated("raft", scenario(None)), None);
+    assert_eq!(
+        violated("raft", scenario(Some("vote-not-persisted"))).as_deref(),
+        Some("durable-term")
+    );
+}
+
+#[test]
+fn final_gets_find_a_stale_cache() {
+    let scenario = |bug: Option<&str>, final_gets: u32| {
+        json!({
+            "params": { "bug": bug },
+            "nodes": { "database": 1, "web": 2, "memcached": 1 },
+            "workloads": [{ "kv": {
+                "rate": "200/s", "keys": 1, "sticky": false, "final_gets": final_gets,
+                "mix": { "get": 3, "put": 1, "append": 0, "compare_and_set": 0 },
+            }}],
+            "network": { "latency": { "uniform": ["100us", "8ms"] } },
+            "end": { "heal_at": "200ms", "settle": "8s" },
+            "checks": ["promised", { "without": ["no-stale-set"] }],
+        })
+    };
+    assert_eq!(violated("memcache", scenario(None, 1)), None);
+    let found = violated("memcache", scenario(Some("delete-before-commit"), 1));
+    assert_eq!(found.as_deref(), Some("eventual-convergence"));
+}

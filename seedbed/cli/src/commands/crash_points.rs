@@ -1,0 +1,159 @@
+//! `run --crash-points`: repeats a run with a crash at each of its points.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use clap::Args;
+use seedbed_scenarios::crash_points::{CrashCase, CrashPoints, CrashRound};
+use seedbed_scenarios::failure::signature;
+use seedbed_scenarios::format::Nanos;
+use seedbed_scenarios::run::RunRecord;
+use seedbed_scenarios::sweep::{Unit, trace_failure, write_failure};
+use seedbed_scenarios::text::count_of;
+use serde::Serialize;
+use serde_json::json;
+
+use super::cores;
+use crate::pages::write_pages;
+use crate::progress::new_bar;
+use crate::signals::STOP;
+use crate::text::failure_block;
+use crate::{CommandError, Console, Exit, Laboratory};
+
+/// The options of `run` that concern crash points.
+#[derive(Debug, Args)]
+pub struct CrashPointArgs {
+    /// Repeats the run with a crash at each step, disk operation and send of each host. Unsynced
+    /// writes are lost, kept and torn in turn. Then crashes each host again while it recovers.
+    #[arg(id = "crash_points", long = "crash-points")]
+    #[arg(conflicts_with_all = ["until", "show", "keep_going", "series", "trace", "history", "output"])]
+    pub is_requested: bool,
+    /// Stops --crash-points after this time, and reports the share that it has covered: `2m`.
+    #[arg(long = "for", value_name = "TIME", value_parser = Nanos::parse, requires = "crash_points")]
+    time_max: Option<Nanos>,
+}
+
+/// The counts over both rounds.
+#[derive(Debug, Default, Serialize)]
+struct PointCounts {
+    /// The crashes to try. Each crash model of a point counts.
+    points: u64,
+    skipped: u64,
+    tried: u64,
+    fail: u64,
+    unknown: u64,
+    is_complete: bool,
+}
+
+impl CrashPointArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+        unit: &Unit,
+        seed: u64,
+    ) -> Result<Exit, CommandError> {
+        let points = CrashPoints::new(&laboratory.bench, unit, seed)
+            .map_err(|problem| CommandError::new(Exit::CommandLine, problem))?;
+        let mut round = points.first_round().map_err(|record| {
+            let property = record.property.unwrap_or_default();
+            let message = format!("the run ends with `{property}` even without a further crash");
+            CommandError::new(super::run::exit_of(record.verdict), message)
+        })?;
+
+        #[expect(clippy::disallowed_methods, reason = "the clock limits the work; no run sees it")]
+        let begun = Instant::now();
+        let has_time = || self.time_max.is_none_or(|time| begun.elapsed() < time.duration());
+        let mut counts = PointCounts::default();
+        let mut failures = Vec::new();
+        for place in ["", " during recovery"] {
+            let CrashRound { cases, skipped } = &round;
+            let planned = count_of(cases.len() as u64, "crash point");
+            console.print_stderr(&format!("{planned}{place}; skipping {skipped} equal ones\n"));
+            let bar =
+                new_bar(console, Some(cases.len() as u64), "{wide_bar} {pos}/{len} eta {eta}");
+            let result = points.run_round(&round, cores(), &|| {
+                bar.inc(1);
+                has_time() && !STOP.load(Ordering::Relaxed)
+            });
+            counts.points += cases.len() as u64;
+            counts.skipped += skipped;
+            counts.tried += result.tried;
+            counts.unknown += result.unknown;
+            failures.extend(result.failures);
+            round = result.recoveries;
+            counts.is_complete = counts.tried == counts.points;
+            if !counts.is_complete {
+                break;
+            }
+        }
+        counts.fail = failures.len() as u64;
+
+        let text = report_failures(laboratory, console, &points, &failures)?;
+        console.print_result(|| json!(counts), || text);
+        console.conclude(counts.describe());
+        Ok(counts.exit())
+    }
+}
+
+impl PointCounts {
+    fn describe(&self) -> String {
+        let mut text = count_of(self.points, "point");
+        if !self.is_complete {
+            let percent = 100 * self.tried / self.points;
+            text = format!("{} of {text} ({percent} %)", self.tried);
+        }
+        text += &format!(", {} fail", self.fail);
+        if self.unknown > 0 {
+            text += &format!(", {} unknown", self.unknown);
+        }
+        text
+    }
+
+    fn exit(&self) -> Exit {
+        if self.fail > 0 {
+            Exit::Violated
+        } else if self.points == 0 {
+            Exit::NothingRan
+        } else if self.is_complete && self.unknown == 0 {
+            Exit::Success
+        } else {
+            Exit::Unproven
+        }
+    }
+}
+
+/// Writes a failure file and a page for the earliest failure of each signature, and describes them.
+fn report_failures(
+    laboratory: &Laboratory,
+    console: &Console,
+    points: &CrashPoints<'_>,
+    failures: &[(CrashCase, RunRecord)],
+) -> Result<String, CommandError> {
+    let mut groups: BTreeMap<String, Vec<&(CrashCase, RunRecord)>> = BTreeMap::new();
+    for failure in failures {
+        let RunRecord { property, message, .. } = &failure.1;
+        let (property, message) = (property.as_deref(), message.as_deref());
+        let key = signature(property.unwrap_or_default(), message.unwrap_or_default());
+        groups.entry(key).or_default().push(failure);
+    }
+    let build = laboratory.build()?;
+    let mut text = String::new();
+    for group in groups.values() {
+        let (case, record) = group[0];
+        let unit = points.unit_of(case);
+        let (_, report) = trace_failure(laboratory, &unit, record.seed, &build);
+        let path = write_failure(Path::new("failures"), &unit.file_stem, &report.failure)
+            .map_err(|error| CommandError::new(Exit::Internal, error))?;
+        write_pages(laboratory, console, &[(&path, &report)], 1);
+        text += &failure_block(console, &report, &unit.scenario.name, None, &path);
+        let crashes = case.iter().map(|crash| {
+            format!("{} at point {} (lose {})", crash.host, crash.point, json!(crash.lose))
+        });
+        let crashes = crashes.collect::<Vec<_>>().join(", then ");
+        text += &format!("  crash      {crashes}; {} of the points fail this way\n\n", group.len());
+    }
+    Ok(text)
+}

@@ -1,0 +1,127 @@
+//! Numbers the points at which a host could crash, so that a caller can try each of them.
+
+use std::collections::BTreeMap;
+
+use crate::kernel::Kernel;
+use crate::kernel::crash_points::{
+    CrashTiming, StepCut, disk_operations, is_output, truncation_point,
+};
+use crate::node::effects::RawEffect;
+use crate::util::id::NodeId;
+use crate::util::time::SimTime;
+
+/// A point of a run at which a host could have crashed. A step with `n` outputs, blocking syncs
+/// and disk operations has `n + 1` points: one before each of them, and one at its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PassedPoint {
+    /// The host.
+    pub host: NodeId,
+    /// The number for [`CrashTiming::Point`]. Each host counts from 0.
+    pub number: u64,
+    /// The time of the step.
+    pub time: SimTime,
+    /// False if a crash here leaves the same disk and the same sent messages as a crash at the
+    /// host's previous point.
+    pub is_distinct: bool,
+    /// Whether the disk has unsynced changes, so that the crash model matters.
+    pub has_unsynced_writes: bool,
+    /// Whether the step is a boot, or one of the steps right after it that change the disk.
+    pub is_recovery: bool,
+}
+
+/// The points that a run has passed.
+#[derive(Debug, Default)]
+pub(super) struct PointLog {
+    points: Vec<PassedPoint>,
+    hosts: BTreeMap<NodeId, PointCounter>,
+}
+
+/// The state of a host after its latest step.
+#[derive(Debug, Default)]
+struct PointCounter {
+    /// The number of the next point.
+    next: u64,
+    incarnation: Option<u32>,
+    is_recovering: bool,
+    unsynced_operations: u64,
+}
+
+/// The lasting effects of the part of a step that precedes a crash.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct StepPrefix {
+    /// The number of the first disk operation that does not happen.
+    operation: u64,
+    /// The outputs that have left, and the blocking syncs that have ended.
+    completed: usize,
+}
+
+impl StepPrefix {
+    fn of(effects: &[RawEffect], kept: u64) -> StepPrefix {
+        let (end, operation) = truncation_point(effects, kept);
+        let mut completed = 0;
+        let mut is_gated = false;
+        for effect in &effects[..end] {
+            // An output that waits for a sync is lost with the process.
+            is_gated |= effect.gate().is_some();
+            if effect.is_block() || (is_output(effect) && !is_gated) {
+                completed += 1;
+            }
+        }
+        StepPrefix { operation, completed }
+    }
+}
+
+impl Kernel {
+    /// The points that all hosts have passed, in order. The list is empty unless a crash with
+    /// [`CrashTiming::Point`] was injected.
+    pub fn passed_points(&self) -> &[PassedPoint] {
+        self.point_log.as_ref().map_or(&[], |log| &log.points)
+    }
+
+    /// Records the points of the step that just ran. Returns the earliest cut of the step: `other`,
+    /// or that of a crash which waits for one of these points.
+    #[cold]
+    pub(super) fn pass_points(&mut self, id: NodeId, other: Option<StepCut>) -> Option<StepCut> {
+        let actions = self.expand_step(id);
+        let mut log = self.point_log.take().expect("the caller has checked this");
+        let counter = log.hosts.entry(id).or_default();
+        let machine = &self.core.hosts[id.index()].machine;
+        let effects = &self.core.effects;
+
+        let operations = disk_operations(effects);
+        let is_boot = counter.incarnation != Some(machine.incarnation);
+        counter.incarnation = Some(machine.incarnation);
+        counter.is_recovering = is_boot || (counter.is_recovering && operations > 0);
+
+        let mut cut = other;
+        if actions > 0 {
+            let unsynced = machine.disk.unsynced_operations();
+            let unsynced_before = unsynced.saturating_sub(operations);
+            let has_synced = unsynced_before != counter.unsynced_operations;
+            counter.unsynced_operations = unsynced;
+
+            let start = StepPrefix::of(effects, 0);
+            let mut previous = start;
+            for kept in 0..=other.map_or(actions, |other| other.kept) {
+                let prefix = StepPrefix::of(effects, kept);
+                let number = counter.next;
+                counter.next += 1;
+                log.points.push(PassedPoint {
+                    host: id,
+                    number,
+                    time: self.core.now,
+                    is_distinct: if kept == 0 { has_synced || is_boot } else { prefix != previous },
+                    has_unsynced_writes: unsynced_before > 0 || prefix.operation > start.operation,
+                    is_recovery: counter.is_recovering,
+                });
+                previous = prefix;
+                if let Some(armed) = self.armed(id, |at| at == CrashTiming::Point(number)) {
+                    cut = Some(StepCut { hold: armed.hold, kept });
+                    break;
+                }
+            }
+        }
+        self.point_log = Some(log);
+        cut
+    }
+}
