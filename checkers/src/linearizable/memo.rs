@@ -15,6 +15,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use crate::interner::Interner;
 use crate::stable_hash::mix;
 
+/// This many comparisons of [`Uses`] take about as long as one step of the search.
+const COMPARISONS_PER_STEP: u64 = 4;
+
 /// The Zobrist key of `index` in the namespace `sort`.
 pub(super) fn key(sort: u64, index: u64) -> u128 {
     let seed = mix(index ^ (sort << 56));
@@ -62,6 +65,8 @@ pub(super) struct Memo {
     latest: FxHashMap<u128, u32>,
     visits: Vec<MemoVisit>,
     uses: Interner<Uses>,
+    /// How many earlier visits [`Memo::add_used`] has looked at.
+    comparisons: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -84,6 +89,7 @@ impl Memo {
         let previous = self.latest.get(&fingerprint).copied();
         let mut next = previous;
         while let Some(index) = next {
+            self.comparisons += 1;
             let visit = self.visits[index as usize];
             if self.uses.value(visit.uses).is_within(used) {
                 return false;
@@ -94,6 +100,12 @@ impl Memo {
         self.visits.push(MemoVisit { uses: self.uses.intern(used.clone()), previous });
         self.latest.insert(fingerprint, index);
         true
+    }
+
+    /// The work of [`Memo::add_used`], in steps of a budget. With many pending calls, it exceeds
+    /// the work of the search itself.
+    pub fn steps(&self) -> u64 {
+        self.comparisons / COMPARISONS_PER_STEP
     }
 
     pub fn len(&self) -> usize {

@@ -84,12 +84,12 @@ impl<'a> Search<'a> {
     }
 
     pub fn spent(&self) -> Spent {
-        Spent { steps: self.steps, states: self.stored() }
+        Spent { steps: self.steps + self.memo.steps(), states: self.stored() }
     }
 
     /// Searches until it has a result, or the total work reaches `steps` or `states`.
     pub fn run(&mut self, steps: u64, states: u64) -> Option<SearchResult> {
-        while self.steps < steps && self.stored() < states {
+        while self.spent().steps < steps && self.stored() < states {
             let is_dead_end = match self.tried {
                 None => {
                     self.linearization.end = self.take_reads();

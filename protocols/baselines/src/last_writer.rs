@@ -11,6 +11,7 @@
 //! - One of two concurrent writes is lost, although both were acknowledged.
 //! - A write on a host with a slow clock can lose to an earlier write on another host.
 
+use seedbed_common::draw::{Json, json};
 use std::fmt;
 use std::time::Duration;
 
@@ -221,5 +222,10 @@ impl Protocol for LastWriterWins {
 
     fn guarantees(_: &LastWriterWinsParams) -> Vec<&'static str> {
         vec!["eventual-convergence"]
+    }
+
+    /// A crash loses the writes that only one host knows.
+    fn drawn_fields(_: &LastWriterWinsParams) -> Json {
+        json!({ "draw_without": ["crash"] })
     }
 }

@@ -323,8 +323,16 @@ impl Protocol for Bigtable {
 
     fn drawn_fields(_: &BigtableParams) -> Json {
         json!({
-            // Each tablet and each chunk has its own traffic.
-            "params": { "tablets": between(1, 4), "gfs": { "replicas": between(2, 3) } },
+            "params": {
+                // Each tablet and each chunk has its own traffic.
+                "tablets": between(1, 4),
+                "gfs": { "replicas": between(2, 3), "lease": between("2s", "5s") },
+                // A run lasts for several leases, so a fast heartbeat would make it expensive.
+                "chubby": {
+                    "lease": between("2s", "5s"),
+                    "raft": { "heartbeat": "200ms", "election_timeout": ["600ms", "1200ms"] },
+                },
+            },
             "nodes": { GFS_MASTER: 1, NODE: between(3, 5) },
             "workloads": [drawn_load(&["get", "append", "delete", "compare_and_set", "scan"])],
             "checks": ["promised"],

@@ -3,6 +3,7 @@
 use std::fmt::{Debug, Display};
 
 use seedbed_common::TestableService;
+use seedbed_common::draw::Json;
 pub use seedbed_common::parts::causality::Replica;
 use seedbed_sim::Service;
 use serde::Serialize;
@@ -27,6 +28,10 @@ pub trait Crdt:
     /// The history checks that the replicated type passes.
     fn guarantees() -> Vec<&'static str> {
         Self::Service::guarantees()
+    }
+    /// See [`Protocol::drawn_fields`](seedbed_common::Protocol::drawn_fields).
+    fn drawn_fields() -> Json {
+        Json::Null
     }
 
     /// Computes an operation's result and delta on the replica `me`, without changing the state.

@@ -47,6 +47,7 @@ mod node;
 mod params;
 mod set;
 
+use seedbed_common::draw::Json;
 use std::time::Duration;
 
 use seedbed_common::parts::logarithm;
@@ -114,5 +115,9 @@ impl<C: Crdt> Protocol for Replicated<C> {
 
     fn guarantees(_: &Params) -> Vec<&'static str> {
         C::guarantees()
+    }
+
+    fn drawn_fields(_: &Params) -> Json {
+        C::drawn_fields()
     }
 }

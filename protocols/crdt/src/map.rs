@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use seedbed_common::draw::{Json, json};
+use seedbed_common::services::kv::drawn_load;
 use seedbed_common::services::kv::{Applied, Keys, Kv, KvOp, Text, VersionedValue};
 use seedbed_common::words;
 use seedbed_sim::VecMap;
@@ -114,6 +116,12 @@ impl Crdt for SingleRegister {
 
     fn guarantees() -> Vec<&'static str> {
         vec!["eventual-convergence"]
+    }
+
+    fn drawn_fields() -> Json {
+        let mut load = drawn_load(&["get"]);
+        load["kv"]["keys"] = json!(1);
+        json!({ "workloads": [load], "checks": ["promised"] })
     }
 
     fn prepare(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {

@@ -22,6 +22,11 @@ impl Crdt for GSet {
     const NAME: &'static str = "g-set";
     const ABOUT: &'static str = "a replicated set that only grows";
 
+    /// It rejects removals, so `nothing-revived` would have nothing to judge.
+    fn guarantees() -> Vec<&'static str> {
+        vec!["nothing-lost", "replicas-equal", "reads-sound"]
+    }
+
     fn prepare(&self, _: Replica, op: &SetOp<u64>) -> Option<Outcome<Self>> {
         let outcome = match *op {
             SetOp::Read => Outcome::read(SetRet::Members(self.values.iter().copied().collect())),

@@ -16,7 +16,7 @@ use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
 use crate::chunkserver::{CHUNK_PREFIX, chunk_at, path_of};
-use crate::extents::{self, Extents};
+use crate::extents::{self, Extents, Integrity};
 use crate::invariants;
 use crate::master::Master;
 use crate::master::log::CHECKPOINT_PREFIX;
@@ -293,8 +293,8 @@ fn read_replica(
 ) -> Option<Content> {
     let disk = world.disk(host);
     let path = path_of(chunk);
-    let (file, _) = Extents::inspect(&disk, &path)?;
-    if file.version() < version {
+    let (file, integrity) = Extents::inspect(&disk, &path)?;
+    if file.version() < version || integrity == Integrity::Corrupt {
         return None;
     }
     file.peek(&disk, &path, 0..u64::MAX).ok()

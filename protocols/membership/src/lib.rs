@@ -7,7 +7,9 @@ pub mod swim;
 pub use heartbeat::Heartbeat;
 pub use swim::Swim;
 
+use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::services::membership::{MemberStatus, member_digest};
+use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, entry};
 use seedbed_sim::{HostValue, Milestone, NodeId, View};
 
@@ -35,4 +37,14 @@ fn membership_agrees<N: GroupMember>() -> Milestone<N> {
     };
     let about = "every live member lists exactly the live members";
     Milestone::converged("membership-agrees", about, listed_members, is_true_list)
+}
+
+/// The clusters of drawn scenarios, for members that remember the dead for this long.
+fn drawn_fields(forget_after: Nanos) -> Json {
+    let mut fields = json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) });
+    // A message that outlasts this memory revives a dead member.
+    if forget_after < Nanos::from_secs(300) {
+        fields["draw_without"] = json!(["reorder"]);
+    }
+    fields
 }

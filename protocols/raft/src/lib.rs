@@ -169,6 +169,7 @@ mod replication;
 mod storage;
 mod terms;
 
+use seedbed_common::draw::{Json, json};
 use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
@@ -319,5 +320,13 @@ impl Protocol for Raft {
             all.push(STABLE_LEADER);
         }
         all
+    }
+
+    /// Without `noop`, reads and changes of membership may wait for ever.
+    fn drawn_fields(params: &RaftParams) -> Json {
+        if params.noop {
+            return Json::Null;
+        }
+        json!({ "workloads": [{ "log": { "reads": "0%" } }], "checks": ["promised"] })
     }
 }

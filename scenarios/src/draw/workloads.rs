@@ -10,7 +10,7 @@ use crate::format::draw::{Magnitude, draw_between};
 use crate::run::{PROMISED, promised_checks};
 
 /// The least and the most operations of a workload. With the fewest, clients are mostly silent.
-const OPERATIONS: (u64, u64) = (10, 400);
+const OPERATIONS: (u64, u64) = (25, 400);
 /// A milestone must follow the heal within this many times the protocol's bounds, which are only
 /// estimates.
 const PATIENCE: u64 = 10;

@@ -52,6 +52,7 @@ use seedbed_checkers::{Explanation, Outcome, Verdict, scans};
 use seedbed_sim::{NodeId, OpId, Target, VecSet};
 use serde_json::Value;
 
+use crate::draw::{json, one_of};
 use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
@@ -118,6 +119,12 @@ impl TestableService for Counter {
                 format!("expected an integer to add, or \"read\", not {other}"),
             )),
         }
+    }
+
+    fn drawn_fields(_: &[&str]) -> Value {
+        let share = one_of(["0%", "10%", "40%"]);
+        let adds = json!({ "adds": { "reads": share, "decrements": share } });
+        json!({ "workloads": [adds], "checks": ["promised"] })
     }
 }
 

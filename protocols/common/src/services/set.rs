@@ -54,6 +54,7 @@ use seedbed_sim::{NodeId, Target};
 use serde_json::Value;
 
 use super::final_reads::{FinalReads, latency_measures};
+use crate::draw::{between, json, one_of};
 use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
@@ -118,6 +119,18 @@ impl TestableService for Set {
             let expected = "expected {\"add\": 1}, {\"remove\": 1}, {\"contains\": 1} or \"read\"";
             OptionsError::new("", format!("{expected}, not {value}"))
         })
+    }
+
+    fn drawn_fields(guarantees: &[&str]) -> Value {
+        // Without a removal, this check is unknown.
+        let mut checks = guarantees.to_vec();
+        checks.retain(|name| *name != "nothing-revived");
+        let additions = json!({ "workloads": [{ "elements": {} }], "checks": checks });
+        if checks == guarantees {
+            return additions;
+        }
+        let elements = json!({ "elements": { "removals": between("30%", "45%") } });
+        one_of([additions, json!({ "workloads": [elements], "checks": ["promised"] })])
     }
 }
 

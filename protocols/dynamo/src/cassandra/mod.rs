@@ -145,7 +145,7 @@ impl Protocol for Cassandra {
             fields
         };
         let load = json!([drawn_load(&["get", "delete"])]);
-        let mut alternatives = vec![with(load, &["promised", "replicas-converged"])];
+        let mut alternatives = vec![with(load, &["promised", "nothing-to-repair"])];
 
         // A periodic commit log loses acknowledged writes, and an expired tombstone revives a row.
         let keeps_rows = params.sync_period.is_none() && params.grace >= Nanos::from_secs(3_600);

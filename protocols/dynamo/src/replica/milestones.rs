@@ -10,6 +10,11 @@ pub(crate) fn milestones<S: RingStore>() -> Vec<Milestone<S>> {
     vec![
         Milestone::anywhere("replicas-converged", converged, |world, _, _| has_converged(world))
             .marks_convergence(),
+        Milestone::anywhere(
+            "nothing-to-repair",
+            "like `replicas-converged`, but an empty store also counts",
+            |world, _, _| is_settled(world),
+        ),
         Milestone::reported("hint-stored", "a host has kept a write for another one"),
         Milestone::reported("hint-delivered", "a hint has reached its home host"),
         Milestone::reported("read-repaired", "a read has updated a stale replica"),
@@ -22,13 +27,15 @@ pub(crate) fn milestones<S: RingStore>() -> Vec<Milestone<S>> {
 
 /// A store without any rows does not count as converged.
 fn has_converged<S: RingStore>(world: &View<'_, S>) -> bool {
+    let has_rows = |node: &S| !node.storage().rows.entries().is_empty();
+    world.all_nodes().any(|(_, node)| has_rows(node)) && is_settled(world)
+}
+
+fn is_settled<S: RingStore>(world: &View<'_, S>) -> bool {
     let hosts = || world.all_nodes().map(|(_, node)| node.storage());
-    let has_rows = |storage: &Storage<S>| !storage.rows.entries().is_empty();
     let has_handed_off =
         |storage: &Storage<S>| storage.hints.entries().is_empty() && storage.moving.is_empty();
-    hosts().any(has_rows)
-        && hosts().all(has_handed_off)
-        && hosts().all(|storage| is_replicated(storage, world))
+    hosts().all(has_handed_off) && hosts().all(|storage| is_replicated(storage, world))
 }
 
 /// Whether each row of this host is on all of its home hosts.

@@ -62,8 +62,15 @@ impl RingParams {
     pub(crate) fn drawn_fields(&self) -> Json {
         let replicas = self.replicas;
         json!({
-            // Quorums for each zone need zones of the right size.
-            "params": { "ring": { "replicas": between(1, 4), "per_zone": false } },
+            "params": { "ring": {
+                "replicas": between(1, 4),
+                // Quorums for each zone need zones of the right size.
+                "per_zone": false,
+                // Without repair, a replica that has missed a write stays behind.
+                "repair": between("100ms", "2s"),
+                // This option is for single hosts.
+                "leave_after": null,
+            }},
             "nodes": between(replicas, replicas + 3),
             "spare": one_of([0, 0, 1]),
         })

@@ -58,8 +58,9 @@ impl Protocol for FanOut {
         ]
     }
 
+    /// No deadline holds under every fault.
     fn drawn_fields(_: &FanOutParams) -> Json {
-        json!({ "nodes": { "web": 1, "cache": between(1, 5) } })
+        json!({ "params": { "deadline": "1000h" }, "nodes": { "web": 1, "cache": between(1, 5) } })
     }
 }
 

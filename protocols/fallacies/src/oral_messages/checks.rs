@@ -10,7 +10,7 @@ impl Protocol for General {
     const OPTIONS: fn() -> Schema = GeneralParams::schema;
 
     fn tolerance(_: &GeneralParams, _: usize) -> Tolerance {
-        Tolerance::default()
+        Tolerance { needs_synchrony: true, ..Tolerance::default() }
     }
 
     fn invariants(_: &GeneralParams) -> Vec<Box<dyn Invariant<Self>>> {

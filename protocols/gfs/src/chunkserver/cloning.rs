@@ -81,7 +81,7 @@ impl Chunkserver {
     ) -> DiskResult {
         let data = self.read(ctx, chunk, version, offset..offset + self.params.piece.0)?;
         ctx.sync();
-        ctx.send(target, GfsMessage::Copied { chunk, offset, data });
+        ctx.send(target, GfsMessage::Copied { chunk, version, offset, data });
         Ok(())
     }
 
@@ -90,12 +90,13 @@ impl Chunkserver {
         ctx: &mut Ctx<'_>,
         from: NodeId,
         chunk: ChunkId,
+        version: Version,
         offset: u64,
         data: Option<ChunkData>,
     ) -> DiskResult {
         let Some(clone) = self.clones.get_mut(&chunk) else { return Ok(()) };
-        // The piece comes from an earlier source, or it is a duplicate.
-        if clone.source != from || clone.file.len() != offset {
+        // The piece belongs to an earlier clone or an earlier source, or it is a duplicate.
+        if clone.version != version || clone.source != from || clone.file.len() != offset {
             return Ok(());
         }
         let Some(ChunkData { content, chunk_len }) = data else {

@@ -180,8 +180,8 @@ impl Chunkserver {
             GfsMessage::Copy { chunk, version, offset } => {
                 self.on_copy(ctx, from, chunk, version, offset)?;
             }
-            GfsMessage::Copied { chunk, offset, data } => {
-                self.on_copied(ctx, from, chunk, offset, data)?;
+            GfsMessage::Copied { chunk, version, offset, data } => {
+                self.on_copied(ctx, from, chunk, version, offset, data)?;
             }
 
             GfsMessage::Cloned { chunk, version, .. } if from == ctx.me() => {

@@ -65,7 +65,7 @@ impl Display for GfsMessage {
             Self::Copy { chunk, version, offset } => {
                 write!(f, "chunk {chunk}, version {version}, offset {offset}")
             }
-            Self::Copied { chunk, offset, data } => {
+            Self::Copied { chunk, offset, data, .. } => {
                 write!(f, "chunk {chunk}, offset {offset}, {}", describe_data(data))
             }
             Self::Cloned { chunk, version, succeeded: true } => {

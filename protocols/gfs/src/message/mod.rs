@@ -169,6 +169,8 @@ pub enum GfsMessage {
     Copied {
         /// The chunk to clone.
         chunk: ChunkId,
+        /// The version in the request. A late reply must not complete a later clone.
+        version: Version,
         /// The start of the piece.
         offset: u64,
         /// `None` if the replica is missing, stale or corrupt.

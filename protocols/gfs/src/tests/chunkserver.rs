@@ -137,7 +137,8 @@ fn a_late_creation_does_not_disturb_a_clone() {
     };
 
     let data = Some(ChunkData { content: vec![5; 20].into(), chunk_len: 20 });
-    let reports = sent(target.message(B, GfsMessage::Copied { chunk: CHUNK, offset: 0, data }));
+    let reports =
+        sent(target.message(B, GfsMessage::Copied { chunk: CHUNK, version: 8, offset: 0, data }));
     let (MASTER, GfsMessage::Cloned { chunk: CHUNK, version: 8, succeeded: true }) = reports[0]
     else {
         panic!("{reports:?}")
@@ -147,6 +148,17 @@ fn a_late_creation_does_not_disturb_a_clone() {
         panic!("{pieces:?}")
     };
     assert_eq!(data.chunk_len, 20);
+}
+
+/// The chunk may have grown since the earlier clone asked for that piece.
+#[test]
+fn a_late_piece_of_an_earlier_clone_is_ignored() {
+    let mut target = boot(A);
+    target.message(MASTER, GfsMessage::Clone { chunk: CHUNK, version: 7, source: B });
+    target.message(MASTER, GfsMessage::Clone { chunk: CHUNK, version: 8, source: B });
+    let data = Some(ChunkData { content: vec![5; 20].into(), chunk_len: 20 });
+    let late = GfsMessage::Copied { chunk: CHUNK, version: 7, offset: 0, data };
+    assert!(sent(target.message(B, late)).is_empty());
 }
 
 /// The master may delete another replica as soon as it counts this one.
@@ -160,8 +172,9 @@ fn heartbeats_omit_a_clone_until_it_is_durable() {
     let mut target = boot(A);
     target.message(MASTER, GfsMessage::Clone { chunk: CHUNK, version: VERSION, source: B });
     let data = Some(ChunkData { content: vec![5; 20].into(), chunk_len: 20 });
-    let mut messages =
-        sent(target.message(B, GfsMessage::Copied { chunk: CHUNK, offset: 0, data }));
+    let mut messages = sent(
+        target.message(B, GfsMessage::Copied { chunk: CHUNK, version: VERSION, offset: 0, data }),
+    );
     assert_eq!(reported_count(&mut target), 0);
 
     let Some((A, after_sync)) = messages.pop() else { panic!("no message to itself") };

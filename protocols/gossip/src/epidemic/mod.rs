@@ -59,6 +59,7 @@ use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::draw::{Json, json, one_of};
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
+use seedbed_common::units::Nanos;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
 use seedbed_sim::{Invariant, InvariantError, Milestone, Observation, Watch, ensure, invariant};
 
@@ -149,9 +150,12 @@ impl Protocol for Epidemic {
     }
 
     fn drawn_fields(params: &EpidemicParams) -> Json {
+        // A withdrawn value returns if a host still has it after its certificates have expired.
+        let keeps_certificates = params.withdrawals.keep_for >= Nanos::from_secs(3_600);
+        let withdrawals = if keeps_certificates { "40%" } else { "0%" };
         let workloads = json!([{ "broadcast": {
             "reads": one_of(["0%", "20%"]),
-            "withdrawals": one_of(["0%", "40%"]),
+            "withdrawals": withdrawals,
         }}]);
         let any_faults = json!({ "workloads": workloads, "checks": ["promised"] });
         if params.anti_entropy.is_none() {

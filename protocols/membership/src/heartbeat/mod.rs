@@ -33,8 +33,9 @@ mod params;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::draw::Json;
 use seedbed_common::parts::heartbeat::check_interval;
+use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::{FaultClass, OptionsError, Protocol, Schema, Tolerance};
@@ -97,7 +98,19 @@ impl Protocol for Heartbeat {
         vec!["rolls-agree", STEADY_TRAFFIC]
     }
 
-    fn drawn_fields(_: &HeartbeatParams) -> Json {
-        json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) })
+    fn check_usual_params(params: &HeartbeatParams) -> Result<(), OptionsError> {
+        if params.reconnect.is_none() {
+            return Err(OptionsError::new("reconnect", "with `null`, members never meet"));
+        }
+        let Detector::After(timeout) = params.detector else { return Ok(()) };
+        if timeout.0 < 20 * params.period.0 {
+            let message = "a counter needs many periods to reach all members: use at least 20";
+            return Err(OptionsError::new("detector.after", message));
+        }
+        check_margin("detector.after", timeout, "`forget_after`", params.forget_after)
+    }
+
+    fn drawn_fields(params: &HeartbeatParams) -> Json {
+        crate::drawn_fields(params.forget_after)
     }
 }

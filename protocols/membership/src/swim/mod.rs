@@ -75,7 +75,7 @@ mod updates;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::draw::Json;
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::services::membership::MemberStatus;
@@ -152,7 +152,7 @@ impl Protocol for Swim {
         vec!["rolls-agree", STEADY_TRAFFIC]
     }
 
-    fn drawn_fields(_: &SwimParams) -> Json {
-        json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) })
+    fn drawn_fields(params: &SwimParams) -> Json {
+        crate::drawn_fields(params.forget_after)
     }
 }

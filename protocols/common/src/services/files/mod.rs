@@ -74,7 +74,7 @@ use serde_json::Value;
 
 pub use costs::{StorageCosts, StoredPiece, cost_measures};
 
-use crate::draw::{Json, between, json, one_of, some_of};
+use crate::draw::{Json, between, json, one_of};
 use crate::protocol::erase::compile_once;
 use crate::{
     CheckKind, Content, HistoryMeasure, HistoryRecord, OptionsError, Protocol, TestableService,
@@ -328,13 +328,22 @@ impl TestableService for Files {
         parse::operation(value)
     }
 
-    fn drawn_fields(_: &[&str]) -> Json {
+    fn drawn_fields(guarantees: &[&str]) -> Json {
         let size = between("24B", "200B");
-        let workloads = some_of([
-            json!({ "appends": { "reads": one_of(["0%", "10%", "50%"]), "record": size } }),
-            json!({ "writes": { "region": size } }),
-            json!({ "names": {} }),
-        ]);
-        json!({ "workloads": workloads, "checks": ["promised"] })
+        let appends =
+            json!({ "appends": { "reads": one_of(["0%", "10%", "50%"]), "record": size } });
+        let writes = json!({ "writes": { "region": size } });
+        let names = json!({ "names": {} });
+        // A check is unknown without the workload that it judges.
+        let with = |workloads: Json, checks: &[&str]| {
+            let checks: Vec<_> = checks.iter().filter(|name| guarantees.contains(name)).collect();
+            json!({ "workloads": workloads, "checks": checks })
+        };
+        one_of([
+            with(json!([appends]), &["appends-kept", "records-sound"]),
+            with(json!([writes]), &["writes-kept"]),
+            with(json!([names]), &["names-kept"]),
+            with(json!([appends, writes, names]), guarantees),
+        ])
     }
 }

@@ -52,8 +52,8 @@ options! {
         /// `timeout`.
         #[range("1ms..1000h", usual = "10ms..5s")]
         pub attempt_timeout: Option<Nanos> = None,
-        /// After the heal, every client also gets this many keys from every host. This finds stale
-        /// copies that the final `read-all` bypasses, such as those in a cache.
+        /// After the heal, every client also gets this many keys several times, from random hosts.
+        /// This finds stale copies that the final `read-all` bypasses, such as those in a cache.
         #[range("0..1000", usual = "0..10")]
         pub final_gets: u32 = 0,
     }
@@ -132,7 +132,7 @@ impl LoadOptions {
             let mut gets = Vec::new();
             for number in 1..=count {
                 let get = KvOp::Get(format!("k{number}").into());
-                gets.extend(hosts.iter().map(|host| (get.clone(), Target::Host(*host))));
+                gets.extend(std::iter::repeat_n((get, Target::Any), hosts.len()));
             }
             gets
         });
