@@ -159,11 +159,22 @@ impl Node for Raft {
             (Timer::Heartbeat, Role::Leader { .. }) => self.send_heartbeats(ctx),
             (Timer::Heartbeat, _) => {}
             (Timer::Election, Role::Leader { .. }) => reset_election_timer(ctx),
-            (Timer::Election, _) => self.start_election(ctx),
+            (Timer::Election, _) => self.start_election(ctx).unwrap_or_else(|_| ctx.crash()),
         }
     }
 
     fn on_message(&mut self, ctx: &mut Ctx, from: NodeId, message: Msg) {
+        self.handle_message(ctx, from, message).unwrap_or_else(|_| ctx.crash());
+    }
+
+    fn on_request(&mut self, ctx: &mut Ctx, id: OpId, op: LogOp) {
+        self.handle_request(ctx, id, op).unwrap_or_else(|_| ctx.crash());
+    }
+}
+
+// A failed write ends the handler, so that no reply claims what the disk lacks.
+impl Raft {
+    fn handle_message(&mut self, ctx: &mut Ctx, from: NodeId, message: Msg) -> DiskResult {
         // All servers: a message from a later term makes the receiver a follower in that term.
         if let Msg::RequestVote { term, .. }
         | Msg::Vote { term, .. }
@@ -172,11 +183,11 @@ impl Node for Raft {
             && term > self.term
         {
             self.role = Role::Follower { leader: None };
-            self.persist(ctx, Record::Term { term, voted_for: None });
+            self.persist(ctx, Record::Term { term, voted_for: None })?;
         }
         match message {
             Msg::RequestVote { term, last_index, last_term } => {
-                self.on_request_vote(ctx, from, term, (last_term, last_index));
+                self.on_request_vote(ctx, from, term, (last_term, last_index))?;
             }
             Msg::Vote { term, granted } if granted && term == self.term => self.add_vote(ctx, from),
             Msg::Append { term, .. } if term < self.term => {
@@ -185,29 +196,30 @@ impl Node for Raft {
             Msg::Append { prev_index, prev_term, entries, commit, .. } => {
                 self.role = Role::Follower { leader: Some(from) };
                 reset_election_timer(ctx);
-                self.on_append(ctx, from, (prev_index, prev_term), entries, commit);
+                self.on_append(ctx, from, (prev_index, prev_term), entries, commit)?;
             }
             Msg::AppendReply { term, success, index } if term == self.term => {
                 self.on_append_reply(ctx, from, success, index);
             }
             Msg::ForwardRead(id) if matches!(self.role, Role::Leader { .. }) => {
-                self.append(ctx, Payload::Read(id));
+                self.append(ctx, Payload::Read(id))?;
             }
             Msg::Vote { .. } | Msg::AppendReply { .. } | Msg::ForwardRead(_) => {}
         }
+        Ok(())
     }
 
-    fn on_request(&mut self, ctx: &mut Ctx, id: OpId, op: LogOp) {
+    fn handle_request(&mut self, ctx: &mut Ctx, id: OpId, op: LogOp) -> DiskResult {
         match (op, &self.role) {
             (LogOp::Append(command), Role::Leader { .. }) => {
                 let index = self.last_index() + 1;
                 self.appends.push((index, self.term, id));
                 ctx.accepted(id, index);
-                self.append(ctx, Payload::Command(command));
+                self.append(ctx, Payload::Command(command))?;
             }
             (LogOp::Read, Role::Leader { .. }) => {
                 self.reads.insert(id);
-                self.append(ctx, Payload::Read(id));
+                self.append(ctx, Payload::Read(id))?;
             }
             (LogOp::Read, Role::Follower { leader: Some(leader) }) => {
                 ctx.send(*leader, Msg::ForwardRead(id));
@@ -217,6 +229,7 @@ impl Node for Raft {
             (LogOp::Append(_) | LogOp::Read, _) => ctx.try_elsewhere(id, None),
             (LogOp::Barrier | LogOp::Members { .. } | LogOp::Lead(_), _) => ctx.reject(id),
         }
+        Ok(())
     }
 }
 
@@ -256,12 +269,11 @@ impl Raft {
     }
 
     /// Changes the persistent state. Later messages of this step leave once it is on disk.
-    pub fn persist(&mut self, ctx: &mut Ctx, record: Record) {
-        match journal::append(&mut ctx.disk(), STATE_FILE, &record) {
-            Ok(()) => ctx.sync(),
-            Err(_) => ctx.crash(),
-        }
+    pub fn persist(&mut self, ctx: &mut Ctx, record: Record) -> DiskResult {
+        journal::append(&mut ctx.disk(), STATE_FILE, &record)?;
+        ctx.sync();
         self.apply_record(record);
+        Ok(())
     }
 
     fn apply_record(&mut self, record: Record) {
@@ -277,19 +289,26 @@ impl Raft {
         }
     }
 
-    fn start_election(&mut self, ctx: &mut Ctx) {
+    fn start_election(&mut self, ctx: &mut Ctx) -> DiskResult {
         let me = ctx.me();
         self.role = Role::Candidate { votes: BTreeSet::new() };
-        self.persist(ctx, Record::Term { term: self.term + 1, voted_for: Some(me) });
+        self.persist(ctx, Record::Term { term: self.term + 1, voted_for: Some(me) })?;
         reset_election_timer(ctx);
         let (term, last_index) = (self.term, self.last_index());
         ctx.broadcast(Msg::RequestVote { term, last_index, last_term: self.term_at(last_index) });
         // The own vote counts once it is on disk, like the others.
         ctx.send(me, Msg::Vote { term, granted: true });
+        Ok(())
     }
 
     /// `last` is the term and the index of the candidate's last entry.
-    fn on_request_vote(&mut self, ctx: &mut Ctx, candidate: NodeId, term: u64, last: (u64, u64)) {
+    fn on_request_vote(
+        &mut self,
+        ctx: &mut Ctx,
+        candidate: NodeId,
+        term: u64,
+        last: (u64, u64),
+    ) -> DiskResult {
         let is_free = self.voted_for.is_none_or(|voted_for| voted_for == candidate);
         planted!(self, GrantsEveryVote => let is_free = true);
         // Section 5.4.1: the later last term wins, and then the longer log.
@@ -298,10 +317,11 @@ impl Raft {
 
         let granted = term == self.term && is_free && is_up_to_date;
         if granted {
-            self.persist(ctx, Record::Term { term, voted_for: Some(candidate) });
+            self.persist(ctx, Record::Term { term, voted_for: Some(candidate) })?;
             reset_election_timer(ctx);
         }
         ctx.send(candidate, Msg::Vote { term: self.term, granted });
+        Ok(())
     }
 
     fn add_vote(&mut self, ctx: &mut Ctx, voter: NodeId) {

@@ -19,13 +19,14 @@ impl Entry {
 
 impl Raft {
     /// The leader appends an entry, and sends it to the followers.
-    pub fn append(&mut self, ctx: &mut Ctx, payload: Payload) {
+    pub fn append(&mut self, ctx: &mut Ctx, payload: Payload) -> DiskResult {
         let entries = vec![Entry { term: self.term, payload }];
-        self.persist(ctx, Record::Entries { kept: self.last_index(), entries });
+        self.persist(ctx, Record::Entries { kept: self.last_index(), entries })?;
         // The leader counts its own copy once it is on disk.
         let (term, index) = (self.term, self.last_index());
         ctx.send(ctx.me(), Msg::AppendReply { term, success: true, index });
         self.replicate(ctx);
+        Ok(())
     }
 
     pub fn replicate(&self, ctx: &mut Ctx) {
@@ -52,11 +53,12 @@ impl Raft {
         (prev_index, prev_term): (u64, u64),
         mut entries: Vec<Entry>,
         commit: u64,
-    ) {
+    ) -> DiskResult {
         let term = self.term;
         if self.term_at(prev_index) != prev_term {
             let index = self.last_index().min(prev_index - 1);
-            return ctx.send(leader, Msg::AppendReply { term, success: false, index });
+            ctx.send(leader, Msg::AppendReply { term, success: false, index });
+            return Ok(());
         }
         let last_new = prev_index + entries.len() as u64;
         // A late message must not remove entries that a later one has brought.
@@ -67,13 +69,14 @@ impl Raft {
         planted!(self, AlwaysTruncates => let is_changed = is_changed || last_new < self.last_index());
         if is_changed {
             let kept = prev_index + matching as u64;
-            self.persist(ctx, Record::Entries { kept, entries: entries.split_off(matching) });
+            self.persist(ctx, Record::Entries { kept, entries: entries.split_off(matching) })?;
         } else {
             // The matching entries may still be on their way to the disk.
             ctx.sync();
         }
         self.commit_up_to(ctx, commit.min(last_new));
         ctx.send(leader, Msg::AppendReply { term, success: true, index: last_new });
+        Ok(())
     }
 
     pub fn on_append_reply(&mut self, ctx: &mut Ctx, follower: NodeId, success: bool, index: u64) {

@@ -8,7 +8,7 @@ use seedbed_sim::{DiskResult, NodeId};
 
 use crate::extents::{Extents, checksum};
 use crate::master::Master;
-use crate::message::{ChunkData, ChunkVersion, GfsMessage};
+use crate::message::{ChunkData, ChunkVersion};
 use crate::namespace::{ChunkId, Version};
 use crate::node::Ctx;
 
@@ -83,8 +83,7 @@ impl Master {
     ) {
         let hosts: Vec<NodeId> = self.chunkservers.keys().copied().skip(1).collect();
         for host in hosts {
-            self.forget_replica(chunk, host);
-            ctx.send(host, GfsMessage::Discard(vec![ChunkVersion { chunk, version }]));
+            self.discard_replica(ctx, host, ChunkVersion { chunk, version });
         }
     }
 }

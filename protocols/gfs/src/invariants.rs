@@ -333,7 +333,7 @@ fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
     let watch = Watch::RECEIVED | Watch::HANDLED;
     invariant::<Gfs>("last-replica-kept", about, watch, move |seen, world| {
         match *seen {
-            Observation::Received { to, message: GfsMessage::Discard(listed), .. } => {
+            Observation::Received { to, message: GfsMessage::Discard(listed, _), .. } => {
                 let stored = listed.iter().filter_map(|&ChunkVersion { chunk, .. }| {
                     Some(ChunkVersion { chunk, version: replica_on(world, to, chunk)?.version() })
                 });

@@ -84,6 +84,8 @@ pub(crate) enum FilePurpose {
     MeasureInput { job: u32, index: usize },
     /// The coordinator renames a reduce attempt's output to its final name.
     Commit { task: Task, attempt: AttemptId },
+    /// After a restart, the coordinator asks whether that rename has happened.
+    FindOutput { task: Task, attempt: AttemptId },
     /// The coordinator lists a finished job's temporary files.
     ListTemporaries,
     /// The coordinator deletes one of them.

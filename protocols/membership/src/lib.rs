@@ -39,12 +39,13 @@ fn membership_agrees<N: GroupMember>() -> Milestone<N> {
     Milestone::converged("membership-agrees", about, listed_members, is_true_list)
 }
 
-/// The clusters of drawn scenarios, for members that remember the dead for this long.
-fn drawn_fields(forget_after: Nanos) -> Json {
+/// The clusters of drawn scenarios, for members with these options.
+fn drawn_fields(period: Nanos, forget_after: Nanos) -> Json {
     let mut fields = json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) });
-    // A message that outlasts this memory revives a dead member.
-    if forget_after < Nanos::from_secs(300) {
-        fields["draw_without"] = json!(["reorder"]);
+    // A message that outlasts `forget_after` revives a dead member.
+    if forget_after.0 / 300 < period.0 {
+        let late = ["reorder", "delay", "pause", "slow", "clog", "swizzle_clog", "bandwidth"];
+        fields["draw_without"] = json!(late);
     }
     fields
 }

@@ -179,8 +179,16 @@ impl Protocol for Memcache {
     fn drawn_fields(params: &MemcacheParams) -> Json {
         let checks: &[&str] = if params.leases { &["promised"] } else { &[] };
         let one_region = json!({
-            // `cold` is for the hosts of one zone.
-            "params": { "cold": false },
+            "params": {
+                // This option is for the hosts of one zone.
+                "cold": false,
+                // Section 3.3: after a rehash, the first server returns with stale values.
+                "failover": one_of(["gutter", "database"]),
+                // Section 3.2.1: until the next lease, gets may return a stale value.
+                "lease_interval": between("100ms", "1s"),
+            },
+            // After a lost message, a get may use the stale values of the gutter.
+            "network": { "loss": "0%" },
             "nodes": { DATABASE: 1, WEB: between(1, 3), MEMCACHED: between(1, 2), GUTTER: between(0, 1) },
             "zones": {},
             "workloads": [drawn_load(&["get", "delete"])],

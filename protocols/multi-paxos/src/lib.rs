@@ -93,6 +93,7 @@ mod replica;
 mod scout;
 mod storage;
 
+use seedbed_common::draw::Json;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
@@ -262,5 +263,9 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     fn check_usual_params(params: &Params) -> Result<(), OptionsError> {
         let [shortest, _] = params.election_timeout;
         check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
+    }
+
+    fn drawn_fields(_: &Params) -> Json {
+        M::drawn_fields()
     }
 }

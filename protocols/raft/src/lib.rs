@@ -170,6 +170,7 @@ mod storage;
 mod terms;
 
 use seedbed_common::draw::{Json, json};
+use seedbed_common::services::log::drawn_with_operator;
 use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
@@ -323,10 +324,9 @@ impl Protocol for Raft {
     }
 
     /// Without `noop`, reads and changes of membership may wait for ever.
-    fn drawn_fields(params: &RaftParams) -> Json {
-        if params.noop {
-            return Json::Null;
-        }
-        json!({ "workloads": [{ "log": { "reads": "0%" } }], "checks": ["promised"] })
+    fn drawn_fields(_: &RaftParams) -> Json {
+        let mut fields = drawn_with_operator();
+        fields["params"] = json!({ "noop": true });
+        fields
     }
 }

@@ -49,7 +49,9 @@ impl Pace {
 
         let length = draw_between(rng, 10 * scale, 60 * scale).clamp(bound / 4, 2 * bound);
         let heal_at = heal_at.map_or(length, |given| given.0).max(2);
-        let faults_from = draw_between(rng, 0, (heal_at / 4).min(bound / 8));
+        // Most runs begin calmly, so that clients store something that faults can lose.
+        let earliest = if chance(rng, 1, 8) { 0 } else { heal_at / 12 };
+        let faults_from = draw_between(rng, earliest, heal_at / 4);
         Pace { bound, shortest, scale, faults_from, heal_at }
     }
 }

@@ -60,8 +60,10 @@ impl Draft<'_> {
         let clients = draw_between(&mut rng, 1, 5);
         let operations = draw_between(&mut rng, OPERATIONS.0, OPERATIONS.1);
         let rate = Magnitude::rate(operations, pace.heal_at).amount;
-        let timeout =
-            draw_between(&mut rng, (4 * pace.shortest).max(pace.bound / 30), pace.bound / 2);
+        // Without further attempts, one lost request blocks a client for its whole timeout. With
+        // them, a long timeout leaves few outcomes unknown, which keeps the checkers fast.
+        let longest = pace.heal_at / if tree.field("attempt_timeout").is_some() { 2 } else { 8 };
+        let timeout = draw_between(&mut rng, longest / 5, longest).max(4 * pace.shortest);
         for (name, amount) in [("clients", clients), ("rate", rate), ("timeout", timeout)] {
             if options.get(name).is_none()
                 && let Some(value) = tree.field(name).and_then(|field| field.nearest(amount))

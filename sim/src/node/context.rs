@@ -387,6 +387,8 @@ impl<N: Node> Context<'_, N> {
 
     /// Ends the process when the step ends, like `abort`. A supervisor restarts it after
     /// `restart_after`. Unsynced writes stay in the page cache, and connections end.
+    ///
+    /// The handler goes on, and its messages still leave. So return at once after a failed write.
     pub fn crash(&mut self) {
         self.effects().list.push(RawEffect::Crash);
     }

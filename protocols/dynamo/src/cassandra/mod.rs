@@ -142,6 +142,10 @@ impl Protocol for Cassandra {
             let mut fields = params.ring.drawn_fields();
             fields["workloads"] = workloads;
             fields["checks"] = json!(checks);
+            // With a periodic commit log, a crash loses acknowledged writes.
+            if params.sync_period.is_some() {
+                fields["draw_without"] = json!(["crash"]);
+            }
             fields
         };
         let load = json!([drawn_load(&["get", "delete"])]);

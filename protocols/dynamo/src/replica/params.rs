@@ -72,6 +72,8 @@ impl RingParams {
                 "leave_after": null,
             }},
             "nodes": between(replicas, replicas + 3),
+            // With one ring over several zones, a zone may have no replica for a local quorum.
+            "zones": {},
             "spare": one_of([0, 0, 1]),
         })
     }

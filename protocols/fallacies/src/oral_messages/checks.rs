@@ -2,7 +2,7 @@
 
 use super::{General, GeneralParams};
 use crate::prelude::*;
-use seedbed_common::draw::{Json, json};
+use seedbed_common::draw::{Json, between, json};
 
 impl Protocol for General {
     const NAME: &'static str = "oral-messages";
@@ -38,7 +38,11 @@ impl Protocol for General {
 
     /// `traitor` is for single hosts.
     fn drawn_fields(_: &GeneralParams) -> Json {
-        json!({ "params": { "traitor": false } })
+        json!({
+            "params": { "traitor": false, "round": between("20ms", "1s") },
+            // The first order must not arrive before its receiver has booted.
+            "network": { "latency": { "uniform": ["2ms", "8ms"] } },
+        })
     }
 }
 

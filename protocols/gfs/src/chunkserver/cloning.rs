@@ -155,7 +155,8 @@ impl Chunkserver {
     }
 
     /// The master may delete another replica in return, so this one must be durable first.
-    fn report_complete_clone(&self, ctx: &mut Ctx<'_>, chunk: ChunkId, version: Version) {
+    fn report_complete_clone(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId, version: Version) {
+        self.offered_at = ctx.monotonic_clock();
         ctx.sync();
         ctx.send(self.masters[0], GfsMessage::Cloned { chunk, version, succeeded: true });
     }

@@ -12,6 +12,7 @@ mod leases;
 mod mutations;
 
 use std::ops::Range;
+use std::time::Duration;
 
 use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
@@ -22,6 +23,7 @@ use self::leases::Lease;
 use self::mutations::{PendingMutation, PushBuffer, RecentCalls};
 use crate::bugs::{self, Bug};
 use crate::extents::{ChecksumError, Extents, Integrity};
+use crate::message::HeartbeatId;
 use crate::message::{CallId, ChunkData, ChunkVersion, GfsMessage, Heartbeat, Outcome};
 use crate::namespace::{ChunkId, NO_VERSION, Version};
 use crate::node::{Ctx, GfsTimer};
@@ -57,6 +59,8 @@ pub(crate) struct Chunkserver {
     /// Whether the next heartbeat must list all replicas.
     #[serde(skip)]
     owes_full_report: bool,
+    /// The time of the latest full report or report of a clone.
+    offered_at: Duration,
     /// Partial reports continue after this chunk.
     #[serde(skip)]
     last_reported: Option<ChunkId>,
@@ -135,6 +139,7 @@ impl Chunkserver {
             finished_mutations: RecentCalls::new(),
             clones: VecMap::new(),
             owes_full_report: true,
+            offered_at: Duration::ZERO,
             last_reported: None,
             last_scanned: None,
         })
@@ -154,7 +159,7 @@ impl Chunkserver {
                 ctx.send(from, GfsMessage::Found { call, data });
             }
             GfsMessage::TellAll => self.owes_full_report = true,
-            GfsMessage::Discard(replicas) => self.on_discard(ctx, replicas)?,
+            GfsMessage::Discard(replicas, seen) => self.on_discard(ctx, replicas, seen)?,
 
             GfsMessage::Prepare { chunk, version, origin, must_verify } => {
                 self.on_prepare(ctx, from, ChunkVersion { chunk, version }, origin, must_verify)?;
@@ -301,12 +306,26 @@ impl Chunkserver {
         for master in &self.masters {
             ctx.send(*master, GfsMessage::Beat(Box::new(heartbeat.clone())));
         }
-        self.owes_full_report = false;
+        if std::mem::take(&mut self.owes_full_report) {
+            self.offered_at = now;
+        }
         ctx.set_timer(GfsTimer::Heartbeat, self.params.heartbeat.duration());
     }
 
     /// The master has found these replicas orphaned, stale or excess.
-    fn on_discard(&mut self, ctx: &mut Ctx<'_>, replicas: Vec<ChunkVersion>) -> DiskResult {
+    fn on_discard(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        replicas: Vec<ChunkVersion>,
+        seen: HeartbeatId,
+    ) -> DiskResult {
+        // The master may count on a replica that this host has offered since, even if its version
+        // is the same. A later heartbeat makes the master repeat an order that still holds.
+        let is_late = seen < HeartbeatId { incarnation: ctx.incarnation(), clock: self.offered_at };
+        planted!(self, LateReportDeletes => let is_late = false);
+        if is_late {
+            return Ok(());
+        }
         for ChunkVersion { chunk, version: judged_version } in replicas {
             let Some(replica) = self.replicas.get(&chunk) else { continue };
             // A clone or a lease may have updated the replica since the report that the master

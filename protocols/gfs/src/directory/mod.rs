@@ -15,6 +15,7 @@
 
 mod server;
 
+use seedbed_common::draw::{Json, json};
 use std::fmt;
 use std::time::Duration;
 
@@ -199,6 +200,11 @@ impl Protocol for Directory {
 
     fn liveness_bound(params: &DirectoryParams, _: usize) -> Duration {
         Duration::from_secs(2) + 20 * params.retry.duration()
+    }
+
+    /// The server executes each retry again, so a slow disk gets a backlog that outlasts the heal.
+    fn drawn_fields(_: &DirectoryParams) -> Json {
+        json!({ "draw_without": ["disk_slow"] })
     }
 }
 

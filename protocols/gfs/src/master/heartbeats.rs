@@ -37,6 +37,7 @@ impl Master {
         }
         let chunkserver = self.chunkservers.get_mut(&from).expect("inserted above");
         chunkserver.last_heartbeat = ctx.monotonic_clock();
+        chunkserver.latest_id = chunkserver.latest_id.max(heartbeat.id());
 
         // A replica that a full report omits is gone, for example because it was corrupt.
         if heartbeat.is_full_report {
@@ -54,7 +55,7 @@ impl Master {
             return;
         }
         if !rejected.is_empty() {
-            ctx.send(from, GfsMessage::Discard(rejected));
+            ctx.send(from, GfsMessage::Discard(rejected, heartbeat.id()));
         }
         let leases = self.extend_leases(ctx, from, heartbeat.leases_to_extend);
         if !leases.is_empty() {

@@ -31,6 +31,7 @@ use serde::Serialize;
 use self::chunks::{ChunkState, RepairEntry};
 use self::log::OperationLog;
 use crate::bugs::Bug;
+use crate::message::HeartbeatId;
 use crate::message::{GfsMessage, LogUpdate};
 use crate::namespace::{ChunkId, LogRecord, Namespace, Version};
 use crate::node::{Ctx, GfsTimer};
@@ -70,6 +71,7 @@ pub(crate) struct Master {
 pub(crate) struct ChunkserverState {
     incarnation: u32,
     last_heartbeat: Duration,
+    latest_id: HeartbeatId,
     /// The chunks of which it has a current replica.
     chunks: VecSet<ChunkId>,
     /// The version of each excess replica that it was told to delete. A heartbeat that was already
@@ -159,7 +161,7 @@ impl Master {
             | GfsMessage::Revoke(_)
             | GfsMessage::Extended { .. }
             | GfsMessage::TellAll
-            | GfsMessage::Discard(_)
+            | GfsMessage::Discard(..)
             | GfsMessage::Clone { .. }
             | GfsMessage::Copy { .. }
             | GfsMessage::Copied { .. }

@@ -182,8 +182,20 @@ impl Master {
         if let Some(chunkserver) = self.chunkservers.get_mut(&fullest) {
             chunkserver.trimmed.insert(chunk, version);
         }
-        self.forget_replica(chunk, fullest);
-        ctx.send(fullest, GfsMessage::Discard(vec![ChunkVersion { chunk, version }]));
+        self.discard_replica(ctx, fullest, ChunkVersion { chunk, version });
+    }
+
+    /// Forgets a replica, and tells its chunkserver to delete it.
+    pub(crate) fn discard_replica(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        host: NodeId,
+        replica: ChunkVersion,
+    ) {
+        self.forget_replica(replica.chunk, host);
+        if let Some(chunkserver) = self.chunkservers.get(&host) {
+            ctx.send(host, GfsMessage::Discard(vec![replica], chunkserver.latest_id));
+        }
     }
 
     /// Section 4.3: moves one replica at a time from the fullest chunkserver to the emptiest, so a

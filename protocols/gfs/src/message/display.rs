@@ -58,7 +58,7 @@ impl Display for GfsMessage {
             Self::Beat(heartbeat) => heartbeat.fmt(f),
             Self::Extended { leases, .. } => f.write_str(&words::list(leases)),
             Self::TellAll => Ok(()),
-            Self::Discard(replicas) => f.write_str(&words::list(replicas)),
+            Self::Discard(replicas, _) => f.write_str(&words::list(replicas)),
             Self::Clone { chunk, version, source } => {
                 write!(f, "chunk {chunk}, version {version}, source {source}")
             }

@@ -145,8 +145,9 @@ pub enum GfsMessage {
     },
     /// Master to chunkserver: list all replicas in the next heartbeat.
     TellAll,
-    /// Master to chunkserver: delete these replicas, unless they now have a higher version.
-    Discard(Vec<ChunkVersion>),
+    /// Master to chunkserver: delete these replicas, unless they now have a higher version. The
+    /// master has decided this with the heartbeats up to the given one.
+    Discard(Vec<ChunkVersion>, HeartbeatId),
     /// Master to chunkserver: clone a chunk (section 4.3).
     Clone {
         /// The chunk to clone.
@@ -371,6 +372,19 @@ pub struct Heartbeat {
     /// The sender's total number of replicas.
     pub(crate) replica_count: u64,
     pub(crate) leases_to_extend: Vec<ChunkVersion>,
+}
+
+impl Heartbeat {
+    pub(crate) fn id(&self) -> HeartbeatId {
+        HeartbeatId { incarnation: self.incarnation, clock: self.clock }
+    }
+}
+
+/// Orders the heartbeats of one chunkserver.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct HeartbeatId {
+    pub(crate) incarnation: u32,
+    pub(crate) clock: Duration,
 }
 
 /// An update for a shadow.

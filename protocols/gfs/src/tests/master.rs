@@ -165,7 +165,7 @@ fn stale_replicas_are_neither_listed_nor_kept() {
     let fourth = [A, B, C, D].into_iter().find(|host| !hosts.contains(host)).unwrap();
     let stale = ChunkVersion { chunk: CHUNK, version: version - 1 };
     let replies = sent(master.message(fourth, full_report(&[stale])));
-    let [(_, GfsMessage::Discard(discarded))] = &replies[..] else { panic!("{replies:?}") };
+    let [(_, GfsMessage::Discard(discarded, _))] = &replies[..] else { panic!("{replies:?}") };
     assert_eq!(discarded[..], [stale]);
 
     let request = Request::Locate { file: "log".to_owned(), index: None };

@@ -164,8 +164,31 @@ impl Coordinator {
     pub(super) fn commit<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, choice: CommitChoice) {
         let Completion { attempt, task, .. } = choice.completion;
         assert_eq!(task.kind, TaskKind::Reduce, "only reduce tasks commit output");
+        self.jobs[task.job as usize].reduces.choose_result(choice.completion, choice.worker);
+        self.rename_output(ctx, task, attempt);
+    }
+
+    /// Renames the output only if it is missing. A late copy of a write may have created the
+    /// temporary file again, and a second rename would replace the output with it.
+    pub(super) fn resume_commit<S: Setup>(
+        &mut self,
+        ctx: &mut Ctx<'_, '_, S>,
+        choice: CommitChoice,
+    ) {
+        let Completion { attempt, task, .. } = choice.completion;
         let job = &mut self.jobs[task.job as usize];
         job.reduces.choose_result(choice.completion, choice.worker);
+        let length = FileOp::Length(final_name(&job.spec, task.number));
+        ctx.request_file_op(FilePurpose::FindOutput { task, attempt }, length);
+    }
+
+    pub(super) fn rename_output<S: Setup>(
+        &self,
+        ctx: &mut Ctx<'_, '_, S>,
+        task: Task,
+        attempt: AttemptId,
+    ) {
+        let job = &self.jobs[task.job as usize];
         let rename =
             FileOp::Rename(temporary_name(task, attempt), final_name(&job.spec, task.number));
         ctx.request_file_op(FilePurpose::Commit { task, attempt }, rename);

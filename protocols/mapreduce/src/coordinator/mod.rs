@@ -119,6 +119,12 @@ impl Coordinator {
             (FilePurpose::MeasureInput { job, index }, _) => {
                 self.on_input_measured(ctx, job, index, 0);
             }
+            (FilePurpose::FindOutput { task, attempt }, FileRet::Length(_)) => {
+                self.on_renamed(ctx, task, attempt, FileRet::Done)?;
+            }
+            (FilePurpose::FindOutput { task, attempt }, _) => {
+                self.rename_output(ctx, task, attempt)
+            }
             (FilePurpose::Commit { task, attempt }, ret) => {
                 self.on_renamed(ctx, task, attempt, ret)?;
             }
@@ -243,10 +249,9 @@ impl Coordinator {
         let inputs = std::mem::take(inputs);
         job.create_tasks(&inputs);
 
-        // The coordinator may have crashed between choosing an attempt and renaming its output. It
-        // cannot tell, so it repeats the rename.
+        // The coordinator may have crashed between choosing an attempt and renaming its output.
         for choice in std::mem::take(&mut job.recovered_choices).into_values() {
-            self.commit(ctx, choice);
+            self.resume_commit(ctx, choice);
         }
         let workers: Vec<NodeId> = self.workers.keys().copied().collect();
         for worker in workers {

@@ -156,6 +156,7 @@ impl Worker {
                 FilePurpose::ListInputs { .. }
                 | FilePurpose::MeasureInput { .. }
                 | FilePurpose::Commit { .. }
+                | FilePurpose::FindOutput { .. }
                 | FilePurpose::ListTemporaries
                 | FilePurpose::RemoveTemporary,
                 _,

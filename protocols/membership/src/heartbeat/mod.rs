@@ -111,6 +111,6 @@ impl Protocol for Heartbeat {
     }
 
     fn drawn_fields(params: &HeartbeatParams) -> Json {
-        crate::drawn_fields(params.forget_after)
+        crate::drawn_fields(params.period, params.forget_after)
     }
 }

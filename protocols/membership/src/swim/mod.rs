@@ -153,6 +153,6 @@ impl Protocol for Swim {
     }
 
     fn drawn_fields(params: &SwimParams) -> Json {
-        crate::drawn_fields(params.forget_after)
+        crate::drawn_fields(params.period, params.forget_after)
     }
 }

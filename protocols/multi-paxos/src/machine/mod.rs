@@ -5,6 +5,7 @@ mod store;
 
 use std::fmt::{Debug, Display};
 
+use seedbed_common::draw::Json;
 use seedbed_common::{BugInfo, TestableService};
 use seedbed_sim::{NodeId, OpId, Service};
 use serde::Serialize;
@@ -58,6 +59,11 @@ pub trait StateMachine: Clone + Debug + Default + Serialize + DeserializeOwned +
     const GUARANTEE: &'static str;
     /// The planted bugs that affect this state machine.
     const BUGS: &'static [BugInfo];
+
+    /// See [`Protocol::drawn_fields`](seedbed_common::Protocol::drawn_fields).
+    fn drawn_fields() -> Json {
+        Json::Null
+    }
 
     /// Executes the command of a slot. Returns the item to deliver, if any.
     fn apply(

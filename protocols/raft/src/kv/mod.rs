@@ -49,6 +49,7 @@ mod node;
 mod params;
 mod snapshots;
 
+use seedbed_common::draw::{Json, json};
 use std::time::Duration;
 
 use seedbed_common::parts::leader;
@@ -132,5 +133,10 @@ impl Protocol for Kv {
 
     fn check_usual_params(params: &KvParams) -> Result<(), OptionsError> {
         Raft::check_usual_params(&params.raft).map_err(|error| error.inside("raft"))
+    }
+
+    /// Without `noop`, reads may wait for ever.
+    fn drawn_fields(_: &KvParams) -> Json {
+        json!({ "params": { "raft": { "noop": true } } })
     }
 }

@@ -317,14 +317,23 @@ impl TestableService for Log {
     }
 
     fn drawn_fields(_: &[&str]) -> Value {
-        let clients = json!({ "log": {
-            "reads": one_of(["0%", "5%", "20%", "50%"]),
-            "payload": one_of([Value::Null, Value::Null, between("10B", "1500B")]),
-        }});
-        let operator =
-            json!({ "operator": { "lead": between("0%", "100%"), "least": between(1, 3) } });
-        json!({ "workloads": [clients, maybe(operator)], "checks": ["promised"] })
+        json!({ "workloads": [drawn_clients()], "checks": ["promised"] })
     }
+}
+
+fn drawn_clients() -> Value {
+    json!({ "log": {
+        "reads": one_of(["0%", "5%", "20%", "50%"]),
+        "payload": one_of([Value::Null, Value::Null, between("10B", "1500B")]),
+    }})
+}
+
+/// The [`drawn_fields`](crate::Protocol::drawn_fields) of a log that can change its members. Half
+/// of the scenarios then have an operator.
+#[must_use]
+pub fn drawn_with_operator() -> Value {
+    let operator = json!({ "operator": { "lead": between("0%", "100%"), "least": between(1, 3) } });
+    json!({ "workloads": [drawn_clients(), maybe(operator)], "checks": ["promised"] })
 }
 
 /// Converts a history for the log checker, and drops barriers and operator requests. Marks every

@@ -77,10 +77,12 @@ pub(super) fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
     // The suspicions of each accuser that were already checked. A restarted host may learn its own
     // earlier suspicion from a peer, which needs no new probe.
     let mut checked: VecMap<NodeId, VecSet<Suspect>> = VecMap::new();
+    // Whether the next and the current step handle a message. Only a timer starts a suspicion.
+    let (mut next_has_message, mut has_message) = (false, false);
     // A helper is a live member other than the prober and its target.
     let has_helpers = |node: &Swim| node.members.live_count() > 2;
 
-    let watches = Watch::DELIVERED | Watch::SENT | Watch::HANDLED;
+    let watches = Watch::DELIVERED | Watch::SENT | Watch::RECEIVED | Watch::HANDLED;
     let about = "a member is suspected only after others have tried to reach it";
     invariant::<Swim>("accusation-after-help", about, watches, move |seen, world| {
         match *seen {
@@ -95,8 +97,12 @@ pub(super) fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
                 }
                 _ => {}
             },
-            Observation::Handled { host, node } if !has_helpers(node) => {
-                without_helpers.insert(host);
+            Observation::Received { .. } => next_has_message = true,
+            Observation::Handled { host, node } => {
+                has_message = std::mem::take(&mut next_has_message);
+                if !has_helpers(node) {
+                    without_helpers.insert(host);
+                }
             }
             Observation::Delivered { host, item } if item.status == MemberStatus::Suspect => {
                 let Some(node) = world.node(host) else { return Ok(()) };
@@ -105,7 +111,7 @@ pub(super) fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
                     return Ok(());
                 }
                 let is_new = checked.entry(host).or_default().insert(Suspect::of(item));
-                if is_new && !without_helpers.contains(&host) {
+                if is_new && !has_message && !without_helpers.contains(&host) {
                     ensure(indirect_targets.get(&host) == Some(&member), || {
                         let message = format!("{host} suspects {member} without an indirect probe");
                         InvariantError::new(message).hosts(&[host, member])
