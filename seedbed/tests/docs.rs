@@ -171,6 +171,11 @@ fn library() {
 }
 
 #[test]
+fn drawn() {
+    check_page("docs/drawn.md", str::to_owned);
+}
+
+#[test]
 fn tutorial() {
     check_page("docs/tutorial.md", without_time_limit);
 }

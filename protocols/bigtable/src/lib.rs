@@ -330,9 +330,14 @@ impl Protocol for Bigtable {
                 // A run lasts for several leases, so a fast heartbeat would make it expensive.
                 "chubby": {
                     "lease": between("2s", "5s"),
-                    "raft": { "heartbeat": "200ms", "election_timeout": ["600ms", "1200ms"] },
+                    "raft": {
+                        "heartbeat": "200ms",
+                        "election_timeout": ["600ms", "1200ms"],
+                        "noop": true,
+                    },
                 },
             },
+            "warm_up": "8s",
             "nodes": { GFS_MASTER: 1, NODE: between(3, 5) },
             "workloads": [drawn_load(&["get", "append", "delete", "compare_and_set", "scan"])],
             "checks": ["promised"],

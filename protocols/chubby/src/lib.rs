@@ -225,7 +225,15 @@ impl Protocol for Chubby {
             "shared": one_of(["0%", "30%"]),
             "writes": between("10%", "60%"),
             "pause": between("30ms", "1s"),
+            "timeout": between("1s", "1min"),
         });
-        json!({ "nodes": between(3, 7), "workloads": [{ "locks": options }], "checks": ["promised"] })
+        let separate = json!({ "chubby": 3, "node": between(2, 3), STORE: between(0, 1) });
+        json!({
+            // Without `noop`, Raft's reads may wait for ever.
+            "params": { "raft": { "noop": true } },
+            "nodes": one_of([between(3, 5), separate.clone(), separate]),
+            "workloads": [{ "locks": options }],
+            "checks": ["promised"],
+        })
     }
 }

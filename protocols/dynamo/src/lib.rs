@@ -175,7 +175,7 @@ impl Protocol for Dynamo {
 
     fn drawn_fields(params: &DynamoParams) -> Json {
         let mut fields = params.ring.drawn_fields();
-        fields["workloads"] = json!([drawn_load(&["get"])]);
+        fields["workloads"] = json!([drawn_load(&["get", "delete"])]);
         fields["checks"] = json!(["promised", "nothing-to-repair"]);
         // Section 4.4: the union of the siblings has every addition to the cart.
         if params.reconcile == Reconcile::Siblings && params.clock_limit.is_none() {

@@ -174,6 +174,8 @@ impl Protocol for Gfs {
     fn drawn_fields(params: &GfsParams) -> Json {
         let replicas = params.replicas;
         json!({
+            // After a crash of the master, no write succeeds for this long.
+            "warm_up": params.lease,
             "nodes": {
                 params::MASTER: 1,
                 params::SHADOW: one_of([0, 0, 1]),

@@ -204,8 +204,6 @@ impl Protocol for Kafka {
         };
         let poll = json!({ "poll": { "clients": 1, "partitions": partitions, "commits": "20%" } });
         let consume = json!({ "consume": { "clients": between(1, 2) } });
-        let checks: &[&str] =
-            if Kafka::guarantees(params).is_empty() { &[] } else { &["promised"] };
         let replicas = params.replication_factor;
         json!({
             // Each partition has its own traffic.
@@ -216,7 +214,7 @@ impl Protocol for Kafka {
                 "client": one_of([0, 0, 1]),
             },
             "workloads": [producers("0%"), maybe(producers("100%")), maybe(poll), maybe(consume)],
-            "checks": checks,
+            "checks": ["promised", "group-stable"],
         })
     }
 }

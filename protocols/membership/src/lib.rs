@@ -42,10 +42,18 @@ fn membership_agrees<N: GroupMember>() -> Milestone<N> {
 /// The clusters of drawn scenarios, for members with these options.
 fn drawn_fields(period: Nanos, forget_after: Nanos) -> Json {
     let mut fields = json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) });
+    let periods = forget_after.0 / period.0;
+    let mut without = Vec::new();
     // A message that outlasts `forget_after` revives a dead member.
-    if forget_after.0 / 300 < period.0 {
-        let late = ["reorder", "delay", "pause", "slow", "clog", "swizzle_clog", "bandwidth"];
-        fields["draw_without"] = json!(late);
+    if periods < 300 {
+        without.extend(["reorder", "delay", "pause", "slow", "clog", "swizzle_clog", "bandwidth"]);
+    }
+    // So does a peer that has not yet noticed the crash.
+    if periods < 60 {
+        without.push("crash");
+    }
+    if !without.is_empty() {
+        fields["draw_without"] = json!(without);
     }
     fields
 }

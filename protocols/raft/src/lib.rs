@@ -169,7 +169,7 @@ mod replication;
 mod storage;
 mod terms;
 
-use seedbed_common::draw::{Json, json};
+use seedbed_common::draw::{Json, json, one_of};
 use seedbed_common::services::log::drawn_with_operator;
 use std::time::Duration;
 
@@ -323,10 +323,15 @@ impl Protocol for Raft {
         all
     }
 
-    /// Without `noop`, reads and changes of membership may wait for ever.
-    fn drawn_fields(_: &RaftParams) -> Json {
-        let mut fields = drawn_with_operator();
-        fields["params"] = json!({ "noop": true });
-        fields
+    fn drawn_fields(params: &RaftParams) -> Json {
+        // Without `noop`, reads and changes of membership may wait for ever.
+        let mut usual = drawn_with_operator();
+        usual["params"] = json!({ "noop": true });
+        // Without these two, a host outside of the core can disturb it for ever.
+        if !params.pre_vote || !params.check_quorum {
+            return usual;
+        }
+        let core_only = json!({ "params": usual["params"], "end": { "core_only": true } });
+        one_of([usual.clone(), usual.clone(), usual, core_only])
     }
 }

@@ -51,7 +51,7 @@ const KINDS: [(RandomKind, u64); 28] = [
 /// A pattern of faults: its name, its chances in 12, and the function that draws it.
 type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<Value>);
 
-const PATTERNS: [FaultPattern; 11] = [
+const PATTERNS: [FaultPattern; 13] = [
     ("storm", 11, storm),
     ("aimed storm", 4, aimed_storm),
     ("quick restarts", 4, quick_restarts),
@@ -62,7 +62,9 @@ const PATTERNS: [FaultPattern; 11] = [
     ("lossy network", 3, lossy_network),
     ("late copies", 4, late_copies),
     ("some messages", 4, some_messages),
-    ("slow disks", 2, slow_disks),
+    ("slow disks", 3, slow_disks),
+    ("frozen host", 3, frozen_host),
+    ("lasting", 12, lasting_faults),
 ];
 
 /// The limits within which the patterns draw.
@@ -74,6 +76,8 @@ struct FaultDraft<'a> {
     kinds: Vec<RandomKind>,
     /// Whether all hosts may be down at once, at no cost but time.
     survives_outage: bool,
+    /// Whether the heal reaches only a core of the hosts.
+    is_core_only: bool,
 }
 
 impl Draft<'_> {
@@ -91,7 +95,9 @@ impl Draft<'_> {
             && (tolerance.crashes > 0 || self.params.tolerance(self.hosts.len() + 2).crashes > 0)
             && self.params.holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED)
             && !without.contains(&RandomKind::Crash);
-        let limits = FaultDraft { draft: self, pace: self.pace, tolerance, kinds, survives_outage };
+        let (pace, is_core_only) = (self.pace, self.is_core_only());
+        let limits =
+            FaultDraft { draft: self, pace, tolerance, kinds, survives_outage, is_core_only };
 
         let mut faults = Vec::new();
         for (name, twelfths, draw) in PATTERNS {
@@ -376,8 +382,49 @@ fn slow_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
     if !limits.allows(RandomKind::DiskSlow) {
         return Vec::new();
     }
-    let by = draw_between(rng, limits.pace.shortest / 10, limits.pace.scale).max(1);
+    let by = draw_between(rng, limits.pace.shortest / 5, 2 * limits.pace.scale).max(1);
     let select = pick(rng, &["all", "random"]);
     let slow = json!({ "disk_slow": { "select": select, "by": Nanos(by) } });
     vec![with_fields(slow, limits.period(rng))]
+}
+
+/// A host sleeps while the others move on, and is still cut off when it wakes up. It then acts on
+/// old leases and caches.
+fn frozen_host(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
+    if !limits.allows(RandomKind::Pause) || !limits.allows(RandomKind::Partition) {
+        return Vec::new();
+    }
+    let Pace { scale, heal_at, .. } = limits.pace;
+    let mut faults = Vec::new();
+    for _ in 0..2 {
+        let (at, host) = (limits.any_time(rng), pick(rng, &limits.draft.hosts));
+        let asleep = draw_between(rng, scale, 8 * scale).min(heal_at / 3).max(1);
+        let cut_off = asleep + limits.near_scale(rng);
+        faults.push(json!({ "pause": { "at": at, "select": host, "for": Nanos(asleep) } }));
+        faults.push(json!({ "partition": { "at": at, "isolate": host, "for": Nanos(cut_off) } }));
+    }
+    faults
+}
+
+/// Faults shortly before a heal that reaches only a core. Outside of it, they last for ever.
+fn lasting_faults(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
+    let mut faults = Vec::new();
+    let count = if limits.is_core_only { rng.range(1..3) } else { 0 };
+    for _ in 0..count {
+        let target = limits.any_target(rng);
+        let mut choices = vec![
+            (RandomKind::Crash, json!({ "crash": { "select": target } })),
+            (RandomKind::DiskStuck, json!({ "disk_stuck": { "select": target } })),
+            (RandomKind::Partition, json!({ "partition": { "isolate": target } })),
+        ];
+        for (from, to) in [(target.as_str(), "rest"), ("rest", target.as_str())] {
+            let cut = json!({ "partition": { "one_way": { "from": from, "to": to } } });
+            choices.push((RandomKind::Partition, cut));
+        }
+        choices.retain(|(kind, _)| limits.allows(*kind));
+        let at = Nanos(limits.pace.heal_at - limits.near_scale(rng));
+        let chosen = rng.pick(&choices);
+        faults.extend(chosen.map(|(_, fault)| with_fields(fault.clone(), json!({ "at": at }))));
+    }
+    faults
 }

@@ -102,7 +102,16 @@ impl Generator {
             nodes.hosts().iter().map(|host| format!("n{}", host.number)).collect();
         let times = self.params.times(&scenario["params"]);
         let heal_at = scenario["end"]["heal_at"].as_str().and_then(|text| Nanos::parse(text).ok());
-        let pace = Pace::draw(&*params, hosts.len(), &times, heal_at, &mut streams.open("pace"));
+        let mut pace =
+            Pace::draw(&*params, hosts.len(), &times, heal_at, &mut streams.open("pace"));
+        if heal_at.is_none()
+            && let Some(warm_up) = declared.get("warm_up")
+        {
+            let warm_up: Nanos =
+                decode(warm_up).map_err(|error| OptionsError::from(error).inside("warm_up"))?;
+            pace.faults_from += warm_up.0;
+            pace.heal_at += warm_up.0;
+        }
 
         let draft = Draft { generator: self, streams, params, declared, hosts, pace };
         draft.fill(scenario, request);
@@ -192,6 +201,9 @@ impl Draft<'_> {
             let spare = scenario["spare"].as_u64().unwrap_or(0);
             let is_stream = scenario["network"]["transport"] == "stream";
             drawn["faults"] = self.faults(&without, spare, is_stream);
+            if self.is_core_only() && wants(DrawnField::End) {
+                drawn["end"]["core_only"] = json!(true);
+            }
             if chance(&mut self.streams.open("buggify"), 1, 3) {
                 drawn["buggify"] = json!(true);
             }
@@ -200,6 +212,11 @@ impl Draft<'_> {
             drawn["network"].as_object_mut().and_then(|network| network.remove("duplicate"));
         }
         merge_missing(scenario, drawn);
+    }
+
+    /// Whether the protocol asks for a heal that reaches only a core of the hosts.
+    fn is_core_only(&self) -> bool {
+        self.declared("end")["core_only"] == true && self.hosts.len() >= 3
     }
 
     /// A field that the protocol or its service declares, or `null`.

@@ -11,6 +11,7 @@ use crate::run::{PROMISED, promised_checks};
 
 /// The least and the most operations of a workload. With the fewest, clients are mostly silent.
 const OPERATIONS: (u64, u64) = (25, 400);
+const DENSE_OPERATIONS: (u64, u64) = (400, 1_500);
 /// A milestone must follow the heal within this many times the protocol's bounds, which are only
 /// estimates.
 const PATIENCE: u64 = 10;
@@ -57,8 +58,11 @@ impl Draft<'_> {
     fn add_load(&self, options: &mut Value, tree: &OptionTree, stream: &str) {
         let pace = self.pace;
         let mut rng = self.streams.open(&format!("{stream} load"));
-        let clients = draw_between(&mut rng, 1, 5);
-        let operations = draw_between(&mut rng, OPERATIONS.0, OPERATIONS.1);
+        // Races need operations that overlap, which is rare at a low rate.
+        let is_dense = chance(&mut rng, 1, 6);
+        let clients = if is_dense { rng.range(3..7) } else { draw_between(&mut rng, 1, 5) };
+        let (least, most) = if is_dense { DENSE_OPERATIONS } else { OPERATIONS };
+        let operations = draw_between(&mut rng, least, most);
         let rate = Magnitude::rate(operations, pace.heal_at).amount;
         // Without further attempts, one lost request blocks a client for its whole timeout. With
         // them, a long timeout leaves few outcomes unknown, which keeps the checkers fast.

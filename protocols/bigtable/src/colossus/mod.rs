@@ -193,6 +193,7 @@ impl Protocol for Colossus {
                 "data": between(1, 4),
                 "parity": between(1, 3),
             },
+            "warm_up": "12s",
             "nodes": nodes,
         })
     }

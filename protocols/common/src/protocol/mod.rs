@@ -166,7 +166,8 @@ pub trait Protocol:
 
     /// Scenario fields that replace the usual draw of `sweep --protocol`, written with the choices
     /// of [`draw`](crate::draw). Use them for the roles that a cluster needs, or for the workloads
-    /// that the protocol supports. `workloads` and `checks` go together.
+    /// that the protocol supports. `workloads` and `checks` go together. Two more fields exist only
+    /// here: `draw_without` lists kinds of faults to omit, and `warm_up` delays all faults.
     ///
     /// The seed draws `params` first, so that field comes from a call with the default options.
     ///

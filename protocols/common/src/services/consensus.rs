@@ -50,6 +50,7 @@ use seedbed_sim::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::draw::{Json, between, json, one_of};
 use crate::protocol::erase::compile_once;
 use crate::units::{Nanos, Rate};
 use crate::{
@@ -161,6 +162,15 @@ impl TestableService for Consensus {
 
     fn properties<P: Protocol<Service = Self>>(_: &[&str]) -> Properties<P> {
         Properties { invariants: vec![agreement()], ..Properties::default() }
+    }
+
+    fn drawn_fields(_: &[&str]) -> Json {
+        let paced = json!({ "clients": between(1, 9), "values": one_of([2, 1000]) });
+        // Without a rate, the clients stay in step and compete in each instance.
+        let mut competing = paced.clone();
+        competing["rate"] = Json::Null;
+        let proposals = one_of([paced.clone(), paced, competing]);
+        json!({ "workloads": [{ "proposals": proposals }], "checks": ["promised"] })
     }
 }
 

@@ -158,13 +158,17 @@ impl Protocol for Cassandra {
             alternatives.push(with(cart, &["nothing-lost", "reads-sound"]));
         }
         // Lightweight transactions need all hosts to agree on the replicas of a key.
-        if keeps_rows && !params.ring.random_tokens {
+        if params.sync_period.is_none() && !params.ring.random_tokens {
             let mix = json!({ "get": 1, "put": 0, "append": 0, "compare_and_set": between(1, 3) });
-            let serial =
-                json!([{ "kv": { "keys": between(1, 3), "read_level": "serial", "mix": mix } }]);
+            let serial = json!([{ "kv": {
+                "clients": between(2, 5),
+                "keys": between(1, 2),
+                "read_level": "serial",
+                "mix": mix,
+            }}]);
             let mut fields = with(serial, &["linearizable"]);
             fields["spare"] = json!(0);
-            alternatives.push(fields);
+            alternatives.extend([fields.clone(), fields]);
         }
         one_of(alternatives)
     }

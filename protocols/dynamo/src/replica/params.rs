@@ -63,7 +63,7 @@ impl RingParams {
         let replicas = self.replicas;
         json!({
             "params": { "ring": {
-                "replicas": between(1, 4),
+                "replicas": one_of([1, 2, 3, 3, 3, 4]),
                 // Quorums for each zone need zones of the right size.
                 "per_zone": false,
                 // Without repair, a replica that has missed a write stays behind.
@@ -71,7 +71,7 @@ impl RingParams {
                 // This option is for single hosts.
                 "leave_after": null,
             }},
-            "nodes": between(replicas, replicas + 3),
+            "nodes": one_of([json!(replicas), between(replicas + 1, replicas + 3)]),
             // With one ring over several zones, a zone may have no replica for a local quorum.
             "zones": {},
             "spare": one_of([0, 0, 1]),

@@ -39,9 +39,9 @@ impl Protocol for General {
     /// `traitor` is for single hosts.
     fn drawn_fields(_: &GeneralParams) -> Json {
         json!({
-            "params": { "traitor": false, "round": between("20ms", "1s") },
+            "params": { "traitor": false, "round": between("50ms", "1s") },
             // The first order must not arrive before its receiver has booted.
-            "network": { "latency": { "uniform": ["2ms", "8ms"] } },
+            "network": { "latency": { "uniform": ["11ms", "20ms"] } },
         })
     }
 }

@@ -75,7 +75,7 @@ mod updates;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::draw::Json;
+use seedbed_common::draw::{Json, between, json};
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::services::membership::MemberStatus;
@@ -153,6 +153,9 @@ impl Protocol for Swim {
     }
 
     fn drawn_fields(params: &SwimParams) -> Json {
-        crate::drawn_fields(params.period, params.forget_after)
+        let mut fields = crate::drawn_fields(params.period, params.forget_after);
+        // With `null`, the sides of a partition never merge.
+        fields["params"] = json!({ "reconnect": between("1s", "20s") });
+        fields
     }
 }

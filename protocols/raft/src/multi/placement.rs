@@ -70,7 +70,12 @@ impl GroupParams {
     pub fn drawn_fields(&self) -> Json {
         json!({
             // Each group has its own heartbeats.
-            "params": { "groups": { "count": between(2, 4), "replicas": one_of([1, 3, 3, 3]) } },
+            "params": { "groups": {
+                "count": between(2, 4),
+                "replicas": one_of([1, 3, 3, 3]),
+                // Without `noop`, reads may wait for ever.
+                "raft": { "noop": true },
+            }},
             "nodes": between(self.replicas, self.replicas + 2),
         })
     }

@@ -329,7 +329,7 @@ impl TestableService for Files {
     }
 
     fn drawn_fields(guarantees: &[&str]) -> Json {
-        let size = between("24B", "200B");
+        let size = between("24B", "64B");
         let appends =
             json!({ "appends": { "reads": one_of(["0%", "10%", "50%"]), "record": size } });
         let writes = json!({ "writes": { "region": size } });
