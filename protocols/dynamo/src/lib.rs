@@ -177,6 +177,10 @@ impl Protocol for Dynamo {
         let mut fields = params.ring.drawn_fields();
         fields["workloads"] = json!([drawn_load(&["get", "delete"])]);
         fields["checks"] = json!(["promised", "nothing-to-repair"]);
+        // While a host joins, the quorums of the old and the new ring need not overlap.
+        if Dynamo::guarantees(params).contains(&"no-stale-reads") {
+            fields["spare"] = json!(0);
+        }
         // Section 4.4: the union of the siblings has every addition to the cart.
         if params.reconcile == Reconcile::Siblings && params.clock_limit.is_none() {
             let mut cart = fields.clone();

@@ -24,6 +24,14 @@ enum ReportDecision {
 
 impl Master {
     pub(super) fn on_heartbeat(&mut self, ctx: &mut Ctx<'_>, from: NodeId, heartbeat: Heartbeat) {
+        // An overtaken heartbeat may list replicas that are gone. If the master counted them, it
+        // could discard the real ones as excess.
+        let is_late =
+            self.chunkservers.get(&from).is_some_and(|known| heartbeat.id() < known.latest_id);
+        planted!(self, LateReportDeletes => let is_late = false);
+        if is_late {
+            return;
+        }
         // Section 2.6.2: the chunkserver has the final word on which replicas it has. If it is new
         // or has restarted, the master forgets what it knew and needs a full report.
         let incarnation = heartbeat.incarnation;

@@ -158,7 +158,8 @@ impl Protocol for ShardedKv {
             "shards": params.shards,
             "pause": between("50ms", "1s"),
         }});
-        let load = drawn_load(&["get", "append", "delete", "compare_and_set", "versioned"]);
+        // Many operations time out while shards move. With versions, that stalls the checker.
+        let load = drawn_load(&["get", "append", "delete", "compare_and_set"]);
         let mut fields = params.groups.drawn_fields();
         fields["workloads"] = json!([load, reshard]);
         fields["checks"] = json!(["promised", "shards-settled"]);

@@ -332,7 +332,11 @@ fn drawn_clients() -> Value {
 /// of the scenarios then have an operator.
 #[must_use]
 pub fn drawn_with_operator() -> Value {
-    let operator = json!({ "operator": { "lead": between("0%", "100%"), "least": between(1, 3) } });
+    let operator = json!({ "operator": {
+        "rate": between("1/s", "20/s"),
+        "lead": between("0%", "100%"),
+        "least": between(1, 3),
+    }});
     json!({ "workloads": [drawn_clients(), maybe(operator)], "checks": ["promised"] })
 }
 

@@ -42,6 +42,10 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
                 let tombstones = tombstones.get_or_insert_with(host, HostMap::default);
                 if !status.is_live() {
                     let tombstone = tombstones.get_or_insert_with(member, Tombstone::default);
+                    // A running member that was forgotten may have restarted with low versions.
+                    if tombstone.is_forgotten && world.node(member).is_some() {
+                        *tombstone = Tombstone::default();
+                    }
                     tombstone.version = version.max(tombstone.version);
                     tombstone.is_forgotten = status == MemberStatus::Forgotten;
                 } else if let Some(tombstone) = tombstones.remove(member) {
