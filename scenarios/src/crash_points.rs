@@ -6,11 +6,12 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use seedbed_interface::{CLIENTS_FINISHED, FaultClass};
+use seedbed_interface::{CLIENTS_FINISHED, FaultClass, STABLE_LEADER};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, PassedPoint};
 use serde_json::{Value, json};
 
+use crate::draw;
 use crate::format::CrashLoss;
 use crate::run::{RunOptions, RunOutput, RunRecord, Verdict};
 use crate::shrink::{RegistryRunner, ScenarioLoader};
@@ -74,15 +75,22 @@ impl<'a> CrashPoints<'a> {
     /// # Errors
     /// Says why an extra crash would make the scenario unfair to its protocol.
     pub fn new(runner: &'a RegistryRunner, unit: &Unit, seed: u64) -> Result<Self, String> {
+        let is_drawn = unit.scenario.template.is_some();
         let unit = unit.for_seed(seed);
         let scenario = &unit.scenario;
         let heal_at = scenario.end.as_ref().and_then(|end| end.heal_at);
         let is_plain = scenario.script.is_empty() && scenario.search.is_empty();
-        let Some(heal_at) = heal_at.filter(|_| is_plain) else {
-            return Err("crash points need a scenario with `heal_at`, and without a script or a \
-                        search, whose steps do not expect another crash"
+        if !is_plain {
+            return Err("crash points need a scenario without a script or a search, whose steps \
+                        do not expect another crash"
                 .to_owned());
+        }
+        let Some(heal_at) = heal_at.filter(|heal_at| heal_at.0 > 0) else {
+            return Err("crash points need a scenario with `heal_at` after 0s".to_owned());
         };
+        if unit.json["checks"].as_array().is_some_and(|all| all.contains(&json!(STABLE_LEADER))) {
+            return Err(format!("a crash of the leader would violate the check `{STABLE_LEADER}`"));
+        }
 
         let plans = runner.registry.plans(scenario).map_err(|error| error.to_string())?;
         let index = scenario.protocol.names().position(|name| name == unit.protocol);
@@ -92,7 +100,9 @@ impl<'a> CrashPoints<'a> {
             && params.holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED);
         let has_crashes = scenario.fault_classes().contains(&FaultClass::Crashes);
         let protocol = &unit.protocol;
-        if tolerance.lacks_recovery || (tolerance.crashes == 0 && !survives_all) {
+        let excludes_crashes = is_drawn && draw::excludes_crashes(&*params, seed);
+        if excludes_crashes || tolerance.lacks_recovery || (tolerance.crashes == 0 && !survives_all)
+        {
             return Err(format!("`{protocol}` tolerates no crash in this scenario"));
         }
         if has_crashes && !survives_all {

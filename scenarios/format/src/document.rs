@@ -41,8 +41,8 @@ pub struct Document {
     /// Which source each top-level field is from.
     pub(super) origins: VecMap<String, usize>,
     pub(super) settings: Vec<Setting>,
-    /// Whether a setting has replaced the protocol that the file names.
-    pub(super) has_other_protocol: bool,
+    /// The value of `protocol` in the file, if a setting has replaced it.
+    pub(super) replaced_protocol: Option<Value>,
 }
 
 /// A file's JSON object and its source, before `extends` is merged.
@@ -182,8 +182,8 @@ impl Document {
             }
         }
         Errors::check(errors)?;
-        document.has_other_protocol =
-            !own_protocol.is_null() && own_protocol != document.value["protocol"];
+        document.replaced_protocol =
+            Some(own_protocol).filter(|own| !own.is_null() && *own != document.value["protocol"]);
         Ok(document)
     }
 

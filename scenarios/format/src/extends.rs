@@ -137,7 +137,7 @@ pub(super) fn read_with_bases(
         sources.push(parsed.source);
     }
     let value = Value::Object(fields);
-    Ok(Document { sources, value, origins, settings: Vec::new(), has_other_protocol: false })
+    Ok(Document { sources, value, origins, settings: Vec::new(), replaced_protocol: None })
 }
 
 /// Removes `extends` from a file's fields, and reads the base file.

@@ -131,11 +131,16 @@ pub fn load_from(
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
     let loaded = Document::read(files, path, settings).and_then(|read| {
-        if read.has_other_protocol {
-            swap::load_adapted(files, read, catalog)
-        } else {
-            load_document(files, read, catalog)
+        if read.replaced_protocol.is_none() {
+            return load_document(files, read, catalog);
         }
+        let can_judge_file = swap::has_own_protocol(&read, catalog);
+        let adapted = swap::load_adapted(files, read, catalog);
+        // A mistake in the file is an error, and not a reason to skip it.
+        if can_judge_file && adapted.as_ref().is_err_and(Errors::is_skip) {
+            load_from(files, path, &[], catalog)?;
+        }
+        adapted
     });
     let errors = match loaded {
         Err(errors) if !errors.is_skip() => errors,

@@ -14,6 +14,7 @@ pub(crate) fn load_adapted(
     mut document: Document,
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
+    require_same_service(&document, catalog)?;
     let mut dropped = Vec::new();
     // Each round removes a part of the document, or raises `settle` for good.
     loop {
@@ -45,6 +46,27 @@ pub(crate) fn load_adapted(
         };
         dropped.push(change.ok_or_else(|| skip(first))?);
     }
+}
+
+/// Whether this program also has the protocol that the file names.
+pub(crate) fn has_own_protocol(document: &Document, catalog: &Catalog) -> bool {
+    let own = document.replaced_protocol.as_ref().and_then(Value::as_str);
+    own.is_some_and(|name| catalog.protocols.contains_key(name))
+}
+
+/// A scenario with drawn workloads would load for any service, and pass without testing its own.
+fn require_same_service(document: &Document, catalog: &Catalog) -> Result<(), Errors> {
+    let service_of = |name: &Value| Some(&catalog.protocols.get(name.as_str()?)?.service);
+    let other = &document.value["protocol"];
+    if document.value.get("draw").is_some()
+        && let Some(Some(own)) = document.replaced_protocol.as_ref().and_then(service_of)
+        && service_of(other).is_some_and(|service| service.as_ref() != Some(own))
+    {
+        let name = other.as_str().unwrap_or_default();
+        let why = format!("this scenario does not apply to `{name}`: it needs the service `{own}`");
+        return Err(Errors::skipped(why));
+    }
+    Ok(())
 }
 
 fn is_at(error: &Error, path: &str) -> bool {

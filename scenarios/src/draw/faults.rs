@@ -343,9 +343,12 @@ fn late_copies(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
         return Vec::new();
     }
     let at = Nanos(limits.pace.faults_from);
-    let longest = draw_between(rng, limits.pace.scale, limits.pace.heal_at);
+    // All of them arrive before the heal. A later write could fall between two final reads.
+    let span = limits.pace.heal_at - at.0;
+    let longest = draw_between(rng, limits.pace.scale.min(span / 2), span / 2);
     let mut faults = vec![json!({ "reorder": {
         "at": at,
+        "for": Nanos((span - longest).max(1)),
         "chance": format!("{}%", draw_between(rng, 3, 30)),
         "by": { "uniform": ["0s", Nanos(longest)] },
     }})];

@@ -33,6 +33,8 @@ use pace::Pace;
 const EVENTS_MAX: u64 = 3_000_000;
 /// The seed draws `params` at most this often, until they make a run of acceptable length.
 const ATTEMPTS_MAX: u64 = 20;
+/// A fixed option may be valid with only a few values of the others, so that search takes longer.
+const ATTEMPTS_TO_VALID_MAX: u64 = 400;
 
 /// Draws scenarios for one protocol.
 pub(crate) struct Generator {
@@ -92,9 +94,16 @@ impl Generator {
         if wants(DrawnField::Nodes) {
             cluster::add_nodes(scenario, self, &*params, &declared, streams);
         }
+        if scenario["nodes"].is_null() {
+            return Err(OptionsError::new(
+                "draw",
+                "`nodes` is missing: set it, or add it to `draw`",
+            ));
+        }
         let nodes: Nodes = decode(&scenario["nodes"])
             .map_err(|error| OptionsError::from(error).inside("nodes"))?;
-        if nodes.count() == 0 || nodes.count() > cluster::HOSTS_MAX {
+        let with_spare = nodes.count().saturating_add(scenario["spare"].as_u64().unwrap_or(0));
+        if nodes.count() == 0 || with_spare > cluster::HOSTS_MAX {
             let message = format!("`draw` needs 1 to {} hosts", cluster::HOSTS_MAX);
             return Err(OptionsError::new("nodes", message));
         }
@@ -138,7 +147,11 @@ impl Generator {
         };
         let default_cost = pace::cost(&*defaults, &self.params.times(&Value::Null));
         let mut cheapest: Option<(u64, Value)> = None;
-        for attempt in 0..ATTEMPTS_MAX {
+        for attempt in 0..ATTEMPTS_TO_VALID_MAX {
+            let has_valid = cheapest.as_ref().is_some_and(|(cost, _)| *cost < u64::MAX);
+            if attempt >= ATTEMPTS_MAX && has_valid {
+                break;
+            }
             let streams = streams.attempt(attempt);
             let mut fixed = if given.is_null() { json!({}) } else { given.clone() };
             let mut declared = resolved(defaults.drawn_fields(), "protocol", streams);
@@ -171,8 +184,11 @@ impl Draft<'_> {
         let mut without = request.without.clone();
         without
             .extend(decode::<Vec<RandomKind>>(self.declared("draw_without")).unwrap_or_default());
-        let may_draw_all =
-            !has_own_faults && !has_own_workloads && scenario.get("checks").is_none();
+        // Any of these fields could give a leader a good reason to step down.
+        let own_fields = ["checks", "network", "hosts", "buggify", "end"];
+        let may_draw_all = !has_own_faults
+            && !has_own_workloads
+            && own_fields.iter().all(|field| scenario.get(field).is_none());
         let tests_leader = may_draw_all && without.is_empty() && self.tests_stable_leader();
 
         let mut drawn = json!({ "limits": { "events": EVENTS_MAX } });
@@ -223,6 +239,13 @@ impl Draft<'_> {
     fn declared(&self, field: &str) -> &Value {
         self.declared.get(field).unwrap_or(&Value::Null)
     }
+}
+
+/// Whether the protocol declares that the scenario of this seed must have no crash.
+pub(crate) fn excludes_crashes(params: &dyn AnyParams, seed: u64) -> bool {
+    let declared = declared_fields(params, DrawStreams::new(seed));
+    let without = declared.get("draw_without").and_then(Value::as_array);
+    without.is_some_and(|kinds| kinds.contains(&json!(RandomKind::Crash)))
 }
 
 fn declared_fields(params: &dyn AnyParams, streams: DrawStreams) -> Map<String, Value> {

@@ -146,13 +146,15 @@ fn judge_runs(
     } else if known > 0 && known == tally.runs {
         findings.push(not_shown("every run ended at a known failure".to_owned()));
     }
+    let defect = tally.first_defect.as_ref().filter(|_| standard.is_drawn);
     let unproven = [
-        ("reached no verdict (unknown)", tally.unknown, &tally.first_unknown),
-        ("proved nothing (vacuous)", tally.vacuous, &tally.first_vacuous),
+        ("reached no verdict (unknown)", tally.unknown, defect.or(tally.first_unknown.as_ref())),
+        ("proved nothing (vacuous)", tally.vacuous, tally.first_vacuous.as_ref()),
     ];
-    let is_rare = (tally.unknown + tally.vacuous) * 100 < tally.runs * DRAWN_UNPROVEN_PERCENT;
+    let allowance = (tally.runs - known) * DRAWN_UNPROVEN_PERCENT;
+    let is_rare = (tally.unknown + tally.vacuous) * 100 < allowance && defect.is_none();
     for (what, runs, first) in unproven.into_iter().filter(|(_, runs, _)| *runs > 0) {
-        let first = first.as_ref().map(|first| format!("; seed {}: {}", first.seed, first.why));
+        let first = first.map(|first| format!("; seed {}: {}", first.seed, first.why));
         let text = format!("{} {what}{}", count_of(runs, "run"), first.unwrap_or_default());
         if standard.is_drawn && is_rare {
             warnings.push(format!("warning: {text}"));

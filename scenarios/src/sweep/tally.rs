@@ -7,7 +7,9 @@ use super::outcome::SignatureSummary;
 use super::plan::{Job, UnitInfo};
 use super::spread::Spread;
 use super::store::Row;
+use super::workers::NEVER_ENDS;
 use crate::format::Expect;
+use crate::run::INVALID_DRAW;
 use crate::run::{
     OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, Warning, add_received,
 };
@@ -37,6 +39,8 @@ pub struct UnitTally {
     pub shown_count: u64,
     /// The first run without a verdict.
     pub first_unknown: Option<InconclusiveRun>,
+    /// The first unknown run that shows a defect: its scenario is invalid, or it never ends.
+    pub first_defect: Option<InconclusiveRun>,
     /// The first run that panicked outside a handler.
     pub first_panic: Option<InconclusiveRun>,
     /// The first vacuous run.
@@ -184,6 +188,9 @@ impl UnitTally {
             Verdict::Unknown => {
                 self.unknown += 1;
                 keep_first(&mut self.first_unknown, position, record);
+                if matches!(record.property.as_deref(), Some(INVALID_DRAW | NEVER_ENDS)) {
+                    keep_first(&mut self.first_defect, position, record);
+                }
             }
             Verdict::Fail => self.fail += 1,
         }

@@ -25,7 +25,7 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// When a sweep must end, its current runs get this long to finish.
 const GRACE: Duration = Duration::from_secs(1);
 /// The property reported for a run that times out.
-const NEVER_ENDS: &str = "never-ends";
+pub(super) const NEVER_ENDS: &str = "never-ends";
 
 /// Options of a sweep. They do not affect individual runs.
 #[derive(Debug)]

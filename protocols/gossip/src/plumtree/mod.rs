@@ -123,7 +123,9 @@ impl Protocol for Plumtree {
         let workloads = json!([{ "broadcast": { "reads": one_of(["0%", "20%"]) } }]);
         let any_faults =
             json!({ "nodes": between(2, 12), "workloads": workloads, "checks": ["promised"] });
-        if params.repair.is_none() {
+        let can_stay_split =
+            matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none());
+        if params.repair.is_none() || can_stay_split {
             return any_faults;
         }
         let mut without_crashes = any_faults.clone();

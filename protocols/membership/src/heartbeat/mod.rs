@@ -102,6 +102,12 @@ impl Protocol for Heartbeat {
         if params.reconnect.is_none() {
             return Err(OptionsError::new("reconnect", "with `null`, members never meet"));
         }
+        if let Detector::ExponentialPhi(phi) = params.detector
+            && params.forget_after.0 / params.period.0 < 7 * u64::from(phi.0)
+        {
+            let message = "stale gossip can revive a dead member: use at least 7 * phi periods";
+            return Err(OptionsError::new("forget_after", message));
+        }
         let Detector::After(timeout) = params.detector else { return Ok(()) };
         if timeout.0 < 20 * params.period.0 {
             let message = "a counter needs many periods to reach all members: use at least 20";

@@ -107,10 +107,16 @@ impl Reference {
         }
     }
 
+    fn is_read(&self, id: OpId) -> bool {
+        self.requests.iter().flatten().any(|request| request.id == id && request.op.is_read())
+    }
+
     /// Compares a reply with the result of the request's first execution.
     fn check_reply(&self, host: NodeId, id: OpId, reply: &KvRet) -> InvariantResult {
         let message = match self.answers.get(&id) {
             Some(expected) if *expected == codec::digest_of(reply) => return Ok(()),
+            // A host can answer a read from its own state while a retry of it is in the log.
+            Some(_) if *reply == KvRet::NoKey && self.is_read(id) => return Ok(()),
             Some(_) => format!("{host} returned the wrong result for {id}"),
             // A read can also return `NoKey`, and reads need no log entry.
             None if *reply == KvRet::NoKey => return Ok(()),

@@ -205,8 +205,10 @@ fn draw_valid(
     let mut document = template.clone();
     let streams = DrawStreams::new(seed);
     resolve_choices(&mut document.value, "scenario", streams);
-    complete(&mut document, catalog, streams)?;
     let name_seed = |errors: Errors| errors.of_seed(seed);
+    // An error of the first seed is usually one of all seeds.
+    complete(&mut document, catalog, streams)
+        .map_err(|errors| if seed == 0 { errors } else { name_seed(errors) })?;
     let scenario = document.decode().map_err(name_seed)?;
     crate::validate(&document, &scenario, catalog).map_err(name_seed)?;
     Ok((document, scenario))

@@ -89,6 +89,10 @@ impl CheckArgs {
             })
         };
         console.print_result(to_json, text);
-        Ok(if bad > 0 { Exit::BadFile } else { Exit::Success })
+        Ok(match (bad, fine) {
+            (1.., _) => Exit::BadFile,
+            (0, 0) if skipped > 0 => Exit::NothingRan,
+            (0, _) => Exit::Success,
+        })
     }
 }

@@ -59,7 +59,10 @@ impl CrashPointArgs {
             .map_err(|problem| CommandError::new(Exit::CommandLine, problem))?;
         let mut round = points.first_round().map_err(|record| {
             let property = record.property.unwrap_or_default();
-            let message = format!("the run ends with `{property}` even without a further crash");
+            let message = format!(
+                "the run ends with `{property}` even without a further crash: run it without \
+                 --crash-points to see why"
+            );
             CommandError::new(super::run::exit_of(record.verdict), message)
         })?;
 

@@ -520,7 +520,10 @@ fn load_all(
                 console.print_stderr(&String::from_iter(warnings));
                 right.push(scenario);
             }
-            Err(errors) if errors.is_skip() => console.print_stderr(&describe_skip(file, &errors)),
+            // With several points, a skip would also drop those at which the scenario applies.
+            Err(errors) if errors.is_skip() && points.len() == 1 => {
+                console.print_stderr(&describe_skip(file, &errors));
+            }
             Err(errors) => wrong.push(errors),
         }
     }

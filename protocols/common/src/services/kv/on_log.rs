@@ -290,9 +290,7 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
 
     fn drawn_fields(params: &L::Params) -> Json {
         let mut fields = L::drawn_fields(params);
-        if let Some(fields) = fields.as_object_mut() {
-            fields.retain(|name, _| name != "workloads" && name != "checks");
-        }
+        remove_clients(&mut fields);
         fields
     }
 
@@ -315,5 +313,15 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
 
     fn liveness_bound(params: &L::Params, hosts: usize) -> Duration {
         L::liveness_bound(params, hosts)
+    }
+}
+
+/// Removes the log's workloads and checks from its drawn fields, and from their alternatives.
+fn remove_clients(fields: &mut Json) {
+    let Some(fields) = fields.as_object_mut() else { return };
+    fields.retain(|name, _| name != "workloads" && name != "checks");
+    for alternative in fields.get_mut("$one_of").and_then(Json::as_array_mut).into_iter().flatten()
+    {
+        remove_clients(alternative);
     }
 }

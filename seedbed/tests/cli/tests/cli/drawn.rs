@@ -82,3 +82,16 @@ fn a_slow_scenario_does_not_take_the_time_of_the_others() {
     let count = |name: &str| rows.matches(&format!("\"scenario\":\"{name}\"")).count();
     assert!(count("quick") > 2 * count("slow"), "{} and {}", count("quick"), count("slow"));
 }
+
+#[test]
+fn a_suite_does_not_pass_a_protocol_of_another_service() {
+    let lab = TestDir::new();
+    lab.expect_words(4, "sweep suites/log --protocol tiny", "it needs the service `log`");
+}
+
+#[test]
+fn a_broken_file_is_not_skipped_for_another_protocol() {
+    let lab = TestDir::new();
+    lab.scenario("a.json", "raft", json!({ "faults": [{ "crush": {} }] }));
+    lab.expect_words(3, "check a.json --protocol tiny", "crush");
+}
