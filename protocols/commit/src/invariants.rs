@@ -99,7 +99,7 @@ struct ParticipantHistory {
 fn locks_held<P: CommitProtocol>() -> SiteInvariant<P> {
     let mut participants = VecMap::<NodeId, ParticipantHistory>::new();
     let about = "after a yes vote, a participant keeps its lock until it knows the outcome";
-    invariant::<Site<P>>("locks-held", about, Watch::SENT | Watch::DELIVERED, move |seen, _| {
+    invariant::<Site<P>>("locks-held", about, Watch::SENT | Watch::DELIVERED, move |seen, world| {
         if let Sent { from, message, .. } = *seen
             && meaning::<P>(message) == Meaning::Yes
         {
@@ -118,7 +118,10 @@ fn locks_held<P: CommitProtocol>() -> SiteInvariant<P> {
         }
         let Some(&voted) = history.last_yes.get(&key) else { return Ok(()) };
         // A restarted participant reports the lock of the same transaction again.
-        ensure(voted == id || history.decided.contains(&voted), || {
+        let is_same = voted == id;
+        // A crash within a step can keep the record of an outcome, but prevent its report.
+        let has_outcome = world.node(host).is_some_and(|site| site.outcomes.contains_key(&voted));
+        ensure(is_same || has_outcome || history.decided.contains(&voted), || {
             let text = format!("{host} gave key {key} to {id} while it was in doubt about {voted}");
             InvariantError::new(text).hosts(&[host]).item(voted).item(id)
         })

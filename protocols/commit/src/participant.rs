@@ -68,7 +68,7 @@ impl<P: CommitProtocol> Site<P> {
     }
 
     /// Whether this participant has voted yes, and does not know the outcome.
-    fn is_in_doubt(&self, id: OpId) -> bool {
+    pub(crate) fn is_in_doubt(&self, id: OpId) -> bool {
         self.active(id).is_some_and(|active| active.stage >= Stage::Prepared)
     }
 

@@ -531,6 +531,10 @@ impl Site<TwoPhase> {
         transaction: &Transaction,
         decision: Decision,
     ) -> DiskResult {
+        // The answer may be a presumption, which is right only for a host that is still in doubt.
+        if !self.is_in_doubt(transaction.id) {
+            return Ok(());
+        }
         if from != transaction.coordinator && self.active(transaction.id).is_some() {
             ctx.reached("outcome-from-peer");
         }

@@ -43,17 +43,16 @@ fn membership_agrees<N: GroupMember>() -> Milestone<N> {
 fn drawn_fields(period: Nanos, forget_after: Nanos) -> Json {
     let mut fields = json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) });
     let periods = forget_after.0 / period.0;
-    let mut without = Vec::new();
+    // A slow host has a backlog, which also delays its timeouts.
+    let mut without = vec!["slow"];
     // A message that outlasts `forget_after` revives a dead member.
     if periods < 300 {
-        without.extend(["reorder", "delay", "pause", "slow", "clog", "swizzle_clog", "bandwidth"]);
+        without.extend(["reorder", "delay", "pause", "clog", "swizzle_clog", "bandwidth"]);
     }
     // So does a peer that has not yet noticed the crash.
     if periods < 60 {
         without.push("crash");
     }
-    if !without.is_empty() {
-        fields["draw_without"] = json!(without);
-    }
+    fields["draw_without"] = json!(without);
     fields
 }

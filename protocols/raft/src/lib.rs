@@ -327,11 +327,17 @@ impl Protocol for Raft {
         // Without `noop`, reads and changes of membership may wait for ever.
         let mut usual = drawn_with_operator();
         usual["params"] = json!({ "noop": true });
+        // In tiny chunks, a snapshot of large entries takes longer than any bound.
+        if params.snapshot_chunk.0 < 1_000 {
+            usual["workloads"][0]["log"]["payload"] = Json::Null;
+        }
         // Without these two, a host outside of the core can disturb it for ever.
         if !params.pre_vote || !params.check_quorum {
             return usual;
         }
-        let core_only = json!({ "params": usual["params"], "end": { "core_only": true } });
+        let mut core_only = usual.clone();
+        core_only["workloads"] = json!([usual["workloads"][0]]);
+        core_only["end"] = json!({ "core_only": true });
         one_of([usual.clone(), usual.clone(), usual, core_only])
     }
 }

@@ -30,6 +30,10 @@ impl Raft {
 
     /// Writes term and vote together, so that a crash cannot attach a vote to another term.
     pub(crate) fn save_term_and_vote(&mut self, ctx: &mut Ctx<'_>) {
+        // A failed write may have torn one of the two slots. Another could tear the good one.
+        if self.has_disk_failed {
+            return;
+        }
         planted!(self, VoteNotPersisted => return bugs::save_term_only(self, ctx));
         let written = self.storage.save_term_and_vote(ctx.disk(), self.term, self.voted_for);
         self.check_write(ctx, written);

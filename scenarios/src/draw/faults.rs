@@ -413,7 +413,7 @@ fn frozen_host(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
 fn lasting_faults(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
     let mut faults = Vec::new();
     let count = if limits.is_core_only { rng.range(1..3) } else { 0 };
-    for _ in 0..count {
+    for number in 0..count {
         let target = limits.any_target(rng);
         let mut choices = vec![
             (RandomKind::Crash, json!({ "crash": { "select": target } })),
@@ -424,7 +424,10 @@ fn lasting_faults(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
             let cut = json!({ "partition": { "one_way": { "from": from, "to": to } } });
             choices.push((RandomKind::Partition, cut));
         }
-        choices.retain(|(kind, _)| limits.allows(*kind));
+        // A second crash could exceed the tolerance.
+        choices.retain(|(kind, _)| {
+            limits.allows(*kind) && (number == 0 || *kind != RandomKind::Crash)
+        });
         let at = Nanos(limits.pace.heal_at - limits.near_scale(rng));
         let chosen = rng.pick(&choices);
         faults.extend(chosen.map(|(_, fault)| with_fields(fault.clone(), json!({ "at": at }))));

@@ -157,6 +157,10 @@ impl Protocol for Swim {
         // With `null`, the sides of a partition never merge, or a lost update stays lost.
         let period = between("1s", "30s");
         fields["params"] = json!({ "reconnect": period, "compare": period });
+        // Without suspicions, each lost probe kills a member, even at the final reads.
+        if params.suspicion.is_none() {
+            fields["network"] = json!({ "loss": "0%" });
+        }
         fields
     }
 }

@@ -73,8 +73,12 @@ impl GroupParams {
             "params": { "groups": {
                 "count": between(2, 4),
                 "replicas": one_of([1, 3, 3, 3]),
-                // Without `noop`, reads may wait for ever.
-                "raft": { "noop": true },
+                "raft": {
+                    // Without it, reads may wait for ever.
+                    "noop": true,
+                    // With smaller batches, retries can fill the log faster than it commits.
+                    "batch_max": between(8, 1000),
+                },
             }},
             "nodes": between(self.replicas, self.replicas + 2),
         })

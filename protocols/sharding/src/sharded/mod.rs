@@ -158,11 +158,12 @@ impl Protocol for ShardedKv {
             "shards": params.shards,
             "pause": between("50ms", "1s"),
         }});
-        // Many operations time out while shards move. With versions, that stalls the checker.
-        let load = drawn_load(&["get", "append", "delete", "compare_and_set"]);
+        let load = drawn_load(&["get", "append", "delete", "compare_and_set", "versioned"]);
         let mut fields = params.groups.drawn_fields();
         fields["workloads"] = json!([load, reshard]);
         fields["checks"] = json!(["promised", "shards-settled"]);
+        // Without a group, clients wait until the operator succeeds, which may be never.
+        fields["params"]["joined"] = json!(1);
         fields
     }
 }
