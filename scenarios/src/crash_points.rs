@@ -177,7 +177,11 @@ impl<'a> CrashPoints<'a> {
         let mut faults = scenario["faults"].as_array().cloned().unwrap_or_default();
         for PointCrash { host, point, lose } in case {
             faults.push(json!({ "crash": {
-                "at": "0s", "select": host.to_string(), "point": point, "lose": lose, "for": DOWNTIME,
+                "at": "0s",
+                "select": host.to_string(),
+                "point": point,
+                "lose": lose,
+                "for": DOWNTIME,
             }}));
         }
         scenario["faults"] = Value::from(faults);

@@ -66,7 +66,8 @@ impl Raft {
         let matching =
             numbered.take_while(|(index, entry)| self.term_at(*index) == entry.term).count();
         let is_changed = matching < entries.len();
-        planted!(self, AlwaysTruncates => let is_changed = is_changed || last_new < self.last_index());
+        planted!(self, AlwaysTruncates
+            => let is_changed = is_changed || last_new < self.last_index());
         if is_changed {
             let kept = prev_index + matching as u64;
             self.persist(ctx, Record::Entries { kept, entries: entries.split_off(matching) })?;

@@ -189,14 +189,22 @@ impl Protocol for Memcache {
             },
             // After a lost message, a get may use the stale values of the gutter.
             "network": { "loss": "0%" },
-            "nodes": { DATABASE: 1, WEB: between(1, 3), MEMCACHED: between(1, 2), GUTTER: between(0, 1) },
+            "nodes": {
+                DATABASE: 1,
+                WEB: between(1, 3),
+                MEMCACHED: between(1, 2),
+                GUTTER: between(0, 1),
+            },
             "zones": {},
             "workloads": [drawn_load(&["get", "delete"])],
             "checks": checks,
         });
         let mut two_regions = one_region.clone();
         two_regions["nodes"] = json!({
-            DATABASE: ["n1", "n5"], WEB: ["n2", "n6"], MEMCACHED: ["n3", "n7"], GUTTER: ["n4", "n8"],
+            DATABASE: ["n1", "n5"],
+            WEB: ["n2", "n6"],
+            MEMCACHED: ["n3", "n7"],
+            GUTTER: ["n4", "n8"],
         });
         two_regions["zones"] = json!({ "master": "n1..n4", "replica": "n5..n8" });
         one_of([one_region, two_regions])

@@ -57,7 +57,8 @@ pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorRe
 
 /// The JSON schema of scenario files.
 ///
-/// It also allows `$comment` in every object, and lets a file with `extends` or `draw` omit required fields.
+/// It also allows `$comment` in every object, and lets a file with `extends` or `draw` omit
+/// required fields.
 #[must_use]
 pub fn schema() -> Value {
     let mut schema = for_editors(&SCENARIO);

@@ -17,7 +17,8 @@ const DENSE_OPERATIONS: (u64, u64) = (400, 1_500);
 const PATIENCE: u64 = 10;
 
 impl Draft<'_> {
-    /// The value of `workloads`. With `only_first`, it omits further workloads, such as an operator.
+    /// The value of `workloads`. With `only_first`, it omits further workloads, such as an
+    /// operator.
     pub(super) fn workloads(&self, only_first: bool) -> Value {
         let declared = self.declared("workloads").as_array().cloned();
         let is_declared = declared.is_some();

@@ -258,12 +258,16 @@ fn a_typo_in_a_library_scenario_is_reported() {
             continue;
         }
         let is_json = path.extension().is_some_and(|extension| extension == "json");
-        if !is_json || FileKind::of_file(&path) == Some(FileKind::Study) {
+        // A file that only others extend does not load alone.
+        let is_listed = seedbed_scenarios::library::is_listed(&path);
+        if !is_json || !is_listed || FileKind::of_file(&path) == Some(FileKind::Study) {
             continue;
         }
         let text = std::fs::read_to_string(&path).expect("a readable scenario");
         let mut free = BTreeSet::new();
         free_names(&serde_json::from_str(&text).expect("the library is JSON"), &mut free);
+        // A misspelled choice gets a list of all three in place of a suggestion.
+        free.extend(["$one_of", "$some_of", "$between"].map(str::to_owned));
         for key in keys(&text).into_iter().filter(|key| !free.contains(&key.name)) {
             let turn = turn.entry(key.name.clone()).or_default();
             if *turn == 2 * key.name.len() {

@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 
 use crate::templates::{runner, unit};
 
-/// One transaction or two, without any fault.
+/// A few transactions, without any fault.
 fn transactions(bug: Option<&str>) -> Value {
     json!({
         "params": { "bug": bug },
         "nodes": { "coordinator": 1, "participant": 2 },
-        "workloads": [{ "transactions": { "clients": 1, "rate": "10/s" } }],
+        "workloads": [{ "transactions": { "clients": 1, "rate": "30/s" } }],
         "end": { "heal_at": "300ms", "settle": "5s" },
         "checks": ["promised"],
     })

@@ -46,34 +46,39 @@ fn a_term_that_a_crash_undoes_is_found() {
         json!({
             "nodes": 3,
             "params": { "bug": bug },
-            "faults": [{ "crash": { "every": "1s", "select": "all", "lose": "strict", "for": "100ms" } }],
+            "faults": [
+                { "crash": { "every": "1s", "select": "all", "lose": "strict", "for": "100ms" } },
+                { "failed_sync": { "at": "0s", "select": "all", "chance": "30%" } },
+            ],
             "end": { "heal_at": "4s", "settle": "3s" },
             "checks": [{ "without": others }],
         })
     };
     assert_eq!(violated("raft", scenario(None)), None);
     assert_eq!(
-        violated("raft", scenario(Some("vote-not-persisted"))).as_deref(),
+        violated("raft", scenario(Some("sync-error-retried"))).as_deref(),
         Some("durable-term")
     );
 }
 
 #[test]
-fn final_gets_find_a_stale_cache() {
-    let scenario = |bug: Option<&str>, final_gets: u32| {
+fn a_stale_cache_is_found() {
+    let scenario = |bug: Option<&str>| {
         json!({
-            "params": { "bug": bug },
-            "nodes": { "database": 1, "web": 2, "memcached": 1 },
+            "params": { "bug": bug, "lease_interval": "10ms" },
+            "nodes": { "database": ["n1"], "web": ["n2", "n3"], "memcached": ["n4"] },
             "workloads": [{ "kv": {
-                "rate": "200/s", "keys": 1, "sticky": false, "final_gets": final_gets,
+                "rate": "200/s", "keys": 1, "sticky": false, "final_gets": 1,
                 "mix": { "get": 3, "put": 1, "append": 0, "compare_and_set": 0 },
             }}],
-            "network": { "latency": { "uniform": ["100us", "8ms"] } },
-            "end": { "heal_at": "200ms", "settle": "8s" },
+            "faults": [{ "partition": {
+                "at": "100ms", "isolate": "n4", "kinds": ["delete", "invalidate"],
+            }}],
+            "end": { "heal_at": "300ms", "settle": "8s" },
             "checks": ["promised", { "without": ["no-stale-set"] }],
         })
     };
-    assert_eq!(violated("memcache", scenario(None, 1)), None);
-    let found = violated("memcache", scenario(Some("delete-before-commit"), 1));
+    assert_eq!(violated("memcache", scenario(None)), None);
+    let found = violated("memcache", scenario(Some("deletes-not-replayed")));
     assert_eq!(found.as_deref(), Some("eventual-convergence"));
 }

@@ -26,8 +26,8 @@ pub enum CrashTiming {
     /// Like `Step`, but during the next step that changes the disk. The crash can fall between any
     /// two of its disk calls, or during any of its blocking syncs.
     Disk,
-    /// At the host's [`PassedPoint`](crate::PassedPoint) with this number. The kernel numbers these points from the
-    /// moment at which the first such crash is injected, and across restarts.
+    /// At the host's [`PassedPoint`](crate::PassedPoint) with this number. The kernel numbers these
+    /// points from the moment at which the first such crash is injected, and across restarts.
     Point(u64),
 }
 

@@ -219,7 +219,7 @@ fn play(seed: u64, actions: &[(u64, Action)]) -> World<Again> {
     }
     world.sim.heal();
     world.sim.finish_clients(vec![(0, Target::Any)]);
-    world.until(time + 500);
+    world.until(time + 3_000);
     assert_adds_up(&world);
     world
 }

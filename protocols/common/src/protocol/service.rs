@@ -133,8 +133,8 @@ pub trait TestableService: Service + Sized {
     }
 
     /// The `workloads` and `checks` of drawn scenarios, for a protocol with these guarantees; see
-    /// [`Protocol::drawn_fields`]. By default, a seed draws some of the workloads and their options,
-    /// and checks the guarantees.
+    /// [`Protocol::drawn_fields`]. By default, a seed draws some of the workloads and their
+    /// options, and checks the guarantees.
     fn drawn_fields(guarantees: &[&str]) -> Value {
         let _ = guarantees;
         Value::Null

@@ -100,8 +100,8 @@ options! {
         /// The number of clients. Each proposes in instance 1, then in instance 2, and so on.
         #[range("1..1000000", usual = "1..100")]
         clients: u32 = 3,
-        /// The rate of proposals, summed over all clients. If omitted, each client proposes again as
-        /// soon as it has a reply.
+        /// The rate of proposals, summed over all clients. If omitted, each client proposes again
+        /// as soon as it has a reply.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Option<Rate> = None,
         /// Clients propose random numbers below this one.

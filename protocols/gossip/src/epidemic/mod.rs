@@ -94,6 +94,8 @@ impl Protocol for Epidemic {
     const NAME: &'static str = "epidemic";
     const ABOUT: &'static str = "rumor mongering, anti-entropy and direct mail (Demers et al.)";
     const OPTIONS: fn() -> Schema = EpidemicParams::schema;
+    /// A host that has dropped a withdrawn value and its certificate can learn the value again.
+    const EXEMPT_FROM: &'static [&'static str] = &["delivered-once"];
 
     fn invariants(_: &EpidemicParams) -> Vec<Box<dyn Invariant<Self>>> {
         vec![withdrawn_not_known()]

@@ -164,6 +164,9 @@ impl Protocol for ShardedKv {
         fields["checks"] = json!(["promised", "shards-settled"]);
         // Without a group, clients wait until the operator succeeds, which may be never.
         fields["params"]["joined"] = json!(1);
+        // Each moving shard repeats its requests, so more of them can swamp the logs.
+        fields["params"]["shards"] = between(2, 12);
+        fields["params"]["retry"] = between("50ms", "500ms");
         fields
     }
 }

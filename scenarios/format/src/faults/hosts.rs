@@ -38,7 +38,10 @@ fault! {
         /// sync and disk operation has a point before it, and each step has one at its end. The
         /// count starts at 0 when the first such crash fires. `run --crash-points` writes this
         /// field.
-        #[schemars(extend("range" = Ranges { valid: "0..1000000000000", usual: "0..1000000000000" }))]
+        #[schemars(extend("range" = Ranges {
+            valid: "0..1000000000000",
+            usual: "0..1000000000000",
+        }))]
         pub point: Option<u64>,
     }
     lasts: "The downtime. By default the host stays down until a restart or a heal.",

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
 
 use clap::Args;
 use seedbed_scenarios::crash_points::{CrashCase, CrashPoints, CrashRound};
@@ -28,10 +27,12 @@ pub struct CrashPointArgs {
     /// Repeats the run with a crash at each step, disk operation and send of each host. Unsynced
     /// writes are lost, kept and torn in turn. Then crashes each host again while it recovers.
     #[arg(id = "crash_points", long = "crash-points")]
-    #[arg(conflicts_with_all = ["until", "show", "keep_going", "series", "trace", "history", "output"])]
+    #[arg(conflicts_with_all = ["until", "show", "keep_going", "series"])]
+    #[arg(conflicts_with_all = ["trace", "history", "output"])]
     pub is_requested: bool,
     /// Stops --crash-points after this time, and reports the share that it has covered: `2m`.
-    #[arg(long = "for", value_name = "TIME", value_parser = Nanos::parse, requires = "crash_points")]
+    #[arg(long = "for", value_name = "TIME", value_parser = Nanos::parse)]
+    #[arg(requires = "crash_points")]
     time_max: Option<Nanos>,
 }
 
@@ -66,8 +67,8 @@ impl CrashPointArgs {
             CommandError::new(super::run::exit_of(record.verdict), message)
         })?;
 
-        #[expect(clippy::disallowed_methods, reason = "the clock limits the work; no run sees it")]
-        let begun = Instant::now();
+        #[expect(clippy::disallowed_types, reason = "the clock limits the work; no run sees it")]
+        let begun = std::time::Instant::now();
         let has_time = || self.time_max.is_none_or(|time| begun.elapsed() < time.duration());
         let mut counts = PointCounts::default();
         let mut failures = Vec::new();

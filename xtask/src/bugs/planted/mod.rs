@@ -8,7 +8,6 @@ mod page;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::time::Instant;
 
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -134,8 +133,8 @@ fn search(runner: &RegistryRunner, bug: &DistinctBug) -> BugSearch {
         (drawn_unit(runner, protocol, Some(bug.info.name)), drawn_unit(runner, protocol, None))
     };
     let units: Vec<(Unit, Unit)> = bug.protocols.iter().map(with_control).collect();
-    #[expect(clippy::disallowed_methods, reason = "this task measures time")]
-    let begun = Instant::now();
+    #[expect(clippy::disallowed_types, reason = "this task measures time")]
+    let begun = std::time::Instant::now();
     let mut search = BugSearch { bug: bug.name.clone(), seeds: 0, cpu_ms: 0, found: None };
     while search.seeds < SEEDS && search.found.is_none() {
         let (planted, healthy) = &units[search.seeds as usize % units.len()];

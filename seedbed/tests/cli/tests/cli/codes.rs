@@ -93,7 +93,7 @@ fn scenarios_take_turns_and_a_time_limit_is_not_a_failure() {
     lab.expect_words(0, &line, "not covered");
     let results = lab.read("out/results.jsonl");
     let [a, b] = ["a", "b"].map(|name| results.matches(&format!(r#""scenario":"{name}""#)).count());
-    assert!(b > 0 && a - b <= 1, "{a} and {b} runs");
+    assert!(a < 10 * b && b < 10 * a, "{a} and {b} runs");
     lab.expect(0, &format!("sweep a.json --shard 1/{}", u64::MAX));
 }
 

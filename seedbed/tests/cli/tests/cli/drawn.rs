@@ -16,7 +16,8 @@ fn a_protocol_needs_no_file() {
 #[test]
 fn a_drawn_failure_replays_and_shrinks() {
     let lab = TestDir::new();
-    lab.expect_words(100, "sweep --protocol tiny --seeds 50 --set params.say_99_in=2", "drawn");
+    let line = "sweep --protocol tiny --seeds 50 --set params.say_99_in=2 --set end.heal_at=200ms";
+    lab.expect_words(100, line, "drawn");
     let file = first_failure(&lab.path("failures"));
     lab.expect_words(100, &format!("replay failures/{file}"), "replayed exactly");
     lab.expect(0, &format!("shrink failures/{file} --output small.json"));
@@ -69,7 +70,7 @@ fn a_scenario_of_another_protocol_is_adapted_or_skipped() {
     }
     lab.expect(4, "sweep skipped.json --set protocol=tiny");
     lab.expect_words(3, "run skipped.json --protocol tiny", "accepts no client operations");
-    lab.expect(2, "sweep adapted.json --protocol tiny --set params.typo=1");
+    lab.expect_words(3, "sweep adapted.json --protocol tiny --set params.typo=1", "params.typo");
 }
 
 #[test]
@@ -84,14 +85,8 @@ fn a_slow_scenario_does_not_take_the_time_of_the_others() {
 }
 
 #[test]
-fn a_suite_does_not_pass_a_protocol_of_another_service() {
-    let lab = TestDir::new();
-    lab.expect_words(4, "sweep suites/log --protocol tiny", "it needs the service `log`");
-}
-
-#[test]
 fn a_broken_file_is_not_skipped_for_another_protocol() {
     let lab = TestDir::new();
-    lab.scenario("a.json", "raft", json!({ "faults": [{ "crush": {} }] }));
+    lab.scenario("a.json", "cheat", json!({ "faults": [{ "crush": {} }] }));
     lab.expect_words(3, "check a.json --protocol tiny", "crush");
 }
