@@ -28,7 +28,8 @@ pub(super) fn page(bugs: &[DistinctBug], results: &BTreeMap<String, BugSearch>) 
     for DistinctBug { name, info, .. } in bugs {
         write!(text, "| `{name}`: {} | {} | ", cell(info.about), cell(info.source))?;
         let Some(BugSearch { seeds, cpu_ms, found, .. }) = results.get(name) else {
-            text += "not measured yet | | |\n";
+            let reason = reasons.get(name).map(|reason| format!("**unfinished.** {reason}"));
+            writeln!(text, "{} | | |", reason.as_deref().unwrap_or("not measured yet"))?;
             continue;
         };
         let outcome = match found {
