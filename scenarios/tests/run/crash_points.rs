@@ -39,9 +39,9 @@ fn a_correct_protocol_survives_every_point() {
 
 #[test]
 fn only_some_points_show_a_bug_of_recovery() {
-    let [first, _] = explore("two-phase-commit", transactions(Some("in-doubt-forgotten")));
-    let failed = first.failures.len() as u64;
-    assert!(0 < failed && failed < first.tried / 2, "{failed} of {}", first.tried);
+    let [_, recovery] = explore("two-phase-commit", transactions(Some("in-doubt-forgotten")));
+    let failed = recovery.failures.len() as u64;
+    assert!(0 < failed && failed < recovery.tried / 2, "{failed} of {}", recovery.tried);
 }
 
 #[test]
