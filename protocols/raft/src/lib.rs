@@ -219,7 +219,9 @@ impl Protocol for Raft {
             Role::Candidate(_) => ("candidate", RoleKind::Candidate),
             Role::Leader(_) => ("leader", RoleKind::Leader),
         };
-        Status { name: name.into(), epoch: Some(self.term()), kind }
+        // After a failed write, the term in memory may be one that the host never enters.
+        let epoch = (!self.has_disk_failed).then(|| self.term());
+        Status { name: name.into(), epoch, kind }
     }
 
     fn invariants(_: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
