@@ -15,8 +15,8 @@ use std::sync::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::replay::{digests_of, first_difference, run_with_digests};
-use crate::run::{RunOptions, TraceLevel};
+use crate::difference::EventLog;
+use crate::run::RunOptions;
 use crate::shrink::ScenarioLoader;
 use crate::sweep::{DigestMismatch, Job, SweepPlan};
 use crate::threads::STACK_BYTES;
@@ -32,7 +32,7 @@ pub struct ChildTask {
     pub runs: Vec<(usize, u64)>,
     /// The number of threads. Runs are assigned round-robin.
     pub threads: usize,
-    /// An index into `runs`. That run must report a digest for every event.
+    /// An index into `runs`. That run must report all its events.
     pub every_event_of: Option<usize>,
 }
 
@@ -44,9 +44,9 @@ pub struct ChildLine {
     pub run: usize,
     /// The final digest.
     pub digest: String,
-    /// The digest after every event, if requested.
+    /// All events, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub events: Option<Vec<u64>>,
+    pub events: Option<EventLog>,
 }
 
 /// An error that prevented the check.
@@ -94,10 +94,10 @@ pub fn check(
         lines.iter().map(|line| (reversed[line.run], line.digest.as_str())).collect();
     let differs = digests.iter().find(|(job, digest)| others.get(job) != Some(&digest.as_str()));
     let Some((job, digest)) = differs else { return Ok(None) };
-    // To find the first differing event, repeat the run with per-event digests, here and in two
+    // To find the first differing event, repeat the run with a trace, here and in two
     // child processes. The children use opposite orders, because earlier runs may leak state.
-    let here = run_with_digests(runs, &plan.units[job.unit], job.seed);
-    let mut all = vec![digests_of(&here).to_vec()];
+    let here = runs.run(&plan.units[job.unit], job.seed, &EventLog::options());
+    let mut all = vec![EventLog::of(&here)];
     for (order, threads) in [(&forward, 1), (&reversed, threads + 1)] {
         let Some(place) = order.iter().position(|other| other == job) else { continue };
         let lines = repeat(&order[..=place], threads, Some(place))?;
@@ -108,7 +108,7 @@ pub fn check(
         unit: job.unit,
         seed: job.seed,
         digests: (digest.clone(), others.get(job).copied().unwrap_or_default().to_owned()),
-        event: pairs.find_map(|(one, other)| first_difference(&all[one], &all[other])),
+        difference: pairs.find_map(|(one, other)| all[one].first_difference(&all[other])),
     }))
 }
 
@@ -154,9 +154,9 @@ pub fn serve(
             .get(&unit)
             .ok_or_else(|| CheckError::Child(format!("was given no scenario for run {place}")))?;
         let detailed = task.every_event_of == Some(place);
-        let trace = if detailed { TraceLevel::Digests } else { TraceLevel::Off };
-        let made = loader.run(unit, seed, &RunOptions { trace, ..RunOptions::default() });
-        let events = made.recording.filter(|_| detailed).map(|recording| recording.digests);
+        let options = if detailed { EventLog::options() } else { RunOptions::default() };
+        let made = loader.run(unit, seed, &options);
+        let events = detailed.then(|| EventLog::of(&made));
         let line = ChildLine { run: place, digest: made.record.digest, events };
         let text = serde_json::to_string(&line).map_err(io::Error::from)? + "\n";
         let mut output = output.lock().unwrap_or_else(std::sync::PoisonError::into_inner);

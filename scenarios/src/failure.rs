@@ -154,12 +154,16 @@ impl FailureReport {
 ///
 /// The hash ignores punctuation and every word with a digit, such as hosts, numbers and times. It
 /// also ignores `and` and a plural `s`, so that the length of a list does not matter.
+/// For a panic it includes the place, because all `unwrap`s share one message.
 #[must_use]
 pub fn signature(property: &str, message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
     let words = line.split(|letter: char| !letter.is_alphanumeric());
     let words = words.filter(|word| *word != "and" && !word.contains(char::is_numeric));
-    let text: String = words.map(|word| word.trim_end_matches('s')).collect();
+    let mut text: String = words.map(|word| word.trim_end_matches('s')).collect();
+    if property == seedbed_sim::NODE_PANICKED {
+        text += crate::run::stable_location(message).unwrap_or_default();
+    }
     format!("{property}/{:08x}", hash_name(&text) >> 32)
 }
 

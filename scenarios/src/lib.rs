@@ -4,6 +4,7 @@ pub mod canonical;
 pub mod causality;
 pub mod crash_points;
 pub mod determinism;
+pub mod difference;
 mod draw;
 pub mod explain;
 pub mod failure;

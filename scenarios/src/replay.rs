@@ -4,6 +4,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::canonical;
+use crate::difference::{EventDifference, EventLog};
 use crate::failure::{Build, Failure};
 use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
 use crate::threads::parallel_for;
@@ -44,8 +45,8 @@ pub struct RepeatedRun {
     pub output: RunOutput,
     /// The digest of the second run.
     pub second_digest: String,
-    /// The divergence between the runs, if any.
-    pub divergence: Option<Divergence>,
+    /// The first event that differs, if there is one.
+    pub difference: Option<EventDifference>,
 }
 
 /// Replays a failure. If `digest` is given, the run must match it even with a different build.
@@ -100,13 +101,12 @@ pub fn try_other_seeds(
 /// Runs a seed twice.
 #[must_use]
 pub fn run_twice(unit: &Unit, seed: u64, runs: &dyn Runner) -> RepeatedRun {
-    let first = run_with_digests(runs, unit, seed);
-    let second = run_with_digests(runs, unit, seed);
-    let divergence = (first.record.digest != second.record.digest).then(|| {
-        first_difference(digests_of(&first), digests_of(&second))
-            .map_or(Divergence::AtTheEnd, Divergence::At)
-    });
-    RepeatedRun { output: first, second_digest: second.record.digest, divergence }
+    let first = runs.run(unit, seed, &EventLog::options());
+    let second = runs.run(unit, seed, &EventLog::options());
+    let is_same = first.record.digest == second.record.digest;
+    let difference =
+        if is_same { None } else { EventLog::of(&first).first_difference(&EventLog::of(&second)) };
+    RepeatedRun { output: first, second_digest: second.record.digest, difference }
 }
 
 /// Runs a seed, and keeps the digest of every event.

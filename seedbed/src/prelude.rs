@@ -13,6 +13,7 @@
 //! | states that a run should reach | [`Milestone`] |
 //! | bugs that test your checks | [`bugs!`], [`planted!`] |
 //! | a node that contains another protocol | [`Embeds`], [`Embedded`] |
+//! | an adapter for another crate | [`Foreign`], [`message_kinds!`], [`journal::JournalFile`] |
 //! | tests | [`sweep_protocol`], [`sweep`] |
 
 #[doc(no_inline)]
@@ -34,10 +35,10 @@ pub use serde_json::json;
 
 pub use crate::sim::{
     Answer, ClientConfig, ClientView, ConnectionEvent, ConnectionId, Context, DiskError,
-    DiskHandle, DiskResult, DiskView, Embedded, EmbeddedOutput, Embeds, File, FileSystem,
+    DiskHandle, DiskResult, DiskView, Embedded, EmbeddedOutput, Embeds, File, FileSystem, Foreign,
     Invariant, InvariantError, InvariantResult, LocalTime, LogLevel, Message, Milestone, Never,
     Next, Node, NodeId, Observation, OpId, OpenFlags, Outcome, Probability, Retry, Rng, Service,
     SimTime, SyncToken, Target, TransportNeeds, View, Watch, Workload, ensure, invariant, lift,
-    state_invariant, violation,
+    message_kinds, state_invariant, violation,
 };
 pub use crate::{Registry, sweep, sweep_protocol};

@@ -152,12 +152,16 @@ pub use node::context::Context;
 pub use node::disk_handle::DiskHandle;
 pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
 pub use node::files::{File, FileSystem, SyncToken};
+pub use node::foreign::Foreign;
+#[doc(hidden)]
+pub use node::foreign::listed_kinds;
 pub use node::logs::LogLevel;
 pub use node::shared::Buggify;
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, sockets, testing};
 pub use seedbed_derive::Message;
 #[doc(hidden)]
 pub use seedbed_derive::MessageOfSeedbed;
+pub use util::debug_tree::DebugTree;
 pub use util::distribution::Distribution;
 pub use util::id::{HoldId, NodeId, OpId};
 pub use util::limit::Limit;

@@ -55,7 +55,9 @@ fn folders_import_only_lower_layers() {
             let is_top_of_layer = path == folder.join("mod.rs");
             for (index, line) in text.lines().enumerate() {
                 let imports_root = is_top_of_layer && line.starts_with("use super::");
-                if imports_root || breaks_layers(line, &LAYERS[..=level]) {
+                // An exported macro, and all that it refers to, can be named only from the root.
+                let is_macro = line.contains("$crate::") || line.contains("crate::message_kinds!");
+                if imports_root || (!is_macro && breaks_layers(line, &LAYERS[..=level])) {
                     wrong.push(format!("{}:{}: {}", path.display(), index + 1, line.trim()));
                 }
             }

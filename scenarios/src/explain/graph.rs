@@ -3,6 +3,9 @@
 //! Fields of type `usize` are indices into the lists of [`EventGraph`]. Times are virtual
 //! nanoseconds.
 
+use std::sync::Arc;
+
+use super::envelope::UsualValues;
 use seedbed_sim::LogLevel;
 use serde::Serialize;
 
@@ -200,6 +203,8 @@ pub struct Message {
     pub kind: String,
     /// The content.
     pub text: String,
+    /// The values that most messages of the run share. A story omits them from a long content.
+    pub usual_values: Arc<UsualValues>,
     /// The event whose handler produced it.
     pub producer: usize,
     /// The event in which the message left its host. If the message waited for a sync, this is

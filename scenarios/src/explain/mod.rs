@@ -15,6 +15,7 @@
 //! steps     the details of each step
 //! fields    the state changes that matter
 //! states    the state of the hosts at the end
+//! envelope  the fields of a foreign message that matter
 //! phrases   events -> sentences
 //! ```
 //!
@@ -22,6 +23,7 @@
 //! `Protocol::status`, `Context::note` and the [`Subject`](seedbed_sim::Subject) of its violations.
 
 mod cited;
+mod envelope;
 mod faults;
 mod fields;
 mod graph;

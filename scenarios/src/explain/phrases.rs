@@ -60,7 +60,12 @@ impl Message {
 
     /// The kind and the content, such as `vote-reply (term: 2, granted: true)`.
     pub(super) fn phrase(&self, topic: &Topic) -> String {
-        let (kind, content) = (self.short_kind(), excerpt(self.content(), topic));
+        let kind = self.short_kind();
+        // All values of a `Foreign` type have the kind `message`, so their variant must stay.
+        let has_envelope = self.content().len() > CONTENT_MAX || kind == "message";
+        let inner =
+            has_envelope.then(|| self.usual_values.without_envelope(&self.text, kind, CONTENT_MAX));
+        let content = excerpt(inner.flatten().as_deref().unwrap_or(self.content()), topic);
         let (head, rest) = content.split_once([' ', ',']).unwrap_or((&content, ""));
         let repeats_kind = head.eq_ignore_ascii_case(&kind.replace('-', ""));
         match if repeats_kind { rest.trim_start() } else { &content } {
@@ -229,7 +234,9 @@ impl EventGraph {
                     false => name.clone(),
                 }
             });
-        Some(format!("sends {} to {}", first.phrase(topic), join(&receivers.collect::<Vec<_>>())))
+        let mut receivers: Vec<String> = receivers.collect();
+        receivers.dedup();
+        Some(format!("sends {} to {}", first.phrase(topic), join(&receivers)))
     }
 }
 
@@ -258,6 +265,6 @@ mod tests {
         let message = Message { kind: "gossip/beats".to_owned(), text, ..Message::default() };
         let phrase = message.phrase(&Topic::new(&["n6".to_owned()]));
         assert!(phrase.starts_with("beats (round: 4, all: ["), "{phrase}");
-        assert!(phrase.ends_with("..., Beat { member: n6, count: 3 }, ...])"), "{phrase}");
+        assert!(phrase.ends_with("..., {member: n6, count: 3}, ...])"), "{phrase}");
     }
 }

@@ -1,7 +1,9 @@
 //! Builds the [`EventGraph`] of a trace.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use super::envelope::UsualValues;
 use super::graph::{
     Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, Trigger,
 };
@@ -42,6 +44,10 @@ impl EventGraph {
             graph.mark_snapshots(end);
         }
         graph.mark_late_replies();
+        let usual = Arc::new(UsualValues::of(graph.messages.iter().map(|message| &*message.text)));
+        for message in &mut graph.messages {
+            message.usual_values = Arc::clone(&usual);
+        }
         graph
     }
 

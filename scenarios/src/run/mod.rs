@@ -35,6 +35,7 @@ use seedbed_sim::{PassedPoint, Subject};
 pub use director::Decision;
 pub use judge::{OPERATIONS_COMMITTED, PROMISED, measure_names};
 pub use limits::{INTERRUPTED, Interrupt};
+pub(crate) use panics::stable_location;
 pub(crate) use qualities::QUALITY_CHECKS;
 pub(crate) use received::add_received;
 pub use received::{KindSet, Received};

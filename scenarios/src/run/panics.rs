@@ -21,8 +21,7 @@ pub(super) fn observed<T>(run: impl FnOnce() -> T) -> T {
     output
 }
 
-/// Adds the location of this thread's latest panic to a message, as a line of its own. The
-/// signature of a failure has only the first line, so it survives edits of the file.
+/// Adds the location of this thread's latest panic to a message, as a line of its own.
 pub(super) fn with_location(message: &str) -> String {
     LOCATION.with_borrow(|location| match location {
         Some(location) => format!("{message}\nat {location}"),
@@ -35,10 +34,41 @@ fn wrap_hook() {
     let hook = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         if IN_RUN.get() {
-            LOCATION.set(info.location().map(ToString::to_string));
+            LOCATION.set(info.location().map(|place| without_cargo_home(&place.to_string())));
         }
         if wants_backtrace || !IN_RUN.get() {
             hook(info);
         }
     }));
+}
+
+/// Shortens a path in a downloaded crate to `raft-0.7.0/src/raft.rs`, which is the same everywhere.
+fn without_cargo_home(path: &str) -> String {
+    let in_registry = path.split_once("/registry/src/").and_then(|(_, rest)| rest.split_once('/'));
+    in_registry.map_or(path, |(_, in_crate)| in_crate).to_owned()
+}
+
+/// The part of a panic's location that tells it from other panics with the same message.
+///
+/// This is the file's name, so that it survives edits. A released crate does not change, so there
+/// it includes the line.
+pub(crate) fn stable_location(message: &str) -> Option<&str> {
+    let location = message.rsplit_once("\nat ")?.1;
+    let (folder, _) = location.split_once('/').unwrap_or_default();
+    let version = folder.rsplit('-').next().unwrap_or_default();
+    let is_released = version.split('.').filter(|part| part.parse::<u32>().is_ok()).count() == 3;
+    if is_released { Some(location) } else { location.rsplit('/').next()?.split(':').next() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_location_in_a_released_crate_keeps_its_line() {
+        let path = "/home/me/.cargo/registry/src/index.crates.io-1949/raft-0.7.0/src/raft.rs:12:5";
+        let message = format!("n1 panicked\nat {}", without_cargo_home(path));
+        assert_eq!(stable_location(&message), Some("raft-0.7.0/src/raft.rs:12:5"));
+        assert_eq!(stable_location("n1 panicked\nat src/node.rs:12:5"), Some("node.rs"));
+    }
 }

@@ -24,6 +24,7 @@ use super::turns::Turns;
 use super::unreached::{Unreached, unreached};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::canonical;
+use crate::difference::EventDifference;
 use crate::failure::Build;
 use crate::run::{RunRecord, Warning};
 use crate::unit::{Convergence, Runner};
@@ -61,7 +62,7 @@ pub struct DigestMismatch {
     /// The two digests.
     pub digests: (String, String),
     /// The first event that differed, if it could be found.
-    pub event: Option<u64>,
+    pub difference: Option<EventDifference>,
 }
 
 /// The reason why a sweep ended.

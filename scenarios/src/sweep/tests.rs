@@ -242,7 +242,8 @@ fn a_failing_run_that_differs_the_second_time_is_broken_and_named() {
     let folder = Folder::new();
     let outcome = sweep(&plan, &fake, &options(&fake, &folder, 1)).unwrap();
     let [broken] = outcome.broken.as_slice() else { panic!("{:?}", outcome.broken) };
-    assert_eq!((broken.seed, broken.event), (0, Some(5)));
+    let event = broken.difference.as_ref().map(|difference| difference.event);
+    assert_eq!((broken.seed, event), (0, Some(5)));
     assert_ne!(broken.digests.0, broken.digests.1);
 }
 

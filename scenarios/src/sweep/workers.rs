@@ -14,8 +14,8 @@ use super::stopwatch::Stopwatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;
 use super::turns::Turns;
+use crate::difference::EventLog;
 use crate::failure::{Build, FailureReport};
-use crate::replay::{digests_of, first_difference, run_with_digests};
 use crate::run::{Interrupt, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::threads::STACK_BYTES;
 use crate::unit::{Criteria, Runner};
@@ -224,13 +224,18 @@ impl Work<'_> {
         self.watch.finished(collected.progress(self.plan));
     }
 
-    /// Runs a non-deterministic seed a third time to find the first differing event.
+    /// Runs a non-deterministic seed again to find the first differing event.
     fn locate_mismatch(&self, job: Job, digest: &str, second: RunOutput) -> DigestMismatch {
         self.begins(job);
-        let third = run_with_digests(self.runs, &self.plan.units[job.unit], job.seed);
-        let event = first_difference(digests_of(&third), digests_of(&second));
+        let unit = &self.plan.units[job.unit];
+        let trace = || EventLog::of(&self.runs.run(unit, job.seed, &EventLog::options()));
+        let third = trace();
+        // A rare difference may not recur in two new runs.
+        let difference = third
+            .first_difference(&trace())
+            .or_else(|| third.first_difference(&EventLog::of(&second)));
         let digests = (digest.to_owned(), second.record.digest);
-        DigestMismatch { unit: job.unit, seed: job.seed, digests, event }
+        DigestMismatch { unit: job.unit, seed: job.seed, digests, difference }
     }
 
     /// The watchdog loop. It ends when the workers have finished and the channel is closed.

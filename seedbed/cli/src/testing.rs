@@ -103,9 +103,7 @@ impl TestSweep {
             let help = "look for a HashMap, a static, or the real clock";
             text += &format!("non-deterministic: two runs of seed {} differ; {help}\n", job.seed);
         }
-        for broken in &outcome.broken {
-            text += &sweep_text::broken(&plan.units[broken.unit], broken);
-        }
+        text += &sweep_text::broken(&plan, &outcome.broken);
         if self.require_reached && outcome.written.is_empty() {
             text.extend(
                 outcome.summary.require_reached().into_iter().map(|finding| finding.text + "\n"),

@@ -52,6 +52,10 @@ pub(super) struct Attempts {
 
 /// The maximum number of hosts listed in the report about an unfinished client.
 const HOSTS_NAMED: usize = 9;
+/// After this many refusals of one operation, the client also tries all hosts in turn.
+const REFUSALS_MAX: u64 = 256;
+/// It then tries the next host once in this many refusals.
+const DETOUR_PERIOD: u64 = 16;
 
 pub(super) enum ClientState {
     /// The client runs its program.
@@ -419,9 +423,17 @@ impl Kernel {
             client.believed_leader = None;
         }
         let (asked, target, believed) = (current.asked, current.target, client.believed_leader);
+        let refusals = client.attempts.refused;
         self.core.event(tag::RETRY | u64::from(number), op);
         let next = match (target, believed) {
             (Target::Host(host), _) => host,
+            // Stale hints can lead the client in a circle that omits the leader.
+            (Target::Leader, _)
+                if refusals >= REFUSALS_MAX && refusals.is_multiple_of(DETOUR_PERIOD) =>
+            {
+                let members = self.asked();
+                members[(refusals / DETOUR_PERIOD) as usize % members.len()]
+            }
             (_, Some(host)) if host != asked => host,
             (Target::Preferred(host), _) => host,
             (Target::Leader | Target::Any, _) => self.member_after(asked),

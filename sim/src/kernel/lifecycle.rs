@@ -141,7 +141,8 @@ impl Kernel {
         match &mut host.cold().step {
             // The running step may set or cancel a timer with the same index, and must do so first.
             Some(effects) => {
-                effects.push(RawEffect::SetTimer { timer, digest, after: Duration::ZERO });
+                let after = Duration::ZERO;
+                effects.push(RawEffect::SetTimer { timer, digest, after, is_added: false });
             }
             None => self.set_timer(id, timer, digest, Duration::ZERO),
         }

@@ -297,7 +297,7 @@ impl Kernel {
             RawEffect::Send { to, message } => self.send(id, to, message, *gate),
             RawEffect::Broadcast { message } => self.send_copies(id, message, *gate),
             RawEffect::Network(call) => self.apply_network_call(id, *call, *gate),
-            RawEffect::SetTimer { timer, digest, after } => {
+            RawEffect::SetTimer { timer, digest, after, .. } => {
                 self.set_timer(id, timer, digest, after)
             }
             RawEffect::CancelTimer { timer } => {

@@ -47,6 +47,15 @@ struct TimerTag<T> {
     tag: T,
     digest: u64,
     armed: bool,
+    /// Whether [`Context::add_timer`] has armed it.
+    is_added: bool,
+}
+
+impl<T: Eq> TimerTag<T> {
+    /// Whether setting or cancelling `tag` affects this timer.
+    fn is_named_by(&self, tag: &T) -> bool {
+        self.armed && !self.is_added && self.tag == *tag
+    }
 }
 
 impl<N: Node> NodeTable<N> for Vec<TypedHost<N>> {
@@ -123,13 +132,15 @@ impl<N: Node> TypedNodes<N> {
                         measure(payloads, message);
                     }
                 }
-                RawEffect::SetTimer { timer, digest, .. }
-                | RawEffect::Work { timer, digest, .. } => {
-                    (*timer, *digest) = arm(timers, tags[*timer as usize]);
+                RawEffect::SetTimer { timer, digest, is_added, .. } => {
+                    (*timer, *digest) = arm(timers, &tags[*timer as usize], *is_added);
+                }
+                RawEffect::Work { timer, digest, .. } => {
+                    (*timer, *digest) = arm(timers, &tags[*timer as usize], false);
                 }
                 RawEffect::CancelTimer { timer } => {
-                    let tag = tags[*timer as usize];
-                    match timers.iter().position(|known| known.armed && known.tag == tag) {
+                    let tag = &tags[*timer as usize];
+                    match timers.iter().position(|known| known.is_named_by(tag)) {
                         Some(index) => {
                             timers[index].armed = false;
                             *timer = index as u32;
@@ -231,14 +242,19 @@ fn measure<M: Message>(payloads: &Payloads<M>, info: &mut MessageInfo) {
 
 /// Arms a timer. Returns the timer's index and the digest of its tag. A timer that is already armed
 /// keeps its index. A new timer takes the first free index.
-fn arm<T: Copy + Eq + Serialize>(timers: &mut Vec<TimerTag<T>>, tag: T) -> (u32, u64) {
-    let same = timers.iter().position(|known| known.armed && known.tag == tag);
+fn arm<T>(timers: &mut Vec<TimerTag<T>>, tag: &T, is_added: bool) -> (u32, u64)
+where
+    T: Clone + Eq + Serialize,
+{
+    let same = timers.iter().position(|known| !is_added && known.is_named_by(tag));
     let index =
         same.or_else(|| timers.iter().position(|known| !known.armed)).unwrap_or(timers.len());
+    let new =
+        || TimerTag { tag: tag.clone(), digest: codec::digest_of(tag), armed: true, is_added };
     match timers.get_mut(index) {
-        Some(known) if known.tag == tag => known.armed = true,
-        Some(known) => *known = TimerTag { tag, digest: codec::digest_of(&tag), armed: true },
-        None => timers.push(TimerTag { tag, digest: codec::digest_of(&tag), armed: true }),
+        Some(known) if !is_added && !known.is_added && known.tag == *tag => known.armed = true,
+        Some(known) => *known = new(),
+        None => timers.push(new()),
     }
     (index as u32, timers[index].digest)
 }
@@ -269,7 +285,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
     fn timer(&mut self, host: NodeId, timer: u32, core: &mut Core) {
         let timer = &mut self.hosts[host.index()].timers[timer as usize];
         timer.armed = false;
-        let tag = timer.tag;
+        let tag = timer.tag.clone();
         self.step(host, core, |node, ctx| node.on_timer(ctx, tag));
     }
 
@@ -305,7 +321,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn arm_stop_timer(&mut self, host: NodeId) -> Option<(u32, u64)> {
-        Some(arm(&mut self.hosts[host.index()].timers, N::STOP_TIMER?))
+        Some(arm(&mut self.hosts[host.index()].timers, &N::STOP_TIMER?, false))
     }
 
     fn node(&self, host: NodeId) -> Option<&dyn Any> {
@@ -347,7 +363,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn timer_text(&self, host: NodeId, timer: u32) -> String {
-        N::describe_timer(self.hosts[host.index()].timers[timer as usize].tag)
+        N::describe_timer(self.hosts[host.index()].timers[timer as usize].tag.clone())
     }
 
     fn op_text(&self, op: &Value) -> String {

@@ -229,7 +229,22 @@ impl<N: Node> Context<'_, N> {
     /// ```
     pub fn set_timer(&mut self, timer: N::Timer, after: Duration) {
         let timer = self.effects().keep_timer(timer);
-        self.effects().list.push(RawEffect::SetTimer { timer, digest: 0, after });
+        self.effects().list.push(RawEffect::SetTimer { timer, digest: 0, after, is_added: false });
+    }
+
+    /// Adds a timer that fires once, whatever other timers have the same tag. It cannot be replaced
+    /// or cancelled. This suits a crate that asks to get a value back after some time.
+    ///
+    /// ```
+    /// # use {seedbed_sim::*, std::time::Duration};
+    /// fn remind<N: Node<Timer = String>>(ctx: &mut Context<'_, N>, text: &str) {
+    ///     ctx.add_timer(text.to_owned(), Duration::from_secs(1));
+    ///     ctx.add_timer(text.to_owned(), Duration::from_secs(2)); // Both fire.
+    /// }
+    /// ```
+    pub fn add_timer(&mut self, timer: N::Timer, after: Duration) {
+        let timer = self.effects().keep_timer(timer);
+        self.effects().list.push(RawEffect::SetTimer { timer, digest: 0, after, is_added: true });
     }
 
     /// Cancels a timer; does nothing if it is not set.

@@ -32,6 +32,8 @@ pub(crate) enum RawEffect {
         timer: u32,
         digest: u64,
         after: Duration,
+        /// Whether the timer is independent of all others with the same tag.
+        is_added: bool,
     },
     CancelTimer {
         timer: u32,

@@ -282,7 +282,8 @@ fn translate<S: Node, N: Embeds<S>>(
             RawEffect::SetTimer { timer, .. }
             | RawEffect::CancelTimer { timer }
             | RawEffect::Work { timer, .. } => {
-                *timer = outer.keep_timer(N::instance_timer(instance, timers[*timer as usize]));
+                let tag = timers[*timer as usize].clone();
+                *timer = outer.keep_timer(N::instance_timer(instance, tag));
             }
             RawEffect::Reply { .. } => {
                 let (id, answer) = answers.remove(0);

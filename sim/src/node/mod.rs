@@ -10,6 +10,7 @@ pub(crate) mod disk_handle;
 pub(crate) mod effects;
 pub(crate) mod embedded;
 pub(crate) mod files;
+pub(crate) mod foreign;
 pub(crate) mod logs;
 pub(crate) mod machine;
 pub(crate) mod payloads;
@@ -70,8 +71,8 @@ pub trait Node: Sized + Serialize + 'static {
     type Service: Service;
     /// The messages that nodes exchange.
     type Message: Message;
-    /// A timer's tag. Setting a timer again replaces it.
-    type Timer: Copy + Eq + Debug + Serialize + 'static;
+    /// A timer's tag. It may carry a value; see [`Context::add_timer`].
+    type Timer: Clone + Eq + Debug + Serialize + 'static;
     /// The scenario's `params` object, typed.
     type Params: 'static;
 
@@ -168,7 +169,8 @@ pub type Ret<N> = <<N as Node>::Service as Service>::Ret;
 pub type Item<N> = <<N as Node>::Service as Service>::Item;
 
 /// A message between nodes. `#[derive(Message)]` creates one kind per enum variant.
-/// See [`Node`] for an example.
+/// See [`Node`] for an example. For a type of another crate, see [`Foreign`](crate::Foreign) and
+/// [`message_kinds!`](crate::message_kinds).
 pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
     /// The names of all kinds, in the order of [`Message::kind`]: lower case with hyphens.
     fn kinds() -> Vec<Cow<'static, str>>;

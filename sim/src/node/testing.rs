@@ -319,7 +319,7 @@ impl<N: Node> NodeHarness<N> {
     }
 
     fn take_typed(&mut self, effect: RawEffect) -> Option<EffectOf<N>> {
-        let tag = |timer: u32| self.effects.timers[timer as usize];
+        let tag = |timer: u32| self.effects.timers[timer as usize].clone();
         Some(match effect {
             RawEffect::Send { to, message } => {
                 Effect::Send { to, message: self.effects.payloads.take(message.payload) }

@@ -1,6 +1,7 @@
 //! Building blocks that know nothing about nodes, networks or disks.
 
 pub mod codec;
+pub(crate) mod debug_tree;
 pub mod digest;
 pub mod distribution;
 pub(crate) mod id;

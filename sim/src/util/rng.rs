@@ -4,11 +4,12 @@
 //! streams. This module maps 64-bit words to ranges itself. A library could change that mapping in
 //! a new version, which would invalidate every recorded seed.
 
+use std::convert::Infallible;
 use std::ops::Range;
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{Rng as _, SeedableRng};
+use rand_chacha::rand_core::{Rng as _, SeedableRng, TryRng};
 
 pub use crate::util::probability::Probability;
 use crate::util::time::duration_nanos;
@@ -107,6 +108,25 @@ pub struct Rng {
     drawn: Option<Box<ChaCha8Rng>>,
 }
 
+impl TryRng for Rng {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        Ok((self.next() >> u32::BITS) as u32)
+    }
+
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        Ok(self.next())
+    }
+
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
+        for chunk in bytes.chunks_mut(size_of::<u64>()) {
+            chunk.copy_from_slice(&self.next().to_le_bytes()[..chunk.len()]);
+        }
+        Ok(())
+    }
+}
+
 /// The random words of one input of a schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Draws {
@@ -161,6 +181,23 @@ impl Rng {
         let word = generator.next_u64();
         self.drawn = Some(generator);
         word
+    }
+
+    /// An independent stream, for a crate that wants to own its generator. `Rng` implements the
+    /// traits of `rand_core` 0.10. For another version of `rand`, seed one of its own generators
+    /// with [`Rng::next`].
+    ///
+    /// ```
+    /// # use {seedbed_sim::*, rand_chacha::rand_core};
+    /// struct TheirNode<R: rand_core::Rng>(R);
+    ///
+    /// fn start<N: Node>(ctx: &mut Context<'_, N>) -> TheirNode<Rng> {
+    ///     TheirNode(ctx.rng().fork())
+    /// }
+    /// ```
+    #[must_use]
+    pub fn fork(&mut self) -> Rng {
+        Streams::new(self.next()).open(Purpose::Host, 0)
     }
 
     /// A uniform number in `0..bound`. Panics if `bound` is 0.

@@ -533,6 +533,26 @@ fn a_client_gets_past_two_silent_hosts() {
 }
 
 #[test]
+fn a_client_leaves_a_circle_of_stale_hints() {
+    let config = ClientConfig { timeout: ms(100_000), ..ClientConfig::default() };
+    let ask = |_: &ClientView<'_>, last: Option<Outcome<u64>>| match last {
+        None => Next::Invoke(1, Target::Host(N1)),
+        Some(Outcome::Ok(1)) => Next::Invoke(2, Target::Leader),
+        Some(_) => Next::Done,
+    };
+    // Without a hint, the client goes from n1 to n2, which sends it back.
+    let mut world = client_world::<Again>(config, ask, |ctx, id, op| {
+        if op == 1 || ctx.me() == N3 {
+            ctx.reply(id, op);
+        } else {
+            ctx.try_elsewhere(id, Some(N1).filter(|_| ctx.me() != N1));
+        }
+    });
+    world.until(90_000);
+    assert_eq!(world.sim.operations().ok, 2);
+}
+
+#[test]
 fn clients_contact_only_the_healed_core() {
     let config = ClientConfig {
         attempt_timeout: Duration::from_millis(20),

@@ -25,8 +25,12 @@
 //! }
 //! ```
 
+use std::marker::PhantomData;
+
 use seedbed_sim::digest::Digest;
-use seedbed_sim::{DiskHandle, DiskResult, DiskView, codec};
+use seedbed_sim::{
+    DiskHandle, DiskResult, DiskView, File, FileSystem, OpenFlags, SyncToken, codec,
+};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -105,16 +109,86 @@ pub fn open<T: DeserializeOwned>(disk: &mut DiskHandle<'_>, path: &str) -> DiskR
         return Ok(Vec::new());
     }
     let bytes = disk.read(path)?.into_owned();
-    let (records, used) = read(&bytes);
-    assert!(
-        used > 0 || first_payload(&bytes, SEED).is_none(),
-        "the records in `{path}` are intact, but not of the type `{}`",
-        std::any::type_name::<T>()
-    );
+    let (records, used) = recover(&bytes, path);
     if used < bytes.len() {
         disk.truncate(path, used as u64)?;
     }
     Ok(records)
+}
+
+/// Like [`read`], for a caller that truncates the file after the valid records.
+fn recover<T: DeserializeOwned>(bytes: &[u8], path: &str) -> (Vec<T>, usize) {
+    let (records, used) = read(bytes);
+    assert!(
+        used > 0 || first_payload(bytes, SEED).is_none(),
+        "the records in `{path}` are intact, but not of the type `{}`",
+        std::any::type_name::<T>()
+    );
+    (records, used)
+}
+
+/// An open journal that needs no `Context`, so it fits behind the storage trait of another crate.
+///
+/// After any error, call `ctx.reboot()`. The file may end in a partial record, or show data that
+/// will never become durable.
+///
+/// ```
+/// # use {seedbed_common::parts::journal::JournalFile, seedbed_sim::*};
+/// struct Storage {
+///     journal: JournalFile<u64>,
+///     term: u64,
+/// }
+///
+/// impl Storage {
+///     fn open(files: &FileSystem) -> DiskResult<Storage> {
+///         let (journal, terms) = JournalFile::open(files, "terms")?;
+///         Ok(Storage { journal, term: terms.last().copied().unwrap_or(0) })
+///     }
+///     fn set_term(&mut self, term: u64) -> DiskResult {
+///         self.journal.append(&term)?;
+///         self.term = term;
+///         self.journal.sync()
+///     }
+/// }
+/// ```
+#[derive(Debug)]
+pub struct JournalFile<T> {
+    file: File,
+    records: PhantomData<T>,
+}
+
+impl<T: Serialize + DeserializeOwned> JournalFile<T> {
+    /// Opens or creates a file in the root directory, and returns it with its records. The file and
+    /// these records are durable.
+    ///
+    /// # Panics
+    /// If the first record is intact but has another type.
+    pub fn open(files: &FileSystem, name: &str) -> DiskResult<(JournalFile<T>, Vec<T>)> {
+        let file = files.open(name, OpenFlags::APPEND | OpenFlags::CREATE)?;
+        let bytes = files.read(name)?;
+        let (records, used) = recover(&bytes, name);
+        if used < bytes.len() {
+            file.set_len(used as u64)?;
+        }
+        file.sync()?;
+        files.sync_dir("/")?;
+        Ok((JournalFile { file, records: PhantomData }, records))
+    }
+
+    /// Adds a record. A crash keeps all of it or nothing, and may lose it until a sync has ended.
+    pub fn append(&mut self, record: &T) -> DiskResult {
+        self.file.write_all_at(&encoded(record), 0)
+    }
+
+    /// Makes all records durable, and blocks the host like [`File::sync`].
+    pub fn sync(&self) -> DiskResult {
+        self.file.sync()
+    }
+
+    /// Starts a sync. The node gets the result in `on_synced`.
+    pub fn start_sync(&self) -> DiskResult<SyncToken> {
+        self.file.start_sync()
+    }
 }
 
 /// Reads all records of a file and changes nothing.

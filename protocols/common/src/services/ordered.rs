@@ -73,12 +73,26 @@ impl FirstDeliveries {
 pub fn applied_in_order<N: Node>(
     position_of: impl Fn(&Item<N>) -> Position + 'static,
 ) -> Box<dyn Invariant<N>> {
+    in_order(position_of, None)
+}
+
+/// Like [`applied_in_order`], but a restarted host must begin again with the first operation.
+pub(super) fn applied_from_start<N: Node>(
+    position_of: impl Fn(&Item<N>) -> Position + 'static,
+) -> Box<dyn Invariant<N>> {
+    in_order(position_of, Some(0))
+}
+
+fn in_order<N: Node>(
+    position_of: impl Fn(&Item<N>) -> Position + 'static,
+    last_at_boot: Option<u64>,
+) -> Box<dyn Invariant<N>> {
     let mut order = DeliveryOrder::default();
     let about = "hosts apply operations in log order, without gaps";
     let watches = Watch::DELIVERED | Watch::BOOTED;
     invariant::<N>("applied-in-order", about, watches, move |seen, _| match *seen {
         Observation::Booted { host, .. } => {
-            order.hosts.get_or_insert_with(host, ApplyProgress::default).last = None;
+            order.hosts.get_or_insert_with(host, ApplyProgress::default).last = last_at_boot;
             Ok(())
         }
         Observation::Delivered { host, item } => order.observe(host, position_of(item)),

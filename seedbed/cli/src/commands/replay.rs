@@ -144,9 +144,10 @@ impl ReplayArgs {
         let record = &twice.output.record;
         let (digest, second) = (&record.digest, &twice.second_digest);
         let mut text = format!("{} seed {}: ", record.scenario, record.seed);
-        text += &match &twice.divergence {
-            None => format!("reproduced (digest {digest} matches)"),
-            Some(divergence) => format!("digests {digest} and {second}: {divergence}"),
+        text += &match &twice.difference {
+            None if digest == second => format!("reproduced (digest {digest} matches)"),
+            None => format!("digests {digest} and {second}: only the final digest differs"),
+            Some(difference) => format!("digests {digest} and {second}: {difference}"),
         };
         let wanted = self.digest.map(canonical::hex).filter(|wanted| wanted != digest);
         if let Some(wanted) = &wanted {
@@ -156,7 +157,7 @@ impl ReplayArgs {
         let (verdict, property) = (verdict_name(record.verdict), property.unwrap_or_default());
         text += &format!("\n  verdict    {verdict}{property}\n");
         console.print_result(|| json!(record), || text.clone());
-        if twice.divergence.is_none() && wanted.is_none() {
+        if digest == second && wanted.is_none() {
             return exit_of(record.verdict);
         }
         console.print_stderr(&format!("error: non-deterministic: {text}"));

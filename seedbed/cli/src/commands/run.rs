@@ -94,8 +94,10 @@ impl RunArgs {
     }
 
     fn check_shown(&self, units: &[Unit]) -> Result<(), CommandError> {
-        let hosts = units.first().map(|unit| unit.scenario.nodes.hosts()).unwrap_or_default();
-        let hosts: Vec<String> = hosts.iter().map(|host| format!("n{}", host.number)).collect();
+        let Some(Unit { scenario, .. }) = units.first() else { return Ok(()) };
+        let members = scenario.nodes.hosts().into_iter().map(|host| host.number);
+        let numbers = members.chain(scenario.spare_hosts());
+        let hosts: Vec<String> = numbers.map(|number| format!("n{number}")).collect();
         let unknown = self.show.iter().find(|name| !hosts.contains(name));
         let ends = hosts.first().zip(hosts.last());
         let Some((name, (first, last))) = unknown.zip(ends) else { return Ok(()) };

@@ -214,8 +214,8 @@ impl SweepArgs {
             Format::Human => sweep_text::describe(console, plan, outcome),
         });
         console.print_stderr(&sweep_text::ending(self.out.as_deref(), outcome));
-        for broken in &outcome.broken {
-            console.print_stderr(&sweep_text::broken(&plan.units[broken.unit], broken));
+        if !outcome.broken.is_empty() {
+            console.print_stderr(&sweep_text::broken(plan, &outcome.broken));
             problems.add(Exit::Nondeterministic, SweepProblems::NONDETERMINISTIC);
         }
         if outcome.ended == SweepEnd::Interrupted {

@@ -375,10 +375,17 @@ pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
     text
 }
 
-/// The error for a run that gave two different digests.
-pub fn broken(unit: &Unit, broken: &DigestMismatch) -> String {
-    let place = match broken.event {
-        Some(event) => format!("event {event} is the first that differs"),
+/// The error for runs that gave two different digests. It describes the first, and counts the rest.
+pub fn broken(plan: &SweepPlan, all: &[DigestMismatch]) -> String {
+    let Some(broken) = all.first() else { return String::new() };
+    let unit = &plan.units[broken.unit];
+    let others = match all.len() as u64 - 1 {
+        0 => String::new(),
+        count => format!("  also non-deterministic: {}\n", count_of(count, "other run")),
+    };
+    let help = "look for the order of a HashMap, a static, a real clock, or `thread_rng`";
+    let place = match &broken.difference {
+        Some(difference) => difference.to_string(),
         None => "the difference did not recur, so the first differing event is unknown".to_owned(),
     };
     let (one, other) = &broken.digests;
@@ -387,6 +394,6 @@ pub fn broken(unit: &Unit, broken: &DigestMismatch) -> String {
         if unit.point.is_empty() { String::new() } else { format!(" {}", json!(unit.point)) };
     format!(
         "error: non-deterministic: {name} ({protocol}{point}) seed {seed} had digest {one}, then \
-         {other}; {place}\n"
+         {other}; {place}\n{others}  help: {help}\n"
     )
 }

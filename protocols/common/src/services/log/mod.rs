@@ -21,6 +21,7 @@
 //!
 //! Each host delivers a [`Committed`] for every committed entry, in index order. After a restart,
 //! it starts again at index 1. The script step `committed` waits for these items.
+//! [`AppliedLog`] delivers them for you, and answers the clients.
 //!
 //! # Retries
 //!
@@ -63,6 +64,7 @@
 //!
 //! `raft`, `multi-paxos-log` and `forged-raft`.
 
+mod applied;
 mod operator;
 mod properties;
 
@@ -77,6 +79,7 @@ use seedbed_sim::{HistoryEvent, NodeId, Retry, Service, Target, VecMap};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use applied::{AppliedLog, Proposal};
 pub use properties::{DURABLE_TERM, election_safety, state_machine_safety};
 
 use crate::draw::{between, json, maybe, one_of};
@@ -332,12 +335,17 @@ fn drawn_clients() -> Value {
 /// of the scenarios then have an operator.
 #[must_use]
 pub fn drawn_with_operator() -> Value {
-    let operator = json!({ "operator": {
+    json!({ "workloads": [drawn_clients(), maybe(drawn_operator())], "checks": ["promised"] })
+}
+
+/// The workload `operator`, with choices for its options.
+#[must_use]
+pub fn drawn_operator() -> Value {
+    json!({ "operator": {
         "rate": between("1/s", "20/s"),
         "lead": between("0%", "100%"),
         "least": between(1, 3),
-    }});
-    json!({ "workloads": [drawn_clients(), maybe(operator)], "checks": ["promised"] })
+    }})
 }
 
 /// Converts a history for the log checker, and drops barriers and operator requests. Marks every

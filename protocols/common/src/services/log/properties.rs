@@ -24,7 +24,7 @@ pub(super) fn all<P: Protocol<Service = Log>>(guarantees: &[&str]) -> Properties
         None => Position::Internal,
     };
     let mut invariants =
-        vec![election_safety(), state_machine_safety(), ordered::applied_in_order(position_of)];
+        vec![election_safety(), state_machine_safety(), ordered::applied_from_start(position_of)];
     if guarantees.contains(&DURABLE_TERM) {
         invariants.push(durable_term());
     }

@@ -16,6 +16,8 @@
 //! Its list is then [`MemberList::after_leaving`]. A `Join` at a member and a `Leave` at a host
 //! that has left both succeed, and change nothing.
 //!
+//! A protocol that cannot tell a departure from a crash lists only the live members.
+//!
 //! # Delivered items
 //!
 //! A host delivers a [`MemberUpdate`] whenever the status of a member changes in its list. This

@@ -89,6 +89,16 @@ fn replay_detects_non_determinism() {
 }
 
 #[test]
+fn both_versions_of_the_first_different_event_are_shown() {
+    let lab = TestDir::new();
+    lab.scenario("cheat.json", "cheat", json!({ "params": { "looks_at": "static-counter" } }));
+    let text = lab.run("sweep cheat.json --seeds 4 --check-determinism").stderr;
+    let (_, versions) = text.split_once("in one run:").expect(&text);
+    let (one, other) = versions.split_once("in the other:").expect(&text);
+    assert!(one.contains("s n") && !other.trim().starts_with(one.trim()), "{text}");
+}
+
+#[test]
 fn the_digest_does_not_depend_on_process_trace_or_history() {
     let lab = TestDir::new();
     lab.failing("fails.json");
