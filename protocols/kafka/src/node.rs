@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use seedbed_raft as raft;
 use seedbed_raft::multi::{GroupId, Groups, group_host};
+use seedbed_sim::DiskError;
 use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -109,6 +110,12 @@ impl Node for Kafka {
             touched: VecSet::new(),
             client: Client::default(),
         }
+    }
+
+    fn on_disk_error(&mut self, ctx: &mut Ctx<'_>, _: DiskError) {
+        // The disk has dropped the unsynced records, so invariants must not take them as durable.
+        self.touched.clear();
+        ctx.reboot();
     }
 
     fn on_request(&mut self, ctx: &mut Ctx<'_>, id: OpId, op: MessagesOp) {

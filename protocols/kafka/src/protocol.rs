@@ -205,6 +205,10 @@ impl Protocol for Kafka {
         let poll = json!({ "poll": { "clients": 1, "partitions": partitions, "commits": "20%" } });
         let consume = json!({ "consume": { "clients": between(1, 2) } });
         let replicas = params.replication_factor;
+        // A transaction hangs for ever if a partition loses its marker, or gets a write after the
+        // marker (KIP-890).
+        let has_transactions = Self::guarantees(params).contains(&"atomic-transactions");
+        let transactions = maybe(has_transactions.then(|| producers("100%")));
         json!({
             // Each partition has its own traffic.
             "params": { "num_partitions": between(1, 3), "replication_factor": between(1, 3) },
@@ -213,7 +217,7 @@ impl Protocol for Kafka {
                 "controller": one_of([0, 0, 1]),
                 "client": one_of([0, 0, 1]),
             },
-            "workloads": [producers("0%"), maybe(producers("100%")), maybe(poll), maybe(consume)],
+            "workloads": [producers("0%"), transactions, maybe(poll), maybe(consume)],
             "checks": ["promised", "group-stable"],
         })
     }

@@ -7,6 +7,7 @@ pub mod swim;
 pub use heartbeat::Heartbeat;
 pub use swim::Swim;
 
+use seedbed_common::Protocol;
 use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::services::membership::{MemberStatus, member_digest};
 use seedbed_common::units::Nanos;
@@ -40,13 +41,15 @@ fn membership_agrees<N: GroupMember>() -> Milestone<N> {
 }
 
 /// The clusters of drawn scenarios, for members with these options.
-fn drawn_fields(period: Nanos, forget_after: Nanos) -> Json {
+fn drawn_fields<P: Protocol>(params: &P::Params, period: Nanos, forget_after: Nanos) -> Json {
+    // No drawn fault delays a message by more than the time in which the largest cluster recovers.
+    let longest_delay = P::convergence_bound(params, 9) + P::liveness_bound(params, 9);
     let mut fields = json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) });
     let periods = forget_after.0 / period.0;
     // A slow host has a backlog, which also delays its timeouts.
     let mut without = vec!["slow"];
     // A message that outlasts `forget_after` revives a dead member.
-    if periods < 300 {
+    if periods < 300 || forget_after.duration() < longest_delay {
         without.extend(["reorder", "delay", "pause", "clog", "swizzle_clog", "bandwidth"]);
     }
     // So does a peer that has not yet noticed the crash.

@@ -169,8 +169,9 @@ mod replication;
 mod storage;
 mod terms;
 
+use seedbed_common::TestableService;
 use seedbed_common::draw::{Json, json, one_of};
-use seedbed_common::services::log::drawn_with_operator;
+use seedbed_common::services::log::drawn_operator;
 use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
@@ -219,8 +220,10 @@ impl Protocol for Raft {
             Role::Candidate(_) => ("candidate", RoleKind::Candidate),
             Role::Leader(_) => ("leader", RoleKind::Leader),
         };
-        // After a failed write, the term in memory may be one that the host never enters.
-        let epoch = (!self.has_disk_failed).then(|| self.term());
+        // After a failed write, the term in memory may be one that the host never enters. A
+        // leader has stored its term before it won.
+        let is_entered = !self.has_disk_failed || kind == RoleKind::Leader;
+        let epoch = is_entered.then(|| self.term());
         Status { name: name.into(), epoch, kind }
     }
 
@@ -327,19 +330,25 @@ impl Protocol for Raft {
 
     fn drawn_fields(params: &RaftParams) -> Json {
         // Without `noop`, reads and changes of membership may wait for ever.
-        let mut usual = drawn_with_operator();
+        let mut usual = Self::Service::drawn_fields(&[]);
         usual["params"] = json!({ "noop": true });
         // In tiny chunks, a snapshot of large entries takes longer than any bound.
         if params.snapshot_chunk.0 < 1_000 {
             usual["workloads"][0]["log"]["payload"] = Json::Null;
         }
-        // Without these two, a host outside of the core can disturb it for ever.
-        if !params.pre_vote || !params.check_quorum {
-            return usual;
-        }
+        // Bit rot stops a host for ever. The operator or the core may depend on that host.
+        let mut with_operator = usual.clone();
+        with_operator["workloads"] = json!([usual["workloads"][0], drawn_operator()]);
+        with_operator["draw_without"] = json!(["bit_rot"]);
         let mut core_only = usual.clone();
-        core_only["workloads"] = json!([usual["workloads"][0]]);
         core_only["end"] = json!({ "core_only": true });
-        one_of([usual.clone(), usual.clone(), usual, core_only])
+        core_only["draw_without"] = json!(["bit_rot"]);
+
+        let mut alternatives = vec![usual, with_operator];
+        // Without these two, a host outside of the core can disturb it for ever.
+        if params.pre_vote && params.check_quorum {
+            alternatives.push(core_only);
+        }
+        one_of(alternatives)
     }
 }

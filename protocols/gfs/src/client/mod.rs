@@ -151,6 +151,14 @@ impl Client {
         {
             return ctx.reject(id);
         }
+        // A client has one operation at a time, so it has given up on its earlier reads. Their
+        // retries would pile up, and keep the chunkservers too busy to answer any in time.
+        if id.client.is_client() {
+            self.operations.retain(|_, other| {
+                let is_earlier = other.id.client == id.client && other.id.number < id.number;
+                !(is_earlier && matches!(other.op, FileOp::Read(..)))
+            });
+        }
         let operation = Operation {
             id,
             op,

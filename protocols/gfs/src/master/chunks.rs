@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use seedbed_sim::VecMap;
 use seedbed_sim::{NodeId, VecSet};
 use serde::Serialize;
 
@@ -17,6 +18,10 @@ pub(super) struct ChunkState {
     /// The chunkservers that have the current version.
     pub(super) replicas: Vec<NodeId>,
     pub(super) activity: Activity,
+    /// The chunkservers that were told to delete an excess replica, with its version. Until that
+    /// order arrives, their heartbeats still report the replica.
+    #[serde(skip)]
+    pub(super) trimmed: VecMap<NodeId, Version>,
     /// The clients that wait for a lease to be granted.
     #[serde(skip)]
     pub(super) waiting_writers: Vec<WaitingWriter>,
@@ -82,6 +87,11 @@ pub(super) struct RepairEntry {
 }
 
 impl ChunkState {
+    /// Whether `host` may still get an order to delete this version.
+    pub(super) fn was_trimmed(&self, host: NodeId, version: Version) -> bool {
+        self.trimmed.get(&host).is_some_and(|trimmed| *trimmed >= version)
+    }
+
     /// Whether the master waits for a chunkserver's reply about this chunk.
     pub(super) fn awaits_reply(&self) -> bool {
         !matches!(self.activity, Activity::Idle | Activity::Leased { .. })
@@ -107,7 +117,6 @@ impl Master {
         }
         if let Some(chunkserver) = self.chunkservers.get_mut(&host) {
             chunkserver.chunks.insert(chunk);
-            chunkserver.trimmed.remove(&chunk);
         }
         self.update_repair_queue(chunk);
     }

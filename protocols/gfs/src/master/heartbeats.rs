@@ -137,10 +137,8 @@ impl Master {
 
         // The master has already told this host to delete the replica as excess. If it counted the
         // replica again, it would delete another one, and finally the last.
-        let trimmed = self.chunkservers.get(&host).and_then(|server| server.trimmed.get(&chunk));
-        let was_trimmed = trimmed.is_some_and(|trimmed_version| *trimmed_version >= version);
-        let has_other_replicas = !state.replicas.is_empty();
-        if was_trimmed && has_other_replicas {
+        let is_needless = !state.replicas.is_empty() && !state.replicas.contains(&host);
+        if state.was_trimmed(host, version) && is_needless {
             return match state.activity {
                 Activity::Cloning { target, .. } if target == host => ReportDecision::Ignore,
                 _ => ReportDecision::Reject,

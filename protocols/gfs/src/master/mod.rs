@@ -74,9 +74,6 @@ pub(crate) struct ChunkserverState {
     latest_id: HeartbeatId,
     /// The chunks of which it has a current replica.
     chunks: VecSet<ChunkId>,
-    /// The version of each excess replica that it was told to delete. A heartbeat that was already
-    /// in flight may still report the replica.
-    trimmed: VecMap<ChunkId, Version>,
     incoming_clones: u64,
 }
 

@@ -110,6 +110,10 @@ impl Master {
         self.end_clone(chunk);
         if succeeded && version == self.namespace.version_of(chunk) {
             self.add_replica(chunk, from);
+            // An earlier order to delete does not apply to this new replica.
+            if let Some(state) = self.chunks.get_mut(&chunk) {
+                state.trimmed.remove(&from);
+            }
         }
         // Writers have waited for the clone.
         self.try_start_lease(ctx, chunk)
@@ -178,11 +182,13 @@ impl Master {
         // Section 4.3: the fullest chunkserver loses its replica, which evens out the disk usage.
         let load =
             |host: &NodeId| self.chunkservers.get(host).map_or(0, |server| server.chunks.len());
-        let Some(fullest) = state.replicas.iter().copied().max_by_key(load) else { return };
-        if let Some(chunkserver) = self.chunkservers.get_mut(&fullest) {
-            chunkserver.trimmed.insert(chunk, version);
+        // A replica that was trimmed earlier goes first, because it may be gone already.
+        let rank = |host: &NodeId| (state.was_trimmed(*host, version), load(host));
+        let Some(victim) = state.replicas.iter().copied().max_by_key(rank) else { return };
+        if let Some(state) = self.chunks.get_mut(&chunk) {
+            state.trimmed.insert(victim, version);
         }
-        self.discard_replica(ctx, fullest, ChunkVersion { chunk, version });
+        self.discard_replica(ctx, victim, ChunkVersion { chunk, version });
     }
 
     /// Forgets a replica, and tells its chunkserver to delete it.

@@ -66,8 +66,16 @@ pub(super) fn markers_end_epochs() -> KafkaInvariant {
 
 pub(super) fn generations() -> KafkaInvariant {
     let mut current = 0;
-    let check = move |_, batch: &Batch| {
+    let mut next_offset = 0;
+    // The cleaner can remove a record while its sync is still in flight, and so before this check.
+    let mut has_missed_records = false;
+    let check = move |partition, batch: &Batch| {
+        if partition != Partition::ConsumerOffsets {
+            return Ok(());
+        }
         for record in &batch.records {
+            has_missed_records |= record.offset > next_offset;
+            next_offset = record.offset + 1;
             let number = match &record.payload {
                 Payload::Generation(generation) => {
                     current += 1;
@@ -76,6 +84,9 @@ pub(super) fn generations() -> KafkaInvariant {
                 Payload::ConsumerOffset { generation: Some(number), .. } => *number,
                 _ => continue,
             };
+            if std::mem::take(&mut has_missed_records) {
+                current = number.max(current);
+            }
             ensure(number == current, || {
                 let offset = record.offset;
                 format!("offset {offset} is from generation {number}, but {current} is current")

@@ -117,6 +117,6 @@ impl Protocol for Heartbeat {
     }
 
     fn drawn_fields(params: &HeartbeatParams) -> Json {
-        crate::drawn_fields(params.period, params.forget_after)
+        crate::drawn_fields::<Self>(params, params.period, params.forget_after)
     }
 }

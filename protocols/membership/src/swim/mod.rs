@@ -153,7 +153,7 @@ impl Protocol for Swim {
     }
 
     fn drawn_fields(params: &SwimParams) -> Json {
-        let mut fields = crate::drawn_fields(params.period, params.forget_after);
+        let mut fields = crate::drawn_fields::<Self>(params, params.period, params.forget_after);
         // With `null`, the sides of a partition never merge, or a lost update stays lost.
         let period = between("1s", "30s");
         fields["params"] = json!({ "reconnect": period, "compare": period });
