@@ -1,4 +1,5 @@
-//! Draws the pictures in `docs/pictures/studies`, each from the sweep that the documents show.
+//! Draws the pictures in `docs/pictures/studies`, each from the sweep that the documents show, and
+//! those of the findings.
 
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -85,9 +86,14 @@ const SOURCES: &[PictureSource] = &[
             ("time-to-rumor-everywhere-by-nodes", "flooding-time"),
         ],
     ),
+    source("examples/real/studies/three-logs.json", &[("three-logs", "three-logs")]),
 ];
 
 const FOLDER: &str = "docs/pictures/studies";
+/// The prefix that selects the pictures of `docs/findings.md`.
+const FINDINGS: &str = "findings";
+/// The arguments of `cargo run` for the program with the published crates.
+const REAL: [&str; 2] = ["--manifest-path", "examples/real/Cargo.toml"];
 
 #[derive(Args, Default)]
 pub struct PicturesArgs {
@@ -98,7 +104,8 @@ pub struct PicturesArgs {
 impl PicturesArgs {
     pub fn run(&self) -> Result<()> {
         for prefix in &self.prefixes {
-            let is_known = SOURCES.iter().any(|source| source.has_picture(prefix));
+            let is_known =
+                prefix == FINDINGS || SOURCES.iter().any(|source| source.has_picture(prefix));
             ensure!(is_known, "no picture in {FOLDER} begins with `{prefix}`");
         }
         for source in SOURCES {
@@ -107,8 +114,36 @@ impl PicturesArgs {
                 source.draw()?;
             }
         }
+        if self.prefixes.is_empty() || self.prefixes.iter().any(|prefix| prefix == FINDINGS) {
+            draw_findings()?;
+        }
         Ok(())
     }
+}
+
+/// Draws the failing run of each scenario in `examples/real/findings` that has one.
+fn draw_findings() -> Result<()> {
+    let shell = crate::shell()?;
+    let real = || cmd!(shell, "cargo run --quiet {REAL...} --").quiet().ignore_stdout();
+    for scenario in shell.read_dir("examples/real/findings")? {
+        if !shell.read_file(&scenario)?.contains("default_seed") {
+            continue;
+        }
+        let scratch = tempfile::tempdir()?;
+        real()
+            .arg("run")
+            .arg(&scenario)
+            .arg("--output")
+            .arg(scratch.path())
+            .ignore_status()
+            .run()?;
+        let failures = crate::links::files_below(&scratch.path().join("failures"), "json")?;
+        ensure!(!failures.is_empty(), "{} no longer fails", scenario.display());
+        let name = scenario.file_stem().unwrap_or_default().display();
+        let picture = format!("docs/pictures/{FINDINGS}/{name}.svg");
+        real().arg("report").arg(&failures[0]).arg("--svg").arg(picture).run()?;
+    }
+    Ok(())
 }
 
 impl PictureSource {
@@ -120,8 +155,12 @@ impl PictureSource {
         println!("sweep {}", self.sweep);
         let (shell, scratch) = (crate::shell()?, tempfile::tempdir()?);
         let (results, plots) = (scratch.path().join("results"), scratch.path().join("plots"));
-        let package = if self.sweep.starts_with("examples/") { "own-protocol" } else { "seedbed" };
-        let seedbed = || cmd!(shell, "cargo run --release --quiet --package {package} --").quiet();
+        let program: &[&str] = match self.sweep {
+            sweep if sweep.starts_with("examples/real/") => &REAL,
+            sweep if sweep.starts_with("examples/") => &["--release", "--package", "own-protocol"],
+            _ => &["--release", "--package", "seedbed"],
+        };
+        let seedbed = || cmd!(shell, "cargo run --quiet {program...} --").quiet();
         // Some studies show violations, so the verdict does not count. `report` fails if the sweep
         // left no results.
         let sweep = seedbed().arg("sweep").args(self.sweep.split(' ')).arg("--out").arg(&results);
