@@ -240,7 +240,7 @@ impl OmniPaxosLog {
             let storage =
                 PaxosStorage::open(&ctx.file_system(), &name, self.has_disk_failed.clone())?;
             let paxos = cluster.build_for_server(self.params.config(id_of(ctx.me())), storage);
-            self.paxos = Some(paxos.expect("a valid configuration"));
+            self.paxos = Some(paxos.expect("`nodes` must be at least 2"));
         }
         Ok(())
     }

@@ -103,14 +103,11 @@ impl Protocol for OmniPaxosLog {
 
     fn drawn_fields(_: &PaxosParams) -> Json {
         let mut fields = drawn_with_operator();
+        // The crate needs at least two hosts.
         fields["nodes"] = between(2, 5);
         // The paper assumes links that keep the order of messages (Ng et al. 2023, section 3).
         fields["network"] = json!({ "transport": "stream" });
         fields
-    }
-
-    fn check_roles(_: &PaxosParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
-        if count("node") < 2 { Err("omnipaxos needs at least 2 hosts".to_owned()) } else { Ok(()) }
     }
 
     fn tolerance(_: &PaxosParams, hosts: usize) -> Tolerance {
