@@ -79,7 +79,7 @@ impl Bigtable {
             CallResult::Chubby(ret) => then(node, ctx, ret),
             _ => unreachable!("Chubby answers this call"),
         });
-        self.run_chubby(ctx, |chubby, ctx| chubby.on_request(ctx, id, op));
+        self.run_chubby(ctx, |chubby, ctx| chubby.submit(ctx, id, op));
     }
 
     /// Stores the step that follows a new call, and returns the call's id.

@@ -99,13 +99,12 @@ impl Node for Bigtable {
     }
 
     fn on_request(&mut self, ctx: &mut BigtableCtx<'_>, id: OpId, op: KvOp) {
-        self.begin_step();
-        self.route_operation(ctx, id, op.plain());
-        self.run_next_steps(ctx);
+        self.begin_step(ctx);
+        self.submit(ctx, id, op);
     }
 
     fn on_message(&mut self, ctx: &mut BigtableCtx<'_>, from: NodeId, message: BigtableMessage) {
-        self.begin_step();
+        self.begin_step(ctx);
         match message {
             BigtableMessage::Gfs(inner) => {
                 self.run_gfs(ctx, |gfs, ctx| gfs.on_message(ctx, from, inner));
@@ -135,7 +134,7 @@ impl Node for Bigtable {
     }
 
     fn on_timer(&mut self, ctx: &mut BigtableCtx<'_>, timer: BigtableTimer) {
-        self.begin_step();
+        self.begin_step(ctx);
         match timer {
             BigtableTimer::Gfs(inner) => self.run_gfs(ctx, |gfs, ctx| gfs.on_timer(ctx, inner)),
             BigtableTimer::Chubby(inner) => {
@@ -172,8 +171,16 @@ impl Bigtable {
     }
 
     /// Forgets the events of the last step. An enclosing protocol calls it in each of its steps.
-    pub(crate) fn begin_step(&mut self) {
+    pub(crate) fn begin_step(&mut self, ctx: &mut BigtableCtx<'_>) {
         self.events.clear();
+        self.chubby.run(ctx, |chubby, _| chubby.begin_step());
+    }
+
+    /// Starts an operation in the middle of a step. An enclosing protocol must not use
+    /// `on_request` for that, because it would hide the step's earlier events from the invariants.
+    pub(crate) fn submit(&mut self, ctx: &mut BigtableCtx<'_>, id: OpId, op: KvOp) {
+        self.route_operation(ctx, id, op.plain());
+        self.run_next_steps(ctx);
     }
 
     pub(crate) fn gfs(&self) -> &Gfs {

@@ -62,20 +62,12 @@ impl Node for Chubby {
     }
 
     fn on_request(&mut self, ctx: &mut ChubbyCtx<'_>, id: OpId, op: LocksOp) {
-        self.groups.begin_step();
-        match op {
-            // The write goes straight to the store. A check of the session's lease would not make
-            // it safe, because the host can pause right after the check.
-            LocksOp::Store(lock, token) => match hosts_for(ctx, STORE).pop() {
-                Some(store) => ctx.send(store, ChubbyMessage::Store { id, lock, token }),
-                None => ctx.reject(id),
-            },
-            op => self.library.submit(ctx, id, op),
-        }
+        self.begin_step();
+        self.submit(ctx, id, op);
     }
 
     fn on_message(&mut self, ctx: &mut ChubbyCtx<'_>, from: NodeId, message: ChubbyMessage) {
-        self.groups.begin_step();
+        self.begin_step();
         match message {
             ChubbyMessage::Raft(group, message) => {
                 self.groups.on_message(ctx, (group, from), message);
@@ -101,7 +93,7 @@ impl Node for Chubby {
     }
 
     fn on_timer(&mut self, ctx: &mut ChubbyCtx<'_>, timer: GroupTimer) {
-        self.groups.begin_step();
+        self.begin_step();
         match timer {
             GroupTimer::Raft(group, timer) => {
                 self.groups.on_timer(ctx, group, timer);
@@ -124,6 +116,26 @@ impl Node for Chubby {
 }
 
 impl Chubby {
+    /// Forgets the changes of the last step, which invariants read. An enclosing protocol calls it
+    /// first in each of its steps.
+    pub fn begin_step(&mut self) {
+        self.groups.begin_step();
+    }
+
+    /// Starts an operation in the middle of a step. An enclosing protocol must not use
+    /// `on_request` for that, because it would hide the step's earlier changes from the invariants.
+    pub fn submit(&mut self, ctx: &mut ChubbyCtx<'_>, id: OpId, op: LocksOp) {
+        match op {
+            // The write goes straight to the store. A check of the session's lease would not make
+            // it safe, because the host can pause right after the check.
+            LocksOp::Store(lock, token) => match hosts_for(ctx, STORE).pop() {
+                Some(store) => ctx.send(store, ChubbyMessage::Store { id, lock, token }),
+                None => ctx.reject(id),
+            },
+            op => self.library.submit(ctx, id, op),
+        }
+    }
+
     /// Whether the session of `client` on this host has a valid lease. An enclosing protocol is the
     /// client of its own host. `now` is on the host's monotonic clock.
     pub fn has_lease(&self, client: NodeId, now: Duration) -> bool {

@@ -39,6 +39,21 @@ fn colossus_reads_from_slow_disks() {
     passing("colossus/quickstart", json!({ "hosts": hosts, "faults": [], "end.heal_at": "8s" }), 0);
 }
 
+/// In its first step after the pause, Chubby's master appends to Raft's log. Its own session
+/// expires too, so Bigtable calls Chubby again. The invariants must still see the append.
+#[test]
+fn invariants_see_all_of_a_step_that_calls_chubby_twice() {
+    let settings = json!({
+        "params.chubby.raft.check_quorum": false,
+        "hosts": [{ "select": "all", "disk": { "latency": "500us" } }],
+        "faults": [{ "pause": { "at": "4s", "select": "node", "for": "4s" } }],
+        "sometimes": {},
+    });
+    for seed in 0..20 {
+        passing("bigtable/quickstart", settings.clone(), seed);
+    }
+}
+
 /// A broker crashes at a disk error. Without syncs, too many such crashes lose records.
 #[test]
 fn random_disk_errors_count_as_crashes_where_crashes_lose_data() {

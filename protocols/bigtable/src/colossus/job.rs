@@ -14,7 +14,7 @@ use std::time::Duration;
 use seedbed_common::planted;
 use seedbed_common::services::kv::{KvOp, KvRet, Text};
 use seedbed_raft::multi::REQUEST_TIMEOUT;
-use seedbed_sim::{Node, NodeId, OpId, VecMap};
+use seedbed_sim::{NodeId, OpId, VecMap};
 use serde::Serialize;
 
 use super::bugs::first_missing_index;
@@ -175,7 +175,7 @@ impl Colossus {
         match wait {
             JobWait::Bigtable(op, _) => {
                 self.run_bigtable(ctx, |bigtable, ctx| {
-                    bigtable.on_request(ctx, job.call, op.clone())
+                    bigtable.submit(ctx, job.call, op.clone())
                 });
             }
             JobWait::Fetch(_) => {

@@ -120,7 +120,7 @@ impl Colossus {
     /// Forgets the events of the last step, which only invariants and measures read.
     fn begin_step(&mut self, ctx: &mut ColossusCtx<'_>) {
         self.acknowledged.clear();
-        self.bigtable.run(ctx, |bigtable, _| bigtable.begin_step());
+        self.bigtable.run(ctx, Bigtable::begin_step);
     }
 
     pub(super) fn bigtable(&self) -> &Bigtable {

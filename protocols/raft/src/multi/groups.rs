@@ -177,7 +177,8 @@ impl<M: GroupMachine> Groups<M> {
 
 /// Running the replicas.
 impl<M: GroupMachine> Groups<M> {
-    /// Forgets the previous step. Call it first in every handler.
+    /// Forgets the previous step. Call it first in every step, and never later: the invariants
+    /// would miss the changes that the step has already made.
     pub fn begin_step(&mut self) {
         self.active.clear();
         self.effects.clear();
