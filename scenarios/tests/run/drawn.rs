@@ -39,6 +39,19 @@ fn colossus_reads_from_slow_disks() {
     passing("colossus/quickstart", json!({ "hosts": hosts, "faults": [], "end.heal_at": "8s" }), 0);
 }
 
+/// Twelve final reads of 240 stripes each need much more disk time than a client's first timeout.
+#[test]
+fn colossus_finishes_many_reads_of_many_stripes() {
+    let settings = json!({
+        "params.data": 1, "params.parity": 1,
+        "nodes.d-server": ["n5", "n6"],
+        "hosts": [{ "select": "d-server", "disk": { "latency": "10ms" } }],
+        "workloads": [{ "appends": { "clients": 12, "rate": "20/s" } }],
+        "faults": [], "sometimes": {}, "end.heal_at": "12s", "checks": ["appends-kept"],
+    });
+    passing("colossus/quickstart", settings, 0);
+}
+
 /// In its first step after the pause, Chubby's master appends to Raft's log. Its own session
 /// expires too, so Bigtable calls Chubby again. The invariants must still see the append.
 #[test]

@@ -2,7 +2,7 @@
 
 use seedbed_common::parts::journal;
 use seedbed_common::planted;
-use seedbed_sim::{DiskResult, NodeId};
+use seedbed_sim::{DiskResult, NodeId, OpId};
 
 use super::message::{Fragment, FragmentId};
 use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
@@ -45,12 +45,21 @@ impl Colossus {
 
     /// Sends a fragment. A missing or damaged one gets no reply, so the reader uses another.
     pub(super) fn on_fetch(
-        &self,
+        &mut self,
         ctx: &mut ColossusCtx<'_>,
         from: NodeId,
-        client: NodeId,
+        op: OpId,
         id: FragmentId,
     ) {
+        // A client that times out reads again through another host. The job on its previous host
+        // goes on, and must not take the disk's time from the new one.
+        let client = op.client;
+        let newest = self.newest_reads.entry(client).or_default();
+        if op.number < *newest {
+            return ctx.send(from, ColossusMessage::Superseded { op });
+        }
+        *newest = op.number;
+
         let mut found =
             journal::open::<Fragment>(&mut ctx.disk(), &path_of(id)).unwrap_or_default();
         if let Some(fragment) = found.pop() {

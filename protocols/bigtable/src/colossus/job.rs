@@ -14,7 +14,7 @@ use std::time::Duration;
 use seedbed_common::planted;
 use seedbed_common::services::kv::{KvOp, KvRet, Text};
 use seedbed_raft::multi::REQUEST_TIMEOUT;
-use seedbed_sim::{NodeId, OpId, VecMap};
+use seedbed_sim::{Answer, NodeId, OpId, VecMap};
 use serde::Serialize;
 
 use super::bugs::first_missing_index;
@@ -32,6 +32,11 @@ const ATTEMPTS_PER_HOLDER: u32 = 2;
 /// The time between the retries of a read doubles this many times.
 const BACKOFF_DOUBLINGS: u32 = 4;
 
+/// A job waits for the fragments of at most this many stripes at a time. Without a limit, a few
+/// reads of a file with many small stripes fill the queues of the D servers. Every reply then comes
+/// after its client has given up.
+const FETCH_WINDOW: usize = 8;
+
 /// The state that a job carries from one step to the next.
 #[derive(Debug, Serialize)]
 pub(super) struct FileJob {
@@ -41,14 +46,19 @@ pub(super) struct FileJob {
     /// a repeated call even if the client has retried at another host.
     call: OpId,
     pub stripes: Vec<Stripe>,
-    /// On the monotonic clock.
-    begun: Duration,
+    /// The start of the job, or the arrival of its last fragment. On the monotonic clock.
+    last_progress: Duration,
 }
 
 impl FileJob {
     pub fn new(ctx: &ColossusCtx<'_>, id: OpId) -> FileJob {
         let call = OpId { client: id.client, number: id.number << STEP_BITS };
-        FileJob { id, call, stripes: Vec::new(), begun: ctx.monotonic_clock() }
+        FileJob { id, call, stripes: Vec::new(), last_progress: ctx.monotonic_clock() }
+    }
+
+    /// The stripes whose fragments may be in flight.
+    fn fetch_window(&mut self) -> impl Iterator<Item = &mut Stripe> {
+        self.stripes.iter_mut().filter(|stripe| !stripe.is_decodable()).take(FETCH_WINDOW)
     }
 }
 
@@ -146,7 +156,7 @@ impl Colossus {
         let now = ctx.monotonic_clock();
         for (client, mut waiting) in std::mem::replace(&mut self.jobs, VecMap::new()) {
             // The client has given up by now, so the job ends without an answer.
-            if now - waiting.job.begun >= REQUEST_TIMEOUT {
+            if now - waiting.job.last_progress >= REQUEST_TIMEOUT {
                 continue;
             }
             if now - waiting.since >= self.retry_after(&waiting) {
@@ -174,13 +184,12 @@ impl Colossus {
         let WaitingJob { job, wait, repeats, .. } = waiting;
         match wait {
             JobWait::Bigtable(op, _) => {
-                self.run_bigtable(ctx, |bigtable, ctx| {
-                    bigtable.submit(ctx, job.call, op.clone())
-                });
+                self.run_bigtable(ctx, |bigtable, ctx| bigtable.submit(ctx, job.call, op.clone()));
             }
             JobWait::Fetch(_) => {
-                for stripe in job.stripes.iter().filter(|stripe| !stripe.is_decodable()) {
-                    self.send_fetches(ctx, job.id.client, stripe, *repeats);
+                let op = job.id;
+                for stripe in job.fetch_window() {
+                    self.send_fetches(ctx, op, stripe, *repeats);
                 }
             }
             JobWait::Store(_) => {
@@ -193,20 +202,15 @@ impl Colossus {
 
     /// The first attempt asks for as few fragments as possible, and prefers the data fragments. A
     /// retry does not know which holders are down, so it asks all of them.
-    fn send_fetches(
-        &self,
-        ctx: &mut ColossusCtx<'_>,
-        client: NodeId,
-        stripe: &Stripe,
-        repeats: u32,
-    ) {
+    fn send_fetches(&self, ctx: &mut ColossusCtx<'_>, op: OpId, stripe: &mut Stripe, repeats: u32) {
+        stripe.is_requested = true;
         let is_retry = repeats > 0;
         let wanted = if is_retry { stripe.extent.holders.len() } else { stripe.missing_count() };
         let candidates = (0..).zip(&stripe.extent.holders).filter(|(index, holder)| {
             !stripe.knows(*index) && (is_retry || !self.is_dead(**holder))
         });
         for (index, holder) in candidates.take(wanted) {
-            ctx.send(*holder, ColossusMessage::Fetch { client, id: stripe.fragment_id(index) });
+            ctx.send(*holder, ColossusMessage::Fetch { op, id: stripe.fragment_id(index) });
         }
     }
 
@@ -290,11 +294,34 @@ impl Colossus {
             => let index = first_missing_index(stripe));
         if !stripe.is_decodable() && !stripe.knows(index) {
             stripe.add(index, fragment.content);
-            // While fragments arrive, the others are probably queued and not lost.
-            if let Some(waiting) = self.jobs.get_mut(&client) {
-                waiting.since = ctx.monotonic_clock();
-            }
+            self.advance_window(ctx, client);
             self.continue_if_ready(ctx, client);
+        }
+    }
+
+    /// A fragment has arrived. If it has completed its stripe, the job asks for the next stripe.
+    fn advance_window(&mut self, ctx: &mut ColossusCtx<'_>, client: NodeId) {
+        let Some(mut waiting) = self.jobs.remove(&client) else { return };
+        // While fragments arrive, the others are probably queued and not lost.
+        waiting.since = ctx.monotonic_clock();
+        waiting.job.last_progress = waiting.since;
+        let op = waiting.job.id;
+        for stripe in waiting.job.fetch_window().filter(|stripe| !stripe.is_requested) {
+            self.send_fetches(ctx, op, stripe, waiting.repeats);
+        }
+        self.jobs.insert(client, waiting);
+    }
+
+    /// Ends a job whose client has timed out. The late answer tells the client that its read was
+    /// slow and not lost, so that it waits longer for the next one.
+    pub(super) fn on_superseded(&mut self, ctx: &mut ColossusCtx<'_>, op: OpId) {
+        if self.jobs.get(&op.client).is_none_or(|waiting| waiting.job.id != op) {
+            return;
+        }
+        self.jobs.remove(&op.client);
+        let is_repair = op.client == ctx.me();
+        if !is_repair {
+            ctx.answer(op, Answer::Unknown);
         }
     }
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use seedbed_common::Content;
 use seedbed_common::words::count;
-use seedbed_sim::{Message, NodeId, codec};
+use seedbed_sim::{Message, NodeId, OpId, codec};
 use serde::{Deserialize, Serialize};
 
 use super::extent::{StripeId, name_of};
@@ -38,10 +38,12 @@ pub enum ColossusMessage {
     Store { client: NodeId, fragment: Fragment },
     /// From a D server: the fragment is durable.
     Stored { client: NodeId, id: FragmentId },
-    /// To a D server: send this fragment.
-    Fetch { client: NodeId, id: FragmentId },
+    /// To a D server: send this fragment, unless the client has moved on from the operation `op`.
+    Fetch { op: OpId, id: FragmentId },
     /// Answers `Fetch`, if the D server has an intact copy.
     Fetched { client: NodeId, fragment: Fragment },
+    /// Answers `Fetch`, if a later operation of the same client has fetched a fragment.
+    Superseded { op: OpId },
     /// From the custodian to a D server.
     Ping,
     /// Answers `Ping`.
@@ -76,6 +78,7 @@ impl fmt::Display for ColossusMessage {
                 write!(f, "{}, {}", fragment.id, count(fragment.content.len(), "byte", "bytes"))
             }
             Self::Stored { id, .. } | Self::Fetch { id, .. } => write!(f, "{id}"),
+            Self::Superseded { op } => write!(f, "{op}"),
             Self::Ping | Self::Pong => Ok(()),
         }
     }

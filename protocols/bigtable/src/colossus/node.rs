@@ -31,6 +31,8 @@ pub struct Colossus {
     /// The open job of each client. The custodian's client is this host itself.
     pub(super) jobs: VecMap<NodeId, WaitingJob>,
     pub(super) custodian: Custodian,
+    /// On a D server: the number of each client's newest operation that has fetched a fragment.
+    pub(super) newest_reads: VecMap<NodeId, u64>,
     last_number: u64,
     /// For the invariant: the fragments that this step is about to name in a row.
     #[serde(skip)]
@@ -61,6 +63,7 @@ impl Node for Colossus {
             d_servers: hosts_for(ctx, D_SERVER),
             jobs: VecMap::new(),
             custodian: Custodian::default(),
+            newest_reads: VecMap::new(),
             last_number: first_number(ctx),
             acknowledged: Vec::new(),
         }
@@ -84,12 +87,13 @@ impl Node for Colossus {
                     ctx.crash();
                 }
             }
-            ColossusMessage::Fetch { client, id } => self.on_fetch(ctx, from, client, id),
+            ColossusMessage::Fetch { op, id } => self.on_fetch(ctx, from, op, id),
             ColossusMessage::Ping => ctx.send(from, ColossusMessage::Pong),
 
             // From a D server.
             ColossusMessage::Stored { client, id } => self.on_stored(ctx, from, client, id),
             ColossusMessage::Fetched { client, fragment } => self.on_fetched(ctx, client, fragment),
+            ColossusMessage::Superseded { op } => self.on_superseded(ctx, op),
             ColossusMessage::Pong => self.custodian.on_pong(from),
         }
     }

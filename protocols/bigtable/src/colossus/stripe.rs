@@ -15,19 +15,21 @@ pub(super) struct Stripe {
     known: Vec<IndexedFragment>,
     /// The indexes of the fragments that their holders have yet to acknowledge.
     pub unstored: VecSet<u8>,
+    /// Whether the job has asked the holders for fragments.
+    pub is_requested: bool,
 }
 
 impl Stripe {
     /// A stripe that is stored on D servers, and of which this host knows no fragment yet.
     pub fn stored(extent: FileExtent) -> Stripe {
-        Stripe { extent, known: Vec::new(), unstored: VecSet::new() }
+        Stripe { extent, known: Vec::new(), unstored: VecSet::new(), is_requested: false }
     }
 
     /// A new stripe, of which no D server has a fragment yet.
     pub fn encode(extent: FileExtent, content: &Content) -> Stripe {
         let known = code::cut(content, extent.data);
         let unstored = (0..extent.holders.len() as u8).collect();
-        Stripe { extent, known, unstored }
+        Stripe { extent, known, unstored, is_requested: false }
     }
 
     pub fn knows(&self, index: u8) -> bool {
