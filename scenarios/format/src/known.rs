@@ -41,6 +41,7 @@ pub(crate) fn property_of(signature: &str) -> &str {
 /// result loads the same values again.
 pub(crate) fn apply_pins(document: &mut Document) -> Result<(), Errors> {
     let count = document.value["known"].as_array().map_or(0, Vec::len);
+    let mut applied: Vec<Setting> = Vec::new();
     for index in 0..count {
         let place = Path::root().key("known").index(index).key("pin");
         let Some(Value::Object(pins)) = place.find(&document.value).cloned() else { continue };
@@ -58,12 +59,21 @@ pub(crate) fn apply_pins(document: &mut Document) -> Result<(), Errors> {
                 if let Some(Value::Object(pins)) = place.find_mut(&mut document.value) {
                     pins.remove(&key);
                 }
-            } else if (Setting { path, value, text: key.clone() })
-                .apply(&mut document.value)
-                .is_err()
-            {
+                continue;
+            }
+            let pin = Setting { path, value, text: key.clone() };
+            if pin.apply(&mut document.value).is_err() {
                 return Err(wrong(document, "the scenario has no such place"));
             }
+            let is_undone = |earlier: &&Setting| {
+                let is_replaced = earlier.path.find(&document.value) != Some(&earlier.value);
+                is_replaced && (earlier.path.holds(&pin.path) || pin.path.holds(&earlier.path))
+            };
+            if let Some(Setting { text, value, .. }) = applied.iter().find(is_undone) {
+                let why = format!("an earlier pin sets `{text}` to {value}; remove one of them");
+                return Err(wrong(document, &why));
+            }
+            applied.push(pin);
         }
     }
     Ok(())

@@ -129,8 +129,13 @@ pub struct InconclusiveRun {
 fn keep_first(first: &mut Option<InconclusiveRun>, position: u64, record: &RunRecord) {
     if first.as_ref().is_none_or(|first| position < first.position) {
         let property = record.property.as_deref().unwrap_or_default();
-        let message = record.message.as_ref().map(|message| format!(": {message}"));
-        let why = property.to_owned() + &message.unwrap_or_default();
+        let prefix = format!("{property}: ");
+        let why = match &record.message {
+            None => property.to_owned(),
+            // The message of a history check may already begin with its name.
+            Some(message) if message.starts_with(&prefix) => message.clone(),
+            Some(message) => prefix + message,
+        };
         *first = Some(InconclusiveRun { position, seed: record.seed, why });
     }
 }

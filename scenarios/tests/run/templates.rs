@@ -153,6 +153,15 @@ fn mistakes_in_templates_are_located() {
             "draws",
         ),
         (json!({ "draw": ["faults"] }), "", "nodes"),
+        (json!({ "nodes": { "$oneof": [3, 5] } }), "nodes", "did you mean `$one_of`?"),
+        (
+            json!({ "draw": true, "known": [
+                { "pin": { "params.pre_vote": true }, "reason": "issue 1" },
+                { "pin": { "params.pre_vote": false }, "reason": "issue 2" },
+            ] }),
+            "known[1].pin",
+            "an earlier pin sets `params.pre_vote` to true",
+        ),
     ] {
         let text = scenario("raft", fields).to_string();
         let errors =

@@ -6,10 +6,12 @@ use serde_json::Value;
 use super::DrawStreams;
 use super::range::{Magnitude, draw_between};
 use crate::Path;
+use crate::names::{nearest, suggest};
 
 const ONE_OF: &str = "$one_of";
 const SOME_OF: &str = "$some_of";
 const BETWEEN: &str = "$between";
+const CHOICES: [&str; 3] = [ONE_OF, SOME_OF, BETWEEN];
 
 /// The key and the argument of an object that has the form of a choice.
 fn as_choice(value: &Value) -> Option<(&str, &Value)> {
@@ -18,8 +20,9 @@ fn as_choice(value: &Value) -> Option<(&str, &Value)> {
     Some((key, argument))
 }
 
+/// A misspelled choice counts too, so that [`check_choices`] reports it.
 pub(super) fn has_choices(value: &Value) -> bool {
-    if as_choice(value).is_some_and(|(key, _)| [ONE_OF, SOME_OF, BETWEEN].contains(&key)) {
+    if as_choice(value).is_some_and(|(key, _)| nearest(key, CHOICES).is_some()) {
         return true;
     }
     match value {
@@ -41,7 +44,7 @@ pub(super) fn check_choices(value: &Value, path: &Path) -> Result<(), OptionsErr
             }
             ONE_OF | SOME_OF => None,
             BETWEEN => ends_of(items).err(),
-            _ => Some(format!("unknown choice: use `{ONE_OF}`, `{SOME_OF}` or `{BETWEEN}`")),
+            _ => suggest(key, CHOICES).map(|help| format!("unknown choice `{key}`: {help}")),
         };
         if let Some(problem) = problem {
             return Err(OptionsError::new(path.key(key).to_string(), problem));

@@ -67,6 +67,8 @@ fn check_nodes(at: &Cursor<'_>) {
                 list_names(&roles)
             );
             at.error_with_help(format!("protocol `{name}` requires host roles"), help);
+        } else {
+            check_role_counts(&|role| if role == "node" { count } else { 0 }, at);
         }
         return;
     };
@@ -77,21 +79,7 @@ fn check_nodes(at: &Cursor<'_>) {
         check_role(role, &at.key(role));
     }
     let count_of = |role: &str| roles.get(role).map_or(0, HostSet::count);
-    for (name, entry) in &at.vocabulary.protocols {
-        if let Some(role) =
-            entry.roles.first().filter(|role| role.name == "node" && count_of("node") == 0)
-        {
-            at.error_with_help(
-                "no host has the role `node`",
-                format!("add one: it {}", role.about),
-            );
-        }
-        let check = entry.check_roles.as_ref();
-        let problem = check.and_then(|check| (check.0)(scenario.params_of(name), &count_of));
-        if let Some(problem) = problem {
-            at.error(problem);
-        }
-    }
+    check_role_counts(&count_of, at);
     let is_counted = |set: &HostSet| matches!(set, HostSet::Count(_));
     if roles.values().any(is_counted) && !roles.values().all(is_counted) {
         let help = "use counts for all roles, or host names for all roles";
@@ -105,6 +93,25 @@ fn check_nodes(at: &Cursor<'_>) {
             if let Some(earlier) = role_of.insert(*number, role) {
                 at.error(format!("`n{number}` already has the role `{earlier}`"));
             }
+        }
+    }
+}
+
+/// Checks that each protocol has the hosts that it needs.
+fn check_role_counts(count_of: &dyn Fn(&str) -> u64, at: &Cursor<'_>) {
+    for (name, entry) in &at.vocabulary.protocols {
+        if let Some(role) =
+            entry.roles.first().filter(|role| role.name == "node" && count_of("node") == 0)
+        {
+            at.error_with_help(
+                "no host has the role `node`",
+                format!("add one: it {}", role.about),
+            );
+        }
+        let check = entry.check_roles.as_ref();
+        let problem = check.and_then(|check| (check.0)(at.scenario.params_of(name), count_of));
+        if let Some(problem) = problem {
+            at.error(problem);
         }
     }
 }

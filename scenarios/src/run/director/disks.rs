@@ -93,6 +93,9 @@ fn describe(fault: &DiskFault) -> String {
         FailureMode::Full(SpaceLimit::Free(size)) => {
             format!("disk full except for {}", Size(*size))
         }
+        FailureMode::Slow { percent: 100, by } => {
+            format!("disk slower by {}", Nanos(by.as_nanos() as u64))
+        }
         FailureMode::Slow { percent, by } => {
             let more = match Nanos(by.as_nanos() as u64) {
                 Nanos::ZERO => String::new(),
