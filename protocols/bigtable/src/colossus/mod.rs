@@ -194,6 +194,8 @@ impl Protocol for Colossus {
                 "parity": between(1, 3),
             },
             "warm_up": "12s",
+            // Priorities ignore the warm-up. The stack then starts too late for any checked write.
+            "network": { "priorities": null },
             "nodes": nodes,
         })
     }
