@@ -16,7 +16,7 @@ jobs:
   long:
     strategy:
       fail-fast: false
-      matrix: { step: [minimum-rust, package, workflows, aarch64] }
+      matrix: { step: [minimum-rust, package, workflows, aarch64, machines, tokio] }
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:

@@ -155,7 +155,8 @@ pub use node::files::{File, FileSystem, SyncToken};
 pub use node::foreign::Foreign;
 #[doc(hidden)]
 pub use node::foreign::listed_kinds;
-pub use node::logs::LogLevel;
+pub use node::isolation::{IsolatedJob, Isolation, IsolationError, Obstacle};
+pub use node::logs::{LogLevel, LogLine};
 pub use node::shared::Buggify;
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, sockets, testing};
 pub use seedbed_derive::Message;

@@ -11,6 +11,10 @@ use anyhow::Result;
 const STARTER: [&str; 5] =
     ["README.md", "src/main.rs", "src/node.rs", "src/service.rs", "scenarios/faults.json"];
 
+/// The same for `examples/tokio-starter`. Their copies are in the template's folder `tokio`.
+const TOKIO_STARTER: [&str; 4] =
+    ["README.md", "src/main.rs", "src/tickets.rs", "scenarios/faults.json"];
+
 struct TemplateFile {
     original: PathBuf,
     copy: PathBuf,
@@ -18,12 +22,13 @@ struct TemplateFile {
 
 fn files() -> Vec<TemplateFile> {
     let root = crate::root();
-    let file = |folder: &str, path: &str| TemplateFile {
+    let file = |folder: &str, inside: &str, path: &str| TemplateFile {
         original: root.join(folder).join(path),
-        copy: root.join("seedbed/cli/template").join(path),
+        copy: root.join("seedbed/cli/template").join(inside).join(path),
     };
-    let mut files = vec![file(".", "clippy.toml")];
-    files.extend(STARTER.map(|path| file("examples/starter", path)));
+    let mut files = vec![file(".", "", "clippy.toml")];
+    files.extend(STARTER.map(|path| file("examples/starter", "", path)));
+    files.extend(TOKIO_STARTER.map(|path| file("examples/tokio-starter", "tokio", path)));
     files
 }
 

@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use seedbed_sim::{
-    AnyWorkload, ClientConfig, ClientRecord, Config, Kernel, NodeId, Retry, Rng, Subject, Target,
-    TransportNeeds, Value,
+    AnyWorkload, ClientConfig, ClientRecord, Config, Isolation, Kernel, NodeId, Retry, Rng,
+    Subject, Target, TransportNeeds, Value,
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::{DecodeError, DecodeErrorKind, FaultClass, InputFile, Snapshot, Tolerance};
@@ -50,6 +50,11 @@ pub trait AnyProtocol: Sync {
     /// # Errors
     /// Returns the first decoding error. [`AnyParams::check`] checks consistency.
     fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>>;
+    /// How to get a fresh process for a run, if the protocol needs one.
+    fn isolation(&self) -> Option<Isolation>;
+    /// A function that returns this entry as a boxed `&'static dyn AnyProtocol`. Unlike the entry,
+    /// a function can be named to another process.
+    fn constructor(&self) -> fn() -> Box<dyn Any>;
     /// Builds a simulation at time zero.
     fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun>;
     /// The status of one of its nodes.
@@ -71,7 +76,7 @@ pub trait AnyProtocol: Sync {
 /// let status = Status { name: "leader".into(), epoch: Some(3), kind: RoleKind::Leader };
 /// assert_eq!(status.to_string(), "leader in term 3");
 /// ```
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     /// A word or two, such as `candidate`. If the name is empty, diagrams show the host's role from
     /// the scenario. Prefer a string literal, so that sweeps can list the message kinds that nodes
@@ -86,7 +91,7 @@ pub struct Status {
 }
 
 /// The kind of role that a [`Status`] names. See [`Status`] for an example.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RoleKind {
     /// The node only responds, like a follower.
     #[default]

@@ -31,7 +31,9 @@ use super::script::Script;
 use super::search::{Findings, SEARCH, SEARCH_DELIVERIES, SEARCH_STATES, Search};
 use super::tracer::{Recorder, SharedRecorder};
 use super::world::World;
-use super::{INVALID_DRAW, RUN_PANICKED, RunOptions, RunOutput, ViolationPoint, limits, panics};
+use super::{
+    INVALID_DRAW, RUN_PANICKED, RunOptions, RunOutput, ViolationPoint, isolated, limits, panics,
+};
 use crate::format::{Contract, Expect, Scenario};
 
 /// A milestone's name, when it was first reached, and when it was first reached after the heal.
@@ -75,17 +77,31 @@ pub(crate) fn run(
     seed: u64,
     options: &RunOptions,
 ) -> RunOutput {
-    let run = AssertUnwindSafe(|| match scenario.template.as_ref().map(|all| all.draw(seed)) {
-        None => simulate(protocol, scenario, seed, options),
-        Some(Ok(drawn)) => simulate(protocol, &drawn.scenario, seed, options),
+    let run_drawn = |drawn: &Scenario| match protocol.isolation() {
+        Some(isolation) => isolated::run(isolation, protocol, drawn, seed, options),
+        None => simulate(protocol, drawn, seed, options),
+    };
+    let run = || match scenario.template.as_ref().map(|all| all.draw(seed)) {
+        None => run_drawn(scenario),
+        Some(Ok(drawn)) => run_drawn(&drawn.scenario),
         Some(Err(errors)) => {
             let message = errors.list()[0].to_string();
             let record =
                 RunRecord::aborted(&scenario.name, protocol.name(), seed, INVALID_DRAW, message);
             RunOutput { record, ..RunOutput::default() }
         }
-    });
-    panics::observed(|| catch_unwind(run)).unwrap_or_else(|payload| {
+    };
+    catching_panics(protocol, scenario, seed, run)
+}
+
+/// Calls `run`. A panic becomes the verdict of the run.
+pub(super) fn catching_panics(
+    protocol: &dyn AnyProtocol,
+    scenario: &Scenario,
+    seed: u64,
+    run: impl FnOnce() -> RunOutput,
+) -> RunOutput {
+    panics::observed(|| catch_unwind(AssertUnwindSafe(run))).unwrap_or_else(|payload| {
         let message = format!("the run panicked outside a handler: {}", panic_message(&*payload));
         let message = panics::with_location(&message);
         let record =
@@ -121,7 +137,7 @@ fn drive(
     driver.look_at_leader()
 }
 
-fn simulate(
+pub(super) fn simulate(
     protocol: &'static dyn AnyProtocol,
     scenario: &Scenario,
     seed: u64,
@@ -372,7 +388,7 @@ impl FinishedRun<'_> {
                 if let Some(suspicion) = &self.suspicion {
                     message += &format!("\nthe run went on because {suspicion}");
                 }
-                return (violations, found(limits::property_of(*limit), message));
+                return (violations, found(limits::property_of(*limit, sim), message));
             }
             RunEnd::ScriptLimit(limit) => {
                 let message = format!("the run reached a limit at {time}: {limit}");

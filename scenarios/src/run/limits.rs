@@ -32,8 +32,12 @@ impl fmt::Debug for Interrupt {
     }
 }
 
-pub(super) fn property_of(limit: Limit) -> &'static str {
-    if limit == Limit::Interrupt { INTERRUPTED } else { LIMITS }
+pub(super) fn property_of(limit: Limit, kernel: &Kernel) -> &'static str {
+    match kernel.obstacle() {
+        Some(obstacle) => obstacle.property,
+        None if limit == Limit::Interrupt => INTERRUPTED,
+        None => LIMITS,
+    }
 }
 
 /// Names the limit, says what to do, and describes the recent traffic.
@@ -58,6 +62,10 @@ pub(super) fn describe(limit: Limit, limits: &Limits, kernel: &Kernel) -> String
             return reached(
                 "simulated time ends after 584 years. This limit is fixed: use shorter durations",
             );
+        }
+        Limit::Obstacle => {
+            let reason = kernel.obstacle().map_or("", |obstacle| &obstacle.message);
+            return format!("at {time}, {reason}");
         }
         Limit::Interrupt => format!("the run was interrupted at {time}"),
     };

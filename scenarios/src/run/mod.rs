@@ -9,6 +9,7 @@ mod conditions;
 mod director;
 mod driver;
 pub(crate) mod execute;
+mod isolated;
 pub(crate) mod judge;
 mod latency;
 mod ledger;
@@ -31,6 +32,7 @@ mod window;
 mod world;
 
 use seedbed_sim::{PassedPoint, Subject};
+use serde::{Deserialize, Serialize};
 
 pub use director::Decision;
 pub use judge::{OPERATIONS_COMMITTED, PROMISED, measure_names};
@@ -77,7 +79,7 @@ pub const PROPERTIES: &[(&str, &str)] = &[
 ];
 
 /// Options of one run. They must not affect its events.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RunOptions {
     /// The level of tracing.
     pub trace: TraceLevel,
@@ -98,11 +100,12 @@ pub struct RunOptions {
     /// Keeps the run's output files.
     pub files: bool,
     /// Lets the caller end the run early.
+    #[serde(skip)]
     pub interrupt: Option<Interrupt>,
 }
 
 /// The result of a run.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RunOutput {
     /// The verdict, digest and counters.
     pub record: RunRecord,
@@ -133,7 +136,7 @@ pub struct RunOutput {
 }
 
 /// The location of the first violation.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViolationPoint {
     /// The event number, from 1. It is 0 before the first event.
     pub event: u64,

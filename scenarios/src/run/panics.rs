@@ -21,12 +21,14 @@ pub(super) fn observed<T>(run: impl FnOnce() -> T) -> T {
     output
 }
 
-/// Adds the location of this thread's latest panic to a message, as a line of its own.
+/// Adds the location of this thread's latest panic to a message, as a line of its own. A runtime
+/// that passes on the panic of another thread has added that line itself.
 pub(super) fn with_location(message: &str) -> String {
-    LOCATION.with_borrow(|location| match location {
-        Some(location) => format!("{message}\nat {location}"),
-        None => message.to_owned(),
-    })
+    match (LOCATION.with_borrow(Clone::clone), message.rsplit_once("\nat ")) {
+        (Some(location), _) => format!("{message}\nat {location}"),
+        (None, Some((text, location))) => format!("{text}\nat {}", without_cargo_home(location)),
+        (None, None) => message.to_owned(),
+    }
 }
 
 fn wrap_hook() {

@@ -5,12 +5,12 @@ use std::ops::Range;
 
 use seedbed_interface::Status;
 use seedbed_sim::OpId;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::text::{count_of, seconds};
 
 /// The amount of detail that a run records.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TraceLevel {
     /// Only the final digest and the counters.
     #[default]
@@ -22,7 +22,7 @@ pub enum TraceLevel {
 }
 
 /// The recorded digests and trace of a run.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Recording {
     /// The digest after each event: `digests[0]` is that of event 1.
     pub digests: Vec<u64>,
@@ -38,7 +38,7 @@ pub struct Recording {
 }
 
 /// The end of a successful operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Success {
     /// The operation.
     pub operation: OpId,
@@ -47,7 +47,7 @@ pub struct Success {
 }
 
 /// A stretch of which a trace has only the crashes, boots, pauses, statuses and operations.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Omission {
     /// The numbers of the events.
     pub events: Range<u64>,
@@ -84,7 +84,8 @@ impl Recording {
 }
 
 /// One line of `run --trace FILE`. `docs/reference/trace.md` describes the format.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct TraceLine {
     /// The event number, from 1. It is 0 before the first event.
     pub event: u64,
@@ -138,7 +139,7 @@ pub struct TraceLine {
 }
 
 /// A changed field of a node's state. Values are texts for people.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     /// The field, such as `log.entries.3.term`.
     pub path: String,
@@ -149,7 +150,7 @@ pub struct Change {
 }
 
 /// The end and the origin of a fault.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultInterval {
     /// The virtual time of its end. `None` if it was active when the run ended.
     pub until_ns: Option<u64>,
@@ -158,12 +159,12 @@ pub struct FaultInterval {
 }
 
 /// The part of a scenario that caused a fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultSource {
     /// The index in `faults`, or in `script`.
     pub entry: usize,
     /// Whether the fault is a step of the script, or is nested in one.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub in_script: bool,
     /// For a `random` entry: the number of the fault, as used by `only`.
     pub draw: Option<u32>,

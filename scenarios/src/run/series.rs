@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::histogram::Histogram;
 
 /// Options of time series.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeriesOptions {
     /// The bin width, in nanoseconds. The default is the first width in the sequence 1, 2, 10, 20,
     /// 100 ms, ... that gives fewer than 200 bins. The width grows whenever a run reaches 200 bins.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Expect, FileKind, Measure, load, load_text};
+use seedbed_scenarios::format::{Expect, FileKind, Measure, Scenario, load, load_text};
 use seedbed_scenarios::library::is_listed;
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use seedbed_scenarios::study::load_study;
@@ -53,6 +53,31 @@ fn comparisons_labs_and_papers_pass() {
     });
     let problems = problems.into_inner().expect("no thread has panicked");
     assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+/// A run in a process of its own gets its scenario in this way.
+#[test]
+fn every_scenario_survives_encoding() {
+    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let catalog = registry.catalog();
+    let mut paths = json_files("");
+    paths.retain(|path| FileKind::of_file(path) == Some(FileKind::Scenario));
+    paths.push(Path::new(LIBRARY).join("../tests/samples/everything.json"));
+    let mut scenarios = Vec::new();
+    for path in paths {
+        scenarios.push(load(&path, &[], &catalog).expect("a valid scenario").scenario);
+    }
+    let drawn = r#"{ "format_version": 1, "name": "drawn", "protocol": "kv", "draw": true }"#;
+    let template = load_text(Path::new("drawn.json"), drawn, &[], &catalog).expect("a template");
+    let template = template.scenario.template.expect("a template");
+    scenarios.extend((0..200).map(|seed| template.draw(seed).expect("a valid draw").scenario));
+
+    for scenario in scenarios {
+        let text = serde_json::to_string(&scenario).expect("JSON");
+        let decoded: Scenario = serde_json::from_str(&text).expect(&text);
+        let given = scenario.given.clone();
+        assert_eq!(Scenario { given, ..decoded }, Scenario { template: None, ..scenario });
+    }
 }
 
 /// A scenario that repeats a published measurement must fail if its result changes.

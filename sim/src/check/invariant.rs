@@ -3,6 +3,7 @@
 use std::any::Any;
 
 use bitflags::bitflags;
+use serde::{Deserialize, Serialize};
 
 use crate::check::view::View;
 use crate::node::{Answer, Item, Node, Ret};
@@ -59,7 +60,7 @@ pub struct InvariantError {
 }
 
 /// The hosts and items involved in a violation. `explain` shows the last messages about them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
     /// The hosts, starting with the one that violated the property.
     pub hosts: Vec<NodeId>,

@@ -9,6 +9,7 @@ use crate::kernel::config::Limits;
 use crate::kernel::counters::MessageCounts;
 use crate::kernel::{Kernel, Stop};
 use crate::node::client::HistoryEvent;
+use crate::node::isolation::Obstacle;
 use crate::util::limit::Limit;
 use crate::util::time::SimTime;
 
@@ -71,6 +72,11 @@ impl Kernel {
     /// function has no other effect on the run.
     pub fn set_interrupt(&mut self, is_interrupted: Box<dyn Fn() -> bool>) {
         self.interrupt = Some(is_interrupted);
+    }
+
+    /// Why the run has ended with [`Limit::Obstacle`].
+    pub fn obstacle(&self) -> Option<&Obstacle> {
+        self.core.hosts.iter().find_map(|host| host.machine.obstacle())
     }
 
     /// The counters after a quarter to a half of the events so far. A comparison with the present

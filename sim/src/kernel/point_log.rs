@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::kernel::Kernel;
 use crate::kernel::crash_points::{
     CrashTiming, StepCut, disk_operations, is_output, truncation_point,
@@ -12,7 +14,7 @@ use crate::util::time::SimTime;
 
 /// A point of a run at which a host could have crashed. A step with `n` outputs, blocking syncs
 /// and disk operations has `n + 1` points: one before each of them, and one at its end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PassedPoint {
     /// The host.
     pub host: NodeId,

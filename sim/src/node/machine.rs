@@ -9,6 +9,7 @@ use crate::disk::{CrashLoss, CrashModel, Disk};
 use crate::node::connections::ConnectionTable;
 use crate::node::effects::RawEffect;
 use crate::node::files::mount::Mount;
+use crate::node::isolation::Obstacle;
 use crate::node::logs::{self, LogCapture};
 use crate::node::shared::{Buggify, Shared};
 use crate::util::id::NodeId;
@@ -54,6 +55,7 @@ struct RareState {
     /// The random streams of embedded protocols.
     nested: BTreeMap<u64, Rng>,
     connections: ConnectionTable,
+    obstacle: Option<Obstacle>,
 }
 
 /// The disk reads of one step.
@@ -134,7 +136,9 @@ impl Machine {
         if let Some(mount) = self.existing_mount() {
             mount.collect_effects(list);
         }
-        list.extend(logs::take_lines().into_iter().map(|line| RawEffect::Log(Box::new(line))));
+        if self.side_channels.as_ref().is_some_and(|side| side.log_capture.is_some()) {
+            list.extend(logs::take_lines().into_iter().map(|line| RawEffect::Log(Box::new(line))));
+        }
     }
 
     /// Collects the last effects of a handler, and takes the disk back.
@@ -195,6 +199,14 @@ impl Machine {
 
     pub(crate) fn connections_mut(&mut self) -> &mut ConnectionTable {
         &mut self.rare.get_or_insert_default().connections
+    }
+
+    pub(crate) fn obstacle(&self) -> Option<&Obstacle> {
+        self.rare.as_ref()?.obstacle.as_ref()
+    }
+
+    pub(crate) fn set_obstacle(&mut self, obstacle: Obstacle) {
+        self.rare.get_or_insert_default().obstacle = Some(obstacle);
     }
 
     pub(crate) fn clear_connections(&mut self) {

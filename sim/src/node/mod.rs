@@ -11,6 +11,7 @@ pub(crate) mod effects;
 pub(crate) mod embedded;
 pub(crate) mod files;
 pub(crate) mod foreign;
+pub(crate) mod isolation;
 pub(crate) mod logs;
 pub(crate) mod machine;
 pub(crate) mod payloads;
@@ -29,6 +30,7 @@ use crate::network::{ConnectionId, TransportNeeds};
 use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
 use crate::node::files::SyncToken;
+use crate::node::isolation::Isolation;
 use crate::util::codec;
 use crate::util::id::{NodeId, OpId};
 
@@ -84,6 +86,10 @@ pub trait Node: Sized + Serialize + 'static {
     /// The transports that the protocol depends on. Every run provides them, whatever its scenario
     /// says. By default the scenario chooses between datagrams and streams.
     const TRANSPORT: TransportNeeds = TransportNeeds::empty();
+
+    /// How the scenario runner gets a fresh process for each run. Only a runtime for hosted code,
+    /// such as `seedbed-tokio`, sets this.
+    const ISOLATION: Option<Isolation> = None;
 
     /// Creates the node at the first boot and at every restart. Only `ctx.disk()` survives a
     /// restart.

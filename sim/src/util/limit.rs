@@ -18,6 +18,8 @@ pub enum Limit {
     Time,
     /// The function of [`crate::Kernel::set_interrupt`] returned true.
     Interrupt,
+    /// A node has called [`crate::Context::give_up`]. [`crate::Kernel::obstacle`] has the reason.
+    Obstacle,
 }
 
 impl Limit {

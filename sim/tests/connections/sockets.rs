@@ -95,7 +95,7 @@ fn a_slow_reader_blocks_the_writer_and_then_wakes_it() {
     }
     machines.on(N1, |sockets| {
         assert_eq!(sockets.readiness(client), Readiness::empty());
-        sockets.take_changed();
+        while sockets.take_changed().is_some() {}
     });
     while let Ok(count) = machines.on(N2, |sockets| sockets.read(server, &mut buffer)) {
         written -= count;
@@ -103,7 +103,7 @@ fn a_slow_reader_blocks_the_writer_and_then_wakes_it() {
     }
     assert_eq!(written, 0);
     machines.on(N1, |sockets| {
-        assert_eq!(sockets.take_changed(), [client].into());
+        assert_eq!([sockets.take_changed(), sockets.take_changed()], [Some(client), None]);
         assert_eq!(sockets.readiness(client), Readiness::WRITABLE);
     });
 }
@@ -166,7 +166,7 @@ fn a_datagram_reaches_only_its_port_and_keeps_its_bounds() {
     machines.wait(5);
     machines.on(N2, |sockets| {
         let (mut buffer, sender) = ([0; 2], address("10.0.0.1:32768"));
-        assert_eq!(sockets.take_changed(), [receiver].into());
+        assert_eq!([sockets.take_changed(), sockets.take_changed()], [Some(receiver), None]);
         assert_eq!(
             (sockets.receive_from(receiver, &mut buffer), &buffer),
             (Ok((2, sender)), b"ab")

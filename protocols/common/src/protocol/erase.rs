@@ -16,8 +16,8 @@ use seedbed_interface::{
     Snapshot, Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode,
 };
 use seedbed_sim::{
-    ClientRecord, Invariant, InvariantResult, Kernel, Message, NodeId, Observation, Retry, Rng,
-    Service, Sim, Target, Value, View, Watch, codec,
+    ClientRecord, Invariant, InvariantResult, Isolation, Kernel, Message, NodeId, Observation,
+    Retry, Rng, Service, Sim, Target, Value, View, Watch, codec,
 };
 use serde_json::Value as Json;
 
@@ -119,6 +119,14 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             given => decode(given)?,
         };
         Ok(Rc::new(TypedParams::<P>(Rc::new(params))))
+    }
+
+    fn isolation(&self) -> Option<Isolation> {
+        P::ISOLATION
+    }
+
+    fn constructor(&self) -> fn() -> Box<dyn Any> {
+        || Box::new(entry::<P>())
     }
 
     fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun> {

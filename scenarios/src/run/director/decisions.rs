@@ -4,6 +4,7 @@ use seedbed_sim::{
     ClockFault, CrashModel, CrashTiming, Distribution, FailureMode, Fault, Links, NodeId, Shaping,
     SpaceLimit,
 };
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::disks::operation_rate;
@@ -15,7 +16,7 @@ use crate::format::{Nanos, SignedNanos, Size};
 use crate::run::world::World;
 
 /// A random fault that has been injected.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Decision {
     /// The index of its `random` entry in the scenario's faults.
     pub fault: usize,

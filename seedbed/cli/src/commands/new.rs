@@ -1,8 +1,8 @@
 //! `new`: writes a package for a protocol of one's own.
 //!
-//! The folder `template` has the files. Its sources are a copy of `examples/starter`, which the
-//! workspace's tests cover. `cargo xtask bless` makes that copy, because a published package cannot
-//! include files from outside its folder.
+//! The folder `template` has the files. Its sources are a copy of `examples/starter` and
+//! `examples/tokio-starter`, which the workspace's tests cover. `cargo xtask bless` makes that
+//! copy, because a published package cannot include files from outside its folder.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,7 +16,7 @@ use crate::files::write_file;
 use crate::text::shell_path;
 use crate::{CommandError, Console, Exit, Laboratory};
 
-/// The name that the example uses for its package and its protocol.
+/// The name that the manifest uses for its package.
 const STARTER: &str = "starter";
 /// The value of `--with` that stands for all families.
 const STANDARD: &str = "standard";
@@ -36,17 +36,59 @@ const KEYWORDS: [&str; 51] = [
 
 const MANIFEST: &str = include_str!("../../template/manifest.toml");
 
-/// The other files of a new package, by path.
-const FILES: [(&str, &str); 8] = [
-    ("README.md", include_str!("../../template/README.md")),
-    ("src/main.rs", include_str!("../../template/src/main.rs")),
-    ("src/node.rs", include_str!("../../template/src/node.rs")),
-    ("src/service.rs", include_str!("../../template/src/service.rs")),
-    ("scenarios/faults.json", include_str!("../../template/scenarios/faults.json")),
+/// The files that every new package has, by path.
+const COMMON_FILES: [(&str, &str); 2] = [
     (".github/workflows/sweep.yml", include_str!("../../template/sweep.yml")),
-    ("clippy.toml", include_str!("../../template/clippy.toml")),
     (".gitignore", "/target\n/failures\n/sweep\n"),
 ];
+
+/// The parts in which the two kinds of packages differ.
+struct PackageKind {
+    /// The name of the example that the files are copied from.
+    example: &'static str,
+    files: &'static [(&'static str, &'static str)],
+    /// A line of the manifest's dependencies.
+    library: &'static str,
+    /// The lines for the packages that only this kind optimises.
+    profiles: &'static str,
+    /// The text that follows "Created `name`: ".
+    summary: &'static str,
+    /// The setting that plants a bug.
+    bug: &'static str,
+}
+
+const NODE_PACKAGE: PackageKind = PackageKind {
+    example: STARTER,
+    files: &[
+        ("README.md", include_str!("../../template/README.md")),
+        ("src/main.rs", include_str!("../../template/src/main.rs")),
+        ("src/node.rs", include_str!("../../template/src/node.rs")),
+        ("src/service.rs", include_str!("../../template/src/service.rs")),
+        ("scenarios/faults.json", include_str!("../../template/scenarios/faults.json")),
+        ("clippy.toml", include_str!("../../template/clippy.toml")),
+    ],
+    library: r#"mimalloc = { version = "0.1.52", features = ["no_thp"] }"#,
+    profiles: "libmimalloc-sys = { opt-level = 3, debug-assertions = false }\n",
+    summary: "a replicated register with two planted bugs. Find one",
+    bug: "params.bug=stale-read",
+};
+
+const TOKIO_PACKAGE: PackageKind = PackageKind {
+    example: "tokio-starter",
+    files: &[
+        ("README.md", include_str!("../../template/tokio/README.md")),
+        ("src/main.rs", include_str!("../../template/tokio/src/main.rs")),
+        ("src/tickets.rs", include_str!("../../template/tokio/src/tickets.rs")),
+        ("scenarios/faults.json", include_str!("../../template/tokio/scenarios/faults.json")),
+    ],
+    library: r#"tokio = { version = "1", features = ["full"] }"#,
+    profiles: "corosensei = { opt-level = 2, debug-assertions = false }\n\
+               dlmalloc = { opt-level = 2, debug-assertions = false }\n\
+               seedbed-tokio = { opt-level = 2, debug-assertions = false }\n\
+               tokio.opt-level = 2\n",
+    summary: "a tokio server and two clients. Find the bug of the second",
+    bug: "protocol=Careless",
+};
 
 /// The arguments of `new`.
 #[derive(Debug, Args)]
@@ -54,6 +96,9 @@ pub struct NewArgs {
     /// The new folder. Its name, such as `my-paxos`, also names the package and the protocol.
     #[arg(value_name = "NAME")]
     folder: PathBuf,
+    /// Writes a package for async code on tokio, in place of a node. Its tests need Linux.
+    #[arg(long)]
+    tokio: bool,
     /// Includes a family of seedbed's protocols, such as `raft`, or all with `standard`. The build
     /// takes longer.
     #[arg(long, value_name = "FAMILY", value_delimiter = ',')]
@@ -91,8 +136,10 @@ impl NewArgs {
         if let Ok(lock) = fs::read_to_string(checkout().join("Cargo.lock")) {
             files.push(("Cargo.lock", lock));
         }
-        for (path, text) in FILES {
-            let text = text.replace(STARTER, &name).replace("Registry::new()", &self.registry());
+        let kind = self.kind();
+        for &(path, text) in kind.files.iter().chain(&COMMON_FILES) {
+            let text =
+                text.replace(kind.example, &name).replace("Registry::new()", &self.registry());
             files.push((path, text));
         }
         self.write_all(&files)?;
@@ -101,14 +148,19 @@ impl NewArgs {
             || json!({ "folder": self.folder.to_string_lossy(), "files": paths }),
             || {
                 format!(
-                    "Created `{name}`: a replicated register with two planted bugs. Find one:\n\n  \
-                     cd {}\n  cargo run -- sweep scenarios --set params.bug=stale-read\n\n\
+                    "Created `{name}`: {}:\n\n  cd {}\n  cargo run -- sweep scenarios --set {}\n\n\
                      README.md there says how to go on.\n",
-                    shell_path(&self.folder)
+                    kind.summary,
+                    shell_path(&self.folder),
+                    kind.bug,
                 )
             },
         );
         Ok(Exit::Success)
+    }
+
+    fn kind(&self) -> &'static PackageKind {
+        if self.tokio { &TOKIO_PACKAGE } else { &NODE_PACKAGE }
     }
 
     /// Writes all files or none. A half-written folder would make the next attempt fail.
@@ -144,7 +196,7 @@ impl NewArgs {
         let kebab =
             words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_lowercase();
         let is_dependency =
-            kebab.starts_with("seedbed") || ["serde", "mimalloc"].contains(&&*kebab);
+            kebab.starts_with("seedbed") || ["serde", "mimalloc", "tokio"].contains(&&*kebab);
         let is_taken = is_dependency || RESERVED.contains(&&*kebab) || KEYWORDS.contains(&&*kebab);
         if is_taken {
             return Err(format!("the name `{name}` is reserved: use `my-{kebab}`"));
@@ -187,13 +239,17 @@ impl NewArgs {
     fn manifest(&self, name: &str) -> Result<String, String> {
         let features = if self.has_standard() { "" } else { ", default-features = false" };
         let mut dependencies = format!("seedbed = {{ {}{features} }}\n", self.source("seedbed")?);
-        let mut profiles = String::new();
+        if self.tokio {
+            dependencies += &format!("seedbed-tokio = {{ {} }}\n", self.source("runtimes/tokio")?);
+        }
+        let mut profiles = self.kind().profiles.to_owned();
         for family in self.families() {
             let source = self.source(&format!("protocols/{family}"))?;
             dependencies += &format!("seedbed-{family} = {{ {source} }}\n");
             profiles += &format!("seedbed-{family}.opt-level = 2\n");
         }
         let mut manifest = MANIFEST.replace(STARTER, name).replace("# SEEDBED\n", &dependencies);
+        manifest = manifest.replace("# LIBRARY", self.kind().library);
         // A family may embed others, which would otherwise run without optimisation.
         if !self.with.is_empty() {
             manifest = manifest.replace("opt-level = 0", "opt-level = 1");

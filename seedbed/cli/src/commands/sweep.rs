@@ -171,7 +171,7 @@ impl SweepArgs {
         let mut outcome = outcome?;
         if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
             let exit = determinism::check(laboratory, &plan, &mut outcome, options.jobs)?;
-            problems.add(exit, SweepProblems::NONDETERMINISTIC);
+            problems.add(exit, "the check of determinism was interrupted");
         }
 
         self.print_outcome(console, asked.study.as_ref(), &plan, &outcome, &mut problems);

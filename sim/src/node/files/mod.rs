@@ -180,6 +180,14 @@ impl FileSystem {
         self.create_dir(path)
     }
 
+    /// Creates a directory and its parents as an installer would have: they are durable at once,
+    /// and no disk fault applies. The path starts at the root of the disk, without a leading `/`.
+    pub fn install_dir(&self, path: &str) -> DiskResult {
+        self.mount.call(DiskOperation::CreateDirectory, path, |contents| {
+            contents.provide_directory(path).map(|_| ())
+        })
+    }
+
     /// Lists a directory, sorted by name.
     pub fn read_dir(&self, path: impl AsRef<Path>) -> DiskResult<Vec<DirEntry>> {
         self.call(DiskOperation::List, path.as_ref(), |contents, path| {

@@ -3,7 +3,7 @@
 //! The kernel and the invariants borrow a host's disk, but a handle cannot. The host therefore
 //! moves its disk into the mount when a handler starts, and takes it back when the handler returns.
 
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::disk::{
@@ -20,7 +20,15 @@ use crate::node::machine::Reads;
 /// Only one thread ever uses a mount. The mutex makes handles `Send` and `Sync`, which many storage
 /// traits require.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Mount(Arc<Mutex<MountState>>);
+pub(crate) struct Mount(Arc<SharedMount>);
+
+#[derive(Debug, Default)]
+struct SharedMount {
+    state: Mutex<MountState>,
+    /// False if the state has not been locked since its effects were collected. Each effect of a
+    /// step looks for earlier ones, and this spares most of them the lock.
+    may_have_effects: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct MountState {
@@ -47,7 +55,8 @@ enum HandleEffect {
 
 impl Mount {
     pub(crate) fn lock(&self) -> MutexGuard<'_, MountState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.may_have_effects.store(true, Ordering::Relaxed);
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs one disk call. An error names `operation` and `path`.
@@ -102,6 +111,9 @@ impl Mount {
 
     /// Moves the effects of the handles to the step's list.
     pub(crate) fn collect_effects(&self, list: &mut Vec<RawEffect>) {
+        if !self.0.may_have_effects.load(Ordering::Relaxed) {
+            return;
+        }
         for effect in self.lock().effects.drain(..) {
             list.push(match effect {
                 HandleEffect::DiskAt(operation) => RawEffect::DiskAt(operation),
@@ -113,6 +125,7 @@ impl Mount {
                 HandleEffect::Log(line) => RawEffect::Log(Box::new(line)),
             });
         }
+        self.0.may_have_effects.store(false, Ordering::Relaxed);
     }
 }
 

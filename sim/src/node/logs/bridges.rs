@@ -68,17 +68,9 @@ impl log::Log for LogBridge {
     }
 
     fn log(&self, line: &log::Record<'_>) {
-        if !is_capturing() {
-            return;
+        if is_capturing() {
+            record(line.into());
         }
-        let level = match line.level() {
-            log::Level::Error => LogLevel::Error,
-            log::Level::Warn => LogLevel::Warn,
-            log::Level::Info => LogLevel::Info,
-            log::Level::Debug => LogLevel::Debug,
-            log::Level::Trace => LogLevel::Trace,
-        };
-        record(LogLine { level, text: format!("{}: {}", line.target(), line.args()) });
     }
 
     fn flush(&self) {}
@@ -104,16 +96,7 @@ impl Subscriber for TracingBridge {
     }
 
     fn event(&self, event: &Event<'_>) {
-        let level = match *event.metadata().level() {
-            Level::ERROR => LogLevel::Error,
-            Level::WARN => LogLevel::Warn,
-            Level::INFO => LogLevel::Info,
-            Level::DEBUG => LogLevel::Debug,
-            _ => LogLevel::Trace,
-        };
-        let mut fields = FieldWriter(format!("{}:", event.metadata().target()));
-        event.record(&mut fields);
-        record(LogLine { level, text: fields.0 });
+        record(event.into());
     }
 
     fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
@@ -127,6 +110,34 @@ impl Subscriber for TracingBridge {
     fn enter(&self, _: &span::Id) {}
 
     fn exit(&self, _: &span::Id) {}
+}
+
+impl From<&log::Record<'_>> for LogLine {
+    fn from(line: &log::Record<'_>) -> LogLine {
+        let level = match line.level() {
+            log::Level::Error => LogLevel::Error,
+            log::Level::Warn => LogLevel::Warn,
+            log::Level::Info => LogLevel::Info,
+            log::Level::Debug => LogLevel::Debug,
+            log::Level::Trace => LogLevel::Trace,
+        };
+        LogLine { level, text: format!("{}: {}", line.target(), line.args()) }
+    }
+}
+
+impl From<&Event<'_>> for LogLine {
+    fn from(event: &Event<'_>) -> LogLine {
+        let level = match *event.metadata().level() {
+            Level::ERROR => LogLevel::Error,
+            Level::WARN => LogLevel::Warn,
+            Level::INFO => LogLevel::Info,
+            Level::DEBUG => LogLevel::Debug,
+            _ => LogLevel::Trace,
+        };
+        let mut fields = FieldWriter(format!("{}:", event.metadata().target()));
+        event.record(&mut fields);
+        LogLine { level, text: fields.0 }
+    }
 }
 
 /// Appends the fields of an event, as in `elected term=3`.

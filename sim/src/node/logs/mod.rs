@@ -50,10 +50,14 @@ impl fmt::Display for LogLevel {
     }
 }
 
+/// One line for [`Context::log`](crate::Context::log). The records of `log` and the events of
+/// `tracing` convert into it.
 #[derive(Debug)]
-pub(crate) struct LogLine {
-    pub(crate) level: LogLevel,
-    pub(crate) text: String,
+pub struct LogLine {
+    /// The severity.
+    pub level: LogLevel,
+    /// The text, without a line break.
+    pub text: String,
 }
 
 thread_local! {

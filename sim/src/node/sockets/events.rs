@@ -130,7 +130,9 @@ impl Sockets {
         ctx: &mut Context<'_, N>,
         mut wrap: impl FnMut(SocketKind, Payload) -> N::Message,
     ) {
-        for effect in std::mem::take(&mut ctx.effects().list) {
+        let spare = std::mem::take(&mut self.spare_effects);
+        let mut effects = std::mem::replace(&mut ctx.effects().list, spare);
+        for effect in effects.drain(..) {
             if let RawEffect::Bookmark(bookmark) = effect {
                 while let Some(action) = self.actions.pop_until(bookmark) {
                     self.apply(ctx, action, &mut wrap);
@@ -138,11 +140,12 @@ impl Sockets {
             }
             ctx.effects().list.push(effect);
         }
+        self.spare_effects = effects;
         // A call from outside a step has no place among the effects.
         while let Some(action) = self.actions.pop_until(u64::MAX) {
             self.apply(ctx, action, &mut wrap);
         }
-        for id in std::mem::take(&mut self.touched) {
+        while let Some(id) = self.touched.pop_first() {
             self.report_buffers(ctx, id);
         }
     }

@@ -74,7 +74,7 @@ mod tcp;
 mod types;
 mod udp;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use self::events::{Action, ActionQueue};
@@ -85,7 +85,9 @@ pub use crate::network::address_of;
 use crate::network::{ConnectionId, TransportNeeds};
 use crate::node::Node;
 use crate::node::context::Context;
+use crate::node::effects::RawEffect;
 use crate::util::id::NodeId;
+use crate::util::vec_map::VecSet;
 
 /// The address of a socket that is not bound.
 const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
@@ -109,10 +111,12 @@ pub struct Sockets {
     by_connection: BTreeMap<ConnectionId, SocketId>,
     /// The calls since the last flush, in order.
     actions: ActionQueue,
+    /// Always empty. A flush swaps it with the step's effects, and so needs no allocation.
+    spare_effects: Vec<RawEffect>,
     /// The sockets whose buffers have changed since the last flush.
-    touched: BTreeSet<SocketId>,
-    /// The sockets that have had an event since the last [`Sockets::take_changed`].
-    changed: BTreeSet<SocketId>,
+    touched: VecSet<SocketId>,
+    /// The sockets that have had an event since [`Sockets::take_changed`] returned them.
+    changed: VecSet<SocketId>,
 }
 
 #[derive(Debug)]
@@ -159,8 +163,9 @@ impl Sockets {
             connections: BTreeMap::new(),
             by_connection: BTreeMap::new(),
             actions: ActionQueue::new(ctx.machine.mount(ctx.shared)),
-            touched: BTreeSet::new(),
-            changed: BTreeSet::new(),
+            spare_effects: Vec::new(),
+            touched: VecSet::new(),
+            changed: VecSet::new(),
         }
     }
 
@@ -226,11 +231,13 @@ impl Sockets {
     ) -> SocketResult<(usize, SocketAddrV4)> {
         let (count, from) = self.peek_from(id, buffer)?;
         match &mut self.socket_mut(id).state {
-            SocketState::Stream(stream) => stream.consume(count),
+            SocketState::Stream(stream) => {
+                stream.consume(count);
+                self.touched.insert(id);
+            }
             SocketState::Udp(mailbox) => mailbox.consume(),
             SocketState::Fresh | SocketState::Listening(_) => {}
         }
-        self.touched.insert(id);
         Ok((count, from))
     }
 
@@ -330,9 +337,10 @@ impl Sockets {
         }
     }
 
-    /// The sockets that have had an event since the last call. An edge-triggered `epoll` reports
-    /// their readiness again.
-    pub fn take_changed(&mut self) -> BTreeSet<SocketId> {
-        std::mem::take(&mut self.changed)
+    /// Takes a socket that has had an event since it was last taken. An edge-triggered `epoll`
+    /// reports its readiness again.
+    #[inline]
+    pub fn take_changed(&mut self) -> Option<SocketId> {
+        self.changed.pop_first()
     }
 }

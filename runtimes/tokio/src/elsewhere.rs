@@ -1,0 +1,23 @@
+//! Stands in for the runtime on the platforms that it does not support. Every run is unknown.
+
+use seedbed_sim::{Isolation, IsolationError};
+
+const REQUIREMENT: &str = "seedbed-tokio needs Linux with glibc, on x86-64 or aarch64. On other \
+                           systems, run the test in a container such as `rust:bookworm`";
+
+pub(crate) const ISOLATION: Isolation = |_| Err(IsolationError::Failed(REQUIREMENT.to_owned()));
+
+pub(crate) mod node {
+    use seedbed_sim::Context;
+
+    use crate::Program;
+    use crate::plumbing::Event;
+
+    pub(crate) fn boot<P: Program>(_: &mut Context<'_, P>, _: P::Params) -> P {
+        panic!("{}", super::REQUIREMENT)
+    }
+
+    pub(crate) fn handle<P: Program>(_: &mut P, _: &mut Context<'_, P>, _: Event<P>) {
+        unreachable!("no host has booted")
+    }
+}

@@ -1,0 +1,69 @@
+//! Runs unmodified tokio programs on seedbed's simulated hosts.
+//!
+//! The programs use the real tokio and the real `std`. This crate replaces what lies below them:
+//! sockets, files, clocks, threads and random bytes all belong to the simulator and its seed.
+//!
+//! ```
+//! use seedbed::prelude::*;
+//! use seedbed_tokio::{Host, Result, programs};
+//! use tokio::io::{AsyncReadExt, AsyncWriteExt};
+//! use tokio::net::{TcpListener, TcpStream};
+//!
+//! programs!(Greeting { server => serve, client => call });
+//!
+//! async fn serve(_: Host<Greeting>) -> Result {
+//!     let listener = TcpListener::bind("0.0.0.0:80").await?;
+//!     loop {
+//!         listener.accept().await?.0.write_u8(42).await?;
+//!     }
+//! }
+//!
+//! async fn call(_: Host<Greeting>) -> Result {
+//!     tokio::time::sleep(Duration::from_secs(1)).await;
+//!     assert_eq!(TcpStream::connect("server:80").await?.read_u8().await?, 42);
+//!     Ok(())
+//! }
+//!
+//! # if cfg!(target_os = "linux") {
+//! sweep::<Greeting>(json!({
+//!     "nodes": { "server": 1, "client": 1 },
+//!     "faults": [{ "partition": { "at": "500ms", "for": "2s", "isolate": "n1" } }],
+//!     "end": { "when": "clients-done", "at_most": "30s" }
+//! }))
+//! .assert_passes();
+//! # }
+//! ```
+//!
+//! | to | see |
+//! |---|---|
+//! | test a server with clients that assert | [`programs!`] |
+//! | get workloads, history checks and invariants | [`Program`], [`hosted!`], [`Host`] |
+//! | show your own wire format on pages | [`Decoder`] |
+//!
+//! # Limits
+//!
+//! - The crate needs Linux with glibc. It is tested on x86-64, and only compiled for aarch64.
+//! - All hosts of a run share their statics and their environment. Both survive a crash.
+//! - A thread runs until it waits, so data races go unnoticed.
+//! - A call that is not simulated ends the run as *unknown*.
+//!
+//! The guide `docs/tokio.md` has the details.
+
+// Without the runtime, nothing calls the code that serves it.
+#![cfg_attr(not(has_runtime), allow(dead_code))]
+
+mod describe;
+#[cfg(not(has_runtime))]
+mod elsewhere;
+mod host;
+#[cfg(has_runtime)]
+mod linux;
+mod packet;
+#[doc(hidden)]
+pub mod plumbing;
+mod program;
+
+pub use crate::describe::Decoder;
+pub use crate::host::Host;
+pub use crate::packet::Packet;
+pub use crate::program::{Error, Program, Result};

@@ -1,0 +1,202 @@
+//! The descriptors of one process, and the objects that they refer to.
+
+use std::collections::BTreeMap;
+
+use seedbed_sim::sockets::{SocketId, Sockets};
+use seedbed_sim::{Context, DiskResult, FileSystem, Node, SyncToken};
+
+use super::files::OpenFile;
+use super::pipes::PipeEnd;
+use super::polling::{Epoll, EventCounter, Timer};
+use super::socket_options::SocketOptions;
+use super::{CallResult, Errno};
+use crate::linux::ending::Ending;
+use crate::linux::process::Process;
+use crate::linux::thread::Thread;
+
+/// Simulated descriptors start here, above the few real ones of the simulator.
+pub(crate) const FIRST_DESCRIPTOR: i32 = 256;
+
+/// Identifies an open file description. It is the number of its first descriptor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct DescriptionId(i32);
+
+/// The state that a descriptor shares with its duplicates.
+pub(super) struct Description {
+    pub(super) object: Object,
+    pub(super) is_nonblocking: bool,
+    references: u32,
+}
+
+pub(super) enum Object {
+    Socket(SocketId, SocketOptions),
+    File(OpenFile),
+    Pipe(PipeEnd),
+    /// Its state is in [`Io::epolls`].
+    Epoll,
+    Counter(EventCounter),
+    /// Its state is in [`Io::timers`].
+    Timer,
+    /// Standard output or error, with the start of an incomplete line.
+    Console(Vec<u8>),
+    Null,
+    Random,
+}
+
+/// Everything that a process has opened.
+pub(crate) struct Io {
+    pub(crate) sockets: Sockets,
+    /// The results that no thread has taken yet.
+    pub(crate) finished_syncs: BTreeMap<SyncToken, DiskResult>,
+    pub(super) disk: FileSystem,
+    pub(super) working_directory: String,
+    pub(super) epolls: BTreeMap<DescriptionId, Epoll>,
+    pub(super) timers: BTreeMap<DescriptionId, Timer>,
+    pub(super) descriptions: BTreeMap<DescriptionId, Description>,
+    descriptors: BTreeMap<i32, DescriptionId>,
+    by_socket: BTreeMap<SocketId, DescriptionId>,
+    /// Whether a descriptor has changed since the waiting threads were last woken.
+    has_changed: bool,
+}
+
+impl Io {
+    pub(crate) fn new<N: Node>(ctx: &mut Context<'_, N>) -> Io {
+        let disk = ctx.file_system();
+        for folder in ["data", "tmp"] {
+            // This fails only if the program has put a file in the folder's place.
+            let _ = disk.install_dir(folder);
+        }
+        let mut io = Io {
+            sockets: Sockets::new(ctx),
+            finished_syncs: BTreeMap::new(),
+            disk,
+            working_directory: "/".to_owned(),
+            epolls: BTreeMap::new(),
+            timers: BTreeMap::new(),
+            descriptions: BTreeMap::new(),
+            descriptors: BTreeMap::new(),
+            by_socket: BTreeMap::new(),
+            has_changed: false,
+        };
+        io.insert(libc::STDIN_FILENO, Object::Null, false);
+        io.insert(libc::STDOUT_FILENO, Object::Console(Vec::new()), false);
+        io.insert(libc::STDERR_FILENO, Object::Console(Vec::new()), false);
+        io
+    }
+
+    fn insert(&mut self, fd: i32, object: Object, is_nonblocking: bool) {
+        let id = DescriptionId(fd);
+        if let Object::Socket(socket, _) = object {
+            self.by_socket.insert(socket, id);
+        }
+        self.descriptions.insert(id, Description { object, is_nonblocking, references: 1 });
+        self.descriptors.insert(fd, id);
+    }
+
+    /// Fails with `EBADF` if another thread has closed the description meanwhile.
+    pub(super) fn get(&mut self, id: DescriptionId) -> CallResult<&mut Description> {
+        self.descriptions.get_mut(&id).ok_or(Errno(libc::EBADF))
+    }
+
+    pub(super) fn object(&mut self, id: DescriptionId) -> CallResult<&mut Object> {
+        Ok(&mut self.get(id)?.object)
+    }
+
+    /// Reports that the readiness of a description may have changed.
+    pub(super) fn signal(&mut self, id: DescriptionId) {
+        self.has_changed = true;
+        for epoll in self.epolls.values_mut() {
+            epoll.enqueue(id);
+        }
+    }
+
+    pub(super) fn collect_socket_changes(&mut self) {
+        while let Some(socket) = self.sockets.take_changed() {
+            if let Some(&id) = self.by_socket.get(&socket) {
+                self.signal(id);
+            }
+        }
+    }
+
+    /// Whether the threads that wait for descriptors must look again.
+    pub(crate) fn take_change(&mut self) -> bool {
+        self.collect_socket_changes();
+        std::mem::take(&mut self.has_changed)
+    }
+
+    pub(super) fn close(&mut self, fd: i32) -> CallResult {
+        let id = self.descriptors.remove(&fd).ok_or(Errno(libc::EBADF))?;
+        let description = self.get(id)?;
+        description.references -= 1;
+        if description.references > 0 {
+            return Ok(0);
+        }
+        self.epolls.remove(&id);
+        self.timers.remove(&id);
+        for epoll in self.epolls.values_mut() {
+            epoll.forget(id);
+        }
+        match self.descriptions.remove(&id).map(|description| description.object) {
+            Some(Object::Socket(socket, options)) => {
+                self.by_socket.remove(&socket);
+                if options.resets_on_close() {
+                    self.sockets.abort(socket);
+                } else {
+                    self.sockets.close(socket);
+                }
+            }
+            Some(Object::Pipe(end)) => self.close_pipe(&end),
+            // A thread may be waiting for a lock on the file.
+            Some(Object::File(_)) => self.has_changed = true,
+            _ => {}
+        }
+        Ok(0)
+    }
+}
+
+/// Descriptors are unique in the whole run, so that a static cannot pass one on unnoticed.
+impl Process {
+    fn next_descriptor(&'static self) -> i32 {
+        let mut owners = self.run.descriptor_owners.borrow_mut();
+        owners.push(self);
+        FIRST_DESCRIPTOR + (owners.len() - 1) as i32
+    }
+
+    /// The process that has opened a descriptor, if that is not this one.
+    pub(super) fn foreign_owner(&self, fd: i32) -> Option<&'static Process> {
+        let index = usize::try_from(fd.checked_sub(FIRST_DESCRIPTOR)?).ok()?;
+        let owner = *self.run.descriptor_owners.borrow().get(index)?;
+        (!std::ptr::eq(owner, self)).then_some(owner)
+    }
+
+    pub(super) fn open(&'static self, object: Object, is_nonblocking: bool) -> DescriptionId {
+        let fd = self.next_descriptor();
+        self.io.borrow_mut().insert(fd, object, is_nonblocking);
+        DescriptionId(fd)
+    }
+
+    pub(super) fn duplicate(&'static self, id: DescriptionId) -> CallResult {
+        let (fd, mut io) = (self.next_descriptor(), self.io.borrow_mut());
+        io.get(id)?.references += 1;
+        io.descriptors.insert(fd, id);
+        Ok(fd as usize)
+    }
+
+    pub(super) fn find(&self, fd: i32) -> CallResult<DescriptionId> {
+        match self.io.borrow().descriptors.get(&fd) {
+            Some(id) => Ok(*id),
+            None if self.foreign_owner(fd).is_some() => {
+                let ending = Ending::shared_static("uses a descriptor of another process");
+                Thread::current().expect("a hosted thread").end_process(ending)
+            }
+            None => Err(Errno(libc::EBADF)),
+        }
+    }
+}
+
+impl DescriptionId {
+    /// The descriptor of a description that has just been opened.
+    pub(super) fn descriptor(self) -> usize {
+        self.0 as usize
+    }
+}

@@ -1,0 +1,77 @@
+//! The simulated system calls. Each follows its manual page of Linux.
+//!
+//! A call arrives from a replaced function of the C library, or from the seccomp filter. A call
+//! that [`dispatch`] does not list ends the run as unknown. To add one, list it there, and compare
+//! it with the real system in `tests/tokio/conformance/`.
+
+mod descriptors;
+mod files;
+mod io;
+#[cfg(target_arch = "x86_64")]
+mod legacy;
+mod locks;
+mod paths;
+mod pipes;
+mod polling;
+mod socket_options;
+mod sockets;
+mod system;
+mod waiting;
+
+use syscalls::Sysno;
+
+pub(super) use self::io::{FIRST_DESCRIPTOR, Io};
+pub(super) use self::sockets::{encode_address, resolve};
+use super::ending::Ending;
+use super::native::Mode;
+use super::native::memory::Word;
+use super::thread::Thread;
+
+/// The error code of a call that fails as it would on Linux.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Errno(pub(crate) i32);
+
+pub(crate) type CallResult<T = usize> = Result<T, Errno>;
+
+/// Ends the run as unknown, because the calling thread needs this feature.
+#[cold]
+fn not_simulated(feature: &str) -> ! {
+    Thread::current().expect("a hosted thread").end_process(Ending::not_simulated(feature))
+}
+
+/// Whether the call manages memory. The seccomp filter decides about those.
+pub(super) fn manages_memory(number: i64) -> bool {
+    use libc::{SYS_brk, SYS_madvise, SYS_mmap, SYS_mprotect, SYS_mremap, SYS_munmap};
+    [SYS_brk, SYS_madvise, SYS_mmap, SYS_mprotect, SYS_mremap, SYS_munmap].contains(&number)
+}
+
+/// Simulates a call of hosted code, and returns its result or `-errno`. It may suspend the thread.
+pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
+    Mode::Simulator.during(|| {
+        let thread = Thread::current().expect("hosted code runs on a hosted thread");
+        if number != libc::SYS_clock_gettime && number != libc::SYS_gettimeofday {
+            thread.clock_reads.set(0);
+        }
+        match dispatch(thread, number, arguments) {
+            Ok(result) => result as isize,
+            Err(Errno(code)) => -code as isize,
+        }
+    })
+}
+
+fn dispatch(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> CallResult {
+    // Each group returns `None` for the calls of the other groups. The frequent calls come first.
+    let result = waiting::dispatch(thread, number, arguments)
+        .or_else(|| sockets::dispatch(thread, number, arguments))
+        .or_else(|| polling::dispatch(thread, number, arguments))
+        .or_else(|| descriptors::dispatch(thread, number, arguments))
+        .or_else(|| files::dispatch(thread, number, arguments))
+        .or_else(|| paths::dispatch(thread, number, arguments))
+        .or_else(|| system::dispatch(thread, number, arguments));
+    #[cfg(target_arch = "x86_64")]
+    let result = result.or_else(|| legacy::dispatch(thread, number, arguments));
+    result.unwrap_or_else(|| {
+        let name = Sysno::new(number as usize).map_or(number.to_string(), |call| call.to_string());
+        not_simulated(&format!("the system call `{name}`"))
+    })
+}

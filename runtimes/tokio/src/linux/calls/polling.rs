@@ -1,0 +1,337 @@
+//! Readiness: `epoll`, `poll`, and the counters and timers that exist to be polled.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use libc::{EPOLLERR, EPOLLET, EPOLLHUP, EPOLLIN, EPOLLONESHOT, EPOLLOUT, EPOLLRDHUP, epoll_event};
+use seedbed_sim::sockets::Readiness;
+
+use super::io::{DescriptionId, Io, Object};
+use super::waiting::{deadline_on, nanoseconds, timespec_of};
+use super::{CallResult, Errno, not_simulated, system};
+use crate::linux::native::memory::Word;
+use crate::linux::process::Process;
+use crate::linux::thread::{Thread, Wait};
+
+/// The events that a caller gets without asking.
+const ALWAYS_REPORTED: i32 = EPOLLERR | EPOLLHUP;
+
+pub(super) fn dispatch(
+    thread: &'static Thread,
+    number: i64,
+    all: &[Word; 6],
+) -> Option<CallResult> {
+    let [first, second, third, fourth, ..] = *all;
+    let process = thread.process;
+    Some(match number {
+        libc::SYS_epoll_pwait => wait(thread, first, second, third, milliseconds(fourth)),
+        libc::SYS_epoll_pwait2 => wait(thread, first, second, third, optional_timeout(fourth)),
+        libc::SYS_epoll_ctl => change_interest(process, first.int(), second.int(), third, fourth),
+        libc::SYS_epoll_create1 => {
+            let id = process.open(Object::Epoll, false);
+            process.io.borrow_mut().epolls.insert(id, Epoll::default());
+            Ok(id.descriptor())
+        }
+        // This is `pause` on aarch64.
+        libc::SYS_ppoll if second.size() == 0 && third.is_null() => system::pause(thread),
+        libc::SYS_ppoll => poll(thread, first, second.size(), optional_timeout(third)),
+        libc::SYS_eventfd2 => {
+            let is_semaphore = second.int() & libc::EFD_SEMAPHORE != 0;
+            let counter = EventCounter { count: (first.size() as u32).into(), is_semaphore };
+            let is_nonblocking = second.int() & libc::EFD_NONBLOCK != 0;
+            Ok(process.open(Object::Counter(counter), is_nonblocking).descriptor())
+        }
+        libc::SYS_timerfd_create => {
+            let id = process.open(Object::Timer, second.int() & libc::TFD_NONBLOCK != 0);
+            let timer = Timer { clock: first.int(), ..Timer::default() };
+            process.io.borrow_mut().timers.insert(id, timer);
+            Ok(id.descriptor())
+        }
+        libc::SYS_timerfd_settime => set_timer(process, first.int(), second.int(), third, fourth),
+        _ => return None,
+    })
+}
+
+/// A timeout in nanoseconds. A negative argument means none.
+pub(super) fn milliseconds(argument: Word) -> Option<u64> {
+    u64::try_from(argument.int()).ok().map(|count| count * 1_000_000)
+}
+
+fn optional_timeout(argument: Word) -> Option<u64> {
+    argument.read_optional().map(nanoseconds)
+}
+
+/// An epoll instance tells the duplicates of a descriptor apart.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Watched {
+    id: DescriptionId,
+    fd: i32,
+}
+
+struct Interest {
+    /// 0 after a one-shot interest has fired.
+    events: i32,
+    token: u64,
+    is_queued: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Epoll {
+    interests: BTreeMap<Watched, Interest>,
+    /// The descriptors that may be ready. An entry may outlive its interest.
+    queue: VecDeque<Watched>,
+}
+
+impl Epoll {
+    pub(super) fn enqueue(&mut self, id: DescriptionId) {
+        let duplicates = Watched { id, fd: 0 }..Watched { id, fd: i32::MAX };
+        for (watched, interest) in self.interests.range_mut(duplicates) {
+            if !std::mem::replace(&mut interest.is_queued, true) {
+                self.queue.push_back(*watched);
+            }
+        }
+    }
+
+    pub(super) fn forget(&mut self, id: DescriptionId) {
+        let duplicates = Watched { id, fd: 0 }..Watched { id, fd: i32::MAX };
+        while let Some((&watched, _)) = self.interests.range(duplicates.clone()).next() {
+            self.interests.remove(&watched);
+        }
+    }
+
+    /// Takes the event of a queued descriptor whose state is `ready`.
+    fn take_event(&mut self, watched: Watched, ready: i32) -> Option<epoll_event> {
+        let interest = self.interests.get_mut(&watched).filter(|interest| interest.is_queued)?;
+        interest.is_queued = false;
+        let events = ready & (interest.events | ALWAYS_REPORTED);
+        if events == 0 || interest.events == 0 {
+            return None;
+        }
+        if interest.events & EPOLLONESHOT != 0 {
+            interest.events = 0;
+        } else if interest.events & EPOLLET == 0 {
+            interest.is_queued = true;
+            self.queue.push_back(watched);
+        }
+        Some(epoll_event { events: events as u32, u64: interest.token })
+    }
+}
+
+/// The state of an `eventfd`.
+pub(super) struct EventCounter {
+    count: u64,
+    is_semaphore: bool,
+}
+
+/// The state of a `timerfd`. Times are monotonic, in nanoseconds.
+#[derive(Default)]
+pub(super) struct Timer {
+    clock: i32,
+    deadline: Option<u64>,
+    /// 0 for a timer that fires once.
+    interval: u64,
+    expirations: u64,
+}
+
+impl Io {
+    /// The events of `epoll`. Those of `poll` have the same values.
+    fn readiness(&self, id: DescriptionId) -> i32 {
+        const SOCKET_EVENTS: [(Readiness, i32); 5] = [
+            (Readiness::READABLE, EPOLLIN),
+            (Readiness::WRITABLE, EPOLLOUT),
+            (Readiness::READ_CLOSED, EPOLLRDHUP),
+            (Readiness::HUNG_UP, EPOLLHUP),
+            (Readiness::ERROR, EPOLLERR),
+        ];
+        let readable_if = |is_readable: bool| if is_readable { EPOLLIN } else { 0 };
+        let Some(description) = self.descriptions.get(&id) else { return 0 };
+        match &description.object {
+            Object::Socket(socket, _) => {
+                let ready = self.sockets.readiness(*socket);
+                let set = SOCKET_EVENTS.iter().filter(|(flag, _)| ready.contains(*flag));
+                set.fold(0, |events, (_, event)| events | event)
+            }
+            Object::Pipe(end) => self.pipe_readiness(end),
+            Object::Counter(counter) => EPOLLOUT | readable_if(counter.count > 0),
+            Object::Timer => readable_if(self.timers[&id].expirations > 0),
+            Object::Epoll => readable_if(!self.epolls[&id].queue.is_empty()),
+            Object::Console(_) => EPOLLOUT,
+            Object::File(_) | Object::Null | Object::Random => EPOLLIN | EPOLLOUT,
+        }
+    }
+
+    fn epoll(&mut self, id: DescriptionId) -> CallResult<&mut Epoll> {
+        self.epolls.get_mut(&id).ok_or(Errno(libc::EINVAL))
+    }
+
+    /// Writes up to `capacity` events, and returns their number.
+    fn take_events(&mut self, id: DescriptionId, out: Word, capacity: usize) -> CallResult {
+        self.collect_socket_changes();
+        let mut count = 0;
+        for _ in 0..self.epoll(id)?.queue.len() {
+            if count == capacity {
+                break;
+            }
+            let watched = self.epoll(id)?.queue.pop_front().expect("counted above");
+            let ready = self.readiness(watched.id);
+            if let Some(event) = self.epoll(id)?.take_event(watched, ready) {
+                out.item::<epoll_event>(count).write(event)?;
+                count += 1;
+            }
+        }
+        Ok(count)
+    }
+
+    /// Reads an `eventfd` or a `timerfd`.
+    pub(super) fn read_count(&mut self, id: DescriptionId, buffer: &mut [u8]) -> CallResult {
+        let buffer: &mut [u8; 8] = buffer.first_chunk_mut().ok_or(Errno(libc::EINVAL))?;
+        let taken = if let Object::Counter(counter) = self.object(id)? {
+            let taken = if counter.is_semaphore { counter.count.min(1) } else { counter.count };
+            counter.count -= taken;
+            taken
+        } else {
+            self.timers.get_mut(&id).map_or(0, |timer| std::mem::take(&mut timer.expirations))
+        };
+        if taken == 0 {
+            return Err(Errno(libc::EAGAIN));
+        }
+        *buffer = taken.to_ne_bytes();
+        Ok(buffer.len())
+    }
+
+    pub(super) fn add_to_counter(&mut self, id: DescriptionId, bytes: &[u8]) -> CallResult {
+        let bytes: &[u8; 8] = bytes.first_chunk().ok_or(Errno(libc::EINVAL))?;
+        if let Object::Counter(counter) = self.object(id)? {
+            counter.count = counter.count.saturating_add(u64::from_ne_bytes(*bytes));
+        }
+        self.signal(id);
+        Ok(bytes.len())
+    }
+
+    pub(crate) fn next_timer(&self) -> Option<u64> {
+        self.timers.values().filter_map(|timer| timer.deadline).min()
+    }
+
+    pub(crate) fn fire_timers(&mut self, now: u64) {
+        let mut fired = Vec::new();
+        for (id, timer) in &mut self.timers {
+            let Some(deadline) = timer.deadline.filter(|deadline| *deadline <= now) else {
+                continue;
+            };
+            let count = 1 + (now - deadline).checked_div(timer.interval).unwrap_or(0);
+            timer.expirations += count;
+            timer.deadline =
+                (timer.interval > 0).then(|| deadline.saturating_add(count * timer.interval));
+            fired.push(*id);
+        }
+        for id in fired {
+            self.signal(id);
+        }
+    }
+}
+
+fn change_interest(
+    process: &Process,
+    epoll: i32,
+    operation: i32,
+    fd: Word,
+    event: Word,
+) -> CallResult {
+    let (epoll, fd) = (process.find(epoll)?, fd.int());
+    let watched = Watched { id: process.find(fd)?, fd };
+    let mut io = process.io.borrow_mut();
+    match io.object(watched.id)? {
+        Object::File(_) | Object::Null => return Err(Errno(libc::EPERM)),
+        Object::Epoll => not_simulated("an epoll instance within another"),
+        _ => {}
+    }
+    let interests = &mut io.epoll(epoll)?.interests;
+    match (operation, interests.contains_key(&watched)) {
+        (libc::EPOLL_CTL_ADD, true) => return Err(Errno(libc::EEXIST)),
+        (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, false) => return Err(Errno(libc::ENOENT)),
+        (libc::EPOLL_CTL_DEL, true) => drop(interests.remove(&watched)),
+        _ => {
+            let event: epoll_event = event.read()?;
+            let events = event.events as i32 | ALWAYS_REPORTED;
+            interests.insert(watched, Interest { events, token: event.u64, is_queued: false });
+            io.signal(watched.id);
+        }
+    }
+    Ok(0)
+}
+
+/// Calls `look` after each change of a descriptor, until it finds something or the time is up.
+fn until_ready(
+    thread: &Thread,
+    timeout: Option<u64>,
+    mut look: impl FnMut() -> CallResult,
+) -> CallResult {
+    let deadline = timeout.map(|timeout| thread.process.now().saturating_add(timeout));
+    // An event loop passes here in each turn, so this also catches one that is always ready.
+    thread.count_poll();
+    loop {
+        let count = look()?;
+        if count > 0 || deadline.is_some_and(|deadline| thread.process.now() >= deadline) {
+            return Ok(count);
+        }
+        thread.wait_for(Wait::Io, deadline);
+    }
+}
+
+/// An idle runtime calls this with the time until its next timer, so the simulation needs no tick.
+fn wait(
+    thread: &Thread,
+    epoll: Word,
+    out: Word,
+    capacity: Word,
+    timeout: Option<u64>,
+) -> CallResult {
+    let id = thread.process.find(epoll.int())?;
+    let capacity = usize::try_from(capacity.int()).ok().filter(|capacity| *capacity > 0);
+    let capacity = capacity.ok_or(Errno(libc::EINVAL))?;
+    until_ready(thread, timeout, || thread.process.io.borrow_mut().take_events(id, out, capacity))
+}
+
+pub(super) fn poll(
+    thread: &Thread,
+    entries: Word,
+    count: usize,
+    timeout: Option<u64>,
+) -> CallResult {
+    until_ready(thread, timeout, || {
+        let mut ready_count = 0;
+        for index in 0..count {
+            let place = entries.item::<libc::pollfd>(index);
+            let mut entry: libc::pollfd = place.read()?;
+            let wanted = i32::from(entry.events) | ALWAYS_REPORTED;
+            entry.revents = match thread.process.find(entry.fd) {
+                Ok(id) => (thread.process.io.borrow().readiness(id) & wanted) as i16,
+                Err(_) if entry.fd < 0 => 0,
+                Err(_) => libc::POLLNVAL,
+            };
+            place.write(entry)?;
+            if entry.revents != 0 {
+                ready_count += 1;
+            }
+        }
+        Ok(ready_count)
+    })
+}
+
+fn set_timer(process: &Process, fd: i32, flags: i32, setting: Word, old: Word) -> CallResult {
+    let (id, setting) = (process.find(fd)?, setting.read::<libc::itimerspec>()?);
+    let mut io = process.io.borrow_mut();
+    let timer = io.timers.get_mut(&id).ok_or(Errno(libc::EINVAL))?;
+    let left = timer.deadline.map_or(0, |deadline| deadline - process.now());
+    let (it_interval, it_value) = (timespec_of(timer.interval), timespec_of(left));
+    old.write_optional(libc::itimerspec { it_interval, it_value });
+
+    timer.deadline = match nanoseconds(setting.it_value) {
+        0 => None,
+        at if flags & libc::TFD_TIMER_ABSTIME != 0 => Some(deadline_on(process, timer.clock, at)),
+        after => Some(process.now().saturating_add(after)),
+    };
+    timer.interval = nanoseconds(setting.it_interval);
+    timer.expirations = 0;
+    io.fire_timers(process.now());
+    Ok(0)
+}

@@ -1,0 +1,158 @@
+//! Clocks, sleeps and futexes.
+
+use libc::{CLOCK_REALTIME, CLOCK_REALTIME_COARSE, CLOCK_TAI, timespec};
+
+use super::{CallResult, Errno, not_simulated};
+use crate::linux::ending::Ending;
+use crate::linux::native::memory::{Word, is_static};
+use crate::linux::process::Process;
+use crate::linux::thread::{Thread, Wait};
+
+const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
+
+/// A thread that waits this long for a lock in a static ends the run. The owner has probably
+/// crashed, and a real restart would have freed the lock.
+const STATIC_WAIT_MAX_NS: u64 = 5 * NANOSECONDS_PER_SECOND;
+
+pub(super) fn dispatch(
+    thread: &'static Thread,
+    number: i64,
+    all: &[Word; 6],
+) -> Option<CallResult> {
+    let [first, second, third, fourth, ..] = *all;
+    Some(match number {
+        libc::SYS_clock_gettime => second.write(read_clock(thread, first.int())).map(|()| 0),
+        libc::SYS_futex => futex(thread, first, second.int(), third.int() as u32, fourth),
+        libc::SYS_gettimeofday => {
+            let now = read_clock(thread, CLOCK_REALTIME);
+            first.write_optional(libc::timeval { tv_sec: now.tv_sec, tv_usec: now.tv_nsec / 1000 });
+            Ok(0)
+        }
+        libc::SYS_clock_getres => {
+            second.write_optional(timespec_of(1));
+            Ok(0)
+        }
+        libc::SYS_nanosleep => sleep(thread, libc::CLOCK_MONOTONIC, 0, first),
+        libc::SYS_clock_nanosleep => sleep(thread, first.int(), second.int(), third),
+        libc::SYS_sched_yield => {
+            if !thread.count_poll() {
+                thread.let_others_run();
+            }
+            Ok(0)
+        }
+        _ => return None,
+    })
+}
+
+pub(super) fn nanoseconds(time: timespec) -> u64 {
+    let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
+    seconds.saturating_mul(NANOSECONDS_PER_SECOND).saturating_add(time.tv_nsec as u64)
+}
+
+pub(super) fn timespec_of(nanoseconds: u64) -> timespec {
+    timespec {
+        tv_sec: (nanoseconds / NANOSECONDS_PER_SECOND) as i64,
+        tv_nsec: (nanoseconds % NANOSECONDS_PER_SECOND) as i64,
+    }
+}
+
+fn time_on(process: &Process, clock: i32) -> u64 {
+    match clock {
+        CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_TAI => process.wall_clock(),
+        _ => process.now(),
+    }
+}
+
+/// The monotonic time at which a clock will show `time`, unless it jumps meanwhile.
+pub(super) fn deadline_on(process: &Process, clock: i32, time: u64) -> u64 {
+    process.now().saturating_add(time.saturating_sub(time_on(process, clock)))
+}
+
+fn read_clock(thread: &Thread, clock: i32) -> timespec {
+    thread.count_clock_read();
+    timespec_of(time_on(thread.process, clock))
+}
+
+fn sleep(thread: &Thread, clock: i32, flags: i32, time: Word) -> CallResult {
+    let (process, time) = (thread.process, nanoseconds(time.read()?));
+    let deadline = match flags & libc::TIMER_ABSTIME {
+        0 => process.now().saturating_add(time),
+        _ => deadline_on(process, clock, time),
+    };
+    thread.count_poll();
+    thread.wait_for(Wait::Time, Some(deadline));
+    Ok(0)
+}
+
+fn futex(
+    thread: &'static Thread,
+    word: Word,
+    operation: i32,
+    value: u32,
+    time: Word,
+) -> CallResult {
+    let process = thread.process;
+    let time = || time.read_optional().map(nanoseconds);
+    let deadline = match operation & libc::FUTEX_CMD_MASK {
+        libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => return Ok(wake(thread, word.size(), value)),
+        libc::FUTEX_WAIT => time().map(|after| process.now().saturating_add(after)),
+        libc::FUTEX_WAIT_BITSET => {
+            let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
+            let clock = if is_wall { CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
+            time().map(|at| deadline_on(process, clock, at))
+        }
+        other => not_simulated(&format!("the operation {other} of `futex`")),
+    };
+    // Threads that only wake each other must let time pass, too.
+    thread.count_poll();
+    if word.read::<u32>()? != value {
+        return Err(Errno(libc::EAGAIN));
+    }
+    wait(thread, word.size(), deadline)
+}
+
+fn wait(thread: &'static Thread, address: usize, deadline: Option<u64>) -> CallResult {
+    let futexes = &thread.process.run.futexes;
+    let limit = is_static(address).then(|| thread.process.now() + STATIC_WAIT_MAX_NS);
+    futexes.borrow_mut().entry(address).or_default().push(thread);
+    thread.wait_for(Wait::Futex, deadline.or(limit));
+
+    // A thread that is still listed has not been woken.
+    let mut futexes = futexes.borrow_mut();
+    let Some(waiters) = futexes.get_mut(&address) else { return Ok(0) };
+    let Some(place) = waiters.iter().position(|other| std::ptr::eq(*other, thread)) else {
+        return Ok(0);
+    };
+    waiters.remove(place);
+    if waiters.is_empty() {
+        futexes.remove(&address);
+    }
+    drop(futexes);
+    if deadline.is_none() {
+        thread.end_process(Ending::shared_static("has waited for 5 s on a lock in a static"));
+    }
+    Err(Errno(libc::ETIMEDOUT))
+}
+
+/// Wakes up to `count` threads, oldest first, and returns their number.
+fn wake(thread: &Thread, address: usize, count: u32) -> usize {
+    let mut futexes = thread.process.run.futexes.borrow_mut();
+    let Some(waiters) = futexes.get_mut(&address) else { return 0 };
+    let woken: Vec<&Thread> = waiters.drain(..waiters.len().min(count as usize)).collect();
+    if waiters.is_empty() {
+        futexes.remove(&address);
+    }
+    drop(futexes);
+
+    for waiter in &woken {
+        if !std::ptr::eq(waiter.process, thread.process) {
+            let (host, boot) = (waiter.process.host, waiter.process.incarnation);
+            let how = format!("wakes a thread that {host} has started in its boot {boot}");
+            thread.end_process(Ending::shared_static(&how));
+        }
+        waiter.wait.set(Wait::Nothing);
+    }
+    // On a real machine, a woken thread may overtake the one that has woken it.
+    thread.let_others_run();
+    woken.len()
+}

@@ -1,0 +1,29 @@
+//! The runtime on Linux.
+//!
+//! | module | role |
+//! |---|---|
+//! | `node` | the handlers of the simulated host: one event in, all effects out |
+//! | `process`, `thread` | one boot of a program, and the scheduler of its threads |
+//! | `calls` | the simulated system calls |
+//! | `ending` | the ways in which a process or a run ends early |
+//! | `logs` | the lines of `tracing` and `log` |
+//! | `native` | all `unsafe` code |
+
+mod calls;
+mod ending;
+mod logs;
+mod native;
+pub(crate) mod node;
+mod process;
+mod thread;
+
+use seedbed_sim::Isolation;
+
+pub(crate) const ISOLATION: Isolation = native::zygote::isolate;
+
+/// Sets up the global state of a fresh process, before its run begins.
+fn prepare_run() -> Result<(), String> {
+    node::allow_boots();
+    ending::install_panic_hook();
+    logs::install()
+}

@@ -1,0 +1,169 @@
+//! Access to the arguments of a system call.
+//!
+//! Hosted code shares the simulator's address space. The caller of a system call guarantees that
+//! its pointers are valid for that call, so a handler may use each one as the manual describes it.
+
+use std::ffi::{CStr, c_char};
+use std::slice;
+
+use crate::linux::calls::{CallResult, Errno};
+
+/// One argument of a system call, or a pointer in a structure that an argument leads to.
+#[derive(Clone, Copy, Debug)]
+#[repr(transparent)]
+pub(crate) struct Word(usize);
+
+/// A type of the kernel's interface.
+///
+/// # Safety
+/// Every bit pattern must be a valid value.
+pub(crate) unsafe trait Plain: Copy {
+    fn zeroed() -> Self {
+        // SAFETY: Every bit pattern is valid.
+        unsafe { std::mem::zeroed() }
+    }
+}
+
+macro_rules! plain {
+    ($($type:ty),*) => {
+        // SAFETY: The type consists of integers and raw pointers.
+        $(unsafe impl Plain for $type {})*
+    };
+}
+
+plain!(u8, u16, i32, u32, u64, usize, IoVector, MessageHeader);
+plain!(libc::epoll_event, libc::flock, libc::itimerspec, libc::pollfd, libc::rlimit, libc::rusage);
+plain!(libc::sockaddr_in, libc::stat, libc::statfs, libc::statx, libc::timespec, libc::timeval);
+plain!(libc::sysinfo, libc::utsname);
+
+// SAFETY: An array has only the bits of its items.
+unsafe impl<T: Plain, const N: usize> Plain for [T; N] {}
+
+/// `struct iovec`.
+#[derive(Clone, Copy, Debug)]
+#[repr(C)]
+pub(crate) struct IoVector {
+    pub(crate) base: Word,
+    pub(crate) len: usize,
+}
+
+/// `struct msghdr`.
+#[derive(Clone, Copy, Debug)]
+#[repr(C)]
+pub(crate) struct MessageHeader {
+    pub(crate) address: Word,
+    pub(crate) address_len: u32,
+    pub(crate) parts: Word,
+    pub(crate) part_count: usize,
+    control: Word,
+    pub(crate) control_len: usize,
+    pub(crate) flags: i32,
+}
+
+impl Word {
+    pub(crate) const NULL: Word = Word(0);
+
+    /// # Safety
+    /// The value must be an argument of the system call in progress.
+    pub(super) unsafe fn new(value: usize) -> Word {
+        Word(value)
+    }
+
+    pub(crate) fn int(self) -> i32 {
+        self.0 as i32
+    }
+
+    pub(crate) fn size(self) -> usize {
+        self.0
+    }
+
+    /// The argument as a position in a file.
+    pub(crate) fn offset(self) -> CallResult<u64> {
+        u64::try_from(self.0 as i64).map_err(|_| Errno(libc::EINVAL))
+    }
+
+    pub(crate) fn is_null(self) -> bool {
+        self.0 == 0
+    }
+
+    fn pointer<T>(self) -> CallResult<*mut T> {
+        if self.is_null() { Err(Errno(libc::EFAULT)) } else { Ok(self.0 as *mut T) }
+    }
+
+    /// The pointer to an item of the array that this argument points to.
+    pub(crate) fn item<T>(self, index: usize) -> Word {
+        Word(self.0 + index * size_of::<T>())
+    }
+
+    pub(crate) fn read<T: Plain>(self) -> CallResult<T> {
+        // SAFETY: The caller of the system call has provided a `T`.
+        Ok(unsafe { self.pointer::<T>()?.read_unaligned() })
+    }
+
+    /// Reads an argument that may be a null pointer.
+    pub(crate) fn read_optional<T: Plain>(self) -> Option<T> {
+        self.read().ok()
+    }
+
+    pub(crate) fn write<T: Plain>(self, value: T) -> CallResult<()> {
+        // SAFETY: The caller of the system call has provided room for a `T`.
+        unsafe { self.pointer::<T>()?.write_unaligned(value) };
+        Ok(())
+    }
+
+    /// Writes a result that the caller may have declined with a null pointer.
+    pub(crate) fn write_optional<T: Plain>(self, value: T) {
+        let _ = self.write(value);
+    }
+
+    pub(crate) fn bytes(&self, len: usize) -> CallResult<&[u8]> {
+        if len == 0 {
+            return Ok(&[]);
+        }
+        // SAFETY: The caller of the system call has provided `len` bytes, and waits meanwhile.
+        Ok(unsafe { slice::from_raw_parts(self.pointer()?, len) })
+    }
+
+    pub(crate) fn bytes_mut(&mut self, len: usize) -> CallResult<&mut [u8]> {
+        if len == 0 {
+            return Ok(&mut []);
+        }
+        // SAFETY: As for `bytes`.
+        Ok(unsafe { slice::from_raw_parts_mut(self.pointer()?, len) })
+    }
+
+    /// Reads a string that ends with a zero byte.
+    pub(crate) fn text(&self) -> CallResult<&str> {
+        // SAFETY: The caller of the system call has provided such a string.
+        let text = unsafe { CStr::from_ptr(self.pointer::<c_char>()?) };
+        text.to_str().map_err(|_| Errno(libc::EINVAL))
+    }
+}
+
+/// Reserves zeroed memory, at `address` if that is free. Pages cost nothing until they are used.
+pub(super) fn map_anonymous(address: usize, len: usize, flags: i32) -> Option<usize> {
+    let flags = flags | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
+    let access = libc::PROT_READ | libc::PROT_WRITE;
+    // SAFETY: Without `MAP_FIXED`, the kernel replaces no existing mapping.
+    let start = unsafe { libc::mmap(address as _, len, access, flags, -1, 0) };
+    (start != libc::MAP_FAILED).then_some(start as usize)
+}
+
+/// Returns new memory for a private `mmap` of a file. The hosted code unmaps it.
+pub(crate) fn map_for_file(len: usize) -> CallResult<Word> {
+    map_anonymous(0, len, 0).map(Word).ok_or(Errno(libc::ENOMEM))
+}
+
+pub(crate) fn page_bytes() -> u64 {
+    // SAFETY: The call has no preconditions.
+    unsafe { libc::getauxval(libc::AT_PAGESZ) }
+}
+
+/// Whether the address belongs to a static of the executable, which all hosts share.
+pub(crate) fn is_static(address: usize) -> bool {
+    unsafe extern "C" {
+        static __executable_start: u8;
+        static _end: u8;
+    }
+    (&raw const __executable_start as usize..&raw const _end as usize).contains(&address)
+}

@@ -1,0 +1,55 @@
+//! All `unsafe` code of the crate. The modules outside see only safe functions.
+//!
+//! | module | provides |
+//! |---|---|
+//! | `zygote` | a fresh process for each run |
+//! | `fiber` | hosted threads that take turns on the simulator's thread |
+//! | `traps` | the seccomp filter, and the signal handlers that catch system calls and faults |
+//! | `overrides` | the functions that replace those of the C library |
+//! | `heap` | memory whose addresses are the same in every run |
+//! | `memory` | access to the arguments of a system call |
+//! | `cpu` | the registers of each architecture |
+
+#![allow(unsafe_code)]
+
+mod cpu;
+pub(super) mod fiber;
+mod heap;
+pub(super) mod memory;
+pub(super) mod overrides;
+pub(super) mod traps;
+pub(super) mod zygote;
+
+use std::cell::Cell;
+
+/// The owner of the code that a thread is executing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// The simulator, this crate, or any code outside a run. Its system calls are real.
+    Simulator,
+    /// The hosted program.
+    Hosted,
+}
+
+thread_local! {
+    static MODE: Cell<Mode> = const { Cell::new(Mode::Simulator) };
+}
+
+impl Mode {
+    pub(super) fn current() -> Mode {
+        MODE.get()
+    }
+
+    pub(super) fn enter(self) {
+        MODE.set(self);
+    }
+
+    /// Runs `work` in this mode, and then returns to the earlier one.
+    #[inline]
+    pub(super) fn during<T>(self, work: impl FnOnce() -> T) -> T {
+        let earlier = MODE.replace(self);
+        let result = work();
+        MODE.set(earlier);
+        result
+    }
+}

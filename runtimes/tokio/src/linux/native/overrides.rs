@@ -1,0 +1,328 @@
+//! Functions with the names of the C library's. The linker prefers them to the originals, for `std`
+//! and for every crate.
+//!
+//! The seccomp filter catches every system call, so a function is here for one of three reasons:
+//! - It makes no system call, like `clock_gettime`.
+//! - It is simulated as a whole, like `pthread_create` and `getaddrinfo`.
+//! - It is frequent, like `recv`, and a trap would cost several microseconds.
+
+use std::ffi::{c_char, c_int, c_void};
+use std::net::SocketAddrV4;
+use std::sync::{Mutex, PoisonError};
+
+use libc::{addrinfo, pthread_attr_t, pthread_key_t, pthread_t, sockaddr_in};
+
+use super::Mode;
+use super::memory::Word;
+use crate::linux::calls::{self, encode_address};
+use crate::linux::ending::Ending;
+use crate::linux::thread::{STACK_BYTES, Thread};
+
+/// The C library's function that has this name. The caller asserts that it has this type.
+macro_rules! original {
+    ($name:ident: fn($($argument:ty),*) -> $result:ty) => {{
+        static ADDRESS: std::sync::LazyLock<usize> = std::sync::LazyLock::new(|| {
+            let name = concat!(stringify!($name), "\0");
+            // SAFETY: The name ends with a zero byte.
+            #[allow(unused_unsafe)]
+            unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr().cast()) as usize }
+        });
+        type Function = unsafe extern "C-unwind" fn($($argument),*) -> $result;
+        std::mem::transmute::<usize, Function>(*ADDRESS)
+    }};
+}
+pub(super) use original;
+
+/// The running thread, if it is executing hosted code.
+fn hosted_caller() -> Option<&'static Thread> {
+    Thread::current().filter(|_| Mode::current() == Mode::Hosted)
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn syscall(
+    number: i64,
+    a: usize,
+    b: usize,
+    c: usize,
+    d: usize,
+    e: usize,
+    f: usize,
+) -> isize {
+    /// The kernel returns an error as a small negative number.
+    const ERRNO_MAX: isize = 4095;
+    // SAFETY: The caller guarantees that the arguments are valid for the call.
+    let result = unsafe {
+        if Mode::current() == Mode::Simulator || calls::manages_memory(number) {
+            syscalls::raw::syscall6(number as usize, a, b, c, d, e, f) as isize
+        } else {
+            calls::simulate(number, &[a, b, c, d, e, f].map(|value| Word::new(value)))
+        }
+    };
+    if !(-ERRNO_MAX..0).contains(&result) {
+        return result;
+    }
+    // SAFETY: Each thread has its own `errno`.
+    unsafe { *libc::__errno_location() = -result as c_int };
+    -1
+}
+
+/// Defines functions that only make one system call. Missing arguments are zero.
+macro_rules! system_calls {
+    ($($name:ident($($argument:ident),*) = $number:ident;)*) => {$(
+        #[unsafe(no_mangle)]
+        unsafe extern "C" fn $name($($argument: usize),*) -> isize {
+            let [a, b, c, d, e, f, ..] = [$($argument,)* 0, 0, 0, 0];
+            // SAFETY: The function has the contract of its system call.
+            unsafe { syscall(libc::$number, a, b, c, d, e, f) }
+        }
+    )*};
+}
+
+system_calls! {
+    clock_gettime(clock, time) = SYS_clock_gettime;
+    gettimeofday(time, zone) = SYS_gettimeofday;
+    getrandom(buffer, len, flags) = SYS_getrandom;
+    epoll_wait(epoll, events, count, timeout) = SYS_epoll_pwait;
+    read(fd, buffer, len) = SYS_read;
+    recv(fd, buffer, len, flags) = SYS_recvfrom;
+    recvfrom(fd, buffer, len, flags, address, address_len) = SYS_recvfrom;
+    send(fd, bytes, len, flags) = SYS_sendto;
+    sendto(fd, bytes, len, flags, address, address_len) = SYS_sendto;
+    write(fd, bytes, len) = SYS_write;
+    writev(fd, parts, count) = SYS_writev;
+}
+
+fn read_clock(clock: libc::clockid_t) -> libc::timespec {
+    let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: `now` outlives the call.
+    unsafe { clock_gettime(clock as usize, &raw mut now as usize) };
+    now
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn time(out: Option<&mut libc::time_t>) -> libc::time_t {
+    let seconds = read_clock(libc::CLOCK_REALTIME).tv_sec;
+    if let Some(out) = out {
+        *out = seconds;
+    }
+    seconds
+}
+
+/// Only the base `TIME_UTC` exists.
+#[unsafe(no_mangle)]
+extern "C" fn timespec_get(out: &mut libc::timespec, base: c_int) -> c_int {
+    *out = read_clock(libc::CLOCK_REALTIME);
+    base
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn sched_getcpu() -> c_int {
+    // SAFETY: The type is that of the C library's function.
+    if hosted_caller().is_some() { 0 } else { unsafe { original!(sched_getcpu: fn() -> c_int)() } }
+}
+
+/// The original would run the exit handlers of the whole run, and not only of one host.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn exit(code: c_int) -> ! {
+    match hosted_caller() {
+        Some(thread) => Mode::Simulator.during(|| thread.exit(code)),
+        // SAFETY: The type is that of the C library's function.
+        None => unsafe { original!(exit: fn(c_int) -> !)(code) },
+    }
+}
+
+type StartRoutine = unsafe extern "C" fn(*mut c_void) -> *mut c_void;
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_create(
+    handle: *mut pthread_t,
+    attributes: *const pthread_attr_t,
+    start: StartRoutine,
+    argument: *mut c_void,
+) -> c_int {
+    let Some(thread) = hosted_caller() else {
+        // SAFETY: The type is that of the C library's function.
+        return unsafe {
+            let create = original!(pthread_create:
+                fn(*mut pthread_t, *const pthread_attr_t, StartRoutine, *mut c_void) -> c_int);
+            create(handle, attributes, start, argument)
+        };
+    };
+    let mut stack_bytes = STACK_BYTES;
+    if !attributes.is_null() {
+        // SAFETY: The caller has provided valid attributes.
+        unsafe { libc::pthread_attr_getstacksize(attributes, &mut stack_bytes) };
+    }
+    // SAFETY: The caller wants the routine to be called with this argument.
+    let body = move || unsafe { start(argument) as usize };
+    Mode::Simulator.during(|| {
+        let created = thread.process.spawn(stack_bytes, body);
+        // SAFETY: The caller has provided room for the handle.
+        unsafe { *handle = created as pthread_t };
+    });
+    0
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_join(handle: pthread_t, result: *mut usize) -> c_int {
+    let Some(thread) = hosted_caller() else {
+        // SAFETY: The type is that of the C library's function.
+        return unsafe {
+            original!(pthread_join: fn(pthread_t, *mut usize) -> c_int)(handle, result)
+        };
+    };
+    let returned = Mode::Simulator.during(|| thread.join(handle as usize));
+    // SAFETY: The pointer is null or valid.
+    if let Some(result) = unsafe { result.as_mut() } {
+        *result = returned;
+    }
+    0
+}
+
+/// The scheduler frees each hosted thread when it ends, whether it is detached or not.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_detach(handle: pthread_t) -> c_int {
+    if hosted_caller().is_some() {
+        return 0;
+    }
+    // SAFETY: The type is that of the C library's function.
+    unsafe { original!(pthread_detach: fn(pthread_t) -> c_int)(handle) }
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C-unwind" fn pthread_exit(result: *mut c_void) -> ! {
+    if let Some(thread) = hosted_caller() {
+        Mode::Simulator.during(|| thread.end_process(Ending::not_simulated("`pthread_exit`")));
+    }
+    // SAFETY: The type is that of the C library's function.
+    unsafe { original!(pthread_exit: fn(*mut c_void) -> !)(result) }
+}
+
+/// Starts to unwind the stack. A panic of hosted code gets here only if the program has replaced
+/// the panic hook. Without this function, tokio would then hide it.
+#[unsafe(no_mangle)]
+unsafe extern "C-unwind" fn _Unwind_RaiseException(exception: *mut [u8; 8]) -> c_int {
+    // SAFETY: An exception begins with the name of its language.
+    let is_panic = unsafe { *exception } == *b"MOZ\0RUST";
+    if let Some(thread) = hosted_caller().filter(|_| is_panic) {
+        Mode::Simulator.enter();
+        thread.end_process(Ending::fault("a thread has panicked under the program's own hook"));
+    }
+    // SAFETY: The type is that of the original.
+    unsafe { original!(_Unwind_RaiseException: fn(*mut [u8; 8]) -> c_int)(exception) }
+}
+
+type Destructor = unsafe extern "C" fn(*mut c_void);
+
+/// Registers the destructor of a thread-local. It must run as hosted code, and not on the donor.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn __cxa_thread_atexit_impl(
+    destructor: Destructor,
+    value: *mut c_void,
+    library: *mut c_void,
+) -> c_int {
+    let Some(thread) = hosted_caller() else {
+        // SAFETY: The type is that of the C library's function.
+        return unsafe {
+            let register = original!(__cxa_thread_atexit_impl:
+                fn(Destructor, *mut c_void, *mut c_void) -> c_int);
+            register(destructor, value, library)
+        };
+    };
+    // SAFETY: The caller wants the destructor to be called with this value.
+    let destroy = move || unsafe { destructor(value) };
+    Mode::Simulator.during(|| thread.at_end(Box::new(destroy)));
+    0
+}
+
+/// The keys that hosted code has created, with their destructors.
+static KEYS: Mutex<Vec<(pthread_key_t, Destructor)>> = Mutex::new(Vec::new());
+
+/// The destructor of a key must run as hosted code too; see [`destroy_keys`].
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_key_create(
+    key: *mut pthread_key_t,
+    destructor: Option<Destructor>,
+) -> c_int {
+    // SAFETY: The type is that of the C library's function, which sets the key if it returns 0.
+    unsafe {
+        let create =
+            original!(pthread_key_create: fn(*mut pthread_key_t, Option<Destructor>) -> c_int);
+        let error = create(key, destructor);
+        if let (0, Some(_)) = (error, hosted_caller()) {
+            Mode::Simulator.during(|| {
+                let mut keys = KEYS.lock().unwrap_or_else(PoisonError::into_inner);
+                // The number of a deleted key comes back.
+                keys.retain(|(other, _)| *other != *key);
+                keys.extend(destructor.map(|destructor| (*key, destructor)));
+            });
+        }
+        error
+    }
+}
+
+/// Destroys the values that the calling thread has stored under keys, as the end of a thread does.
+pub(crate) fn destroy_keys() {
+    /// A destructor may store a new value. POSIX asks for this many rounds.
+    const ROUNDS: usize = 4;
+    let keys = KEYS.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    for &(key, destructor) in keys.iter().cycle().take(ROUNDS * keys.len()) {
+        // SAFETY: The creator of the key wants the destructor to be called with its value.
+        unsafe {
+            let value = libc::pthread_getspecific(key);
+            if !value.is_null() {
+                libc::pthread_setspecific(key, std::ptr::null());
+                Mode::Hosted.during(|| destructor(value));
+            }
+        }
+    }
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn getaddrinfo(
+    name: *const c_char,
+    service: *const c_char,
+    hints: *const addrinfo,
+    found: *mut *mut addrinfo,
+) -> c_int {
+    let Some(thread) = hosted_caller() else {
+        // SAFETY: The type is that of the C library's function.
+        return unsafe {
+            let look_up = original!(getaddrinfo:
+                fn(*const c_char, *const c_char, *const addrinfo, *mut *mut addrinfo) -> c_int);
+            look_up(name, service, hints, found)
+        };
+    };
+    // SAFETY: Each pointer is null or valid, except `found`, which is always valid.
+    Mode::Simulator.during(|| unsafe {
+        let (name, service) = (Word::new(name as usize), Word::new(service as usize));
+        let hints = hints.as_ref();
+        let is_passive = hints.is_some_and(|hints| hints.ai_flags & libc::AI_PASSIVE != 0);
+        let name = name.text().unwrap_or(if is_passive { "0.0.0.0" } else { "localhost" });
+        let Ok(port) = service.text().map_or(Ok(0), str::parse) else { return libc::EAI_SERVICE };
+        let kind = hints.map(|hints| hints.ai_socktype).filter(|kind| *kind != 0);
+        *found = std::ptr::null_mut();
+        for address in calls::resolve(thread, name).into_iter().rev() {
+            let address = SocketAddrV4::new(address, port);
+            *found = new_address_entry(address, kind.unwrap_or(libc::SOCK_STREAM), *found);
+        }
+        if (*found).is_null() { libc::EAI_NONAME } else { 0 }
+    })
+}
+
+/// Allocates one block with an entry and its address, which is what `freeaddrinfo` frees.
+fn new_address_entry(address: SocketAddrV4, kind: c_int, next: *mut addrinfo) -> *mut addrinfo {
+    // SAFETY: The block has room for both structures, and zero is valid for each of their fields.
+    unsafe {
+        let entry = libc::calloc(1, size_of::<addrinfo>() + size_of::<sockaddr_in>());
+        let entry = entry.cast::<addrinfo>();
+        assert!(!entry.is_null(), "out of memory");
+        entry.add(1).cast::<sockaddr_in>().write(encode_address(address));
+        (*entry).ai_family = libc::AF_INET;
+        (*entry).ai_socktype = kind;
+        (*entry).ai_addr = entry.add(1).cast();
+        (*entry).ai_addrlen = size_of::<sockaddr_in>() as u32;
+        (*entry).ai_next = next;
+        entry
+    }
+}

@@ -1,0 +1,249 @@
+//! A fresh process for each run.
+//!
+//! A test binary has threads, and other tests have changed its statics, so it cannot fork a clean
+//! process. It therefore starts itself again as a *zygote*, which never reaches `main`. The zygote
+//! forks one child at a time. Each child reads one job from the zygote's socket, and writes its
+//! result. If a child fails, the zygote ends with it, and the next job starts a new one.
+
+use std::any::Any;
+use std::ffi::{c_char, c_int};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::fd::{FromRawFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use seedbed_sim::{IsolatedJob, IsolationError};
+
+use super::overrides::original;
+use super::{fiber, heap, traps};
+use crate::linux::prepare_run;
+
+/// A process with this variable becomes a zygote.
+const ZYGOTE_VARIABLE: &str = "SEEDBED_TOKIO_ZYGOTE";
+/// How often a caller that waits for a result looks for an interrupt.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// As in a shell, a zygote's exit code is this number plus the signal that has ended its child.
+const SIGNAL_CODES: i32 = 128;
+
+// The first byte of a child's answer.
+const OUTPUT: u8 = 0;
+const ERROR: u8 = 1;
+
+/// The zygotes that no thread is using.
+static IDLE: Mutex<Vec<Zygote>> = Mutex::new(Vec::new());
+
+struct Zygote {
+    process: Child,
+    socket: UnixStream,
+}
+
+/// Runs the job in a fresh process.
+pub(crate) fn isolate(job: IsolatedJob<'_>) -> Result<Vec<u8>, IsolationError> {
+    let idle = || IDLE.lock().unwrap_or_else(PoisonError::into_inner);
+    let reused = idle().pop();
+    let mut zygote = reused.map_or_else(Zygote::start, Ok).map_err(|error| {
+        IsolationError::Failed(format!("cannot start a process for the run: {error}"))
+    })?;
+    let mut answer = match zygote.exchange(&job) {
+        Ok(answer) => answer,
+        Err(_) => return Err(zygote.end((job.is_interrupted)())),
+    };
+    idle().push(zygote);
+    match answer.remove(0) {
+        OUTPUT => Ok(answer),
+        _ => Err(IsolationError::Failed(String::from_utf8_lossy(&answer).into_owned())),
+    }
+}
+
+impl Zygote {
+    fn start() -> io::Result<Zygote> {
+        let (socket, its_socket) = UnixStream::pair()?;
+        socket.set_read_timeout(Some(POLL_INTERVAL))?;
+        let mut command = Command::new("/proc/self/exe");
+        command.env(ZYGOTE_VARIABLE, "1").stdin(OwnedFd::from(its_socket));
+        // Error types capture backtraces if these are set, and so the run would depend on them.
+        command.env_remove("RUST_BACKTRACE").env_remove("RUST_LIB_BACKTRACE");
+        // The sweep decides what Ctrl-C does to its runs.
+        command.process_group(0);
+        // Statics then have the same addresses in every run. Some containers refuse the request.
+        let fix_addresses = || {
+            // SAFETY: The call only sets a flag of the new process.
+            unsafe { libc::personality(libc::ADDR_NO_RANDOMIZE as _) };
+            Ok(())
+        };
+        // SAFETY: The closure makes one system call, and takes no lock.
+        unsafe { command.pre_exec(fix_addresses) };
+        Ok(Zygote { process: command.spawn()?, socket })
+    }
+
+    fn exchange(&mut self, job: &IsolatedJob<'_>) -> io::Result<Vec<u8>> {
+        for function in [job.protocol as usize, job.run as usize] {
+            self.socket.write_all(&function.wrapping_sub(code_base()).to_ne_bytes())?;
+        }
+        write_frame(&mut self.socket, job.input)?;
+        read_frame(&mut InterruptibleReader {
+            socket: &self.socket,
+            is_interrupted: job.is_interrupted,
+        })
+    }
+
+    /// Ends a zygote that has not answered, and says why it has not.
+    fn end(mut self, is_interrupted: bool) -> IsolationError {
+        if is_interrupted {
+            // The only possible error is that the process has already ended.
+            let _ = self.process.kill();
+        }
+        drop(self.socket);
+        let how = match self.process.wait().ok().and_then(|status| status.code()) {
+            _ if is_interrupted => return IsolationError::Interrupted,
+            Some(code) if code == SIGNAL_CODES + libc::SIGALRM => {
+                let reason = "the simulator has waited for a lock that a hosted thread holds: \
+                              publish only plain data, without locks";
+                return IsolationError::Failed(reason.to_owned());
+            }
+            Some(code) if code > SIGNAL_CODES => format!("signal {}", code - SIGNAL_CODES),
+            Some(code) => format!("exit code {code}"),
+            None => "a signal".to_owned(),
+        };
+        IsolationError::Failed(format!("the process of the run has ended with {how}"))
+    }
+}
+
+/// Reads from a socket that has a timeout, until data arrives or the job is interrupted.
+struct InterruptibleReader<'a> {
+    socket: &'a UnixStream,
+    is_interrupted: &'a dyn Fn() -> bool,
+}
+
+impl Read for InterruptibleReader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            match self.socket.read(buffer) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock && !(self.is_interrupted)() => {
+                }
+                result => return result,
+            }
+        }
+    }
+}
+
+/// Both processes run the same executable, so a function has the same distance from this address.
+fn code_base() -> usize {
+    __libc_start_main as *const () as usize
+}
+
+fn read_word(from: &mut impl Read) -> io::Result<usize> {
+    let mut bytes = [0; size_of::<usize>()];
+    from.read_exact(&mut bytes)?;
+    Ok(usize::from_ne_bytes(bytes))
+}
+
+fn read_frame(from: &mut impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; read_word(from)?];
+    from.read_exact(&mut bytes)?;
+    Ok(bytes)
+}
+
+fn write_frame(to: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
+    to.write_all(&bytes.len().to_ne_bytes())?;
+    to.write_all(bytes)
+}
+
+type Main = extern "C" fn(c_int, *mut *mut c_char, *mut *mut c_char) -> c_int;
+
+/// The executable's entry point calls this function, which runs all constructors and then `main`.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn __libc_start_main(
+    main: Main,
+    count: c_int,
+    arguments: usize,
+    init: usize,
+    fini: usize,
+    loader_fini: usize,
+    stack_end: usize,
+) -> c_int {
+    let main = if std::env::var_os(ZYGOTE_VARIABLE).is_some() { zygote_main } else { main };
+    // SAFETY: The type is that of the C library's function.
+    unsafe {
+        let start = original!(__libc_start_main:
+            fn(Main, c_int, usize, usize, usize, usize, usize) -> c_int);
+        start(main, count, arguments, init, fini, loader_fini, stack_end)
+    }
+}
+
+/// Removes the vDSO from the auxiliary vector. Code that bypasses the C library, such as `rustix`,
+/// then reads clocks with system calls, which the filter catches.
+///
+/// # Safety
+/// `environment` must be the array that the kernel has passed to the process.
+unsafe fn hide_vdso(mut environment: *mut *mut c_char) {
+    // SAFETY: The vector follows the null pointer that ends the environment, and ends with
+    // `AT_NULL`.
+    unsafe {
+        while !(*environment).is_null() {
+            environment = environment.add(1);
+        }
+        let mut entry = environment.add(1).cast::<[u64; 2]>();
+        while (*entry)[0] != libc::AT_NULL {
+            if (*entry)[0] == libc::AT_SYSINFO_EHDR {
+                *entry = [libc::AT_IGNORE, 0];
+            }
+            entry = entry.add(1);
+        }
+    }
+}
+
+extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mut c_char) -> c_int {
+    // SAFETY: The kernel's environment follows the null pointer that ends the arguments.
+    unsafe { hide_vdso(arguments.add(count as usize + 1)) };
+    // SAFETY: The call only changes a setting. Without it, each donor would map its own heap.
+    unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) };
+    loop {
+        let mut status = 0;
+        // SAFETY: The zygote has only one thread, so the child inherits no lock. The child ends
+        // with the zygote, and never returns into its loop.
+        unsafe {
+            match libc::fork() {
+                -1 => return libc::EXIT_FAILURE,
+                0 => {
+                    libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
+                    libc::_exit(serve_one_job().map_or(libc::EXIT_FAILURE, |()| 0))
+                }
+                child => libc::waitpid(child, &mut status, 0),
+            };
+        }
+        if libc::WIFSIGNALED(status) {
+            return SIGNAL_CODES + libc::WTERMSIG(status);
+        }
+        if status != 0 {
+            return libc::WEXITSTATUS(status);
+        }
+    }
+}
+
+/// Fails if the caller has closed the socket.
+fn serve_one_job() -> io::Result<()> {
+    type Protocol = fn() -> Box<dyn Any>;
+    type Run = fn(Box<dyn Any>, &[u8]) -> Vec<u8>;
+    // SAFETY: The standard input is the socket, and nothing else in this process uses it.
+    let mut socket = unsafe { File::from_raw_fd(libc::STDIN_FILENO) };
+    let protocol = code_base().wrapping_add(read_word(&mut socket)?);
+    let run = code_base().wrapping_add(read_word(&mut socket)?);
+    // SAFETY: `Zygote::exchange` has sent functions of these types; see `code_base`.
+    let (protocol, run) = unsafe {
+        (std::mem::transmute::<usize, Protocol>(protocol), std::mem::transmute::<usize, Run>(run))
+    };
+    let input = read_frame(&mut socket)?;
+
+    fiber::start_factory();
+    let prepared = prepare_run().and_then(|()| heap::install()).and_then(|()| traps::install());
+    let answer = match prepared {
+        Ok(()) => [&[OUTPUT], &run(protocol(), &input)[..]].concat(),
+        Err(reason) => [&[ERROR], reason.as_bytes()].concat(),
+    };
+    write_frame(&mut socket, &answer)
+}

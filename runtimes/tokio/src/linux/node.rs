@@ -1,0 +1,178 @@
+//! The handlers of a host that runs a program.
+//!
+//! Each handler is one *step*. It passes its event to the process, resumes ready threads until all
+//! of them wait, and hands their effects to the kernel. The earliest deadline of those threads
+//! becomes the host's only timer.
+
+use std::any::Any;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+use std::time::Duration;
+
+use seedbed_sim::{ConnectionEvent, Context, Obstacle, Op, OpId};
+use tokio::sync::mpsc::{self, UnboundedSender};
+
+use super::ending::Ending;
+use super::native::Mode;
+use super::process::{Process, Run};
+use super::thread::{STACK_BYTES, Thread, Wait};
+use crate::describe::Decoders;
+use crate::host::{Host, Outputs, Request};
+use crate::plumbing::{Event, Wakeup};
+use crate::{Packet, Program};
+
+thread_local! {
+    /// Set only on the simulator's thread, in the process of a run.
+    static RUN: Cell<Option<&'static Run>> = const { Cell::new(None) };
+    /// The latest [`Instance`] of each host, by the host's index. The node itself is only the
+    /// published state, so that invariants and pages see nothing else.
+    static INSTANCES: RefCell<BTreeMap<usize, Rc<dyn Any>>> = RefCell::default();
+}
+
+pub(super) fn allow_boots() {
+    RUN.set(Some(Box::leak(Box::default())));
+}
+
+/// A process, with the parts that depend on the type of its program.
+struct Instance<P: Program> {
+    process: &'static Process,
+    outputs: Outputs<P>,
+    requests: Rc<RefCell<VecDeque<Request<P>>>>,
+    /// The first request passes this sender to a new thread.
+    request_sender: Cell<Option<UnboundedSender<Request<P>>>>,
+    /// The deadline for which the host's timer is set.
+    timer: Cell<Option<u64>>,
+    decoders: RefCell<Decoders>,
+}
+
+pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P {
+    let run = RUN.get().expect(
+        "a hosted program needs a process of its own: run it with `sweep` or the command line, \
+         and do not embed it in another node",
+    );
+    let process = Process::new(run, ctx);
+    let (request_sender, requests) = mpsc::unbounded_channel();
+    let host = Host::new(ctx, params, requests);
+    let instance = Rc::new(Instance {
+        process,
+        outputs: host.outputs(),
+        requests: Rc::default(),
+        request_sender: Cell::new(Some(request_sender)),
+        timer: Cell::new(None),
+        decoders: RefCell::default(),
+    });
+    let crashed = INSTANCES.with_borrow_mut(|all| all.insert(ctx.me().index(), instance.clone()));
+    // Dropping its channel would wake the threads of the crashed process.
+    std::mem::forget(crashed);
+
+    process.begin_step(ctx);
+    process.spawn(STACK_BYTES, move || run_main(host));
+    let mut state = P::default();
+    instance.finish_step(&mut state, ctx);
+    state
+}
+
+/// The body of a program's main thread. It does what `#[tokio::main]` does.
+fn run_main<P: Program>(host: Host<P>) -> ! {
+    let runtime = P::runtime(host.params()).enable_all().build().expect("a valid runtime");
+    let result = runtime.block_on(Box::pin(P::main(host)));
+    drop(runtime);
+    let note = match result {
+        Ok(()) => "exits, because `main` has returned".to_owned(),
+        Err(error) => format!("exits with an error: {error}"),
+    };
+    Thread::current().expect("a hosted thread").end_process(Ending::Exit(note))
+}
+
+pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event: Event<P>) {
+    let instance = INSTANCES.with_borrow(|all| all[&ctx.me().index()].clone());
+    let instance = instance.downcast::<Instance<P>>().expect("all hosts run the same program");
+    let process = instance.process;
+    process.begin_step(ctx);
+    match event {
+        Event::Timer => instance.timer.set(None),
+        Event::Datagram(packet) => process.io.borrow_mut().sockets.on_datagram(packet.payload),
+        Event::Connection(connection, event) => {
+            let event = ConnectionEvent::map(event, |packet| packet.payload);
+            process.io.borrow_mut().sockets.on_connection(ctx, connection, event);
+        }
+        Event::Synced(token, result) => {
+            process.io.borrow_mut().finished_syncs.insert(token, result);
+            process.wake_all(Wait::Sync(token));
+        }
+        Event::Request(id, op) => {
+            if P::DEDUPLICATES || process.run.started_operations.borrow_mut().insert(id) {
+                instance.accept_request(id, op);
+            } else {
+                ctx.note(|| format!("ignores {id}, because an earlier attempt may take effect"));
+            }
+        }
+    }
+    instance.finish_step(state, ctx);
+}
+
+impl<P: Program> Instance<P> {
+    fn accept_request(&self, id: OpId, op: Op<P>) {
+        // Sending on a channel runs tokio's code, which only a hosted thread may do.
+        self.requests.borrow_mut().push_back((id, op));
+        self.process.wake_all(Wait::Request);
+        let Some(sender) = self.request_sender.take() else { return };
+        let requests = self.requests.clone();
+        self.process.spawn(STACK_BYTES, move || {
+            let thread = Thread::current().expect("a hosted thread");
+            let next_request = || requests.borrow_mut().pop_front();
+            loop {
+                match next_request() {
+                    // A program that has dropped its `Host` leaves the request unanswered.
+                    Some(request) => drop(sender.send(request)),
+                    None => Mode::Simulator.during(|| thread.wait_for(Wait::Request, None)),
+                }
+            }
+        });
+    }
+
+    fn finish_step(&self, state: &mut P, ctx: &mut Context<'_, P>) {
+        let ending = self.run_threads(state, ctx);
+        if let Some(Ending::Failure(message)) = ending {
+            // This skips the panic hook, so the message keeps the location in the program.
+            std::panic::resume_unwind(Box::new(message));
+        }
+        if let Some(Ending::Obstacle(Obstacle { property, message })) = ending {
+            ctx.give_up(Obstacle { property, message: format!("{} {message}", ctx.me()) });
+        }
+
+        let mut decoders = self.process.is_traced().then(|| self.decoders.borrow_mut());
+        self.process.io.borrow_mut().sockets.flush(ctx, |kind, payload| {
+            let text = decoders.as_mut().map(|decoders| decoders.describe::<P>(kind, &payload));
+            Packet::new(payload, text)
+        });
+        if let Some(Ending::Exit(note)) = ending {
+            ctx.note(|| note);
+            return ctx.crash();
+        }
+
+        let deadline = self.process.next_deadline();
+        if self.timer.replace(deadline) != deadline {
+            match deadline {
+                Some(at) => ctx.set_timer(Wakeup, Duration::from_nanos(at - self.process.now())),
+                None => ctx.cancel_timer(Wakeup),
+            }
+        }
+    }
+
+    /// Runs threads until all of them wait, or the process ends.
+    fn run_threads(&self, state: &mut P, ctx: &mut Context<'_, P>) -> Option<Ending> {
+        let mut ending = self.process.take_ending();
+        while ending.is_none() && self.process.run_one_thread() {
+            for line in self.process.take_lines() {
+                ctx.log(line.level, || line.text);
+            }
+            ending = self.process.take_ending();
+            self.outputs.apply(state, ctx, |refused| {
+                self.process.run.started_operations.borrow_mut().remove(&refused);
+            });
+        }
+        ending
+    }
+}

@@ -1,0 +1,195 @@
+//! One boot of a program on one host, and the scheduler of its threads.
+//!
+//! Many stacks point to a process, so each part has its own cell. No code suspends its thread while
+//! it borrows a cell.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+
+use seedbed_sim::{Context, LogLine, Node, NodeId, OpId, Rng};
+
+use super::calls::Io;
+use super::ending::Ending;
+use super::native::traps;
+use super::thread::{Thread, Wait};
+
+/// The monotonic clock of a machine that has just started. Programs treat zero as "never".
+const UPTIME_AT_START_NS: u64 = 1_000 * 1_000_000_000;
+/// The wall clock at the start of a run: 1 January 2030.
+const WALL_CLOCK_AT_START_NS: i64 = 1_893_456_000 * 1_000_000_000;
+
+/// The state that all processes of a run share.
+#[derive(Default)]
+pub(super) struct Run {
+    /// The threads that wait on each futex, oldest first. A crash leaves its threads here.
+    pub(super) futexes: RefCell<BTreeMap<usize, Vec<&'static Thread>>>,
+    /// The process that has opened each descriptor. A run never reuses a number.
+    pub(super) descriptor_owners: RefCell<Vec<&'static Process>>,
+    /// The operations that a program has received and not refused.
+    pub(super) started_operations: RefCell<BTreeSet<OpId>>,
+    boots: Cell<u32>,
+    /// Whether any process has called `exit`.
+    pub(super) has_seen_exit: Cell<bool>,
+}
+
+/// Processes are never freed. A crash only stops resuming their threads.
+pub(super) struct Process {
+    pub(super) run: &'static Run,
+    /// The position among all boots of the run, from 0.
+    pub(super) number: u32,
+    pub(super) host: NodeId,
+    pub(super) incarnation: u32,
+    /// The initial members with their roles.
+    pub(super) roles: Vec<(NodeId, String)>,
+    pub(super) io: RefCell<Io>,
+    /// The results of the threads that have ended, by handle.
+    pub(super) results: RefCell<BTreeMap<usize, usize>>,
+    /// The calls of this step that have found nothing to do.
+    pub(super) polls: Cell<u32>,
+    /// Both clocks stand still during a step.
+    monotonic_ns: Cell<u64>,
+    wall_ns: Cell<i64>,
+    threads: RefCell<Vec<&'static Thread>>,
+    threads_created: Cell<u32>,
+    rng: RefCell<Rng>,
+    /// `None` unless the run is traced.
+    lines: Option<RefCell<Vec<LogLine>>>,
+    ending: Cell<Option<Ending>>,
+}
+
+impl Process {
+    pub(super) fn new<N: Node>(run: &'static Run, ctx: &mut Context<'_, N>) -> &'static Process {
+        let with_role = |host: &NodeId| (*host, ctx.role_of(*host).to_owned());
+        Box::leak(Box::new(Process {
+            run,
+            number: run.boots.replace(run.boots.get() + 1),
+            host: ctx.me(),
+            incarnation: ctx.incarnation(),
+            roles: ctx.members().iter().map(with_role).collect(),
+            io: RefCell::new(Io::new(ctx)),
+            results: RefCell::default(),
+            polls: Cell::new(0),
+            monotonic_ns: Cell::new(0),
+            wall_ns: Cell::new(0),
+            threads: RefCell::default(),
+            threads_created: Cell::new(0),
+            rng: RefCell::new(ctx.rng().fork()),
+            lines: ctx.is_traced().then(RefCell::default),
+            ending: Cell::new(None),
+        }))
+    }
+
+    /// Reads the host's clocks.
+    pub(super) fn begin_step<N: Node>(&self, ctx: &Context<'_, N>) {
+        traps::begin_step();
+        self.polls.set(0);
+        self.monotonic_ns.set(UPTIME_AT_START_NS + ctx.monotonic_clock().as_nanos() as u64);
+        self.wall_ns.set(WALL_CLOCK_AT_START_NS.saturating_add(ctx.wall_clock().nanos()));
+        self.io.borrow_mut().fire_timers(self.now());
+    }
+
+    /// The monotonic clock, in nanoseconds.
+    pub(super) fn now(&self) -> u64 {
+        self.monotonic_ns.get()
+    }
+
+    /// The wall clock, in nanoseconds since 1970.
+    pub(super) fn wall_clock(&self) -> u64 {
+        self.wall_ns.get().max(0) as u64
+    }
+
+    /// Creates a thread, and returns its handle. If that fails, the run ends.
+    pub(super) fn spawn(
+        &'static self,
+        stack_bytes: usize,
+        body: impl FnOnce() -> usize + 'static,
+    ) -> usize {
+        let number = self.threads_created.replace(self.threads_created.get() + 1);
+        let Some(thread) = Thread::new(self, number, stack_bytes, body) else {
+            self.end(Ending::out_of_threads());
+            return 0;
+        };
+        self.threads.borrow_mut().push(thread);
+        thread.handle.get()
+    }
+
+    pub(super) fn has_thread(&self, handle: usize) -> bool {
+        self.threads.borrow().iter().any(|thread| thread.handle.get() == handle)
+    }
+
+    /// Runs one of the ready threads until it waits. Returns false if all threads wait.
+    pub(super) fn run_one_thread(&self) -> bool {
+        if self.io.borrow_mut().take_change() {
+            self.wake_all(Wait::Io);
+        }
+        let Some(thread) = self.pick_ready_thread() else { return false };
+        if thread.resume() {
+            self.threads.borrow_mut().retain(|other| other.number != thread.number);
+            self.wake_all(Wait::Join);
+        }
+        true
+    }
+
+    fn pick_ready_thread(&self) -> Option<&'static Thread> {
+        let threads = self.threads.borrow();
+        let is_due = |thread: &Thread| thread.deadline.get().is_some_and(|at| at <= self.now());
+        let mut ready =
+            threads.iter().filter(|thread| thread.wait.get() == Wait::Nothing || is_due(thread));
+        let chosen = match ready.clone().count() {
+            0 | 1 => 0,
+            count => self.random_below(count as u64) as usize,
+        };
+        ready.nth(chosen).copied()
+    }
+
+    pub(super) fn wake_all(&self, event: Wait) {
+        for thread in self.threads.borrow().iter().filter(|thread| thread.wait.get() == event) {
+            thread.wait.set(Wait::Nothing);
+        }
+    }
+
+    /// The earliest time at which a thread or a timer needs another step.
+    pub(super) fn next_deadline(&self) -> Option<u64> {
+        let threads = self.threads.borrow();
+        let deadlines = threads.iter().filter_map(|thread| thread.deadline.get());
+        deadlines.chain(self.io.borrow().next_timer()).min()
+    }
+
+    pub(super) fn random_below(&self, bound: u64) -> u64 {
+        self.rng.borrow_mut().below(bound)
+    }
+
+    pub(super) fn shuffle<T>(&self, items: &mut [T]) {
+        self.rng.borrow_mut().shuffle(items);
+    }
+
+    pub(super) fn fill_random(&self, buffer: &mut [u8]) {
+        for chunk in buffer.chunks_mut(size_of::<u64>()) {
+            chunk.copy_from_slice(&self.rng.borrow_mut().next().to_le_bytes()[..chunk.len()]);
+        }
+    }
+
+    pub(super) fn is_traced(&self) -> bool {
+        self.lines.is_some()
+    }
+
+    pub(super) fn log(&self, line: LogLine) {
+        if let Some(lines) = &self.lines {
+            lines.borrow_mut().push(line);
+        }
+    }
+
+    /// A fault may have stopped a thread that was adding a line. Those lines are lost.
+    pub(super) fn take_lines(&self) -> Vec<LogLine> {
+        let lines = self.lines.as_ref().and_then(|lines| lines.try_borrow_mut().ok());
+        lines.map(|mut lines| std::mem::take(&mut *lines)).unwrap_or_default()
+    }
+
+    pub(super) fn end(&self, ending: Ending) {
+        self.ending.set(Some(ending));
+    }
+
+    pub(super) fn take_ending(&self) -> Option<Ending> {
+        self.ending.take()
+    }
+}

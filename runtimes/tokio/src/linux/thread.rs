@@ -1,0 +1,196 @@
+//! A thread of a hosted program, and the ways in which it waits.
+
+use std::cell::{Cell, RefCell};
+
+use seedbed_sim::SyncToken;
+
+use super::ending::Ending;
+use super::native::Mode;
+use super::native::fiber::{self, Fiber};
+use super::native::overrides::destroy_keys;
+use super::process::Process;
+
+/// The stack of a main thread on Linux, and of a thread that asks for no size.
+pub(super) const STACK_BYTES: usize = 8 << 20;
+
+/// The calls in one step that may find nothing to do before the caller counts as busy-waiting.
+const POLLS_PER_STEP: u32 = 1_000;
+/// The same for clock reads of one thread, without any other call between them.
+const CLOCK_READS_IN_A_ROW: u32 = 10_000;
+/// The simulated time that passes while a thread busy-waits, in nanoseconds.
+const BUSY_WAIT_NS: u64 = 1_000_000;
+
+/// The event that lets a thread continue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Wait {
+    /// The thread is ready to run.
+    Nothing,
+    /// Only its deadline.
+    Time,
+    /// A change of any descriptor.
+    Io,
+    /// A `FUTEX_WAKE`.
+    Futex,
+    /// The end of a sync.
+    Sync(SyncToken),
+    /// The end of any other thread.
+    Join,
+    /// A request of a client.
+    Request,
+}
+
+/// Threads are never freed, because a crash leaves their stacks in place.
+pub(super) struct Thread {
+    pub(super) process: &'static Process,
+    /// The position in the order of creation, from 0.
+    pub(super) number: u32,
+    pub(super) wait: Cell<Wait>,
+    /// The monotonic time at which the wait ends, in nanoseconds.
+    pub(super) deadline: Cell<Option<u64>>,
+    /// `None` while the thread runs, and after its end.
+    fiber: Cell<Option<Fiber>>,
+    /// The value of `pthread_self`.
+    pub(super) handle: Cell<usize>,
+    pub(super) clock_reads: Cell<u32>,
+    destructors: RefCell<Vec<Box<dyn FnOnce()>>>,
+}
+
+thread_local! {
+    static CURRENT: Cell<Option<&'static Thread>> = const { Cell::new(None) };
+}
+
+impl Thread {
+    /// Creates a thread that is ready to run `body` as hosted code.
+    pub(super) fn new(
+        process: &'static Process,
+        number: u32,
+        stack_bytes: usize,
+        body: impl FnOnce() -> usize + 'static,
+    ) -> Option<&'static Thread> {
+        let thread: &'static Thread = Box::leak(Box::new(Thread {
+            process,
+            number,
+            wait: Cell::new(Wait::Nothing),
+            deadline: Cell::new(None),
+            fiber: Cell::new(None),
+            handle: Cell::new(0),
+            clock_reads: Cell::new(0),
+            destructors: RefCell::default(),
+        }));
+        let fiber = Fiber::new(stack_bytes, move || thread.run(body))?;
+        thread.handle.set(fiber.handle());
+        thread.fiber.set(Some(fiber));
+        Some(thread)
+    }
+
+    fn run(&'static self, body: impl FnOnce() -> usize) {
+        CURRENT.set(Some(self));
+        let result = Mode::Hosted.during(|| {
+            vary_futures_select(self.process.random_below(u8::MAX.into()));
+            body()
+        });
+        let next_destructor = || self.destructors.borrow_mut().pop();
+        while let Some(destructor) = next_destructor() {
+            Mode::Hosted.during(destructor);
+        }
+        destroy_keys();
+        self.process.results.borrow_mut().insert(self.handle.get(), result);
+        CURRENT.set(None);
+    }
+
+    /// The hosted thread whose stack the caller is on.
+    pub(super) fn current() -> Option<&'static Thread> {
+        CURRENT.get()
+    }
+
+    /// Runs the thread until it waits. Returns true if it has ended instead.
+    pub(super) fn resume(&self) -> bool {
+        self.wait.set(Wait::Nothing);
+        self.deadline.set(None);
+        let mut fiber = self.fiber.take().expect("the thread is suspended");
+        let has_ended = fiber.resume();
+        if has_ended {
+            fiber.free();
+        } else {
+            self.fiber.set(Some(fiber));
+        }
+        has_ended
+    }
+
+    /// Suspends the thread until the event or the deadline.
+    pub(super) fn wait_for(&self, event: Wait, deadline: Option<u64>) {
+        self.wait.set(event);
+        self.deadline.set(deadline);
+        fiber::suspend();
+    }
+
+    /// Lets the seed choose again among the ready threads, including this one.
+    pub(super) fn let_others_run(&self) {
+        self.wait_for(Wait::Nothing, None);
+    }
+
+    /// Counts a call that has found nothing to do. Time stands still during a step, so a thread
+    /// that polls for long must sleep. Returns true if it has slept.
+    pub(super) fn count_poll(&self) -> bool {
+        self.process.polls.set(self.process.polls.get() + 1);
+        let is_busy_waiting = self.process.polls.get() > POLLS_PER_STEP;
+        if is_busy_waiting {
+            self.wait_for(Wait::Io, Some(self.process.now() + BUSY_WAIT_NS));
+        }
+        is_busy_waiting
+    }
+
+    /// Like [`Thread::count_poll`], for a thread that waits for the clock to move.
+    pub(super) fn count_clock_read(&self) {
+        self.clock_reads.set(self.clock_reads.get() + 1);
+        if self.clock_reads.get() > CLOCK_READS_IN_A_ROW {
+            self.clock_reads.set(0);
+            self.wait_for(Wait::Time, Some(self.process.now() + BUSY_WAIT_NS));
+        }
+    }
+
+    /// Waits for the end of another thread, and returns its result.
+    pub(super) fn join(&self, handle: usize) -> usize {
+        loop {
+            if let Some(result) = self.process.results.borrow_mut().remove(&handle) {
+                return result;
+            }
+            if !self.process.has_thread(handle) {
+                self.end_process(Ending::shared_static("joins a thread of another process"));
+            }
+            self.wait_for(Wait::Join, None);
+        }
+    }
+
+    /// Registers the destructor of a thread-local.
+    pub(super) fn at_end(&self, destructor: Box<dyn FnOnce()>) {
+        self.destructors.borrow_mut().push(destructor);
+    }
+
+    /// Ends the process. Its host restarts it.
+    pub(super) fn exit(&self, code: i32) -> ! {
+        self.process.run.has_seen_exit.set(true);
+        self.end_process(Ending::Exit(format!("exits with code {code}")))
+    }
+
+    /// Stops all threads of the process for ever, and leaves the reason for the node.
+    pub(super) fn end_process(&self, ending: Ending) -> ! {
+        Mode::Simulator.enter();
+        self.process.end(ending);
+        fiber::suspend();
+        unreachable!("a thread of an ended process was resumed");
+    }
+}
+
+/// `futures::select!` has a generator for each thread, with a fixed seed. Skipping some of its
+/// numbers makes its choices depend on the seed of the run.
+fn vary_futures_select(skips: u64) {
+    use futures_util::FutureExt;
+    use futures_util::future::ready;
+    for _ in 0..skips {
+        let choice = async {
+            futures_util::select! { () = ready(()) => {}, () = ready(()) => {} }
+        };
+        choice.now_or_never();
+    }
+}

@@ -1,0 +1,93 @@
+//! The items that the macros expand to. They are not part of the API.
+
+#![allow(missing_docs, missing_debug_implementations)]
+
+use std::collections::BTreeMap;
+
+pub use seedbed_common as common;
+use seedbed_common::draw::{Json, json};
+pub use seedbed_sim as sim;
+use seedbed_sim::{
+    ConnectionEvent, ConnectionId, Context, DiskResult, Isolation, Milestone, Node, NodeId, Op,
+    OpId, SyncToken,
+};
+pub use serde;
+use serde::Serialize;
+
+#[cfg(not(has_runtime))]
+use crate::elsewhere as platform;
+#[cfg(has_runtime)]
+use crate::linux as platform;
+use crate::{Host, Packet, Program, Result};
+
+/// The role whose function must return.
+const CLIENT: &str = "client";
+const CLIENTS_DONE: &str = "clients-done";
+
+pub const ISOLATION: Isolation = platform::ISOLATION;
+
+/// The only timer of a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Wakeup;
+
+/// The input of a step.
+pub enum Event<P: Program> {
+    Timer,
+    Datagram(Packet<P>),
+    Connection(ConnectionId, ConnectionEvent<Packet<P>>),
+    Synced(SyncToken, DiskResult),
+    Request(OpId, Op<P>),
+}
+
+pub fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P {
+    platform::node::boot(ctx, params)
+}
+
+pub fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event: Event<P>) {
+    platform::node::handle(state, ctx, event);
+}
+
+/// The state of a host of `programs!`.
+#[derive(Debug, Default, Serialize)]
+pub struct Progress {
+    is_done: bool,
+}
+
+/// Handles the result of a role's function.
+#[track_caller]
+pub fn conclude<P: Program>(
+    host: &Host<P>,
+    result: Result,
+    state_of: fn(Progress) -> P,
+) -> impl Future<Output = Result> {
+    let is_client = host.role() == CLIENT;
+    if is_client {
+        if let Err(error) = &result {
+            panic!("the client has failed: {error}");
+        }
+        host.publish(state_of(Progress { is_done: true }));
+    }
+    async move { if is_client { std::future::pending().await } else { result } }
+}
+
+pub fn clients_done<N: Node>(progress_of: fn(&N) -> &Progress) -> Milestone<N> {
+    Milestone::anywhere(CLIENTS_DONE, "all clients have returned", move |world, _, node| {
+        let is_client = |host: &&NodeId| world.role_of(**host) == CLIENT;
+        let is_done = |host: &NodeId| world.node(*host).is_some_and(|at| progress_of(at).is_done);
+        progress_of(node).is_done && world.members().iter().filter(is_client).all(is_done)
+    })
+}
+
+pub fn check_roles(roles: &[&str], count: &dyn Fn(&str) -> u64) -> std::result::Result<(), String> {
+    if roles.contains(&CLIENT) && count(CLIENT) == 0 {
+        return Err(format!("give at least one host the role `{CLIENT}`"));
+    }
+    Ok(())
+}
+
+/// A drawn scenario has one host for each role, and its clients must finish after the heal.
+pub fn drawn_fields(roles: &[&str]) -> Json {
+    let nodes: BTreeMap<&str, u32> = roles.iter().map(|role| (*role, 1)).collect();
+    let checks: &[&str] = if roles.contains(&CLIENT) { &[CLIENTS_DONE] } else { &[] };
+    json!({ "nodes": nodes, "workloads": [], "checks": checks })
+}

@@ -1,0 +1,255 @@
+//! Programs that panic, crash, hang, or try to leave the simulation.
+
+use std::hint::black_box;
+use std::os::fd::AsRawFd;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock, Mutex, OnceLock, mpsc};
+use std::time::Instant;
+
+use seedbed::prelude::*;
+use seedbed_scenarios::run::{Interrupt, RunOptions, Verdict};
+use seedbed_tokio::{Host, Result};
+
+use crate::probe::{Probe, Trial, cases, lines, run};
+
+cases![
+    panic_in_task,
+    panic_under_own_hook,
+    abort,
+    system_file,
+    stack_overflow,
+    null_pointer,
+    endless_loop,
+    busy_waits,
+    exit_twice,
+    io_uring,
+    child_process,
+    shared_mmap,
+    real_address,
+    real_name,
+    ipv6,
+    unix_socket,
+    real_files,
+    static_thread,
+    static_socket,
+    static_lock,
+];
+
+#[track_caller]
+fn assert_ends(trial: Trial, verdict: Verdict, property: &str, parts: &[&str]) {
+    let record = trial.output().record;
+    let message = record.message.unwrap_or_default();
+    assert_eq!(
+        (record.verdict, record.property.as_deref()),
+        (verdict, Some(property)),
+        "{message}"
+    );
+    for part in parts {
+        assert!(message.contains(part), "`{part}` is missing in: {message}");
+    }
+}
+
+#[test]
+fn panics_and_faults_fail_the_run() {
+    let expected: [(&str, &[&str]); 5] = [
+        (
+            "panic_in_task",
+            &["n1 panicked: in a task", "\nat runtimes/tokio/tests/tokio/endings.rs"],
+        ),
+        ("panic_under_own_hook", &["own hook"]),
+        ("abort", &["has aborted"]),
+        ("stack_overflow", &["overflowed its stack", "recurse"]),
+        ("null_pointer", &["invalid memory"]),
+    ];
+    for (case, parts) in expected {
+        assert_ends(Trial::of(case), Verdict::Fail, "node-panicked", parts);
+    }
+}
+
+async fn panic_in_task(_: Host<Probe>) -> Result<String> {
+    Ok(format!("{:?}", tokio::spawn(async { panic!("in a task") }).await))
+}
+
+async fn panic_under_own_hook(host: Host<Probe>) -> Result<String> {
+    std::panic::set_hook(Box::new(|_| {}));
+    panic_in_task(host).await
+}
+
+async fn abort(_: Host<Probe>) -> Result<String> {
+    std::process::abort()
+}
+
+async fn stack_overflow(_: Host<Probe>) -> Result<String> {
+    #[inline(never)]
+    fn recurse(depth: u64) -> u64 {
+        if depth == u64::MAX { 0 } else { black_box([recurse(black_box(depth + 1)); 32])[0] }
+    }
+    Ok(recurse(0).to_string())
+}
+
+async fn null_pointer(_: Host<Probe>) -> Result<String> {
+    Ok(unsafe { black_box(std::ptr::dangling::<u64>()).read_volatile() }.to_string())
+}
+
+#[test]
+fn an_endless_loop_is_unknown() {
+    assert_ends(Trial::of("endless_loop"), Verdict::Unknown, "endless-loop", &["spin_for_ever"]);
+}
+
+#[test]
+fn an_interrupt_ends_an_endless_loop() {
+    let end = json!({ "heal_at": "1s", "settle": "1s" });
+    let scenario = json!({ "nodes": 1, "params": { "case": "endless_loop" }, "end": end });
+    let options =
+        RunOptions { interrupt: Some(Interrupt(Arc::new(|| true))), ..Default::default() };
+    assert!(run::<Probe>(scenario, 0, &options).record.is_interrupted());
+}
+
+async fn endless_loop(_: Host<Probe>) -> Result<String> {
+    #[inline(never)]
+    fn spin_for_ever() {
+        while black_box(true) {}
+    }
+    spin_for_ever();
+    Ok(String::new())
+}
+
+#[test]
+fn time_passes_while_a_thread_busy_waits() {
+    assert_eq!(Trial::of("busy_waits").result(), "done");
+}
+
+async fn busy_waits(_: Host<Probe>) -> Result<String> {
+    let end = Instant::now() + Duration::from_millis(3);
+    while Instant::now() < end {}
+
+    let flag = Arc::new(AtomicBool::new(false));
+    let setter = flag.clone();
+    std::thread::spawn(move || {
+        std::thread::sleep(Duration::from_millis(3));
+        setter.store(true, Ordering::SeqCst);
+    });
+    while !flag.load(Ordering::SeqCst) {
+        tokio::task::yield_now().await;
+    }
+    Ok("done".to_owned())
+}
+
+#[test]
+fn a_process_that_exits_is_restarted() {
+    let output = Trial::of("exit_twice").traced().output();
+    assert_eq!(lines(&output, "note"), ["exits with code 3", "exits"]);
+    assert_eq!(output.shown[0].1["result"], "boot 3");
+}
+
+async fn exit_twice(host: Host<Probe>) -> Result<String> {
+    if host.incarnation() < 3 {
+        std::process::exit(3);
+    }
+    Ok(format!("boot {}", host.incarnation()))
+}
+
+#[test]
+fn a_call_that_is_not_simulated_is_unknown() {
+    let expected: [(&str, &[&str]); 8] = [
+        ("io_uring", &["n1 uses the system call `io_uring_setup`", "  in tokio::endings::"]),
+        ("child_process", &["a child process"]),
+        ("shared_mmap", &["a shared `mmap`"]),
+        ("real_address", &["the address 192.0.2.1:80"]),
+        ("real_name", &["the host name `example.com`"]),
+        ("system_file", &["`/etc/seedbed-tokio` for writing"]),
+        ("ipv6", &["an IPv6 socket"]),
+        ("unix_socket", &["a Unix socket"]),
+    ];
+    for (case, parts) in expected {
+        assert_ends(Trial::of(case), Verdict::Unknown, "not-simulated", parts);
+    }
+}
+
+/// Makes the call without the C library, as `rustix` does.
+async fn io_uring(_: Host<Probe>) -> Result<String> {
+    Ok(unsafe { syscalls::raw::syscall2(libc::SYS_io_uring_setup as usize, 8, 0) }.to_string())
+}
+
+async fn child_process(_: Host<Probe>) -> Result<String> {
+    Ok(std::process::Command::new("true").status()?.to_string())
+}
+
+async fn shared_mmap(_: Host<Probe>) -> Result<String> {
+    std::fs::write("/data/file", "bytes")?;
+    let file = std::fs::File::open("/data/file")?;
+    let (start, fd) = (std::ptr::null_mut(), file.as_raw_fd());
+    Ok(format!("{:?}", unsafe { libc::mmap(start, 5, libc::PROT_READ, libc::MAP_SHARED, fd, 0) }))
+}
+
+async fn real_address(_: Host<Probe>) -> Result<String> {
+    Ok(format!("{:?}", std::net::TcpStream::connect("192.0.2.1:80")))
+}
+
+async fn real_name(_: Host<Probe>) -> Result<String> {
+    Ok(format!("{:?}", tokio::net::TcpStream::connect("example.com:80").await))
+}
+
+async fn system_file(_: Host<Probe>) -> Result<String> {
+    Ok(format!("{:?}", std::fs::write("/etc/seedbed-tokio", "")))
+}
+
+async fn ipv6(_: Host<Probe>) -> Result<String> {
+    Ok(format!("{:?}", std::net::TcpListener::bind("[::1]:80")))
+}
+
+async fn unix_socket(_: Host<Probe>) -> Result<String> {
+    Ok(format!("{:?}", std::os::unix::net::UnixStream::connect("/run/docker.sock")))
+}
+
+const PATH_IN_TMP: &str = "/tmp/seedbed-tokio-must-not-create-this";
+
+#[test]
+fn a_program_reads_system_files_but_writes_no_real_file() {
+    let passwords = std::fs::read("/etc/passwd").unwrap().len();
+    let expected = format!("{passwords} bytes, NotFound");
+    assert_eq!(Trial::of("real_files").result(), expected);
+    assert!(!std::fs::exists(PATH_IN_TMP).unwrap());
+}
+
+async fn real_files(_: Host<Probe>) -> Result<String> {
+    std::fs::write(PATH_IN_TMP, "simulated")?;
+    let status = std::fs::read("/proc/self/status").unwrap_err().kind();
+    Ok(format!("{} bytes, {status:?}", std::fs::read("/etc/passwd")?.len()))
+}
+
+#[test]
+fn hosts_that_share_a_static_make_the_run_unknown() {
+    let expected = [
+        ("static_thread", "wakes a thread that n"),
+        ("static_socket", "uses a descriptor of another process"),
+        ("static_lock", "on a lock in a static"),
+    ];
+    for (case, part) in expected {
+        let trial = Trial::of(case).with("nodes", json!(2));
+        assert_ends(trial, Verdict::Unknown, "shared-static", &[part]);
+    }
+}
+
+async fn static_thread(_: Host<Probe>) -> Result<String> {
+    static POOL: LazyLock<mpsc::Sender<()>> = LazyLock::new(|| {
+        let (sender, jobs) = mpsc::channel();
+        std::thread::spawn(move || jobs.iter().count());
+        sender
+    });
+    POOL.send(())?;
+    Ok(String::new())
+}
+
+async fn static_socket(_: Host<Probe>) -> Result<String> {
+    static SOCKET: OnceLock<std::net::UdpSocket> = OnceLock::new();
+    let socket = SOCKET.get_or_init(|| std::net::UdpSocket::bind("0.0.0.0:9").unwrap());
+    Ok(socket.local_addr()?.to_string())
+}
+
+/// The lock is never released, as if its owner had crashed.
+async fn static_lock(_: Host<Probe>) -> Result<String> {
+    static LOCK: Mutex<()> = Mutex::new(());
+    std::mem::forget(LOCK.lock());
+    Ok(String::new())
+}

@@ -1,0 +1,69 @@
+//! Hands a run to a runtime that executes it in a fresh process.
+//!
+//! The caller has drawn and validated the scenario, so the new process only decodes it.
+
+use std::any::Any;
+use std::borrow::Cow;
+
+use seedbed_interface::{AnyProtocol, InputFile};
+use seedbed_sim::{IsolatedJob, Isolation, IsolationError};
+use serde::{Deserialize, Serialize};
+
+use super::record::RunRecord;
+use super::{INTERRUPTED, RunOptions, RunOutput, execute};
+use crate::format::Scenario;
+
+/// The property of a run whose process could not start, or ended without a result.
+const NO_RESULT: &str = "no-result";
+
+#[derive(Serialize, Deserialize)]
+struct IsolatedInput<'a> {
+    scenario: Cow<'a, Scenario>,
+    files: Cow<'a, [InputFile]>,
+    seed: u64,
+    options: Cow<'a, RunOptions>,
+}
+
+pub(super) fn run(
+    isolation: Isolation,
+    protocol: &'static dyn AnyProtocol,
+    scenario: &Scenario,
+    seed: u64,
+    options: &RunOptions,
+) -> RunOutput {
+    let unknown = |property: &str, message: String| RunOutput {
+        record: RunRecord::aborted(&scenario.name, protocol.name(), seed, property, message),
+        ..RunOutput::default()
+    };
+    let input = IsolatedInput {
+        scenario: Cow::Borrowed(scenario),
+        files: Cow::Borrowed(&scenario.given.files),
+        seed,
+        options: Cow::Borrowed(options),
+    };
+    let job = IsolatedJob {
+        protocol: protocol.constructor(),
+        run: run_in_new_process,
+        input: &serde_json::to_vec(&input).expect("a scenario is JSON"),
+        is_interrupted: &|| options.interrupt.as_ref().is_some_and(|interrupt| (interrupt.0)()),
+    };
+    match isolation(job).map(|output| serde_json::from_slice(&output)) {
+        Ok(Ok(output)) => output,
+        Ok(Err(error)) => unknown(NO_RESULT, format!("cannot read the result of the run: {error}")),
+        Err(IsolationError::Failed(reason)) => unknown(NO_RESULT, reason),
+        Err(IsolationError::Interrupted) => {
+            unknown(INTERRUPTED, "the run was interrupted".to_owned())
+        }
+    }
+}
+
+fn run_in_new_process(protocol: Box<dyn Any>, input: &[u8]) -> Vec<u8> {
+    let protocol = *protocol.downcast::<&'static dyn AnyProtocol>().expect("a registry entry");
+    let input: IsolatedInput<'_> = serde_json::from_slice(input).expect("an encoded input");
+    let mut scenario = input.scenario.into_owned();
+    scenario.given.files = input.files.into();
+    let output = execute::catching_panics(protocol, &scenario, input.seed, || {
+        execute::simulate(protocol, &scenario, input.seed, &input.options)
+    });
+    serde_json::to_vec(&output).expect("a result is JSON")
+}
