@@ -123,9 +123,15 @@ impl PicturesArgs {
 
 /// Draws the failing run of each scenario in `examples/real/findings` that has one.
 fn draw_findings() -> Result<()> {
+    draw_findings_of("real", "examples/real/findings")?;
+    draw_findings_of("hosted", "examples/real/hosted/findings")
+}
+
+fn draw_findings_of(package: &str, folder: &str) -> Result<()> {
     let shell = crate::shell()?;
-    let real = || cmd!(shell, "cargo run --quiet {REAL...} --").quiet().ignore_stdout();
-    for scenario in shell.read_dir("examples/real/findings")? {
+    let real =
+        || cmd!(shell, "cargo run --quiet {REAL...} -p {package} --").quiet().ignore_stdout();
+    for scenario in shell.read_dir(folder)? {
         if !shell.read_file(&scenario)?.contains("default_seed") {
             continue;
         }
