@@ -49,8 +49,10 @@
 //!
 //! The guide `docs/tokio.md` has the details.
 
-// Without the runtime, nothing calls the code that serves it.
-#![cfg_attr(not(has_runtime), allow(dead_code))]
+#![cfg_attr(
+    not(has_runtime),
+    allow(dead_code, reason = "only the Linux runtime creates hosts and describes packets")
+)]
 
 mod describe;
 #[cfg(not(has_runtime))]

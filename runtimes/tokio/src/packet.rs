@@ -16,7 +16,7 @@ use crate::Program;
 pub struct Packet<P> {
     /// The bytes and their addresses.
     pub payload: Payload,
-    /// The description. Only a traced run has it, so it is no part of the digest.
+    /// The description. Only a traced run has it, so the digest omits it.
     #[serde(skip)]
     text: Option<Box<str>>,
     #[serde(skip)]

@@ -52,7 +52,8 @@ struct Donor {
 }
 
 impl Donor {
-    /// These two methods use no thread-local, not even `errno`, because the fiber may be running.
+    /// This method and the next must not use a thread-local, including `errno`, because the fiber
+    /// may be running.
     fn enter(&self, phase: u32) {
         self.phase.store(phase, Ordering::SeqCst);
         self.futex(libc::FUTEX_WAKE, 1);
