@@ -42,6 +42,7 @@ impl EventLog {
         RunOptions {
             trace: TraceLevel::Full,
             omitted: EVENTS_MAX..u64::MAX,
+            calls: true,
             ..RunOptions::default()
         }
     }

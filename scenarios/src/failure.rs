@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::canonical::{self, hex};
 use crate::format::{LoadedInputs, read_regular};
+use crate::programs::ExternalInputs;
 use crate::run::{Recording, RunOutput, TraceWindow};
 use crate::unit::Unit;
 
@@ -86,6 +87,9 @@ pub struct Failure {
     pub tail: Vec<String>,
     /// The hash of each input file, by its path from the working directory.
     pub inputs: VecMap<String, String>,
+    /// The inputs of the scenario's external programs, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub external: Option<ExternalInputs>,
     /// The program that made the run.
     pub build: Build,
 }
@@ -137,6 +141,7 @@ impl FailureReport {
             checkpoints: checkpoints(&recording.digests),
             tail: tail(&recording.digests),
             inputs: inputs.collect(),
+            external: ExternalInputs::of(&output.programs, &output.footprint),
             build: build.clone(),
         };
         FailureReport {

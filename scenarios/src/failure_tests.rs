@@ -20,6 +20,7 @@ fn failure() -> Failure {
         checkpoints: checkpoints(&[1, 2, 3, 4, 5]),
         tail: tail(&[1, 2, 3, 4, 5]),
         inputs: VecMap::new(),
+        external: None,
         build: Build {
             version: "0.1.0".to_owned(),
             commit: "unknown".to_owned(),

@@ -10,6 +10,7 @@ pub mod explain;
 pub mod failure;
 pub mod histogram;
 pub mod library;
+pub mod programs;
 pub mod quantile;
 pub mod reference;
 mod registry;

@@ -19,6 +19,7 @@ use crate::format::{
     ServiceEntry,
 };
 use crate::library::{DiskAndLibrary, Library};
+use crate::programs::AllowedPrograms;
 use crate::run::build::build;
 use crate::run::topology::NO_ROLE;
 use crate::run::{
@@ -33,6 +34,7 @@ type Protocol = &'static dyn AnyProtocol;
 pub struct Registry {
     known: VecMap<&'static str, Protocol>,
     library: Library,
+    allowed: AllowedPrograms,
 }
 
 /// A scenario with one of its protocols selected. It can run with any seed, on any thread.
@@ -40,7 +42,10 @@ pub struct Registry {
 pub struct RunPlan {
     /// The scenario.
     pub scenario: Arc<Scenario>,
+    /// The external programs that its hosts start.
+    pub programs: Vec<String>,
     protocol: Protocol,
+    allowed: AllowedPrograms,
 }
 
 impl fmt::Debug for Registry {
@@ -53,7 +58,7 @@ impl RunPlan {
     /// Runs the scenario. The same seed gives the same run, whatever `options` records.
     #[must_use]
     pub fn run(&self, seed: u64, options: &RunOptions) -> RunOutput {
-        execute::run(self.protocol, &self.scenario, seed, options)
+        execute::run(self.protocol, &self.scenario, seed, options, &self.allowed)
     }
 
     /// The scenario's options for this protocol.
@@ -87,6 +92,19 @@ impl Registry {
     pub fn with_library(mut self, library: Library) -> Registry {
         self.library = library;
         self
+    }
+
+    /// Lets scenarios start this external program. Without consent, their runs are unknown.
+    #[must_use]
+    pub fn allowing_program(mut self, program: impl Into<String>) -> Registry {
+        self.allowed.0.push(program.into());
+        self
+    }
+
+    /// The external programs that scenarios may start.
+    #[must_use]
+    pub fn allowed_programs(&self) -> &AllowedPrograms {
+        &self.allowed
     }
 
     /// The disk and the built-in scenarios. Scenarios may read inputs from the `allowed` folders.
@@ -146,7 +164,7 @@ impl Registry {
         seed: u64,
         options: &RunOptions,
     ) -> Option<RunOutput> {
-        Some(execute::run(*self.known.get(protocol)?, scenario, seed, options))
+        Some(execute::run(*self.known.get(protocol)?, scenario, seed, options, &self.allowed))
     }
 
     /// One plan for each protocol of a validated scenario, in the order of the file.
@@ -160,8 +178,9 @@ impl Registry {
             let Some(&protocol) = self.known.get(name) else {
                 return Err(OptionsError::new("protocol", format!("unknown protocol `{name}`")));
             };
-            build(protocol, &scenario, 0)?;
-            plans.push(RunPlan { scenario: scenario.clone(), protocol });
+            let programs = build(protocol, &scenario, 0)?.programs.into_iter().collect();
+            let allowed = self.allowed.clone();
+            plans.push(RunPlan { scenario: scenario.clone(), programs, protocol, allowed });
         }
         Ok(plans)
     }

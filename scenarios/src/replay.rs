@@ -33,8 +33,10 @@ pub struct Replay {
     pub violated_again: bool,
     /// The differences between this build and the one that wrote the file.
     pub build_differences: Vec<String>,
+    /// The inputs of external programs that have changed since the failure.
+    pub changed_inputs: Vec<String>,
     /// Whether the replay counts as non-deterministic. A divergence counts only if the executable
-    /// is the same or the caller required a digest.
+    /// and those inputs are the same, or if the caller required a digest.
     pub is_broken: bool,
 }
 
@@ -67,13 +69,19 @@ pub fn replay_failure(
         .then(|| diverges_from(&known, digests_of(&output)).unwrap_or(Divergence::AtTheEnd));
     let build_differences = differences(&failure.build, build);
     let violated_again = output.record.violates(&failure.property);
-    let must_agree = digest.is_some() || failure.build.executable == build.executable;
-    let is_broken = must_agree && divergence.is_some();
-    Ok(Replay { output, divergence, violated_again, build_differences, is_broken })
+    let external = failure.external.as_ref();
+    // A change without an effect on the run is not worth a line.
+    let external = external.filter(|_| divergence.is_some());
+    let changed_inputs = external.map_or_else(Vec::new, |inputs| inputs.changes(&output.footprint));
+    let is_unchanged = failure.build.executable == build.executable && changed_inputs.is_empty();
+    let is_broken = (digest.is_some() || is_unchanged) && divergence.is_some();
+    Ok(Replay { output, divergence, violated_again, build_differences, changed_inputs, is_broken })
 }
 
 /// How many other seeds `replay` tries before it reports that a failure is gone.
 pub const OTHER_SEEDS: usize = 200;
+/// The same for a run of external programs, which takes seconds.
+const OTHER_SEEDS_OF_PROGRAMS: usize = 10;
 
 /// Runs the seeds that follow the failure's seed. Stops when one violates the same property.
 #[must_use]
@@ -83,8 +91,9 @@ pub fn try_other_seeds(
     runs: &dyn Runner,
     jobs: usize,
 ) -> Vec<RunRecord> {
-    let (slots, found) = (vec![OnceLock::new(); OTHER_SEEDS], AtomicBool::new(false));
-    parallel_for(jobs, OTHER_SEEDS, &|index| {
+    let count = if failure.external.is_some() { OTHER_SEEDS_OF_PROGRAMS } else { OTHER_SEEDS };
+    let (slots, found) = (vec![OnceLock::new(); count], AtomicBool::new(false));
+    parallel_for(jobs, count, &|index| {
         let seed = failure.seed.wrapping_add(index as u64 + 1);
         let record =
             slots[index].get_or_init(|| runs.run(unit, seed, &RunOptions::default()).record);
@@ -94,7 +103,7 @@ pub fn try_other_seeds(
     let mut records: Vec<RunRecord> = slots.into_iter().map_while(OnceLock::into_inner).collect();
     // Other threads may have finished later seeds. The result must not depend on that.
     let first = records.iter().position(|record| record.violates(&failure.property));
-    records.truncate(first.map_or(OTHER_SEEDS, |index| index + 1));
+    records.truncate(first.map_or(count, |index| index + 1));
     records
 }
 

@@ -22,7 +22,9 @@ const SEEDS: u64 = 3;
 pub fn warnings(plan: &RunPlan) -> Vec<OptionsError> {
     let criteria = Criteria::of(&plan.scenario);
     let is_meant_to_fail = criteria.planted || criteria.expects_violation();
-    if is_meant_to_fail || criteria.is_drawn || !plan.scenario.search.is_empty() {
+    // Checking a file never starts a program, whatever the command line allows.
+    let can_run = plan.programs.is_empty() && plan.scenario.search.is_empty();
+    if is_meant_to_fail || criteria.is_drawn || !can_run {
         return Vec::new();
     }
     let unusual = plan.params().check_usual().err().map(|error| error.inside("params"));

@@ -78,6 +78,10 @@ pub fn main(registry: Registry) -> ExitCode {
         families: seedbed_protocols::FAMILIES,
         #[cfg(not(feature = "standard"))]
         families: &[],
+        #[cfg(feature = "standard")]
+        probe_machine: Some(seedbed_process::probe_machine),
+        #[cfg(not(feature = "standard"))]
+        probe_machine: None,
     };
     seedbed_cli::main(registry.0, info)
 }

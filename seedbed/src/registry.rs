@@ -35,13 +35,20 @@ impl Registry {
     #[cfg(feature = "standard")]
     #[must_use]
     pub fn standard() -> Registry {
-        Registry::new().with_family(seedbed_protocols::standard())
+        let families = Registry::new().with_family(seedbed_protocols::standard());
+        families.with_family(seedbed_maelstrom::protocols())
     }
 
     /// Adds a protocol. It replaces any protocol with the same name.
     #[must_use]
     pub fn with<P: Protocol>(self) -> Registry {
         Registry(self.0.with(entry::<P>()))
+    }
+
+    /// Lets scenarios start this external program, as `--allow-run` does on the command line.
+    #[must_use]
+    pub fn allowing_program(self, program: impl Into<String>) -> Registry {
+        Registry(self.0.allowing_program(program))
     }
 
     /// Adds the protocols of one built-in family, such as `seedbed_raft::protocols()`. A package

@@ -47,6 +47,8 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "seedbed/tests/cli" => &["seedbed"],
         "xtask" => return Some(!is_family(to)),
         "runtimes/tokio" => &["protocols/common", "sim"],
+        "runtimes/process" => &["protocols/common", "protocols/interface", "sim"],
+        "runtimes/maelstrom" => &["checkers", "protocols/common", "runtimes/process", "sim"],
         "examples/tokio-starter" => &["runtimes/tokio", "seedbed"],
         _ if from.starts_with("examples/") => &["seedbed"],
         _ if is_family(from) && is_family(to) => return Some(true),

@@ -5,6 +5,7 @@ pub mod decode;
 mod encode;
 mod inputs;
 pub mod path;
+mod probe;
 mod protocol;
 pub mod ranges;
 pub mod schema;
@@ -17,6 +18,7 @@ pub use decode::{DecodeError, DecodeErrorKind, decode};
 pub use encode::{encode, encode_readable};
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
+pub use probe::Probe;
 pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,
     ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError,

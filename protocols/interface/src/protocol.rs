@@ -52,6 +52,8 @@ pub trait AnyProtocol: Sync {
     fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>>;
     /// How to get a fresh process for a run, if the protocol needs one.
     fn isolation(&self) -> Option<Isolation>;
+    /// The roles whose hosts support the cluster, but are not members.
+    fn auxiliary_roles(&self) -> &'static [&'static str];
     /// A function that returns this entry as a boxed `&'static dyn AnyProtocol`. Unlike the entry,
     /// a function can be named to another process.
     fn constructor(&self) -> fn() -> Box<dyn Any>;
@@ -209,6 +211,8 @@ pub trait AnyParams {
     /// # Errors
     /// Says which hosts are missing or too many.
     fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String>;
+    /// The external programs that a host with these options starts.
+    fn programs(&self) -> Vec<String>;
     /// The history checks and other properties that the protocol claims.
     fn guarantees(&self) -> Vec<&'static str>;
     /// Whether the guarantees hold only for clients that stay with one host.

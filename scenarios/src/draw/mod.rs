@@ -53,7 +53,7 @@ struct Draft<'a> {
     params: Rc<dyn AnyParams>,
     /// The fields that the protocol and its service declare, without choices.
     declared: Map<String, Value>,
-    /// The names of the hosts, without spare ones.
+    /// The names of the hosts, without spare and auxiliary ones.
     hosts: Vec<String>,
     pace: Pace,
 }
@@ -107,8 +107,13 @@ impl Generator {
             let message = format!("`draw` needs 1 to {} hosts", cluster::HOSTS_MAX);
             return Err(OptionsError::new("nodes", message));
         }
-        let hosts: Vec<String> =
-            nodes.hosts().iter().map(|host| format!("n{}", host.number)).collect();
+        let is_auxiliary = |role: &str| self.protocol.auxiliary_roles().contains(&role);
+        let mut members = nodes.hosts();
+        members.retain(|host| !host.role.as_deref().is_some_and(is_auxiliary));
+        if members.is_empty() {
+            return Err(OptionsError::new("nodes", "`draw` needs a host that is not auxiliary"));
+        }
+        let hosts: Vec<String> = members.iter().map(|host| format!("n{}", host.number)).collect();
         let times = self.params.times(&scenario["params"]);
         let heal_at = scenario["end"]["heal_at"].as_str().and_then(|text| Nanos::parse(text).ok());
         let mut pace =

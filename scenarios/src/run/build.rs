@@ -1,5 +1,6 @@
 //! Builds a simulation from a scenario.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -25,6 +26,8 @@ pub(crate) struct RunSetup {
     pub(crate) host_params: Vec<(Rc<dyn AnyParams>, Rc<Value>)>,
     pub(crate) workloads: Vec<ClientPlan>,
     pub(crate) topology: Topology,
+    /// The external programs that any host may start, at any boot.
+    pub(crate) programs: BTreeSet<String>,
 }
 
 /// Parses the options of the protocol and the workloads, and configures hosts and network.
@@ -37,8 +40,11 @@ pub(crate) fn build(
     let params = read_params(protocol, "params", scenario.params_of(name))?;
     let workloads = build_workloads(protocol, scenario)?;
     let clients = count_clients(scenario, &workloads)?;
-    let topology = Topology::new(scenario, clients);
+    let topology = Topology::new(scenario, clients, protocol.auxiliary_roles());
     let mut hosts = empty_hosts(scenario);
+    for host in &topology.auxiliary {
+        hosts[host.index()].auxiliary = true;
+    }
     let mut variants = vec![Rc::new(scenario.params_of(name).clone())];
     let mut host_params = vec![(params.clone(), variants[0].clone()); hosts.len()];
     for (index, entry) in scenario.hosts.iter().enumerate() {
@@ -58,7 +64,9 @@ pub(crate) fn build(
     }
     // Drop unused params. Later entries may have replaced them on every host.
     variants.retain(|variant| Rc::strong_count(variant) > 1);
-    check_fault_params(protocol, scenario, &variants)?;
+    let of_faults = read_fault_params(protocol, scenario, &variants)?;
+    let all_params = host_params.iter().map(|(params, _)| params).chain(&of_faults);
+    let programs = all_params.flat_map(|params| params.programs()).collect();
     let network = build_network(scenario, &topology);
     deliver_inputs(scenario, &*params, &network, &topology, &mut hosts);
     let config = Config {
@@ -77,7 +85,7 @@ pub(crate) fn build(
         },
         buggify: Buggify { on: scenario.buggify.on, fires: scenario.buggify.fires },
     };
-    Ok(RunSetup { config, params, host_params, workloads, topology })
+    Ok(RunSetup { config, params, host_params, workloads, topology, programs })
 }
 
 /// Counts the clients. Fails if clients and hosts together exceed the memory limit.
@@ -143,20 +151,21 @@ fn deliver_inputs(
     }
 }
 
-/// Checks that every host can boot with the params that faults set.
-fn check_fault_params(
+/// Reads all params that a host may have after a fault has changed them.
+fn read_fault_params(
     protocol: &dyn AnyProtocol,
     scenario: &Scenario,
     variants: &[Rc<Value>],
-) -> Result<(), OptionsError> {
+) -> Result<Vec<Rc<dyn AnyParams>>, OptionsError> {
+    let mut all = Vec::new();
     for (path, over) in scenario.fault_params() {
         for params in variants {
             let mut params = Value::clone(params);
             scenario.merge_params(protocol.name(), &mut params, over);
-            read_params(protocol, &path, &params)?;
+            all.push(read_params(protocol, &path, &params)?);
         }
     }
-    Ok(())
+    Ok(all)
 }
 
 pub(super) fn read_params(

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use seedbed_interface::{AnyParams, AnyProtocol, CLIENTS_FINISHED, Verdict as Judged};
 use seedbed_sim::{
-    CLIENT_REPLY, CLIENT_REQUEST, MessageCounts, NODE_PANICKED, NodeId, SimTime, VecMap, VecSet,
-    Violation, panic_message,
+    CLIENT_REPLY, CLIENT_REQUEST, Kernel, MessageCounts, NODE_PANICKED, NodeId, SimTime, VecMap,
+    VecSet, Violation, panic_message,
 };
 use serde_json::Value;
 
-use super::build::build;
+use super::build::{RunSetup, build};
 use super::conditions::FailedRun;
 use super::director::Director;
 use super::driver::{Driver, RunEnd};
@@ -35,6 +35,7 @@ use super::{
     INVALID_DRAW, RUN_PANICKED, RunOptions, RunOutput, ViolationPoint, isolated, limits, panics,
 };
 use crate::format::{Contract, Expect, Scenario};
+use crate::programs::{AllowedPrograms, NOT_ALLOWED};
 
 /// A milestone's name, when it was first reached, and when it was first reached after the heal.
 type Reached = (&'static str, Option<SimTime>, Option<SimTime>);
@@ -76,10 +77,11 @@ pub(crate) fn run(
     scenario: &Scenario,
     seed: u64,
     options: &RunOptions,
+    allowed: &AllowedPrograms,
 ) -> RunOutput {
     let run_drawn = |drawn: &Scenario| match protocol.isolation() {
         Some(isolation) => isolated::run(isolation, protocol, drawn, seed, options),
-        None => simulate(protocol, drawn, seed, options),
+        None => simulate(protocol, drawn, seed, options, allowed),
     };
     let run = || match scenario.template.as_ref().map(|all| all.draw(seed)) {
         None => run_drawn(scenario),
@@ -142,11 +144,29 @@ pub(super) fn simulate(
     scenario: &Scenario,
     seed: u64,
     options: &RunOptions,
+    allowed: &AllowedPrograms,
 ) -> RunOutput {
     let built = match build(protocol, scenario, seed) {
         Ok(built) => built,
         Err(error) => panic!("{error}: scenarios are validated before they run"),
     };
+    // Every run passes this place, and a seed may have drawn the program.
+    if let Err(message) = allowed.check(&built.programs) {
+        let record =
+            RunRecord::aborted(&scenario.name, protocol.name(), seed, NOT_ALLOWED, message);
+        return RunOutput { record, ..RunOutput::default() };
+    }
+    let programs = built.programs.iter().cloned().collect();
+    RunOutput { programs, ..simulate_setup(protocol, scenario, seed, options, built) }
+}
+
+fn simulate_setup(
+    protocol: &'static dyn AnyProtocol,
+    scenario: &Scenario,
+    seed: u64,
+    options: &RunOptions,
+    built: RunSetup,
+) -> RunOutput {
     let params = built.params.clone();
     let is_judged =
         |property: &str| !scenario.is_without(property) && judges(scenario, &*params, property);
@@ -157,12 +177,7 @@ pub(super) fn simulate(
         Search::plan(scenario, seed, &built.topology, protocol.service(), &factory, interrupt);
     let mut run = built.simulation(protocol, &is_judged, &|name| scenario.wants_measure(name));
     let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
-    if options.keep_going {
-        run.kernel_mut().keep_going();
-    }
-    if let Some(interrupt) = options.interrupt.clone() {
-        run.kernel_mut().set_interrupt(Box::new(move || (interrupt.0)()));
-    }
+    apply_options(run.kernel_mut(), options);
     let recorder = (options.trace != TraceLevel::Off).then(|| {
         let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));
         run.kernel_mut().set_tracer(Box::new(SharedRecorder(recorder.clone())));
@@ -211,6 +226,18 @@ pub(super) fn simulate(
     run.into_output(protocol.name(), recorder)
 }
 
+fn apply_options(kernel: &mut Kernel, options: &RunOptions) {
+    if options.keep_going {
+        kernel.keep_going();
+    }
+    if options.calls {
+        kernel.trace_calls();
+    }
+    if let Some(interrupt) = options.interrupt.clone() {
+        kernel.set_interrupt(Box::new(move || (interrupt.0)()));
+    }
+}
+
 /// Whether a property is checked. Beyond the contract, it is checked only if the protocol still
 /// guarantees it, or if the scenario names it in `checks` or `expect`.
 fn judges(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
@@ -247,7 +274,10 @@ impl FinishedRun<'_> {
             property: &first.property,
             has_faults: !faults_active.is_empty() || (is_about_history && had_faults),
         });
-        let conditions = failed.map(|run| run.conditions()).unwrap_or_default();
+        let mut conditions = failed.map(|run| run.conditions()).unwrap_or_default();
+        if violation.is_some() && !record.refused_calls.is_empty() {
+            conditions.push(format!("system calls refused: {}", record.refused_calls.join(", ")));
+        }
         let is_invariant = violation.as_ref().is_some_and(|first| {
             let mut of_kernel = run.kernel().violations().iter();
             of_kernel.any(|found| (found.event, &found.property) == (first.event, &first.property))
@@ -280,6 +310,8 @@ impl FinishedRun<'_> {
             searched: self.findings.lines,
             decisions: self.director.decisions,
             crash_points: run.kernel().passed_points().to_vec(),
+            programs: Vec::new(),
+            footprint: run.kernel().footprint(),
         }
     }
 
@@ -335,6 +367,7 @@ impl FinishedRun<'_> {
             operations,
             faults: effects.chain(buggified).collect(),
             swarm_off: director.swarm_off.iter().map(|kind| (*kind).to_owned()).collect(),
+            refused_calls: sim.footprint().refused_calls.into_iter().collect(),
             reseeds: self.scenario.reseeds.clone(),
             series: None,
         };

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::record::RunRecord;
 use super::{INTERRUPTED, RunOptions, RunOutput, execute};
 use crate::format::Scenario;
+use crate::programs::AllowedPrograms;
 
 /// The property of a run whose process could not start, or ended without a result.
 const NO_RESULT: &str = "no-result";
@@ -63,7 +64,13 @@ fn run_in_new_process(protocol: Box<dyn Any>, input: &[u8]) -> Vec<u8> {
     let mut scenario = input.scenario.into_owned();
     scenario.given.files = input.files.into();
     let output = execute::catching_panics(protocol, &scenario, input.seed, || {
-        execute::simulate(protocol, &scenario, input.seed, &input.options)
+        execute::simulate(
+            protocol,
+            &scenario,
+            input.seed,
+            &input.options,
+            &AllowedPrograms::default(),
+        )
     });
     serde_json::to_vec(&output).expect("a result is JSON")
 }

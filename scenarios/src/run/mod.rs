@@ -31,7 +31,7 @@ mod tracer;
 mod window;
 mod world;
 
-use seedbed_sim::{PassedPoint, Subject};
+use seedbed_sim::{Footprint, PassedPoint, Subject};
 use serde::{Deserialize, Serialize};
 
 pub use director::Decision;
@@ -87,6 +87,8 @@ pub struct RunOptions {
     pub states: std::ops::Range<u64>,
     /// The events whose messages, timers and states a full trace omits.
     pub omitted: std::ops::Range<u64>,
+    /// Adds the system calls of external programs to a full trace.
+    pub calls: bool,
     /// Continues after the first violation.
     pub keep_going: bool,
     /// Ends the run early, at this virtual time in nanoseconds.
@@ -133,6 +135,10 @@ pub struct RunOutput {
     pub decisions: Vec<Decision>,
     /// The crash points of all hosts, if a fault has the field `point`.
     pub crash_points: Vec<PassedPoint>,
+    /// The external programs of the scenario.
+    pub programs: Vec<String>,
+    /// The parts of the real machine that those programs have used.
+    pub footprint: Footprint,
 }
 
 /// The location of the first violation.

@@ -61,6 +61,9 @@ pub struct RunRecord {
     pub faults: VecMap<String, u64>,
     /// The fault kinds that `swarm` switched off for this seed.
     pub swarm_off: Vec<String>,
+    /// The system calls of external programs that failed because seedbed does not simulate them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refused_calls: Vec<String>,
     /// The seed changes during the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reseeds: Vec<Reseed>,

@@ -14,29 +14,35 @@ pub(crate) const NO_ROLE: &str = "node";
 pub(crate) struct Topology {
     /// The initial members, sorted.
     pub(crate) members: NodeSet,
-    /// The members and the spare hosts.
+    /// The members, the auxiliary hosts and the spare hosts.
     pub(crate) hosts: Vec<NodeId>,
+    /// The hosts that support the cluster without being members.
+    pub(crate) auxiliary: Vec<NodeId>,
     pub(crate) clients: u32,
     roles: VecMap<String, Vec<NodeId>>,
     zones: VecMap<String, Targets>,
 }
 
 impl Topology {
-    pub(crate) fn new(scenario: &Scenario, clients: u32) -> Topology {
-        let mut members = Vec::new();
+    pub(crate) fn new(scenario: &Scenario, clients: u32, auxiliary_roles: &[&str]) -> Topology {
+        let mut hosts = Vec::new();
         let mut roles: VecMap<String, Vec<NodeId>> = VecMap::new();
         for host in scenario.nodes.hosts() {
             let id = NodeId::host(host.number - 1);
-            members.push(id);
+            hosts.push(id);
             if let Some(role) = host.role {
                 roles.entry(role).or_default().push(id);
             }
         }
-        let mut hosts = members.clone();
+        let of_roles = auxiliary_roles.iter().filter_map(|role| roles.get(*role));
+        let auxiliary: Vec<NodeId> = of_roles.flatten().copied().collect();
+        let mut members = hosts.clone();
+        members.retain(|host| !auxiliary.contains(host));
         hosts.extend(scenario.spare_hosts().map(|number| NodeId::host(number - 1)));
         Topology {
             members: NodeSet::new(&members),
             hosts,
+            auxiliary,
             clients,
             roles,
             zones: scenario.zones.clone(),

@@ -54,6 +54,10 @@ pub fn judge(slot: &UnitInfo, tally: &UnitTally, whole: bool) -> Judgement {
     let mut findings = Vec::new();
     let mut warnings = describe_known(standard, tally);
     warnings.extend(describe_warnings(tally));
+    if !tally.refused_calls.is_empty() {
+        let calls: Vec<&str> = tally.refused_calls.iter().map(String::as_str).collect();
+        warnings.push(format!("system calls refused: {}", calls.join(", ")));
+    }
     let mut shown = None;
     match &standard.expect {
         Expect::Pass => judge_runs(standard, tally, &mut findings, &mut warnings),

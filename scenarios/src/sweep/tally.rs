@@ -1,6 +1,6 @@
 //! Running totals of a sweep, for its criteria and its summary.
 
-use seedbed_sim::VecMap;
+use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
 use super::outcome::SignatureSummary;
@@ -9,6 +9,7 @@ use super::spread::Spread;
 use super::store::Row;
 use super::workers::NEVER_ENDS;
 use crate::format::Expect;
+use crate::programs::NOT_ALLOWED;
 use crate::run::INVALID_DRAW;
 use crate::run::{
     OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, Warning, add_received,
@@ -51,6 +52,8 @@ pub struct UnitTally {
     pub totals: Totals,
     /// The message kinds that hosts have handled in any run.
     pub received: Received,
+    /// The system calls that were refused in any run.
+    pub refused_calls: VecSet<String>,
     /// The histograms.
     pub spread: Spread,
     /// The values of each measure that is judged.
@@ -184,6 +187,7 @@ impl UnitTally {
             .operations
             .saturating_add(committed.map_or(record.operations.ok, |count| *count as u64));
         add_received(&mut self.received, &record.received);
+        self.refused_calls.extend(record.refused_calls.iter().cloned());
         match record.verdict {
             Verdict::Pass => self.pass += 1,
             Verdict::Vacuous => {
@@ -193,7 +197,10 @@ impl UnitTally {
             Verdict::Unknown => {
                 self.unknown += 1;
                 keep_first(&mut self.first_unknown, position, record);
-                if matches!(record.property.as_deref(), Some(INVALID_DRAW | NEVER_ENDS)) {
+                if matches!(
+                    record.property.as_deref(),
+                    Some(INVALID_DRAW | NEVER_ENDS | NOT_ALLOWED)
+                ) {
                     keep_first(&mut self.first_defect, position, record);
                 }
             }

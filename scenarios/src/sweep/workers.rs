@@ -192,7 +192,7 @@ impl Work<'_> {
             RunOptions { series: self.options.series, interrupt, ..RunOptions::default() };
         self.begins(job);
         let watch = Stopwatch::start();
-        let record = self.runs.run(unit, job.seed, &options).record;
+        let RunOutput { record, programs, .. } = self.runs.run(unit, job.seed, &options);
         let seconds = watch.seconds();
         if record.is_interrupted() {
             let mut collected = self.locked();
@@ -208,6 +208,8 @@ impl Work<'_> {
                 broken = Some(self.locate_mismatch(job, &record.digest, again));
             }
             failure_report = Some(Box::new(report));
+        } else if !programs.is_empty() && self.plan.job(job.unit, 0) == Some(job) {
+            broken = self.repeat_program_run(job, &record, &options);
         }
         let signature = failure_report.as_ref().map(|report| report.failure.signature.clone());
         let row = Row { record, point: unit.point.clone(), signature };
@@ -222,6 +224,23 @@ impl Work<'_> {
         collected.broken.extend(broken);
         collected.write(job, line);
         self.watch.finished(collected.progress(self.plan));
+    }
+
+    /// Repeats a run of external programs, which may use randomness that seedbed cannot intercept.
+    fn repeat_program_run(
+        &self,
+        job: Job,
+        first: &RunRecord,
+        options: &RunOptions,
+    ) -> Option<DigestMismatch> {
+        // The limit on a thread's CPU time can end such a run at any point.
+        if first.verdict == Verdict::Unknown {
+            return None;
+        }
+        self.begins(job);
+        let again = self.runs.run(&self.plan.units[job.unit], job.seed, options);
+        let differs = again.record.digest != first.digest && !again.record.is_interrupted();
+        differs.then(|| self.locate_mismatch(job, &first.digest, again))
     }
 
     /// Runs a non-deterministic seed again to find the first differing event.

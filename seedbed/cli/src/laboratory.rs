@@ -46,6 +46,28 @@ impl Laboratory {
         Laboratory::new(self.bench.registry.clone(), self.commit, allowed)
     }
 
+    /// Returns a copy that may also start these programs.
+    pub fn allowing_programs(&self, programs: impl IntoIterator<Item = String>) -> Laboratory {
+        let registry = self.bench.registry.clone();
+        let registry = programs.into_iter().fold(registry, Registry::allowing_program);
+        Laboratory::new(registry, self.commit, self.files.disk.allowed.clone())
+    }
+
+    /// Rejects units that would start a program which the command line has not allowed. Each run
+    /// checks this too, but an early error is clearer than many unknown runs.
+    pub fn require_consent(&self, units: &[Unit]) -> Result<(), CommandError> {
+        let registry = &self.bench.registry;
+        for unit in units {
+            for plan in registry.plans(&unit.scenario).unwrap_or_default() {
+                registry.allowed_programs().check(&plan.programs).map_err(|problem| {
+                    let name = &unit.scenario.name;
+                    CommandError::new(Exit::CommandLine, format!("{name}: {problem}"))
+                })?;
+            }
+        }
+        Ok(())
+    }
+
     /// The version of this program.
     pub fn build(&self) -> Result<Build, CommandError> {
         Build::current(env!("CARGO_PKG_VERSION"), self.commit)
@@ -133,7 +155,9 @@ impl Laboratory {
         expect_kind(&path, FileKind::Scenario)?;
         let loaded = self.load(&path, settings)?;
         console.print_stderr(&describe_dropped(&loaded));
-        units_of(loaded, point_of(settings)?)
+        let units = units_of(loaded, point_of(settings)?)?;
+        self.require_consent(&units)?;
+        Ok(units)
     }
 
     /// Reads a scenario from a JSON value. Error messages use `name` as the file name.
@@ -185,6 +209,7 @@ impl Laboratory {
             .check_inputs(&loaded.scenario.given)
             .map_err(|error| CommandError::bad_file(path, error))?;
         let units = units_of(self.accept(loaded)?, failure.point.clone())?;
+        self.require_consent(&units)?;
         units.into_iter().find(|unit| unit.protocol == *protocol).ok_or_else(|| {
             CommandError::bad_file(
                 &name,

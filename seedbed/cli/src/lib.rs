@@ -27,6 +27,7 @@ use std::env;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
+use seedbed_interface::Probe;
 use seedbed_scenarios::Registry;
 
 use crate::commands::CommandLine;
@@ -43,6 +44,8 @@ pub struct ProgramInfo {
     pub commit: &'static str,
     /// The packages of the built-in families, such as `seedbed_raft`, for `new --with`.
     pub families: &'static [&'static str],
+    /// Tests whether this machine can run external programs. `None` without that runtime.
+    pub probe_machine: Option<fn() -> Vec<Probe>>,
 }
 
 /// Reads the command line, executes the command, and returns the exit code.
@@ -52,7 +55,8 @@ pub fn main(registry: Registry, info: ProgramInfo) -> ExitCode {
     ExitCode::from(run_command(registry, info) as u8)
 }
 
-fn run_command(registry: Registry, ProgramInfo { commit, families }: ProgramInfo) -> Exit {
+fn run_command(registry: Registry, info: ProgramInfo) -> Exit {
+    let commit = info.commit;
     let program = env::args().next().map_or_else(|| "seedbed".to_owned(), |word| shell_word(&word));
     if env::args_os().len() == 1 {
         let console = Console::new(Format::Human, program);
@@ -69,8 +73,10 @@ fn run_command(registry: Registry, ProgramInfo { commit, families }: ProgramInfo
         }
     };
     let console = Console::new(line.format, program);
+    let programs = line.allow_run.into_iter().chain(line.command.named_program());
+    let registry = programs.fold(registry, Registry::allowing_program);
     let laboratory = Laboratory::new(registry, commit, line.allow_read);
-    let result = line.command.execute(&laboratory, &console, families);
+    let result = line.command.execute(&laboratory, &console, &info);
     let exit = result.unwrap_or_else(|error| error.report(&console));
     let exit = exit.or(console.exit());
     console.print_verdict(exit);

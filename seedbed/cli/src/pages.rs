@@ -18,7 +18,7 @@ use serde_json::Value;
 use crate::files::replace_file;
 use crate::reruns::Reruns;
 use crate::signals::STOP;
-use crate::text::{allow_inputs, shell_path};
+use crate::text::{allow_inputs, permissions, shell_path};
 use crate::{CommandError, Console, Exit, Laboratory};
 
 /// `run` and `sweep` write no page that would show more events, because its trace would need
@@ -80,7 +80,7 @@ fn explain_runs_within(
         Some(name) => format!("failures/{}", shell_path(Path::new(name))),
         None => shell_path(file),
     };
-    let (file, inputs) = (portable(path), allow_inputs(&failure.scenario));
+    let (file, inputs) = (portable(path), permissions(failure));
     let explain = |scenario: &Value, seed, window: Option<&TraceWindow>| {
         let unit = loader.prepare(scenario, &failure.protocol)?;
         let found = match window {

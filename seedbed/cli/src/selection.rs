@@ -1,8 +1,9 @@
-//! The options `--protocol` and `--set`, which change the scenarios of a command.
+//! The options `--protocol`, `--program` and `--set`, which change the scenarios of a command.
 
-use std::path::PathBuf;
+use std::path::{self, Path, PathBuf};
 
 use clap::Args;
+use serde_json::json;
 
 /// The built-in scenario that leaves everything but its protocol to the seed.
 pub const DRAWN: &str = "builtin:/suites/drawn.base.json";
@@ -14,6 +15,9 @@ pub struct ScenarioOverrides {
     /// faults. A scenario of another protocol loses the parts that do not apply, or is skipped.
     #[arg(long, value_name = "NAME")]
     pub protocol: Option<String>,
+    /// The program for a protocol such as `maelstrom`. This sets `params.command`, and allows it.
+    #[arg(long, value_name = "PROGRAM")]
+    pub program: Option<String>,
     /// Sets a field of the scenario: `network.loss=2%`.
     #[arg(long, value_name = "PATH=VALUE")]
     pub set: Vec<String>,
@@ -28,7 +32,19 @@ pub struct Selection {
     pub settings: Vec<String>,
 }
 
+/// The absolute path of a program that is a file, so that a failure replays in any folder. Any
+/// other name stays as it is.
+pub fn absolute_program(name: &str) -> String {
+    let path = path::absolute(name).ok().filter(|_| Path::new(name).is_file());
+    path.map_or_else(|| name.to_owned(), |path| path.display().to_string())
+}
+
 impl ScenarioOverrides {
+    /// The program of `--program`.
+    pub fn program(&self) -> Option<String> {
+        self.program.as_deref().map(absolute_program)
+    }
+
     /// Applies the overrides to these arguments. Without any, selects [`DRAWN`].
     pub fn select(&self, paths: &[PathBuf]) -> Selection {
         let mut selection = Selection { paths: paths.to_vec(), settings: Vec::new() };
@@ -38,6 +54,9 @@ impl ScenarioOverrides {
                 selection.paths.push(DRAWN.into());
                 selection.settings.push(format!("name=\"{protocol}/drawn\""));
             }
+        }
+        if let Some(program) = self.program() {
+            selection.settings.push(format!("params.command={}", json!([program])));
         }
         selection.settings.extend(self.set.iter().cloned());
         selection

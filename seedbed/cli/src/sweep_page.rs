@@ -14,7 +14,7 @@ use seedbed_scenarios::sweep::Overview;
 
 use crate::files::{replace_file, write_file};
 use crate::sweep_verdict::SweepProblems;
-use crate::text::{allow_inputs, shell_path};
+use crate::text::{permissions, shell_path};
 use crate::{CommandError, Console};
 
 /// The characters that are escaped in a segment of a URL.
@@ -98,7 +98,7 @@ pub fn write(
 
 fn links_of(program: &str, folder: &Path, path: &Path) -> Option<FailureLinks> {
     let failure = Failure::read(path).ok()?;
-    let arguments = shell_path(path) + &allow_inputs(&failure.scenario);
+    let arguments = shell_path(path) + &permissions(&failure);
     let mut commands = vec![("Replay", format!("{program} replay {arguments}"))];
     let html = path.with_extension("html");
     let page = html.canonicalize().ok().map(|page| relative_url(folder, &page));

@@ -162,7 +162,8 @@ impl TestSweep {
         paths: &[PathBuf],
     ) -> Result<Vec<Unit>, CommandError> {
         let protocol = Some(self.protocol.to_owned());
-        let selection = ScenarioOverrides { protocol, set: self.all_settings() }.select(paths);
+        let selection =
+            ScenarioOverrides { protocol, set: self.all_settings(), program: None }.select(paths);
         let console = Console::quiet(String::new());
         laboratory.load_units(&console, &selection.paths[0], &selection.settings)
     }

@@ -84,8 +84,17 @@ pub fn panic_help(failure: &Failure) -> &'static str {
 
 /// The command that replays a failure file.
 pub fn replay_command(console: &Console, path: &Path) -> String {
-    let inputs = Failure::read(path).map(|failure| allow_inputs(&failure.scenario));
+    let inputs = Failure::read(path).map(|failure| permissions(&failure));
     format!("{} replay {}{}", console.program, shell_path(path), inputs.unwrap_or_default())
+}
+
+/// The options `--allow-read` and `--allow-run` that a command needs to repeat a failure.
+pub fn permissions(failure: &Failure) -> String {
+    let mut options = allow_inputs(&failure.scenario);
+    for program in failure.external.iter().flat_map(|external| &external.programs) {
+        options += &format!(" --allow-run {}", shell_word(program));
+    }
+    options
 }
 
 /// The `--allow-read` options for a scenario's inputs. A copy of the scenario needs them if it is

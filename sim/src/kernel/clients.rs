@@ -19,9 +19,9 @@ use crate::util::value::Value;
 
 /// One client: its program, and the operation that it is waiting for.
 pub(crate) struct Client {
-    program: Box<dyn AnyWorkload>,
+    pub(super) program: Box<dyn AnyWorkload>,
     pub(super) config: ClientConfig,
-    generation: u32,
+    pub(super) generation: u32,
     /// The number of operations invoked so far.
     begun: u64,
     pub(super) current: Option<PendingOperation>,
@@ -30,6 +30,8 @@ pub(crate) struct Client {
     pub(super) due: VecDeque<SimTime>,
     believed_leader: Option<NodeId>,
     pub(super) state: ClientState,
+    /// The latest final operation that the program has chosen in this round.
+    pub(super) own_final: Option<(Value, Target)>,
     pub(super) attempts: Attempts,
     /// Incremented to invalidate earlier wake-ups.
     wake: u32,
@@ -97,6 +99,7 @@ impl Client {
             due: VecDeque::new(),
             believed_leader: None,
             state: ClientState::Working,
+            own_final: None,
             attempts: Attempts::default(),
             wake: 0,
             waits: false,
@@ -193,7 +196,10 @@ impl Kernel {
                     progress.step += 1;
                     self.advance(number);
                 }
-                None => client.state = ClientState::Finished,
+                None => match self.own_final_operation(number) {
+                    Some((op, target)) => self.invoke(number, op, target, self.core.now, true),
+                    None => self.clients[number as usize].state = ClientState::Finished,
+                },
             },
             ClientState::Done | ClientState::Finished => {}
         }
@@ -451,7 +457,7 @@ impl Kernel {
     }
 
     /// The hosts that clients choose from when an operation has no fixed target.
-    fn asked(&self) -> &[NodeId] {
+    pub(super) fn asked(&self) -> &[NodeId] {
         self.asked_by_clients.as_deref().unwrap_or(&self.core.shared.members)
     }
 

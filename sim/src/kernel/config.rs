@@ -94,6 +94,9 @@ pub struct HostConfig {
     /// Whether the host is a spare. A spare is not a member and stays down until
     /// [`crate::Fault::Join`] boots it. Spares must come after all other hosts.
     pub spare: bool,
+    /// Whether the host only supports the cluster. It boots with the members, but is not one of
+    /// them. Such hosts must come after all members.
+    pub auxiliary: bool,
     /// The initial wall clock offset in nanoseconds. Negative means behind.
     pub clock_offset_ns: i64,
     /// The drift of both clocks in parts per million. Positive means fast.
@@ -117,6 +120,7 @@ impl HostConfig {
             role: role.into(),
             present: true,
             spare: false,
+            auxiliary: false,
             clock_offset_ns: 0,
             clock_drift_ppm: 0,
             clock_error: Duration::ZERO,
@@ -128,7 +132,7 @@ impl HostConfig {
     }
 
     pub(crate) fn is_member(&self) -> bool {
-        self.present && !self.spare
+        self.present && !self.spare && !self.auxiliary
     }
 }
 

@@ -428,8 +428,14 @@ impl Core {
     }
 
     /// Schedules each member's boot at a random time within `spread`.
-    pub(crate) fn schedule_boots(&mut self, spread: Duration) {
-        let spread_ns = spread.as_nanos() as u64;
+    pub(crate) fn schedule_boots(&mut self, config: &Config) {
+        // Members may rely on the auxiliary hosts from their first step on.
+        for (host, settings) in (0..).map(NodeId::host).zip(&config.hosts) {
+            if settings.auxiliary {
+                self.push_internal(SimTime::ZERO, InternalEvent::Boot { host, after: 0 });
+            }
+        }
+        let spread_ns = config.boot_spread.as_nanos() as u64;
         for host in self.shared.members.clone() {
             let mut at = SimTime::ZERO;
             if spread_ns > 0 {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::kernel::Kernel;
 use crate::kernel::clients::{Attempts, Client, ClientState};
 use crate::node::Retry;
-use crate::node::client::{ClientConfig, Target};
+use crate::node::client::{ClientConfig, ClientView, Outcome, Target};
 use crate::util::id::NodeId;
 use crate::util::time::SimTime;
 use crate::util::value::Value;
@@ -95,10 +95,27 @@ impl Kernel {
             let client = &mut self.clients[number as usize];
             let progress = FinalProgress::new(0, now, client.config.attempt_timeout);
             client.state = ClientState::Finishing(progress);
+            client.own_final = None;
             if client.current.is_none() {
                 self.wake_client_at(number, now);
             }
         }
+    }
+
+    /// The next operation of a client that has completed the list that all clients execute.
+    pub(super) fn own_final_operation(&mut self, number: u32) -> Option<(Value, Target)> {
+        let mut members = self.asked().to_vec();
+        members.retain(|host| !self.has_left(*host));
+        let client = &mut self.clients[number as usize];
+        if !client.is_repeating() {
+            let view = ClientView { number, generation: client.generation, members: &members };
+            let last = match (&client.own_final, &client.last) {
+                (Some(_), Some((_, Outcome::Ok(ret)))) => Some(ret),
+                _ => None,
+            };
+            client.own_final = client.program.next_final(&view, last);
+        }
+        client.own_final.clone()
     }
 
     /// Whether every client has done all its final operations.

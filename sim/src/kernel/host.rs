@@ -25,7 +25,7 @@ pub(crate) struct Host {
     /// False from a power failure until the next boot. A machine with power keeps its page cache
     /// and answers packets, even if the process is down. Invariant: `is_up` implies `has_power`.
     pub(crate) has_power: bool,
-    /// A spare boots only when a join fault starts it.
+    /// Whether the host is a spare or auxiliary one, which milestones do not count.
     pub(crate) is_spare: bool,
     /// The earliest time at which the host handles events. `SimTime::MAX` while it is down, paused
     /// or busy.
@@ -188,7 +188,7 @@ impl Host {
         let mut host = Host {
             is_up: false,
             has_power: true,
-            is_spare: config.spare,
+            is_spare: config.spare || config.auxiliary,
             ready_at: SimTime::MAX,
             machine,
             timers: Vec::new(),

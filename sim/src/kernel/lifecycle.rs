@@ -10,6 +10,7 @@ use crate::kernel::erased_nodes::Event;
 use crate::kernel::faults::{Fault, tag};
 use crate::kernel::trace::TraceEvent;
 use crate::node::effects::RawEffect;
+use crate::node::footprint::Footprint;
 use crate::util::id::{HoldId, NodeId};
 
 impl Kernel {
@@ -29,6 +30,15 @@ impl Kernel {
     /// The number of times that `host` has booted.
     pub fn incarnation(&self, host: NodeId) -> u32 {
         self.core.hosts[host.index()].machine.incarnation
+    }
+
+    /// The combined footprint of all hosts.
+    pub fn footprint(&self) -> Footprint {
+        let mut all = Footprint::default();
+        for footprint in self.core.hosts.iter().filter_map(|host| host.machine.footprint()) {
+            all.merge(footprint.clone());
+        }
+        all
     }
 
     /// The hosts for which [`Kernel::takes_part`] is true, in order.

@@ -198,7 +198,7 @@ impl Kernel {
             schedule: None,
         };
         kernel.always_slow = kernel.watches_steps();
-        kernel.core.schedule_boots(kernel.config.boot_spread);
+        kernel.core.schedule_boots(&kernel.config);
         kernel
     }
 
@@ -225,6 +225,7 @@ impl Kernel {
         let number = self.clients.len() as u32;
         assert!(number < self.config.clients, "too many clients: increase `Config::clients`");
         self.clients.push(Client::new(program, config));
+        self.core.shared.clients = self.clients.len();
         self.start_client(number, start);
     }
 
@@ -238,6 +239,11 @@ impl Kernel {
         }
         self.core.tracer = Some(tracer);
         self.watches_sends = true;
+    }
+
+    /// Makes a trace list the system calls of external programs.
+    pub fn trace_calls(&mut self) {
+        self.core.shared.traces_calls = true;
     }
 
     /// Adds a protocol-independent observer.

@@ -323,6 +323,7 @@ impl Kernel {
             RawEffect::Block { .. } => unreachable!("`apply_until_blocked` splits the step here"),
             RawEffect::Notify(started) => self.start_notified_sync(id, *started),
             RawEffect::Log(line) => self.core.trace_log_line(id, &line),
+            RawEffect::Digest(word) => self.core.digest.fold(word),
             RawEffect::Reached(name) => self.core.reach_by_name(name),
             RawEffect::Note(text) => self.core.trace(Some(id), TraceEvent::Note, &text),
             RawEffect::Crash => *end = StepEnd::Crashes,

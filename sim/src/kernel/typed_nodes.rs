@@ -161,6 +161,7 @@ impl<N: Node> TypedNodes<N> {
                 | RawEffect::Block { .. }
                 | RawEffect::Notify(_)
                 | RawEffect::Log(_)
+                | RawEffect::Digest(_)
                 | RawEffect::Reached(_)
                 | RawEffect::Note(_)
                 | RawEffect::Crash

@@ -41,6 +41,20 @@ pub trait Workload<S: Service> {
         last: Option<(&S::Op, &Outcome<S::Ret>)>,
         rng: &mut Rng,
     ) -> Next<S::Op>;
+
+    /// Returns a final operation that only this client runs, or `None` if it has finished. These
+    /// operations follow those that all clients run, and the client repeats each until it succeeds.
+    ///
+    /// `last` is the result of the previous such operation. `client.members` has only the hosts
+    /// that can answer after the heal.
+    fn next_final(
+        &mut self,
+        client: &ClientView<'_>,
+        last: Option<&S::Ret>,
+    ) -> Option<(S::Op, Target)> {
+        let _ = (client, last);
+        None
+    }
 }
 
 /// The client state that a workload can read. See [`Workload`] for an example.
@@ -183,6 +197,13 @@ pub trait AnyWorkload {
         last: Option<&(Value, Outcome<Value>)>,
         rng: &mut Rng,
     ) -> Next<Value>;
+
+    /// The same as [`Workload::next_final`].
+    fn next_final(
+        &mut self,
+        client: &ClientView<'_>,
+        last: Option<&Value>,
+    ) -> Option<(Value, Target)>;
 }
 
 impl<S: Service> AnyWorkload for Box<dyn Workload<S>> {
@@ -201,5 +222,14 @@ impl<S: Service> AnyWorkload for Box<dyn Workload<S>> {
             Next::Wait(time) => Next::Wait(time),
             Next::Done => Next::Done,
         }
+    }
+
+    fn next_final(
+        &mut self,
+        client: &ClientView<'_>,
+        last: Option<&Value>,
+    ) -> Option<(Value, Target)> {
+        let (op, target) = (**self).next_final(client, last.map(Value::get::<S::Ret>))?;
+        Some((Value::new(op), target))
     }
 }

@@ -71,6 +71,8 @@ pub(crate) enum RawEffect {
     Reached(&'static str),
     Note(String),
     Log(Box<LogLine>),
+    /// A word for the digest of the run.
+    Digest(u64),
     Crash,
     ReadyToStop,
     /// The number of the next disk operation. It shows how disk operations and outputs interleave.

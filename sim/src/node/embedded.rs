@@ -313,6 +313,7 @@ fn translate<S: Node, N: Embeds<S>>(
             | RawEffect::Block { .. }
             | RawEffect::Notify(_)
             | RawEffect::Log(_)
+            | RawEffect::Digest(_)
             | RawEffect::Reached(_)
             | RawEffect::Note(_)
             | RawEffect::Crash

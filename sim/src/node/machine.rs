@@ -9,6 +9,7 @@ use crate::disk::{CrashLoss, CrashModel, Disk};
 use crate::node::connections::ConnectionTable;
 use crate::node::effects::RawEffect;
 use crate::node::files::mount::Mount;
+use crate::node::footprint::Footprint;
 use crate::node::isolation::Obstacle;
 use crate::node::logs::{self, LogCapture};
 use crate::node::shared::{Buggify, Shared};
@@ -56,6 +57,7 @@ struct RareState {
     nested: BTreeMap<u64, Rng>,
     connections: ConnectionTable,
     obstacle: Option<Obstacle>,
+    footprint: Footprint,
 }
 
 /// The disk reads of one step.
@@ -207,6 +209,14 @@ impl Machine {
 
     pub(crate) fn set_obstacle(&mut self, obstacle: Obstacle) {
         self.rare.get_or_insert_default().obstacle = Some(obstacle);
+    }
+
+    pub(crate) fn footprint(&self) -> Option<&Footprint> {
+        Some(&self.rare.as_ref()?.footprint)
+    }
+
+    pub(crate) fn footprint_mut(&mut self) -> &mut Footprint {
+        &mut self.rare.get_or_insert_default().footprint
     }
 
     pub(crate) fn clear_connections(&mut self) {

@@ -10,6 +10,7 @@ pub(crate) mod disk_handle;
 pub(crate) mod effects;
 pub(crate) mod embedded;
 pub(crate) mod files;
+pub(crate) mod footprint;
 pub(crate) mod foreign;
 pub(crate) mod isolation;
 pub(crate) mod logs;

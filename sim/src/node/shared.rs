@@ -29,6 +29,8 @@ pub(crate) struct Shared {
     pub(crate) first_streams: Streams,
     /// The initial members, in order.
     pub(crate) members: Vec<NodeId>,
+    /// The number of clients that have been added.
+    pub(crate) clients: usize,
     /// The role names. `roles` holds an index into this list for each host.
     pub(crate) role_names: Vec<String>,
     pub(crate) roles: Vec<u16>,
@@ -43,6 +45,8 @@ pub(crate) struct Shared {
     pub(crate) zones: Vec<Option<u16>>,
     /// Whether a tracer reads notes. If not, handlers skip formatting them.
     pub(crate) tracing: bool,
+    /// Whether the trace also lists the system calls of external programs.
+    pub(crate) traces_calls: bool,
     /// Invariant: `Some` exactly if `tracing` is true.
     pub(crate) log_bridges: Option<LogBridges>,
     /// Whether steps record the order of their disk operations, which mid-step crashes need.

@@ -365,8 +365,9 @@ impl<N: Node> NodeHarness<N> {
             RawEffect::Crash if self.machine.is_rebooting => Effect::Reboot,
             RawEffect::Crash => Effect::Crash,
             RawEffect::ReadyToStop => Effect::ReadyToStop,
-            // The harness has no lifted invariants and no mid-step crashes.
+            // The harness has no lifted invariants, no digest and no mid-step crashes.
             RawEffect::Inner(_)
+            | RawEffect::Digest(_)
             | RawEffect::DiskAt(_)
             | RawEffect::Bookmark(_)
             | RawEffect::Cut { .. }

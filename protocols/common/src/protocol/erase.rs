@@ -125,6 +125,10 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         P::ISOLATION
     }
 
+    fn auxiliary_roles(&self) -> &'static [&'static str] {
+        P::AUXILIARY_ROLES
+    }
+
     fn constructor(&self) -> fn() -> Box<dyn Any> {
         || Box::new(entry::<P>())
     }
@@ -193,6 +197,10 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
 
     fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
         P::check_roles(&self.0, count)
+    }
+
+    fn programs(&self) -> Vec<String> {
+        P::programs(&self.0)
     }
 
     fn guarantees(&self) -> Vec<&'static str> {

@@ -76,6 +76,10 @@ pub trait Protocol:
     /// one of [`Protocol::roles`]. By default, it is enough that any host receives each kind.
     #[doc(hidden)]
     const RECEIVES: &'static [(&'static str, &'static [&'static str])] = &[];
+    /// The roles whose hosts support the cluster, such as a store that it relies on. These hosts
+    /// are not members: clients do not ask them, and a fault hits them only if it names them. Their
+    /// role must be the last one in alphabetical order.
+    const AUXILIARY_ROLES: &'static [&'static str] = &[];
     /// The invariants of the service that do not apply to this protocol. Give the reason in a
     /// comment.
     const EXEMPT_FROM: &'static [&'static str] = &[];
@@ -186,6 +190,13 @@ pub trait Protocol:
     fn check_roles(params: &Self::Params, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
         let _ = (params, count);
         Ok(())
+    }
+
+    /// The external programs that a host with these options starts. No run begins unless the
+    /// command line allows each of them with `--allow-run`.
+    fn programs(params: &Self::Params) -> Vec<String> {
+        let _ = params;
+        Vec::new()
     }
 
     /// The history checks that the protocol claims to pass with these options, such as

@@ -16,7 +16,7 @@ pub(super) fn latency_measures<S: TestableService>(
         name,
         about,
         of: Box::new(move |records| {
-            let report = set_full(&final_reads(records).history, StaleReads::Allowed).report;
+            let report = final_reads(records).report();
             (report.stable > 0).then(|| number(&report) as f64)
         }),
     };
@@ -40,7 +40,8 @@ pub(super) fn latency_measures<S: TestableService>(
 }
 
 /// A history of set operations, with the ids of its final operations.
-pub(super) struct FinalReads {
+#[derive(Debug)]
+pub struct FinalReads {
     history: History<SetOp<u64>, SetRet<u64>>,
     /// The final reads in `history`.
     ids: Vec<OperationId>,
@@ -48,7 +49,7 @@ pub(super) struct FinalReads {
 
 impl FinalReads {
     /// Translates a client history. The result of a removal must say whether the value was present.
-    pub(super) fn of<S: TestableService>(
+    pub fn of<S: TestableService>(
         records: &[HistoryRecord<S>],
         ask: impl Fn(&S::Op) -> SetOp<u64>,
         answer: impl Fn(&S::Ret) -> SetRet<u64>,
@@ -66,6 +67,11 @@ impl FinalReads {
         let selected = history.iter().zip(asked).filter(|(_, id)| last.contains(id));
         let ids = selected.map(|((id, _), _)| id).collect();
         FinalReads { history, ids }
+    }
+
+    /// The statistics of Jepsen's checker `set-full`.
+    pub fn report(&self) -> SetReport {
+        set_full(&self.history, StaleReads::Allowed).report
     }
 
     /// The successful final reads and their results.
@@ -132,7 +138,7 @@ impl FinalReads {
     }
 
     /// Final reads contain every acknowledged value, unless a client tried to remove it.
-    pub(super) fn nothing_lost(&self) -> Verdict {
+    pub fn nothing_lost(&self) -> Verdict {
         let added = self.kept();
         if added.is_empty() {
             return Verdict::unknown("nothing-lost: no value was added and kept".to_owned());
@@ -164,7 +170,7 @@ impl FinalReads {
     }
 
     /// All final reads return the same values, except for those that changed during the reads.
-    pub(super) fn replicas_equal(&self) -> Verdict {
+    pub fn replicas_equal(&self) -> Verdict {
         let Some((first, expected)) = self.reads().next() else {
             return Verdict::unknown("replicas-equal: no final read completed".into());
         };
@@ -184,7 +190,7 @@ impl FinalReads {
     }
 
     /// All reads return only values that a client added.
-    pub(super) fn nothing_invented(&self) -> Verdict {
+    pub fn nothing_invented(&self) -> Verdict {
         let added = self.history.operations().iter().filter_map(|operation| match operation.op {
             SetOp::Add(value) if !matches!(operation.outcome, Outcome::Fail) => Some(value),
             _ => None,

@@ -97,7 +97,8 @@ pub mod broadcast;
 pub mod consensus;
 pub mod counter;
 pub mod files;
-mod final_reads;
+#[doc(hidden)]
+pub mod final_reads;
 pub mod jobs;
 pub mod kv;
 pub mod log;

@@ -46,7 +46,12 @@ impl Resolver<'_> {
         if let Some(mut fixed) = self.director.topology.fixed(selector) {
             // Host names always match. Sets only include hosts that are currently members.
             if !selector.names_hosts() {
-                fixed.retain(|host| host.is_client() || self.world.takes_part(*host));
+                // The name of their role also matches auxiliary hosts.
+                let auxiliary = &self.director.topology.auxiliary;
+                let is_named = |host| selector.plain_name().is_some() && auxiliary.contains(&host);
+                fixed.retain(|&host| {
+                    host.is_client() || self.world.takes_part(host) || is_named(host)
+                });
             }
             return fixed;
         }

@@ -24,6 +24,9 @@ pub fn check(
     let command = || {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg(DETERMINISM);
+        for program in &laboratory.bench.registry.allowed_programs().0 {
+            command.arg(format!("--allow-run={program}"));
+        }
         Ok(command)
     };
     match determinism::check(plan, &digests, laboratory, jobs, &command) {

@@ -6,11 +6,13 @@ mod compare;
 mod copy;
 mod crash_points;
 mod determinism;
+mod doctor;
 mod explain;
 mod export;
 mod judge;
 mod judge_text;
 mod list;
+mod maelstrom;
 mod merge;
 mod new;
 pub mod replay;
@@ -26,7 +28,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
-use crate::{CommandError, Console, Exit, Format, Laboratory};
+use crate::{CommandError, Console, Exit, Format, Laboratory, ProgramInfo};
 
 pub use sweep_text::unit_name;
 
@@ -57,6 +59,9 @@ pub struct CommandLine {
     /// Lets scenarios read `inputs` from this folder, in addition to their own folder.
     #[arg(long, global = true, value_name = "DIR")]
     pub allow_read: Vec<PathBuf>,
+    /// Lets scenario and failure files start this program, with the arguments that they give it.
+    #[arg(long, global = true, value_name = "PROGRAM")]
+    pub allow_run: Vec<String>,
     /// The subcommand.
     #[command(subcommand)]
     pub command: Command,
@@ -93,6 +98,11 @@ pub enum Command {
     Report(report::ReportArgs),
     /// Checks operation histories from any system for linearizability, serializability and more.
     Judge(Box<judge::JudgeArgs>),
+    /// Tests a program in any language with Maelstrom's workloads, or with the Gossip Glomers.
+    #[command(subcommand)]
+    Maelstrom(Box<maelstrom::MaelstromCommand>),
+    /// Checks whether this machine can run external programs, and says what to change.
+    Doctor,
     /// Prints the JSON schema of scenario or study files.
     Schema(schema::SchemaArgs),
     /// Repeats the runs listed on stdin, for `sweep --check-determinism`.
@@ -101,15 +111,24 @@ pub enum Command {
 }
 
 impl Command {
-    /// Executes the command. `families` is [`ProgramInfo::families`](crate::ProgramInfo::families).
+    /// The program that `--program` names. Naming it on the command line also allows it.
+    pub fn named_program(&self) -> Option<String> {
+        match self {
+            Command::Run(arguments) => arguments.overrides.program(),
+            Command::Sweep(arguments) => arguments.overrides.program(),
+            _ => None,
+        }
+    }
+
+    /// Executes the command.
     pub fn execute(
         &self,
         laboratory: &Laboratory,
         console: &Console,
-        families: &[&str],
+        info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
         match self {
-            Command::New(arguments) => arguments.execute(laboratory, console, families),
+            Command::New(arguments) => arguments.execute(laboratory, console, info.families),
             Command::List(arguments) => arguments.execute(laboratory, console),
             Command::Copy(arguments) => arguments.execute(laboratory, console),
             Command::Check(arguments) => arguments.execute(laboratory, console),
@@ -123,6 +142,8 @@ impl Command {
             Command::Compare(arguments) => arguments.execute(console),
             Command::Report(arguments) => arguments.execute(laboratory, console),
             Command::Judge(arguments) => arguments.execute(console),
+            Command::Maelstrom(command) => command.execute(laboratory, console, info),
+            Command::Doctor => doctor::execute(console, info),
             Command::Schema(arguments) => Ok(arguments.execute(console)),
             Command::Digests => determinism::serve(laboratory),
         }

@@ -7,9 +7,7 @@ use seedbed_reports::compare::verdict_name;
 use seedbed_scenarios::canonical;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
-use seedbed_scenarios::replay::{
-    OTHER_SEEDS, RepeatedRun, Replay, replay_failure, run_twice, try_other_seeds,
-};
+use seedbed_scenarios::replay::{RepeatedRun, Replay, replay_failure, run_twice, try_other_seeds};
 use seedbed_scenarios::run::Verdict;
 use seedbed_scenarios::sweep::{Unit, trace_failure, write_failure};
 use serde_json::json;
@@ -22,11 +20,14 @@ use crate::{CommandError, Console, Exit, Laboratory};
 use super::cores;
 use super::run::exit_of;
 
+/// The most changed inputs of an external program that `replay` names.
+const CHANGES_MAX: usize = 20;
+
 /// The arguments of `replay`.
 #[derive(Debug, Args)]
 pub struct ReplayArgs {
     /// A failure file, or a scenario with --seed. If the failure does not recur, 200 other seeds
-    /// are tried.
+    /// are tried, or 10 for an external program.
     file: PathBuf,
     /// The seed to run twice, if FILE is a scenario.
     #[arg(long)]
@@ -127,9 +128,10 @@ impl ReplayArgs {
         let count = |verdict| records.iter().filter(|record| record.verdict == verdict).count();
         let (pass, fail) = (count(Verdict::Pass), count(Verdict::Fail));
         console.print_aside(&format!(
-            "not reproduced in {OTHER_SEEDS} seeds: {pass} pass, {fail} fail in another way, {} \
-             unknown or vacuous\n",
-            OTHER_SEEDS - pass - fail
+            "not reproduced in {} seeds: {pass} pass, {fail} fail in another way, {} unknown or \
+             vacuous\n",
+            records.len(),
+            records.len() - pass - fail
         ));
         console.conclude(format!("no seed violates {}", failure.property));
         Ok(match pass {
@@ -200,6 +202,12 @@ fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
     };
     for difference in &replay.build_differences {
         text += &format!("  different build: {difference}\n");
+    }
+    for change in replay.changed_inputs.iter().take(CHANGES_MAX) {
+        text += &format!("  changed input: {change}\n");
+    }
+    if let Some(more @ 1..) = replay.changed_inputs.len().checked_sub(CHANGES_MAX) {
+        text += &format!("  and {more} more\n");
     }
     let word = match replay.violated_again {
         true => console.red("violated again"),

@@ -33,7 +33,7 @@ pub struct RunArgs {
     #[arg(long)]
     seed: Option<u64>,
     #[command(flatten)]
-    overrides: ScenarioOverrides,
+    pub(super) overrides: ScenarioOverrides,
     /// Ends the run at this virtual time: `3.2s`.
     #[arg(long, value_name = "TIME", value_parser = Nanos::parse)]
     until: Option<Nanos>,
@@ -52,6 +52,9 @@ pub struct RunArgs {
     /// Writes every event to this file, as JSON Lines.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
+    /// Adds the system calls of external programs to the trace.
+    #[arg(long, requires = "trace")]
+    calls: bool,
     /// Writes the history of client operations to this file, as JSON Lines.
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
@@ -129,6 +132,7 @@ impl RunArgs {
             trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
             states: if trace.is_some() { 0..u64::MAX } else { 0..0 },
             omitted: 0..0,
+            calls: self.calls,
             keep_going: self.keep_going,
             until_ns: self.until.map(|until| until.0),
             history: history.is_some(),
@@ -294,6 +298,9 @@ fn details(output: &RunOutput) -> String {
     }
     line("faults", pairs(&record.faults, |name, count| format!("{name} {count}")));
     line("swarm off", record.swarm_off.join(", "));
+    if record.verdict != Verdict::Fail {
+        line("refused", record.refused_calls.join(", "));
+    }
     line("measures", pairs(&record.measures, describe_measure));
     line("latency", output.backlog.clone().unwrap_or_default());
     for (warning, message) in &record.warnings {

@@ -12,7 +12,7 @@ use seedbed_scenarios::shrink::{Case, Extent, ShrinkOptions, ShrinkOutcome, shri
 use serde_json::{Value, json};
 
 use crate::pages::{ShrunkRun, write_page};
-use crate::text::{allow_inputs, shell_path};
+use crate::text::{permissions, shell_path};
 use crate::{CommandError, Console, Exit, Laboratory};
 
 use super::cores;
@@ -104,7 +104,8 @@ impl ShrinkArgs {
                 "runs": shrunk.runs, "done": shrunk.is_done,
             })
         };
-        console.print_result(to_json, || describe(&shrunk, &output, console));
+        console
+            .print_result(to_json, || describe(&shrunk, &output, &permissions(&failure), console));
         Ok(Exit::Success)
     }
 }
@@ -116,7 +117,7 @@ fn write(path: &Path, text: &str) -> Result<(), CommandError> {
     fs::rename(&part, path).map_err(CommandError::disk(path))
 }
 
-fn describe(shrunk: &ShrinkOutcome, output: &Path, console: &Console) -> String {
+fn describe(shrunk: &ShrinkOutcome, output: &Path, permissions: &str, console: &Console) -> String {
     type Row = (&'static str, fn(&Extent) -> String);
     let rows: [Row; 6] = [
         ("events", |extent| extent.events.to_string()),
@@ -135,6 +136,5 @@ fn describe(shrunk: &ShrinkOutcome, output: &Path, console: &Console) -> String 
     }
     let (program, file) = (&console.program, shell_path(output));
     let scenario = text_of(&shrunk.after.scenario);
-    let inputs = allow_inputs(&shrunk.after.scenario);
-    text + &format!("\n{scenario}\n{program} run {file}{inputs}\n")
+    text + &format!("\n{scenario}\n{program} run {file}{permissions}\n")
 }

@@ -65,7 +65,7 @@ pub struct SweepArgs {
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]
-    overrides: ScenarioOverrides,
+    pub(super) overrides: ScenarioOverrides,
     /// Varies a field over these values: `network.loss=1%,2%`. Repeat the option to sweep a grid.
     #[arg(long, value_name = "PATH=A,B,C", value_parser = Vary::parse)]
     vary: Vec<Vary>,
@@ -124,6 +124,7 @@ impl SweepArgs {
     ) -> Result<Exit, CommandError> {
         let asked = self.read_scenarios(laboratory, console)?;
         let (units, invalid) = asked.load_units(laboratory, console)?;
+        laboratory.require_consent(&units)?;
         let seeds = self.choose_seeds(asked.study.as_ref(), &units)?;
         let shard = self.announce_shard(console);
         let plan = SweepPlan::new(units, seeds, shard);

@@ -383,7 +383,10 @@ pub fn broken(plan: &SweepPlan, all: &[DigestMismatch]) -> String {
         0 => String::new(),
         count => format!("  also non-deterministic: {}\n", count_of(count, "other run")),
     };
-    let help = "look for the order of a HashMap, a static, a real clock, or `thread_rng`";
+    let help = match unit.json["params"].get("command") {
+        Some(_) => "the program may use RDRAND, or a file that it reads has changed meanwhile",
+        None => "look for the order of a HashMap, a static, a real clock, or `thread_rng`",
+    };
     let place = match &broken.difference {
         Some(difference) => difference.to_string(),
         None => "the difference did not recur, so the first differing event is unknown".to_owned(),

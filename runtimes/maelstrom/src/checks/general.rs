@@ -1,0 +1,79 @@
+//! The checks that look at one operation at a time.
+
+use std::collections::BTreeMap;
+
+use seedbed_common::Call;
+use seedbed_sim::{InvariantError, InvariantResult, Outcome, violation};
+use serde_json::json;
+
+use crate::replies::Reply;
+use crate::requests::{Maelstrom, Request};
+
+/// Fewer failures of one type may be bad luck with a fault.
+const FAILURES_MIN: usize = 5;
+
+fn blame(call: &Call<Maelstrom>, message: String) -> InvariantResult {
+    violation(InvariantError::new(message).item(call.id))
+}
+
+pub(super) fn replies_fit(calls: &[Call<Maelstrom>]) -> InvariantResult {
+    for call in calls {
+        if call.ret().is_some_and(|reply| !reply.fits(&call.op)) {
+            let kind = call.op.kind();
+            return blame(call, format!("the reply to `{kind}` does not suit the request"));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn echoed(calls: &[Call<Maelstrom>]) -> InvariantResult {
+    for call in calls {
+        if let (Request::Echo(sent), Some(Reply::Echoed(echo))) = (&call.op, call.ret())
+            && json!(sent).to_string() != *echo
+        {
+            return blame(call, "an echo differs from its request".to_owned());
+        }
+    }
+    Ok(())
+}
+
+fn describe_failure(call: &Call<Maelstrom>) -> &'static str {
+    match call.outcome {
+        Outcome::Ok(_) | Outcome::Fail => "got an error",
+        Outcome::Info => "timed out, or got an indefinite error",
+    }
+}
+
+/// A missing key or another value is a proper result of a read or a `cas`, but not of a write.
+fn has_succeeded(call: &Call<Maelstrom>) -> bool {
+    match (&call.op, call.ret()) {
+        (_, None) => false,
+        (Request::ReadKey(_), Some(reply)) => *reply != Reply::NotSwapped,
+        (Request::Cas { .. }, Some(_)) => true,
+        (_, Some(reply)) => !reply.is_error(),
+    }
+}
+
+pub(super) fn all_succeed(calls: &[Call<Maelstrom>]) -> InvariantResult {
+    let failed: Vec<_> = calls.iter().filter(|call| !has_succeeded(call)).collect();
+    let Some(first) = failed.first() else { return Ok(()) };
+    let (failed, all, how) = (failed.len(), calls.len(), describe_failure(first));
+    blame(first, format!("{failed} of {all} requests did not succeed; the first {how}"))
+}
+
+/// Jepsen's checker `stats`. A node that refuses all writes is consistent, but useless.
+pub(super) fn each_type_succeeds(calls: &[Call<Maelstrom>]) -> InvariantResult {
+    let mut by_type: BTreeMap<&str, Vec<&Call<Maelstrom>>> = BTreeMap::new();
+    for call in calls {
+        by_type.entry(call.op.kind()).or_default().push(call);
+    }
+    let has_any_success = calls.iter().any(has_succeeded);
+    for (kind, calls) in by_type {
+        let has_success = calls.iter().any(|call| has_succeeded(call));
+        if !has_success && (calls.len() >= FAILURES_MIN || !has_any_success) {
+            let how = describe_failure(calls[0]);
+            return blame(calls[0], format!("no `{kind}` succeeded; the first {how}"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,85 @@
+//! A host: either it runs the program, or it provides the services.
+
+use seedbed_sim::{Context, Node, NodeId, Obstacle, OpId};
+use serde::Serialize;
+
+use crate::packet::{Envelope, Packet};
+use crate::params::MaelstromParams;
+use crate::program::ProgramHost;
+use crate::requests::{Maelstrom, Request};
+use crate::stores::Stores;
+
+/// The role of the host that provides the services.
+pub(crate) const SERVICES: &str = "services";
+
+pub(crate) type HostContext<'a> = Context<'a, MaelstromHost>;
+
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+pub(crate) enum MaelstromHost {
+    Program(Box<ProgramHost>),
+    Services(Box<Stores>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) enum HostTimer {
+    /// A thread of the program can run.
+    WakeUp,
+    /// Another second of the setup has passed.
+    Setup,
+}
+
+/// Ends the run as unknown, because its scenario does not suit Maelstrom's model.
+pub(crate) fn reject_scenario(ctx: &mut HostContext<'_>, problem: &str) -> ! {
+    ctx.give_up(Obstacle { property: "not-simulated", message: format!("{} {problem}", ctx.me()) })
+}
+
+impl Node for MaelstromHost {
+    type Service = Maelstrom;
+    type Message = Packet;
+    type Timer = HostTimer;
+    type Params = MaelstromParams;
+
+    fn boot(ctx: &mut HostContext<'_>, params: &MaelstromParams) -> MaelstromHost {
+        if ctx.role() != SERVICES {
+            return MaelstromHost::Program(Box::new(ProgramHost::boot(ctx, params)));
+        }
+        if ctx.incarnation() > 1 {
+            reject_scenario(ctx, "restarts, but Maelstrom's services never lose their state");
+        }
+        MaelstromHost::Services(Box::default())
+    }
+
+    fn on_message(&mut self, ctx: &mut HostContext<'_>, from: NodeId, packet: Packet) {
+        match self {
+            MaelstromHost::Program(program) => program.on_packet(ctx, &packet),
+            MaelstromHost::Services(stores) => {
+                let Envelope { src, dest, body } = packet.envelope().clone();
+                // Only a corrupted message can be invalid here.
+                let Ok(request) = serde_json::from_str(&body) else { return };
+                let body = stores.serve(&dest, &src, &request, ctx.rng()).to_string();
+                ctx.send(from, Packet::ServiceReply(Envelope { src: dest, dest: src, body }));
+            }
+        }
+    }
+
+    fn on_timer(&mut self, ctx: &mut HostContext<'_>, timer: HostTimer) {
+        let MaelstromHost::Program(program) = self else { return };
+        match timer {
+            HostTimer::WakeUp => program.step(ctx),
+            HostTimer::Setup => program.on_setup_timer(ctx),
+        }
+    }
+
+    fn on_request(&mut self, ctx: &mut HostContext<'_>, id: OpId, request: Request) {
+        match self {
+            MaelstromHost::Program(program) => program.on_request(ctx, id, &request),
+            MaelstromHost::Services(_) => ctx.reject(id),
+        }
+    }
+
+    fn describe_timer(timer: HostTimer) -> String {
+        let name = if timer == HostTimer::WakeUp { "wake-up" } else { "setup" };
+        name.to_owned()
+    }
+}

@@ -1,0 +1,156 @@
+//! The roles, invariants, contract and drawn scenarios of `maelstrom`.
+
+use std::time::Duration;
+
+use seedbed_common::draw::{Json, json, one_of};
+use seedbed_common::{Measure, OptionsError, Protocol, RunTotals, Schema, Status, Tolerance};
+use seedbed_sim::{
+    Invariant, InvariantError, Message, Observation, View, Watch, ensure, invariant,
+};
+
+use crate::checks;
+use crate::host::{MaelstromHost, SERVICES};
+use crate::packet::Packet;
+use crate::params::{ExtraFault, MaelstromParams};
+use crate::program::{INITIALIZES, KEEPS_RUNNING, WELL_FORMED};
+
+/// These faults would do nothing, because a program's files are not on the simulated disk.
+const DISK_FAULTS: [&str; 6] =
+    ["disk_slow", "disk_stuck", "disk_full", "read_errors", "write_errors", "failed_sync"];
+
+impl Protocol for MaelstromHost {
+    const NAME: &'static str = "maelstrom";
+    const ABOUT: &'static str = "a program in any language that speaks Maelstrom's JSON lines";
+    const OPTIONS: fn() -> Schema = MaelstromParams::schema;
+    const AUXILIARY_ROLES: &'static [&'static str] = &[SERVICES];
+
+    fn roles() -> &'static [(&'static str, &'static str)] {
+        &[("node", "runs the program"), (SERVICES, "provides lin-kv, seq-kv, lww-kv and lin-tso")]
+    }
+
+    fn check_roles(params: &MaelstromParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
+        if params.command.is_empty() {
+            return Err(
+                "the nodes need a program: add `--program PATH`, or `params.command`".to_owned()
+            );
+        }
+        if count("node") == 0 || count(SERVICES) != 1 {
+            return Err(r#"write the hosts as `"nodes": {"node": 5, "services": 1}`"#.to_owned());
+        }
+        Ok(())
+    }
+
+    fn check_params(params: &MaelstromParams) -> Result<(), OptionsError> {
+        if params.consistency_models.is_empty() {
+            return Err(OptionsError::new("consistency_models", "name at least one model"));
+        }
+        Ok(())
+    }
+
+    fn programs(params: &MaelstromParams) -> Vec<String> {
+        Vec::from_iter(params.command.first().cloned())
+    }
+
+    fn invariants(_: &MaelstromParams) -> Vec<Box<dyn Invariant<Self>>> {
+        vec![
+            reported(WELL_FORMED, "each line of standard output is a valid message"),
+            reported(KEEPS_RUNNING, "a program does not exit by itself"),
+            reported(INITIALIZES, "a program answers `init` and `topology` within 10 s"),
+        ]
+    }
+
+    fn measures() -> Vec<Box<dyn Measure<Self>>> {
+        vec![Box::new(ServerMessages)]
+    }
+
+    fn status(&self) -> Status {
+        match self {
+            MaelstromHost::Program(program) if program.node_id == "n0" => {
+                Status { name: "called n0".into(), ..Status::default() }
+            }
+            _ => Status::default(),
+        }
+    }
+
+    fn guarantees(params: &MaelstromParams) -> Vec<&'static str> {
+        checks::guarantees(params)
+    }
+
+    fn tolerance(params: &MaelstromParams, hosts: usize) -> Tolerance {
+        let survives_crashes = params.tolerates.contains(&ExtraFault::Crashes);
+        Tolerance {
+            crashes: if survives_crashes { hosts } else { 0 },
+            lacks_recovery: !survives_crashes,
+            clocks: params.tolerates.contains(&ExtraFault::Clocks),
+            ..Tolerance::default()
+        }
+    }
+
+    fn convergence_bound(params: &MaelstromParams, _: usize) -> Duration {
+        if params.workload.has_final_reads() { params.recovery.duration() } else { Duration::ZERO }
+    }
+
+    fn liveness_bound(_: &MaelstromParams, _: usize) -> Duration {
+        // A client may have to wait for one timeout of 5 s before its final reads.
+        Duration::from_secs(6)
+    }
+
+    fn drawn_fields(params: &MaelstromParams) -> Json {
+        let mut fields = json!({
+            // The user states these. The seed draws the topology and the simulated machine.
+            "params": {
+                "workload": params.workload,
+                "first_id": params.first_id,
+                "recovery": params.recovery,
+                "process": { "cpu_limit": params.process.cpu_limit },
+            },
+            "nodes": { "node": one_of([1, 2, 3, 3, 3, 5, 5]), SERVICES: 1 },
+            "workloads": [{ params.workload.name(): {} }],
+            "checks": ["promised"],
+            "warm_up": "200ms",
+            "unreachable": Packet::kinds(),
+        });
+        let mut without = DISK_FAULTS.to_vec();
+        if !params.tolerates.contains(&ExtraFault::Duplicates) {
+            without.push("duplicate");
+            fields["network"] = json!({ "duplicate": "0%" });
+        }
+        fields["draw_without"] = json!(without);
+        fields
+    }
+}
+
+/// An invariant whose violations the host finds and delivers.
+fn reported(property: &'static str, about: &'static str) -> Box<dyn Invariant<MaelstromHost>> {
+    invariant::<MaelstromHost>(property, about, Watch::DELIVERED, move |seen, _| {
+        let Observation::Delivered { host, item } = *seen else { return Ok(()) };
+        ensure(item.property != property, || {
+            InvariantError::new(item.message.clone()).hosts(&[host])
+        })
+    })
+}
+
+/// Maelstrom's `:net :servers :msgs-per-op`.
+struct ServerMessages;
+
+impl Measure<MaelstromHost> for ServerMessages {
+    fn name(&self) -> &'static str {
+        "server_messages_per_request"
+    }
+
+    fn about(&self) -> &'static str {
+        "messages between nodes and services, divided by all requests of clients"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::empty()
+    }
+
+    fn observe(&mut self, _: &Observation<'_, MaelstromHost>, _: &View<'_, MaelstromHost>) {}
+
+    fn value(&self, run: &RunTotals<'_>, _: &View<'_, MaelstromHost>) -> Option<f64> {
+        let between_servers: u64 = run.messages.by_kind.iter().sum();
+        let requests = run.messages.client_requests;
+        (requests > 0).then(|| between_servers as f64 / requests as f64)
+    }
+}

@@ -1,0 +1,61 @@
+//! Runs unmodified Linux programs as the hosts of a simulation.
+//!
+//! A node owns a [`Process`], and calls [`Process::step`] in each of its handlers. A *supervisor*
+//! traces the program, and answers its system calls. The seed therefore decides the program's
+//! clocks, sleeps, random numbers, process ids, signals and the order of its threads.
+//!
+//! The runtime needs Linux on x86-64, but no privileges. Elsewhere this crate builds too, and each
+//! run is unknown. [`probe_machine`] tests the requirements.
+//!
+//! This is not a sandbox for hostile code. It only keeps a program from changing the real machine
+//! by mistake.
+//!
+//! ```
+//! use seedbed_process::{Process, ProcessOptions};
+//! use seedbed_sim::{Context, Message, Node, NodeId};
+//! use serde::{Deserialize, Serialize};
+//!
+//! /// Sends each line that `date` prints to all peers.
+//! #[derive(Serialize)]
+//! struct Date {
+//!     #[serde(skip)]
+//!     process: Process,
+//! }
+//!
+//! #[derive(Clone, Debug, Serialize, Deserialize, Message)]
+//! struct Line(String);
+//!
+//! impl Node for Date {
+//!     type Service = ();
+//!     type Message = Line;
+//!     type Timer = ();
+//!     type Params = ProcessOptions;
+//!
+//!     fn boot(ctx: &mut Context<'_, Self>, options: &ProcessOptions) -> Date {
+//!         Date { process: Process::start(ctx, &["date".to_owned()], options, ()) }
+//!     }
+//!     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Line) {}
+//!     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: ()) {
+//!         for line in self.process.step(ctx, ()).lines {
+//!             ctx.broadcast(Line(line));
+//!         }
+//!     }
+//! }
+//! ```
+
+#[cfg(has_runtime)]
+mod linux;
+mod process;
+#[cfg(not(has_runtime))]
+mod unsupported;
+#[cfg_attr(not(has_runtime), allow(dead_code, reason = "only the supervisor sends these"))]
+mod wire;
+
+#[cfg(has_runtime)]
+use linux as platform;
+#[cfg(not(has_runtime))]
+use unsupported as platform;
+
+pub use platform::probe_machine;
+pub use process::{Process, ProcessOptions, Progress, quote_line};
+pub use wire::ExitReason;

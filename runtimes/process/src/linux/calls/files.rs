@@ -1,0 +1,186 @@
+//! Paths, folders and the status of files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io;
+use std::mem::offset_of;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use nix::errno::Errno;
+use nix::libc;
+use syscalls::Sysno;
+
+use super::{Call, CallResult, Outcome, SUCCESS};
+use crate::linux::clock::WALL_CLOCK_AT_START_S;
+use crate::linux::sandbox::{DATA_FOLDER, PRIVATE_MOUNTS};
+use crate::linux::supervisor::Supervisor;
+
+/// The files in `/proc` that are the same in every run. All others seem to be missing.
+const STABLE_IN_PROC: [&str; 7] =
+    ["cpuinfo", "meminfo", "stat", "self/cmdline", "self/exe", "self/fd", "self/maps"];
+/// The calls that the real kernel answers in the same way in every run.
+const REPEATABLE: [Sysno; 33] = [
+    Sysno::chdir,
+    Sysno::chmod,
+    Sysno::chown,
+    Sysno::faccessat,
+    Sysno::faccessat2,
+    Sysno::fallocate,
+    Sysno::fchdir,
+    Sysno::fchmod,
+    Sysno::fchmodat,
+    Sysno::fchown,
+    Sysno::fchownat,
+    Sysno::fdatasync,
+    Sysno::flock,
+    Sysno::fsync,
+    Sysno::ftruncate,
+    Sysno::getdents64,
+    Sysno::link,
+    Sysno::linkat,
+    Sysno::memfd_create,
+    Sysno::mkdir,
+    Sysno::mkdirat,
+    Sysno::msync,
+    Sysno::rename,
+    Sysno::renameat,
+    Sysno::renameat2,
+    Sysno::rmdir,
+    Sysno::symlink,
+    Sysno::symlinkat,
+    Sysno::truncate,
+    Sysno::unlink,
+    Sysno::unlinkat,
+    Sysno::utimensat,
+    Sysno::utimes,
+];
+
+/// The supervisor's knowledge about the files that a program has seen.
+#[derive(Debug)]
+pub(in crate::linux) struct FileTable {
+    /// The devices of the mounts that do not show the real machine.
+    private_devices: BTreeSet<u64>,
+    /// The inode number that the program sees, by the real device and inode.
+    inodes: BTreeMap<[u64; 2], u64>,
+    /// The paths that are already in the footprint.
+    recorded: BTreeSet<PathBuf>,
+}
+
+impl FileTable {
+    pub(in crate::linux) fn new() -> io::Result<FileTable> {
+        let devices = PRIVATE_MOUNTS.iter().map(|path| Ok(fs::metadata(path)?.dev()));
+        let private_devices = devices.collect::<io::Result<_>>()?;
+        Ok(FileTable { private_devices, inodes: BTreeMap::new(), recorded: BTreeSet::new() })
+    }
+}
+
+/// Resolves a path that is relative to the descriptor `folder`, or to the working directory.
+fn absolute(call: &Call, folder: i32, path: PathBuf) -> nix::Result<PathBuf> {
+    if path.is_absolute() {
+        return Ok(path);
+    }
+    let link = if folder == libc::AT_FDCWD { "cwd".into() } else { format!("fd/{folder}") };
+    Ok(fs::read_link(call.thread.proc_file(&link)).map_err(|_| Errno::EBADF)?.join(path))
+}
+
+impl Supervisor {
+    pub(super) fn file_call(&mut self, call: &Call) -> Option<CallResult> {
+        let [first, second, third, ..] = call.arguments;
+        Some(match call.name {
+            Sysno::open => self.open(call, libc::AT_FDCWD, first, second as i32),
+            Sysno::creat => self.open(call, libc::AT_FDCWD, first, libc::O_CREAT),
+            Sysno::openat => self.open(call, first as i32, second, third as i32),
+            Sysno::fstat => self.stat(call, second),
+            Sysno::stat | Sysno::lstat => self.stat_path(call, libc::AT_FDCWD, first, second),
+            Sysno::newfstatat => self.stat_path(call, first as i32, second, third),
+            Sysno::statfs | Sysno::fstatfs => {
+                let (kind, block, count) = (libc::EXT4_SUPER_MAGIC as u64, 4096, 1 << 20);
+                let fields = [kind, block, count, count, count, count, count, 0, 255, block, 0];
+                call.thread.write_words(second, fields).and(SUCCESS)
+            }
+            Sysno::getxattr | Sysno::lgetxattr | Sysno::fgetxattr => Err(Errno::EOPNOTSUPP),
+            Sysno::fadvise64 | Sysno::sync | Sysno::syncfs | Sysno::sync_file_range => SUCCESS,
+            name if REPEATABLE.contains(&name) => Ok(Outcome::Pass),
+            _ => return None,
+        })
+    }
+
+    fn open(&mut self, call: &Call, folder: i32, path: u64, flags: i32) -> CallResult {
+        let path = call.thread.read_path(path)?;
+        self.record_argument(path.as_os_str().as_bytes());
+        let path = absolute(call, folder, path)?;
+        if let Ok(inside) = path.strip_prefix("/proc") {
+            let is_stable = STABLE_IN_PROC.iter().any(|name| inside.starts_with(name));
+            return if is_stable { Ok(Outcome::Pass) } else { Err(Errno::ENOENT) };
+        }
+        if flags & libc::O_CREAT != 0 && path.starts_with(DATA_FOLDER) {
+            self.output.has_created_file = true;
+        }
+        self.record_file(&path);
+        Ok(Outcome::Pass)
+    }
+
+    /// Adds a file or folder to the run's footprint, if it belongs to the real machine.
+    pub(in crate::linux) fn record_file(&mut self, path: &Path) {
+        // The links in `/dev` would lead to the supervisor's own descriptors.
+        if path.starts_with("/dev") || !self.files.recorded.insert(path.to_owned()) {
+            return;
+        }
+        let Ok(metadata) = fs::metadata(path) else { return };
+        let is_real = !self.files.private_devices.contains(&metadata.dev());
+        if is_real && (metadata.is_file() || metadata.is_dir()) {
+            self.output.files_read.push(path.to_string_lossy().into_owned());
+        }
+    }
+
+    /// The size and the time of a file are inputs too: Python checks its cache with them.
+    fn stat_path(&mut self, call: &Call, folder: i32, path: u64, address: u64) -> CallResult {
+        // An empty or null path stands for the descriptor itself.
+        let path = call.thread.read_path(path).ok().filter(|path| !path.as_os_str().is_empty());
+        let path = path.and_then(|path| absolute(call, folder, path).ok());
+        if let Some(file) = path.filter(|path| path.is_file()) {
+            self.record_file(&file);
+        }
+        self.stat(call, address)
+    }
+
+    /// Executes a call that fills a `stat` at `address`, and replaces the fields that vary.
+    fn stat(&mut self, call: &Call, address: u64) -> CallResult {
+        const WORDS: usize = size_of::<libc::stat>() / 8;
+        const DEVICE: usize = offset_of!(libc::stat, st_dev) / 8;
+        const INODE: usize = offset_of!(libc::stat, st_ino) / 8;
+        const LINKS: usize = offset_of!(libc::stat, st_nlink) / 8;
+        const MODE: usize = offset_of!(libc::stat, st_mode) / 8;
+        const SIZE: usize = offset_of!(libc::stat, st_size) / 8;
+        const ACCESSED: usize = offset_of!(libc::stat, st_atime) / 8;
+        const MODIFIED: usize = offset_of!(libc::stat, st_mtime) / 8;
+        const CHANGED: usize = offset_of!(libc::stat, st_ctime) / 8;
+
+        let result = self.execute(call, None);
+        if result != 0 {
+            return Ok(Outcome::Executed(result));
+        }
+        let mut words: [u64; WORDS] = call.thread.read_words(address)?;
+        let kind = words[MODE] as u32 & libc::S_IFMT;
+        // Python compares the time of a real file with that in its cache of compiled modules.
+        let keeps_time = kind == libc::S_IFREG
+            && words[LINKS] > 0
+            && !self.files.private_devices.contains(&words[DEVICE]);
+        let seconds = if keeps_time { words[MODIFIED] } else { WALL_CLOCK_AT_START_S };
+        for time in [ACCESSED, MODIFIED, CHANGED] {
+            words[time] = seconds;
+            words[time + 1] = 0;
+        }
+        if kind == libc::S_IFDIR {
+            words[LINKS] = 1;
+            words[SIZE] = 4096;
+        }
+        let unused = self.files.inodes.len() as u64 + 1;
+        words[INODE] = *self.files.inodes.entry([words[DEVICE], words[INODE]]).or_insert(unused);
+        words[DEVICE] = 1;
+        call.thread.write_words(address, words)?;
+        Ok(Outcome::Executed(0))
+    }
+}

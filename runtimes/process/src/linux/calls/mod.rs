@@ -1,0 +1,253 @@
+//! The system calls of a traced program.
+//!
+//! A handler runs while its thread is stopped at the entry of the call. It lets the real kernel
+//! execute the call, answers the call itself, or blocks the thread. A blocked call has not started,
+//! so nothing needs to be undone: its handler simply runs again later.
+//!
+//! Descriptors stay real. The supervisor borrows one to ask whether a call on it would block.
+
+mod files;
+mod futex;
+mod polling;
+mod processes;
+mod signals;
+mod streams;
+mod system;
+mod time;
+mod timers;
+mod transfer;
+
+use std::fmt::Write as _;
+use std::os::fd::OwnedFd;
+
+use nix::errno::Errno;
+use syscalls::Sysno;
+
+pub(super) use files::FileTable;
+pub(super) use futex::FutexKey;
+pub(super) use streams::StandardStreams;
+pub(super) use timers::Timers;
+
+use super::clock::Timeout;
+use super::native::kernel;
+use super::supervisor::Supervisor;
+use super::thread::{ThreadState, Wait};
+use super::tracee::{Registers, Tracee};
+
+/// The calls that never stop. They do not block, and their results depend only on the program.
+pub(super) const UNTRACED: &[Sysno] = &[
+    Sysno::access,
+    Sysno::arch_prctl,
+    Sysno::brk,
+    Sysno::fcntl,
+    Sysno::getcwd,
+    Sysno::getegid,
+    Sysno::geteuid,
+    Sysno::getgid,
+    Sysno::getpid,
+    Sysno::getppid,
+    Sysno::getrlimit,
+    Sysno::gettid,
+    Sysno::getuid,
+    Sysno::lseek,
+    Sysno::madvise,
+    Sysno::mmap,
+    Sysno::mprotect,
+    Sysno::mremap,
+    Sysno::munmap,
+    Sysno::prlimit64,
+    Sysno::readlink,
+    Sysno::readlinkat,
+    Sysno::rt_sigaction,
+    Sysno::rt_sigprocmask,
+    Sysno::rt_sigreturn,
+    Sysno::set_robust_list,
+    Sysno::set_tid_address,
+    Sysno::setrlimit,
+    Sysno::sigaltstack,
+    Sysno::umask,
+];
+
+/// The calls with which a loop looks for news. They are in vain if they return 0.
+const POLLS: [Sysno; 12] = [
+    Sysno::clock_gettime,
+    Sysno::epoll_pwait,
+    Sysno::epoll_pwait2,
+    Sysno::epoll_wait,
+    Sysno::futex,
+    Sysno::getrusage,
+    Sysno::gettimeofday,
+    Sysno::poll,
+    Sysno::ppoll,
+    Sysno::pselect6,
+    Sysno::sched_yield,
+    Sysno::select,
+];
+
+/// A system call at whose entry a thread has stopped.
+#[derive(Clone, Copy, Debug)]
+struct Call {
+    name: Sysno,
+    arguments: [u64; 6],
+    thread: Tracee,
+    process: Tracee,
+    registers: Registers,
+}
+
+/// The decision of a handler.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Outcome {
+    /// The real kernel executes the call when the thread continues. The call must not block.
+    Pass,
+    /// The call is skipped, and returns this value.
+    Return(i64),
+    /// The real kernel has executed the call, with this result.
+    Executed(i64),
+    /// The thread stays at the entry of the call.
+    Block(Wait),
+}
+
+/// An error is the result of the call.
+type CallResult = nix::Result<Outcome>;
+
+const SUCCESS: CallResult = Ok(Outcome::Return(0));
+
+impl Supervisor {
+    /// Runs the handler of a thread's call. Returns whether the thread can continue.
+    pub(super) fn handle_call(&mut self, id: Tracee) -> bool {
+        let thread = self.thread(id);
+        let (process, registers) = (thread.process, thread.registers);
+        let Registers { rdi, rsi, rdx, r10, r8, r9, orig_rax, .. } = registers;
+        let arguments = [rdi, rsi, rdx, r10, r8, r9];
+        self.call_details.clear();
+        let Some(name) = Sysno::new(orig_rax as usize) else {
+            self.output.refused_calls.push(format!("number {orig_rax}"));
+            skip_call(id, registers, -(Errno::ENOSYS as i64));
+            return true;
+        };
+        let call = Call { name, arguments, thread: id, process, registers };
+
+        let mut result = self.dispatch(&call);
+        if let Ok(Outcome::Block(wait)) = result {
+            let Some(interrupted) = self.interrupt_by_signal(&call) else {
+                let thread = self.thread(id);
+                thread.state = ThreadState::Blocked(wait);
+                thread.call.has_blocked = true;
+                thread.count_wait();
+                return false;
+            };
+            result = interrupted;
+        }
+        if self.output.ending.is_some() {
+            return false;
+        }
+        self.finish_call(&call, result.unwrap_or_else(|error| Outcome::Return(-(error as i64))));
+        true
+    }
+
+    fn dispatch(&mut self, call: &Call) -> CallResult {
+        let subjects = [
+            Supervisor::time_call,
+            Supervisor::futex_call,
+            Supervisor::transfer_call,
+            Supervisor::polling_call,
+            Supervisor::file_call,
+            Supervisor::timer_call,
+            Supervisor::process_call,
+            Supervisor::signal_call,
+            Supervisor::system_call,
+        ];
+        let handled = subjects.into_iter().find_map(|subject| subject(self, call));
+        handled.unwrap_or_else(|| self.refuse(call.name.name()))
+    }
+
+    /// Passes the result to the thread, and records the call.
+    fn finish_call(&mut self, call: &Call, outcome: Outcome) {
+        let result = match outcome {
+            Outcome::Return(value) => {
+                skip_call(call.thread, call.registers, value);
+                Some(value)
+            }
+            Outcome::Executed(value) => Some(value),
+            Outcome::Pass | Outcome::Block(_) => None,
+        };
+        // Addresses are left out. They can change with unrelated files, and rarely matter.
+        let now_ns = self.clock.now();
+        self.digest.fold2(call.thread.0.as_raw() as u64, call.name.id() as u64);
+        self.digest.fold2(now_ns, result.unwrap_or(0) as u64);
+        if self.launch.traces_calls {
+            let (thread, name, details) = (call.thread.0, call.name, &self.call_details);
+            let mut line = format!("thread {thread} calls {name}({details})");
+            if let Some(result) = result {
+                let _ = write!(line, " = {result}");
+            }
+            self.output.calls.push(format!("{line} at {now_ns}ns"));
+        }
+
+        let is_vain_poll = match result {
+            Some(0) => POLLS.contains(&call.name),
+            Some(error) if error == -(Errno::EAGAIN as i64) => true,
+            _ => call.name == Sysno::time,
+        };
+        self.thread(call.thread).count_call(is_vain_poll, now_ns);
+    }
+
+    /// Adds a path or written data to the digest, and to the trace of the current call.
+    fn record_argument(&mut self, bytes: &[u8]) {
+        self.digest.fold_bytes(bytes);
+        if self.launch.traces_calls {
+            let _ = write!(self.call_details, "{:?}", String::from_utf8_lossy(bytes));
+        }
+    }
+
+    /// Fails a call that is not simulated, and lists it in the run's reports.
+    fn refuse(&mut self, name: &str) -> CallResult {
+        self.output.refused_calls.push(name.to_owned());
+        Err(Errno::ENOSYS)
+    }
+
+    /// Lets the real kernel execute the call now, for a handler that needs its result.
+    fn execute(&mut self, call: &Call, changed: Option<Registers>) -> i64 {
+        self.waiter.execute(call.thread, call.registers, changed)
+    }
+
+    /// A copy of one of the caller's descriptors. Keeping it would keep the file open.
+    fn borrow(&self, call: &Call, number: u64) -> nix::Result<OwnedFd> {
+        kernel::borrow_descriptor(&self.processes[&call.process].handle, number as i32)
+    }
+
+    /// The wait of a call that depends on descriptors or on children.
+    fn any_change(&self) -> Wait {
+        Wait::Change { epoch: self.epoch }
+    }
+
+    /// Blocks the call, or returns `expired` if its time is up. The timeout counts from the first
+    /// run of the handler.
+    fn block(
+        &mut self,
+        call: &Call,
+        wait: Wait,
+        timeout: Timeout,
+        expired: CallResult,
+    ) -> CallResult {
+        let mut progress = self.thread(call.thread).call;
+        if !progress.has_blocked {
+            progress.deadline = self.clock.deadline(timeout);
+            if let Some(deadline) = &mut progress.deadline
+                && self.clock.until(*deadline) > 0
+            {
+                *deadline = deadline.later_by(self.rng.below(self.launch.timer_slack_ns));
+            }
+            self.thread(call.thread).call = progress;
+        }
+        match progress.deadline {
+            Some(deadline) if self.clock.until(deadline) == 0 => expired,
+            _ => Ok(Outcome::Block(wait)),
+        }
+    }
+}
+
+/// Makes the real kernel skip the call at whose entry a thread has stopped.
+fn skip_call(thread: Tracee, registers: Registers, result: i64) {
+    thread.set_registers(Registers { orig_rax: u64::MAX, rax: result as u64, ..registers });
+}

@@ -1,0 +1,98 @@
+//! The creation and the end of threads and processes.
+
+use nix::libc;
+use nix::unistd::{Pid, getpgid};
+use syscalls::Sysno;
+
+use super::{Call, CallResult, Outcome};
+use crate::linux::supervisor::Supervisor;
+use crate::linux::tracee::Tracee;
+
+/// The size of a `rusage`.
+pub(super) const USAGE_BYTES: usize = size_of::<libc::rusage>();
+
+/// The children for which a call waits.
+#[derive(Clone, Copy)]
+enum Children {
+    All,
+    One(Tracee),
+    /// Those in a process group. 0 is the caller's group.
+    Group(i32),
+}
+
+impl Children {
+    fn include(self, child: Tracee, caller: Tracee) -> bool {
+        let group_of = |process: Tracee| getpgid(Some(process.0)).map(Pid::as_raw);
+        match self {
+            Children::All => true,
+            Children::One(only) => child == only,
+            Children::Group(0) => group_of(child) == group_of(caller),
+            Children::Group(group) => group_of(child) == Ok(group),
+        }
+    }
+}
+
+impl Supervisor {
+    pub(super) fn process_call(&mut self, call: &Call) -> Option<CallResult> {
+        let [first, second, third, fourth, fifth, _] = call.arguments;
+        Some(match call.name {
+            Sysno::clone | Sysno::fork | Sysno::vfork | Sysno::execve | Sysno::exit_group => {
+                Ok(Outcome::Pass)
+            }
+            Sysno::exit => {
+                let threads = self.threads.values().filter(|thread| thread.process == call.process);
+                // The kernel would no longer let the supervisor borrow the process's descriptors.
+                if call.thread == call.process && threads.count() > 1 {
+                    self.give_up("has a main thread that ends before the others".to_owned());
+                }
+                Ok(Outcome::Pass)
+            }
+            Sysno::wait4 => {
+                let wanted = match first as i32 {
+                    -1 => Children::All,
+                    id if id > 0 => Children::One(Tracee::from_argument(first)),
+                    group => Children::Group(group.wrapping_neg()),
+                };
+                self.wait_for_child(call, wanted, third as i32, fourth)
+            }
+            Sysno::waitid => {
+                let wanted = match first as u32 {
+                    libc::P_PID => Children::One(Tracee::from_argument(second)),
+                    libc::P_PGID => Children::Group(second as i32),
+                    _ => Children::All,
+                };
+                self.wait_for_child(call, wanted, fourth as i32, fifth)
+            }
+            Sysno::getpgid | Sysno::getpgrp | Sysno::getsid | Sysno::setpgid | Sysno::setsid => {
+                Ok(Outcome::Pass)
+            }
+            _ => return None,
+        })
+    }
+
+    /// Waits for the end of a child. `usage` is the address for the child's resource usage.
+    fn wait_for_child(
+        &mut self,
+        call: &Call,
+        wanted: Children,
+        options: i32,
+        usage: u64,
+    ) -> CallResult {
+        // A zombie keeps its entry in `/proc` until its parent has waited for it.
+        self.zombies.retain(|zombie| zombie.id.proc_file("").exists());
+        let is_wanted = |id: Tracee, parent: Option<Tracee>| {
+            parent == Some(call.process) && wanted.include(id, call.process)
+        };
+        let has_zombie =
+            self.zombies.iter().any(|zombie| is_wanted(zombie.id, Some(zombie.parent)));
+        let has_running = self.processes.iter().any(|(id, process)| is_wanted(*id, process.parent));
+        if has_running && !has_zombie && options & libc::WNOHANG == 0 {
+            return Ok(Outcome::Block(self.any_change()));
+        }
+        let result = self.execute(call, None);
+        if result >= 0 {
+            call.thread.write(usage, &[0; USAGE_BYTES])?;
+        }
+        Ok(Outcome::Executed(result))
+    }
+}

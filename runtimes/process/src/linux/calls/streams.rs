@@ -1,0 +1,89 @@
+//! The standard input, output and error of a program. They are pipes, as under a real parent.
+
+use std::collections::VecDeque;
+use std::os::fd::OwnedFd;
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::sys::stat::{FileStat, fstat};
+use nix::unistd::{pipe2, read, write};
+
+/// One of the two output streams.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OutputStream {
+    Stdout,
+    Stderr,
+}
+
+/// The supervisor's ends of the three pipes.
+#[derive(Debug)]
+pub(in crate::linux) struct StandardStreams {
+    stdin: OwnedFd,
+    /// The input that does not fit into the pipe yet.
+    backlog: VecDeque<u8>,
+    stdout: OutputPipe,
+    stderr: OutputPipe,
+}
+
+/// A pipe that stays empty, because the supervisor takes the data from each write's arguments.
+#[derive(Debug)]
+struct OutputPipe {
+    reader: OwnedFd,
+    status: FileStat,
+}
+
+impl OutputPipe {
+    /// Returns the pipe, and the program's end.
+    fn new() -> nix::Result<(OutputPipe, OwnedFd)> {
+        let (reader, writer) = pipe2(OFlag::O_CLOEXEC)?;
+        fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+        // Once a user's pipes exceed a quota, Linux makes new ones smaller.
+        fcntl(&reader, FcntlArg::F_SETPIPE_SZ(4096))?;
+        Ok((OutputPipe { status: fstat(&reader)?, reader }, writer))
+    }
+
+    fn is(&self, file: &FileStat) -> bool {
+        self.status.st_dev == file.st_dev && self.status.st_ino == file.st_ino
+    }
+}
+
+impl StandardStreams {
+    /// Returns the streams, and the program's three descriptors.
+    pub(in crate::linux) fn new() -> nix::Result<(StandardStreams, [OwnedFd; 3])> {
+        let (their_stdin, stdin) = pipe2(OFlag::O_CLOEXEC)?;
+        fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+        let (stdout, their_stdout) = OutputPipe::new()?;
+        let (stderr, their_stderr) = OutputPipe::new()?;
+        let streams = StandardStreams { stdin, backlog: VecDeque::new(), stdout, stderr };
+        Ok((streams, [their_stdin, their_stdout, their_stderr]))
+    }
+
+    pub(in crate::linux) fn add_input(&mut self, bytes: &[u8]) {
+        self.backlog.extend(bytes);
+    }
+
+    /// Moves input into the pipe. Returns whether any byte has moved.
+    pub(in crate::linux) fn feed_stdin(&mut self) -> bool {
+        if self.backlog.is_empty() {
+            return false;
+        }
+        let written = write(&self.stdin, self.backlog.make_contiguous()).unwrap_or(0);
+        self.backlog.drain(..written);
+        written > 0
+    }
+
+    /// The stream that a file is, under any of its descriptors.
+    pub(super) fn output_of(&self, file: &FileStat) -> Option<OutputStream> {
+        if self.stdout.is(file) {
+            Some(OutputStream::Stdout)
+        } else {
+            self.stderr.is(file).then_some(OutputStream::Stderr)
+        }
+    }
+
+    /// The message of a first process that has ended before its calls were traced.
+    pub(in crate::linux) fn startup_error(&self) -> String {
+        let mut buffer = [0; 1024];
+        let length = read(&self.stderr.reader, &mut buffer).unwrap_or(0);
+        String::from_utf8_lossy(&buffer[..length]).trim().to_owned()
+    }
+}

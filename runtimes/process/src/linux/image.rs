@@ -1,0 +1,185 @@
+//! Starts a traced program, and prepares each new program image before its first instruction.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::ffi::CString;
+use std::os::fd::OwnedFd;
+
+use elf::ElfBytes;
+use elf::endian::LittleEndian;
+use nix::errno::Errno;
+use nix::fcntl::OFlag;
+use nix::libc;
+use nix::sys::personality::{self, Persona};
+use nix::sys::ptrace::{self, Options};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::signal::SigSet;
+use nix::sys::stat::{Mode, umask};
+use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, execve, pipe2, read, setsid};
+use procfs_core::process::MMapPath;
+use seccompiler::{BpfProgram, SeccompAction, SeccompFilter, TargetArch};
+use syscalls::Sysno;
+
+use super::calls::UNTRACED;
+use super::cannot;
+use super::native::clock_page::{PAGE_BYTES, replacement_of};
+use super::native::{cpu, kernel};
+use super::sandbox::CLOCK_FILE;
+use super::tracee::{Tracee, Waiter};
+use crate::wire::Launch;
+
+/// The address of the clock file in every process. It lies in the unused gap below the stack, close
+/// enough to the vDSO for a relative jump.
+const CLOCK_ADDRESS: u64 = 0x7fff_fe00_0000;
+/// The variables that every program gets.
+const FIXED_VARIABLES: [&str; 2] = ["LANG=C.UTF-8", "TZ=UTC"];
+/// The limits of every program. That of the stack decides the addresses of all libraries.
+const LIMITS: [(Resource, u64); 3] = [
+    (Resource::RLIMIT_STACK, 8 << 20),
+    (Resource::RLIMIT_NOFILE, 4096),
+    (Resource::RLIMIT_CORE, 0),
+];
+
+/// Forks the program's first process. Its first stop is at the entry of `execve`.
+pub(super) fn spawn(launch: &Launch, stdio: [&OwnedFd; 3]) -> Result<Tracee, String> {
+    let inherited = launch.environment.iter().map(|(name, value)| format!("{name}={value}"));
+    let environment = c_strings(inherited.chain(FIXED_VARIABLES.map(String::from)))?;
+    let arguments = c_strings(launch.command.iter().cloned())?;
+    disable_aslr()?;
+
+    let (wait_here, release) = pipe2(OFlag::O_CLOEXEC).map_err(cannot("create a pipe"))?;
+    let Some(child) = kernel::fork().map_err(cannot("fork"))? else {
+        drop(release);
+        // The end of this pipe means that the supervisor traces the child.
+        let _ = read(&wait_here, &mut [0]);
+        let Err(problem) = become_program(&arguments, &environment, stdio);
+        eprintln!("{problem}");
+        kernel::exit(127);
+    };
+    let options = Options::PTRACE_O_TRACESECCOMP
+        | Options::PTRACE_O_TRACESYSGOOD
+        | Options::PTRACE_O_TRACECLONE
+        | Options::PTRACE_O_TRACEFORK
+        | Options::PTRACE_O_TRACEVFORK
+        | Options::PTRACE_O_TRACEEXEC
+        | Options::PTRACE_O_EXITKILL;
+    ptrace::seize(child, options).map_err(cannot("trace the program"))?;
+    Ok(Tracee(child))
+}
+
+fn c_strings(texts: impl Iterator<Item = String>) -> Result<Vec<CString>, String> {
+    texts.map(CString::new).collect::<Result<_, _>>().map_err(cannot("pass an argument"))
+}
+
+/// Gives the child the same state in every run, and executes the program.
+fn become_program(
+    arguments: &[CString],
+    environment: &[CString],
+    [stdin, stdout, stderr]: [&OwnedFd; 3],
+) -> Result<Infallible, String> {
+    dup2_stdin(stdin)
+        .and_then(|()| dup2_stdout(stdout))
+        .and_then(|()| dup2_stderr(stderr))
+        .and_then(|()| kernel::close_others_on_exec())
+        .map_err(cannot("set up the descriptors"))?;
+    setsid().map_err(cannot("start a session"))?;
+    umask(Mode::S_IWGRP | Mode::S_IWOTH);
+    kernel::reset_signals();
+    SigSet::empty().thread_set_mask().map_err(cannot("unblock signals"))?;
+    for (resource, wanted) in LIMITS {
+        let (_, most) = getrlimit(resource).map_err(cannot("read a limit"))?;
+        setrlimit(resource, wanted.min(most), wanted.min(most)).map_err(cannot("set a limit"))?;
+    }
+    install_filter(UNTRACED, SeccompAction::Trace(0), SeccompAction::Allow)?;
+
+    let Err(error) = execve(&arguments[0], arguments, environment);
+    let hint = match error {
+        Errno::ENOEXEC => ". A script must begin with a line such as `#!/usr/bin/env python3`",
+        Errno::ENOENT => ". Check the interpreter in its first line, and that line's ending",
+        _ => "",
+    };
+    Err(format!("cannot execute {}: {}{hint}", arguments[0].to_string_lossy(), error.desc()))
+}
+
+/// Makes all later program images of this process use the same addresses in every run.
+pub(super) fn disable_aslr() -> Result<(), String> {
+    personality::set(Persona::ADDR_NO_RANDOMIZE).map(drop).map_err(cannot("switch off ASLR"))
+}
+
+/// Installs a seccomp filter with one action for the `listed` calls, and one for all others.
+pub(super) fn install_filter(
+    listed: &[Sysno],
+    for_others: SeccompAction,
+    for_listed: SeccompAction,
+) -> Result<(), String> {
+    let rules: BTreeMap<_, _> = listed.iter().map(|call| (call.id().into(), Vec::new())).collect();
+    let program = SeccompFilter::new(rules, for_others, for_listed, TargetArch::x86_64)
+        .and_then(BpfProgram::try_from)
+        .map_err(cannot("build a seccomp filter"))?;
+    seccompiler::apply_filter(&program).map_err(cannot("install a seccomp filter"))
+}
+
+/// Removes the real machine's time and randomness from a process that has just called `execve`.
+pub(super) fn prepare(waiter: &mut Waiter, process: Tracee, random: &[u8; 16]) -> nix::Result<()> {
+    waiter.run_to_boundary(process);
+    let stack = process.registers().rsp;
+    process.write(auxiliary_value(process, stack, libc::AT_RANDOM)?, random)?;
+    if cpu::can_trap_cpuid() {
+        waiter.inject(process, Sysno::arch_prctl, [cpu::ARCH_SET_CPUID, 0, 0, 0, 0, 0]);
+    }
+
+    let path = stack - 256;
+    process.write(path, format!("{CLOCK_FILE}\0").as_bytes())?;
+    let file = waiter.inject(process, Sysno::open, [path, libc::O_RDWR as u64, 0, 0, 0, 0]) as u64;
+    let access = (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC) as u64;
+    let flags = (libc::MAP_SHARED | libc::MAP_FIXED_NOREPLACE) as u64;
+    let mapping = [CLOCK_ADDRESS, 2 * PAGE_BYTES, access, flags, file, 0];
+    let address = waiter.inject(process, Sysno::mmap, mapping);
+    if address < 0 {
+        return Err(Errno::from_raw(-address as i32));
+    }
+    waiter.inject(process, Sysno::close, [file, 0, 0, 0, 0, 0]);
+    redirect_vdso(process)
+}
+
+/// Finds an entry of the auxiliary vector, which follows the arguments and the environment on the
+/// initial stack (System V ABI for AMD64, section 3.4.1).
+fn auxiliary_value(process: Tracee, stack: u64, wanted: u64) -> nix::Result<u64> {
+    let [argument_count] = process.read_words(stack)?;
+    let mut address = stack + 8 * (argument_count + 2);
+    while process.read_words(address)? != [0] {
+        address += 8;
+    }
+    address += 8;
+    loop {
+        match process.read_words(address)? {
+            [libc::AT_NULL, _] => return Err(Errno::ENOENT),
+            [key, value] if key == wanted => return Ok(value),
+            _ => address += 16,
+        }
+    }
+}
+
+/// Makes the functions of the vDSO jump to their replacements. Hiding the vDSO would also work, but
+/// every read of a clock would then stop.
+fn redirect_vdso(process: Tracee) -> nix::Result<()> {
+    const JUMP: u8 = 0xe9;
+    const JUMP_BYTES: u64 = 5;
+
+    let maps = process.memory_maps();
+    let Some(vdso) = maps.iter().find(|map| map.pathname == MMapPath::Vdso) else { return Ok(()) };
+    let (start, end) = vdso.address;
+    let image = process.read(start, (end - start) as usize)?;
+    let tables = ElfBytes::<LittleEndian>::minimal_parse(&image)
+        .and_then(|file| file.dynamic_symbol_table());
+    let (symbols, names) = tables.ok().flatten().ok_or(Errno::ENOEXEC)?;
+    for symbol in symbols {
+        let name = names.get(symbol.st_name as usize).unwrap_or_default();
+        let Some(offset) = replacement_of(name) else { continue };
+        let function = start + symbol.st_value;
+        let distance = (CLOCK_ADDRESS + offset).wrapping_sub(function + JUMP_BYTES) as i64;
+        let distance = i32::try_from(distance).map_err(|_| Errno::ERANGE)?;
+        process.patch_code(function, &[&[JUMP][..], &distance.to_le_bytes()].concat());
+    }
+    Ok(())
+}

@@ -1,0 +1,71 @@
+//! The connection from a node to its supervisor.
+
+use std::io::{self, BufReader};
+use std::net::Shutdown;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::rc::Rc;
+
+use super::cannot;
+use super::cores::CoreLease;
+use super::native::entry::role_variable;
+use super::serve::SUPERVISOR;
+use crate::wire::{self, Launch, StepInput, StepOutput};
+
+/// A command that starts the current executable in one of the roles of [`super::serve::main`].
+pub(super) fn helper_command(role: &str) -> Command {
+    // This path still works after a build has replaced the executable.
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("seedbed-supervisor").env(role_variable(), role);
+    // Ctrl-C must reach only seedbed, which then ends its runs in order.
+    command.process_group(0);
+    command
+}
+
+/// A running supervisor. Dropping it ends all processes of the host.
+#[derive(Debug)]
+pub(crate) struct SupervisorLink {
+    channel: BufReader<UnixStream>,
+    child: Child,
+    _core: Option<Rc<CoreLease>>,
+}
+
+impl SupervisorLink {
+    /// Starts a supervisor, and waits until its program is ready for the first step.
+    pub(crate) fn start(launch: &Launch) -> Result<SupervisorLink, String> {
+        // The supervisor inherits the core from this thread.
+        let core = CoreLease::of_this_thread();
+        let (ours, theirs) = UnixStream::pair().map_err(cannot("create a socket"))?;
+        let child = helper_command(SUPERVISOR)
+            .stdin(OwnedFd::from(theirs))
+            .stdout(Stdio::null())
+            .spawn()
+            .map_err(cannot("start a supervisor"))?;
+        let mut link = SupervisorLink { channel: BufReader::new(ours), child, _core: core };
+        let started: io::Result<Result<(), String>> = link.ask(launch);
+        started.map_err(cannot("reach its supervisor"))??;
+        Ok(link)
+    }
+
+    pub(crate) fn step(&mut self, input: &StepInput) -> Result<StepOutput, String> {
+        self.ask(input).map_err(|error| format!("has lost its supervisor: {error}"))
+    }
+
+    fn ask<T: serde::de::DeserializeOwned>(
+        &mut self,
+        request: &impl serde::Serialize,
+    ) -> io::Result<T> {
+        wire::send(self.channel.get_mut(), request)?;
+        wire::receive(&mut self.channel)
+    }
+}
+
+impl Drop for SupervisorLink {
+    fn drop(&mut self) {
+        // Both calls fail only if the supervisor has already ended.
+        let _ = self.channel.get_ref().shutdown(Shutdown::Both);
+        let _ = self.child.wait();
+    }
+}

@@ -1,0 +1,50 @@
+//! The runtime on Linux.
+//!
+//! Each boot of a host starts one supervisor, which is a new process of the current executable.
+//! A process with threads cannot enter a user namespace, so seedbed itself cannot be the tracer.
+//!
+//! ```text
+//! In seedbed's process:
+//!   link.rs        starts a supervisor, and talks to it
+//!   cores.rs       keeps a run and its processes on one core
+//!   probes.rs      tests the machine
+//! In the supervisor:
+//!   serve.rs       its main function
+//!   sandbox.rs     namespaces and mounts
+//!   supervisor.rs  the state of a host, and the step that runs its threads one at a time
+//!   thread.rs      the state of a thread
+//!   stops.rs       the reaction to each stop of a thread
+//!   calls/         the system calls
+//!   clock.rs       the virtual clocks
+//!   image.rs       the changes to a new program image
+//!   watchdog.rs    threads that reach no stop
+//!   spin.rs        the proof that such a thread only waits for another
+//!   tracee.rs      ptrace, and the memory of a thread
+//!   native/        all `unsafe` code
+//! ```
+
+mod calls;
+mod clock;
+mod cores;
+mod image;
+mod link;
+#[allow(unsafe_code, reason = "`fork`, signal handlers and shared memory have no safe interface")]
+mod native;
+mod probes;
+mod sandbox;
+mod serve;
+mod spin;
+mod stops;
+mod supervisor;
+mod thread;
+mod tracee;
+mod watchdog;
+
+pub(crate) use link::SupervisorLink;
+pub(crate) use probes::describe_machine;
+pub use probes::probe_machine;
+
+/// Adds the failed action to an error of the supervisor's setup.
+fn cannot<E: std::fmt::Display>(action: &str) -> impl FnOnce(E) -> String {
+    move |error| format!("cannot {action}: {error}")
+}

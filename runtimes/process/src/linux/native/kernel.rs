@@ -1,0 +1,123 @@
+//! The system calls that `nix` lacks, marks as unsafe, or restricts to the classic signals.
+
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::path::Path;
+use std::ptr;
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
+use nix::unistd::{ForkResult, Pid};
+use nix::{NixPath, libc};
+
+/// Forks a helper process. Returns the child in the parent, and `None` in the child.
+pub(in crate::linux) fn fork() -> nix::Result<Option<Pid>> {
+    // SAFETY: Only helpers call this, and they have one thread. No lock can be held in the child.
+    match unsafe { nix::unistd::fork() }? {
+        ForkResult::Parent { child } => Ok(Some(child)),
+        ForkResult::Child => Ok(None),
+    }
+}
+
+/// Ends the process without the exit handlers of an executable whose `main` has not run.
+pub(in crate::linux) fn exit(code: i32) -> ! {
+    // SAFETY: `_exit` has no precondition.
+    unsafe { libc::_exit(code) }
+}
+
+/// Waits for the next change of any child or tracee. Returns the thread and its raw status.
+pub(in crate::linux) fn wait_for_any() -> nix::Result<(Pid, i32)> {
+    let mut status = 0;
+    // SAFETY: `status` is a valid place for the result.
+    let thread = Errno::result(unsafe { libc::waitpid(-1, &mut status, libc::__WALL) })?;
+    Ok((Pid::from_raw(thread), status))
+}
+
+/// Continues a tracee, and delivers `signal` unless it is 0.
+pub(in crate::linux) fn resume(thread: Pid, signal: i32) -> nix::Result<()> {
+    let (thread, signal) = (thread.as_raw(), signal as usize);
+    // SAFETY: This request reads no memory of the caller.
+    Errno::result(unsafe { libc::ptrace(libc::PTRACE_CONT, thread, 0_usize, signal) }).map(drop)
+}
+
+/// Sends a signal to one thread of a process, or to the whole process.
+pub(in crate::linux) fn send_signal(
+    process: Pid,
+    thread: Option<Pid>,
+    signal: i32,
+) -> nix::Result<()> {
+    // SAFETY: Both calls take only numbers.
+    let result = unsafe {
+        match thread {
+            Some(thread) => libc::tgkill(process.as_raw(), thread.as_raw(), signal),
+            None => libc::kill(process.as_raw(), signal),
+        }
+    };
+    Errno::result(result).map(drop)
+}
+
+/// Opens a descriptor that stands for a process.
+pub(in crate::linux) fn open_process(process: Pid) -> nix::Result<OwnedFd> {
+    // SAFETY: The call takes only numbers. On success it returns a new descriptor.
+    unsafe {
+        let number = Errno::result(libc::syscall(libc::SYS_pidfd_open, process.as_raw(), 0))?;
+        Ok(OwnedFd::from_raw_fd(number as i32))
+    }
+}
+
+/// Copies a descriptor of another process, as `dup` would.
+pub(in crate::linux) fn borrow_descriptor(process: &OwnedFd, number: i32) -> nix::Result<OwnedFd> {
+    // SAFETY: The call takes only numbers. On success it returns a new descriptor.
+    unsafe {
+        let copy = libc::syscall(libc::SYS_pidfd_getfd, process.as_raw_fd(), number, 0);
+        Ok(OwnedFd::from_raw_fd(Errno::result(copy)? as i32))
+    }
+}
+
+/// Marks all descriptors above standard error to be closed by `execve`.
+pub(in crate::linux) fn close_others_on_exec() -> nix::Result<()> {
+    let flags = libc::CLOSE_RANGE_CLOEXEC;
+    // SAFETY: With this flag the call closes nothing, so every `OwnedFd` stays valid.
+    Errno::result(unsafe { libc::syscall(libc::SYS_close_range, 3, u32::MAX, flags) }).map(drop)
+}
+
+/// Makes a mount and all mounts below it read-only.
+pub(in crate::linux) fn make_read_only(path: &Path) -> nix::Result<()> {
+    let attributes = libc::mount_attr {
+        attr_set: libc::MOUNT_ATTR_RDONLY,
+        attr_clr: 0,
+        propagation: 0,
+        userns_fd: 0,
+    };
+    let (folder, flags, size) = (libc::AT_FDCWD, libc::AT_RECURSIVE, size_of_val(&attributes));
+    // SAFETY: The path is a C string, and `size` is the size of the attributes.
+    let result = path.with_nix_path(|path| unsafe {
+        libc::syscall(libc::SYS_mount_setattr, folder, path.as_ptr(), flags, &attributes, size)
+    })?;
+    Errno::result(result).map(drop)
+}
+
+/// Restores the default action of all signals, because `execve` keeps ignored signals ignored.
+pub(in crate::linux) fn reset_signals() {
+    // The handler of SIGSEGV must emulate RDTSC until `execve`, which then resets it.
+    for signal in (1..=libc::SIGRTMAX()).filter(|signal| *signal != libc::SIGSEGV) {
+        // SAFETY: The default action runs no code. The call fails for SIGKILL, which is harmless.
+        unsafe { libc::signal(signal, libc::SIG_DFL) };
+    }
+}
+
+/// Interrupts the blocking calls of this process with `EINTR`, once in each period.
+pub(in crate::linux) fn start_ticking(period: Duration) -> nix::Result<()> {
+    extern "C" fn ignore(_: i32) {}
+    let action = SigAction::new(SigHandler::Handler(ignore), SaFlags::empty(), SigSet::empty());
+    // SAFETY: The handler does nothing.
+    unsafe { sigaction(Signal::SIGALRM, &action) }?;
+
+    let period = libc::timeval { tv_sec: 0, tv_usec: period.as_micros() as i64 };
+    let timer = libc::itimerval { it_interval: period, it_value: period };
+    // SAFETY: `timer` is valid, and the old value may be null.
+    let result = unsafe {
+        libc::syscall(libc::SYS_setitimer, libc::ITIMER_REAL, &timer, ptr::null_mut::<u8>())
+    };
+    Errno::result(result).map(drop)
+}

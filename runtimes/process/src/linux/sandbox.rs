@@ -1,0 +1,205 @@
+//! The namespaces and the file tree of a host.
+//!
+//! | path | content |
+//! |---|---|
+//! | `/seedbed/data` | the working directory: empty and writable |
+//! | `/tmp`, `/dev/shm` | empty and writable |
+//! | `/proc`, `/sys`, `/dev` | a few fixed files |
+//! | all others | the real machine, read-only |
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+use nix::errno::Errno;
+use nix::mount::{MsFlags, mount};
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::signal::Signal;
+use nix::sys::wait::{WaitStatus, waitpid};
+use nix::unistd::{chdir, chroot, getegid, geteuid};
+
+use super::cannot;
+use super::native::kernel;
+
+/// The working directory of a program.
+pub(super) const DATA_FOLDER: &str = "/seedbed/data";
+/// The file that holds the clock page.
+pub(super) const CLOCK_FILE: &str = "/seedbed/clock";
+/// The memory that a program sees.
+pub(super) const MEMORY_BYTES: u64 = 4 << 30;
+/// The mount points that do not show the real machine. Each writable one holds up to 1 GiB.
+pub(super) const PRIVATE_MOUNTS: [&str; 5] = ["/", "/proc", "/tmp", "/dev/shm", "/seedbed"];
+
+/// The new root is built over this folder, which every system has and no program needs.
+const STAGE: &str = "/sys";
+/// The user and group `nobody`. They are not root, so a program has no capabilities.
+const NOBODY: u32 = 65534;
+const NONE: Option<&str> = None;
+
+/// Enters new namespaces, and returns in a child that is process 1 there. Process ids therefore
+/// repeat, and all programs die with that child. The parent only waits for it.
+pub(super) fn enter_namespaces() -> Result<(), String> {
+    let (user, group) = (geteuid(), getegid());
+    let namespaces = CloneFlags::CLONE_NEWUSER
+        | CloneFlags::CLONE_NEWPID
+        | CloneFlags::CLONE_NEWNS
+        | CloneFlags::CLONE_NEWNET
+        | CloneFlags::CLONE_NEWIPC;
+    unshare(namespaces).map_err(cannot("create namespaces"))?;
+    fs::write("/proc/self/setgroups", "deny")
+        .and_then(|()| fs::write("/proc/self/uid_map", format!("{NOBODY} {user} 1")))
+        .and_then(|()| fs::write("/proc/self/gid_map", format!("{NOBODY} {group} 1")))
+        .map_err(cannot("map the user into its namespace"))?;
+
+    let child = kernel::fork().map_err(cannot("fork"))?;
+    // If seedbed has died before this call, the closed channel ends the supervisor instead.
+    set_pdeathsig(Signal::SIGKILL).map_err(cannot("bind the supervisor to its parent"))?;
+    let Some(child) = child else { return Ok(()) };
+    loop {
+        match waitpid(child, None) {
+            Err(Errno::EINTR) => {}
+            Ok(WaitStatus::Exited(_, code)) => kernel::exit(code),
+            _ => kernel::exit(1),
+        }
+    }
+}
+
+/// Builds the host's file tree, and makes it the root. If one of the `needed` paths lies in the
+/// real `/tmp`, it stays visible.
+pub(super) fn build_root(needed: &[PathBuf], cpus: u32) -> Result<(), String> {
+    let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
+    mount(NONE, "/", NONE, private, NONE).map_err(cannot("make the mounts private"))?;
+    mount_memory("/").map_err(cannot("mount a tmpfs"))?;
+    add_real_machine().map_err(cannot("mount the real folders"))?;
+    add_devices().map_err(cannot("mount the devices"))?;
+    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
+    mount(Some("proc"), &staged("/proc"), Some("proc"), flags, NONE)
+        .map_err(cannot("mount /proc"))?;
+    add_hardware_files(cpus).map_err(cannot("describe the simulated hardware"))?;
+    kernel::make_read_only(Path::new(STAGE))
+        .map_err(cannot("make the mounts read-only, which needs Linux 5.12"))?;
+
+    add_writable_folders(needed).map_err(cannot("mount the writable folders"))?;
+    chroot(STAGE).and_then(|()| chdir(DATA_FOLDER)).map_err(cannot("change the root"))
+}
+
+/// The place of an absolute path while the new root is built.
+fn staged(path: impl AsRef<Path>) -> PathBuf {
+    let path = path.as_ref();
+    Path::new(STAGE).join(path.strip_prefix("/").unwrap_or(path))
+}
+
+fn mount_memory(path: &str) -> io::Result<()> {
+    let options = Some("size=1g,nr_inodes=1m,mode=755");
+    Ok(mount(Some("tmpfs"), &staged(path), Some("tmpfs"), MsFlags::empty(), options)?)
+}
+
+fn bind(source: &Path, target: &Path) -> io::Result<()> {
+    Ok(mount(Some(source), target, NONE, MsFlags::MS_BIND | MsFlags::MS_REC, NONE)?)
+}
+
+/// Shows a real file, folder or link at the same path in the new root.
+fn expose(path: &Path) -> io::Result<()> {
+    let target = staged(path);
+    if path.is_symlink() {
+        return symlink(fs::read_link(path)?, target);
+    }
+    if path.is_dir() {
+        fs::create_dir(&target)?;
+    } else {
+        File::create(&target)?;
+    }
+    bind(path, &target)
+}
+
+fn add_real_machine() -> io::Result<()> {
+    let replaced = ["/proc", "/sys", "/dev", "/tmp", "/seedbed"];
+    let mut paths = BTreeSet::new();
+    for entry in fs::read_dir("/")? {
+        paths.insert(entry?.path());
+    }
+    for path in replaced {
+        paths.remove(Path::new(path));
+        fs::create_dir(staged(path))?;
+    }
+    for path in paths {
+        match expose(&path) {
+            // The user cannot read such a folder outside either.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            result => result?,
+        }
+    }
+    Ok(())
+}
+
+fn add_devices() -> io::Result<()> {
+    for name in ["null", "zero", "full", "random", "urandom"] {
+        expose(&Path::new("/dev").join(name))?;
+    }
+    symlink("/proc/self/fd", staged("/dev/fd"))?;
+    for (number, name) in ["stdin", "stdout", "stderr"].into_iter().enumerate() {
+        symlink(format!("/proc/self/fd/{number}"), staged("/dev").join(name))?;
+    }
+    fs::create_dir(staged("/dev/shm"))
+}
+
+/// Writes the files from which programs learn the number of cores and the size of the memory.
+fn add_hardware_files(cpus: u32) -> io::Result<()> {
+    let folder = staged("/sys/devices/system/cpu");
+    fs::create_dir_all(&folder)?;
+    for name in ["online", "possible", "present"] {
+        fs::write(folder.join(name), format!("0-{}\n", cpus - 1))?;
+    }
+
+    let total = MEMORY_BYTES / 1024;
+    let meminfo = format!("MemTotal: {total} kB\nMemFree: {total} kB\nMemAvailable: {total} kB\n");
+    let mut cpuinfo = String::new();
+    let mut stat = "cpu  0 0 0 0 0 0 0 0\n".to_owned();
+    for cpu in 0..cpus {
+        cpuinfo += &format!("processor\t: {cpu}\nmodel name\t: simulated\n\n");
+        stat += &format!("cpu{cpu} 0 0 0 0 0 0 0 0\n");
+    }
+    for (name, text) in [("meminfo", meminfo), ("cpuinfo", cpuinfo), ("stat", stat)] {
+        let source = staged("/sys").join(name);
+        fs::write(&source, text)?;
+        bind(&source, &staged("/proc").join(name))?;
+    }
+    Ok(())
+}
+
+fn add_writable_folders(needed: &[PathBuf]) -> io::Result<()> {
+    for path in ["/tmp", "/dev/shm", "/seedbed"] {
+        mount_memory(path)?;
+    }
+    fs::create_dir(staged(DATA_FOLDER))?;
+    for path in needed_in_tmp(needed)? {
+        expose(&path)?;
+        if !path.is_symlink() {
+            kernel::make_read_only(&staged(path))?;
+        }
+    }
+    Ok(())
+}
+
+/// The entries of the real `/tmp` that contain a needed path. A script directly in `/tmp` may
+/// import its neighbours, so all files with its extension count.
+fn needed_in_tmp(needed: &[PathBuf]) -> io::Result<BTreeSet<PathBuf>> {
+    let tmp = Path::new("/tmp");
+    let resolved = needed.iter().filter_map(|path| fs::canonicalize(path).ok());
+    let mut entries = BTreeSet::new();
+    for path in needed.iter().cloned().chain(resolved) {
+        let first = path.strip_prefix(tmp).ok().and_then(|rest| rest.iter().next());
+        let Some(entry) = first.map(|name| tmp.join(name)).filter(|entry| entry.exists()) else {
+            continue;
+        };
+        if entry.is_file() && entry.extension().is_some() {
+            let neighbours = fs::read_dir(tmp)?.flatten().map(|neighbour| neighbour.path());
+            entries.extend(neighbours.filter(|other| other.extension() == entry.extension()));
+        }
+        entries.insert(entry);
+    }
+    Ok(entries)
+}

@@ -1,0 +1,188 @@
+//! The reaction to each stop of a thread: calls, signals, new threads and processes, and exits.
+
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+
+use nix::libc;
+use nix::sys::signal::Signal;
+use procfs_core::process::MMapPath;
+use syscalls::Sysno;
+
+use super::calls::FutexKey;
+use super::native::clock_page::READ_COST_NS;
+use super::native::cpu::{self, Instruction};
+use super::native::kernel;
+use super::supervisor::{Supervisor, TracedProcess, Zombie};
+use super::thread::{CallProgress, Thread, ThreadState};
+use super::tracee::{Stop, Tracee};
+use super::{cannot, image};
+use crate::wire::{Ending, ExitReason};
+
+/// The virtual time that a system call takes.
+const CALL_COST_NS: u64 = 1_000;
+/// The simulated CPU runs at 2 GHz.
+const CYCLES_PER_NS: u64 = 2;
+
+impl Supervisor {
+    /// Waits until the first process is about to call `execve`.
+    pub(super) fn adopt_first(&mut self, first: Tracee) -> Result<(), String> {
+        loop {
+            match self.waiter.wait(first) {
+                Stop::Call => break,
+                // Until `execve`, the child runs the supervisor's code and handles its own traps.
+                Stop::Signal(signal) => first.resume(signal),
+                _ => return Err(self.streams.startup_error()),
+            }
+        }
+        let handle = kernel::open_process(first.0).map_err(cannot("open the process"))?;
+        self.processes.insert(first, TracedProcess { handle, parent: None });
+        self.threads.insert(first, Thread::new(first, first));
+        self.thread(first).state = ThreadState::AtCall;
+        Ok(())
+    }
+
+    pub(super) fn on_stop(&mut self, id: Tracee, stop: Stop) {
+        let thread = self.thread(id);
+        thread.state = ThreadState::Ready { signal: 0 };
+        match stop {
+            Stop::Call => {
+                thread.state = ThreadState::AtCall;
+                thread.registers = id.registers();
+                thread.call = CallProgress::default();
+                self.clock.advance(CALL_COST_NS);
+            }
+            Stop::Cloned { is_vfork } => self.on_clone(id, is_vfork),
+            Stop::Executed => self.on_exec(id),
+            Stop::Signal(signal) => self.on_signal(id, signal),
+            Stop::Ended(status) => self.on_end(id, status),
+            Stop::CallBoundary | Stop::Interrupted => {}
+        }
+    }
+
+    fn on_clone(&mut self, id: Tracee, is_vfork: bool) {
+        let child = id.event_thread();
+        self.waiter.wait(child);
+        let parent = self.thread(id);
+        if is_vfork {
+            parent.state = ThreadState::InVfork { child };
+        }
+        let (parent_process, registers) = (parent.process, parent.registers);
+        let is_clone = registers.orig_rax == Sysno::clone.id() as u64;
+        let flags = if is_clone { registers.rdi as i32 } else { 0 };
+
+        let process = if flags & libc::CLONE_THREAD != 0 { parent_process } else { child };
+        let mut thread = Thread::new(child, process);
+        if flags & libc::CLONE_CHILD_CLEARTID != 0 {
+            thread.exit_futex = registers.r10;
+        }
+        self.threads.insert(child, thread);
+        if process == child {
+            let handle = kernel::open_process(child.0).expect("the child exists");
+            self.processes.insert(child, TracedProcess { handle, parent: Some(parent_process) });
+        }
+    }
+
+    fn on_exec(&mut self, id: Tracee) {
+        // `execve` has ended all other threads of the process, and closed some descriptors.
+        let process = self.thread(id).process;
+        self.threads.retain(|_, thread| thread.process != process);
+        self.threads.insert(process, Thread::new(process, process));
+        self.release_vfork_parent(process);
+        self.epoch += 1;
+
+        let random = self.random_bytes(16).try_into().expect("16 bytes");
+        if let Err(error) = image::prepare(&mut self.waiter, process, &random) {
+            return self.give_up(format!("runs a program whose clock cannot be replaced: {error}"));
+        }
+        for map in process.memory_maps() {
+            if let MMapPath::Path(path) = map.pathname {
+                self.record_file(&path);
+            }
+        }
+    }
+
+    /// Emulates a trapped instruction, or lets the thread's next turn deliver the signal.
+    fn on_signal(&mut self, id: Tracee, signal: i32) {
+        let mut registers = id.registers();
+        let code = id.read_array(registers.rip).ok().filter(|_| signal == libc::SIGSEGV);
+        let Some(instruction) = code.and_then(Instruction::decode) else {
+            self.thread(id).state = ThreadState::Ready { signal };
+            return;
+        };
+        self.clock.advance(READ_COST_NS);
+        if instruction == Instruction::Cpuid {
+            let (leaf, subleaf) = (registers.rax as u32, registers.rcx as u32);
+            let known = self.cpuid_answers.entry([leaf, subleaf]);
+            let answer = known.or_insert_with(|| cpu::cpuid(leaf, subleaf));
+            registers.rax = answer.eax.into();
+            registers.rbx = answer.ebx.into();
+            registers.rcx = answer.ecx.into();
+            registers.rdx = answer.edx.into();
+        } else {
+            let cycles = self.clock.read(libc::CLOCK_MONOTONIC).wrapping_mul(CYCLES_PER_NS);
+            registers.rax = cycles & 0xffff_ffff;
+            registers.rdx = cycles >> 32;
+            if instruction == Instruction::Rdtscp {
+                registers.rcx = 0;
+            }
+            // Some loops wait by reading this counter.
+            let now_ns = self.clock.now();
+            self.thread(id).count_call(true, now_ns);
+        }
+        registers.rip += instruction.length();
+        id.set_registers(registers);
+    }
+
+    fn on_end(&mut self, id: Tracee, status: ExitStatus) {
+        let thread = self.threads.remove(&id).expect("a known thread");
+        let has_ended_alone = thread.registers.orig_rax == Sysno::exit.id() as u64;
+        if has_ended_alone && id != thread.process {
+            // The kernel has cleared the word, but its own wake-up reaches no virtual wait.
+            let key = FutexKey::Private { process: thread.process, address: thread.exit_futex };
+            self.wake_futex(key, u32::MAX, 1);
+        } else {
+            self.end_process(thread.process, status);
+        }
+    }
+
+    /// Waits until all threads of a dying process have ended. Its descriptors are then closed.
+    pub(super) fn end_process(&mut self, process: Tracee, status: ExitStatus) {
+        let dying = self.threads.iter().filter(|(_, thread)| thread.process == process);
+        for id in dying.map(|(id, _)| *id).collect::<Vec<Tracee>>() {
+            self.threads.remove(&id);
+            while !matches!(self.waiter.wait(id), Stop::Ended(_)) {}
+        }
+        self.timers.forget_process(process);
+        self.release_vfork_parent(process);
+        self.epoch += 1;
+
+        match self.processes.remove(&process).expect("a known process").parent {
+            Some(parent) => {
+                self.zombies.push(Zombie { id: process, parent });
+                self.note_signal_to(parent);
+            }
+            None => self.output.ending = Some(Ending::Exit(exit_reason(status))),
+        }
+    }
+
+    fn release_vfork_parent(&mut self, child: Tracee) {
+        for thread in self.threads.values_mut() {
+            if thread.state == (ThreadState::InVfork { child }) {
+                thread.state = ThreadState::Ready { signal: 0 };
+            }
+        }
+    }
+
+    /// Ends the run as unknown. `problem` continues a sentence that begins with the host.
+    pub(super) fn give_up(&mut self, problem: String) {
+        self.output.ending = Some(Ending::NotSimulated(problem));
+    }
+}
+
+fn exit_reason(status: ExitStatus) -> ExitReason {
+    let Some(number) = status.signal() else {
+        return ExitReason::Code(status.code().unwrap_or_default());
+    };
+    let name = Signal::try_from(number).map(|signal| signal.to_string());
+    ExitReason::Signal(name.unwrap_or_else(|_| format!("signal {number}")))
+}

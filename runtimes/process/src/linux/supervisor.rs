@@ -1,0 +1,180 @@
+//! The state of one host, and the step that runs its threads.
+//!
+//! Exactly one thread runs at a time, from one stop to the next. That is a *turn*. The seed chooses
+//! the thread for each turn, so a run does not depend on the real scheduler.
+
+use std::arch::x86_64::CpuidResult;
+use std::collections::BTreeMap;
+use std::os::fd::OwnedFd;
+
+use seedbed_sim::Rng;
+use seedbed_sim::digest::Digest;
+use seedbed_sim::rng::{Purpose, Streams};
+
+use super::calls::{FileTable, StandardStreams, Timers};
+use super::clock::Clock;
+use super::native::kernel;
+use super::thread::{Thread, ThreadState};
+use super::tracee::{Tracee, Waiter};
+use super::{cannot, image, watchdog};
+use crate::wire::{Launch, StepInput, StepOutput};
+
+/// The most turns in one step. The host's outputs and inputs wait until its step ends.
+const TURNS_PER_STEP: u32 = 200;
+/// A thread that could continue is preempted at one of this many stops.
+const STOPS_PER_PREEMPTION: u64 = 8;
+
+#[derive(Debug)]
+pub(super) struct TracedProcess {
+    /// The descriptor through which the supervisor borrows those of the process.
+    pub(super) handle: OwnedFd,
+    /// `None` for the first process.
+    pub(super) parent: Option<Tracee>,
+}
+
+/// A process that has ended, and that its parent may still wait for.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Zombie {
+    pub(super) id: Tracee,
+    pub(super) parent: Tracee,
+}
+
+#[derive(Debug)]
+pub(super) struct Supervisor {
+    pub(super) launch: Launch,
+    pub(super) clock: Clock,
+    pub(super) rng: Rng,
+    pub(super) waiter: Waiter,
+    pub(super) threads: BTreeMap<Tracee, Thread>,
+    pub(super) processes: BTreeMap<Tracee, TracedProcess>,
+    pub(super) zombies: Vec<Zombie>,
+    pub(super) streams: StandardStreams,
+    pub(super) files: FileTable,
+    pub(super) timers: Timers,
+    /// The answers of CPUID by leaf and subleaf. The instruction is slow in a virtual machine.
+    pub(super) cpuid_answers: BTreeMap<[u32; 2], CpuidResult>,
+    /// Counts the changes that may make a descriptor ready or a child waitable.
+    pub(super) epoch: u64,
+    /// Counts the turns in which a thread executed code.
+    pub(super) turn: u64,
+    /// Covers each finished system call, with its time, its result and the data that it wrote.
+    pub(super) digest: Digest,
+    /// The arguments of the current call, if calls are traced.
+    pub(super) call_details: String,
+    /// The output of the current step.
+    pub(super) output: StepOutput,
+}
+
+impl Supervisor {
+    /// Starts the program inside the sandbox.
+    pub(super) fn new(launch: Launch) -> Result<Supervisor, String> {
+        let clock = Clock::new().map_err(cannot("create the clock"))?;
+        let (streams, [stdin, stdout, stderr]) =
+            StandardStreams::new().map_err(cannot("create pipes"))?;
+        let first = image::spawn(&launch, [&stdin, &stdout, &stderr])?;
+        kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
+        let mut supervisor = Supervisor {
+            rng: Streams::new(launch.seed).open(Purpose::Host, 0),
+            launch,
+            clock,
+            waiter: Waiter::default(),
+            threads: BTreeMap::new(),
+            processes: BTreeMap::new(),
+            zombies: Vec::new(),
+            streams,
+            files: FileTable::new().map_err(cannot("inspect the mounts"))?,
+            timers: Timers::default(),
+            cpuid_answers: BTreeMap::new(),
+            epoch: 0,
+            turn: 0,
+            digest: Digest::new(),
+            call_details: String::new(),
+            output: StepOutput::default(),
+        };
+        supervisor.adopt_first(first)?;
+        Ok(supervisor)
+    }
+
+    /// Runs threads until all of them wait, or until the step is long enough.
+    pub(super) fn step(&mut self, input: StepInput) -> StepOutput {
+        self.clock.synchronize(input.monotonic_ns, input.wall_ns);
+        let started_ns = self.clock.now();
+        self.streams.add_input(&input.stdin);
+        let mut previous = None;
+        for _ in 0..TURNS_PER_STEP {
+            if self.streams.feed_stdin() {
+                self.epoch += 1;
+            }
+            self.fire_timers();
+            let Some(thread) = self.choose_thread(previous) else { break };
+            self.take_turn(thread);
+            if self.output.ending.is_some() {
+                break;
+            }
+            previous = Some(thread);
+        }
+
+        let mut output = std::mem::take(&mut self.output);
+        output.digest = self.digest.value();
+        output.busy_ns = self.clock.now() - started_ns;
+        if output.ending.is_none() {
+            let lead_ns = started_ns - input.monotonic_ns;
+            let on_kernel_clock = |delay_ns: u64| match delay_ns {
+                0 => 0,
+                _ => delay_ns.saturating_add(lead_ns),
+            };
+            output.idle_ns = self.next_delay_ns().map(on_kernel_clock);
+        }
+        output
+    }
+
+    /// The time until a thread or a timer needs the next step.
+    fn next_delay_ns(&mut self) -> Option<u64> {
+        /// The kernel's time ends after 584 years, and programs sleep longer to mean "for ever".
+        const DELAY_MAX_NS: u64 = 1 << 55;
+
+        if self.streams.feed_stdin() {
+            self.epoch += 1;
+        }
+        let threads = self.threads.values();
+        let delays =
+            threads.filter_map(|thread| thread.delay_ns(&self.clock, self.epoch, self.turn));
+        let delay_ns = delays.chain(self.timers.delay_ns(&self.clock)).min()?;
+        Some(delay_ns.min(DELAY_MAX_NS))
+    }
+
+    fn choose_thread(&mut self, previous: Option<Tracee>) -> Option<Tracee> {
+        let can_run =
+            |thread: &Thread| thread.delay_ns(&self.clock, self.epoch, self.turn) == Some(0);
+        let runnable = self.threads.iter().filter(|(_, thread)| can_run(thread));
+        let runnable: Vec<Tracee> = runnable.map(|(id, _)| *id).collect();
+        let can_continue = previous.is_some_and(|previous| runnable.contains(&previous));
+        if can_continue && self.rng.below(STOPS_PER_PREEMPTION) != 0 {
+            return previous;
+        }
+        self.rng.pick(&runnable).copied()
+    }
+
+    /// Handles the thread's system call, if it is at one, and runs the thread to its next stop.
+    fn take_turn(&mut self, id: Tracee) {
+        let signal = match self.thread(id).state {
+            ThreadState::Ready { signal } => signal,
+            ThreadState::Spinning { .. } => 0,
+            ThreadState::AtCall | ThreadState::Blocked(_) => {
+                if !self.handle_call(id) {
+                    return;
+                }
+                0
+            }
+            ThreadState::InVfork { .. } => unreachable!("such a thread cannot run"),
+        };
+        self.turn += 1;
+        // The real kernel delivers pending signals when the thread continues.
+        self.thread(id).may_have_signal = false;
+        self.run_to_stop(id, signal);
+    }
+
+    pub(super) fn thread(&mut self, id: Tracee) -> &mut Thread {
+        self.threads.get_mut(&id).expect("a known thread")
+    }
+}

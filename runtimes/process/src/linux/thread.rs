@@ -1,0 +1,128 @@
+//! The state of a traced thread between its turns.
+
+use super::calls::FutexKey;
+use super::clock::{Clock, Deadline};
+use super::tracee::{Registers, Tracee};
+
+/// A thread may poll this often in vain at full speed.
+const FREE_POLLS: u64 = 200;
+/// After it has transferred data, it has at least this many such polls left.
+const FREE_POLLS_AFTER_TRANSFER: u64 = 8;
+/// A thread may make this many calls without waiting at full speed.
+const FREE_CALLS: u64 = 200_000;
+/// Each further call stalls the thread this much longer than the previous one.
+const STALL_STEP_NS: u64 = 50_000;
+const STALL_MAX_NS: u64 = 1_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ThreadState {
+    /// Its next turn continues its code, and delivers `signal` unless that is 0.
+    Ready { signal: i32 },
+    /// It has stopped at the entry of a system call.
+    AtCall,
+    /// Its call has not started, because it would block. The handler runs again later.
+    Blocked(Wait),
+    /// It waits until its child calls `execve` or ends.
+    InVfork { child: Tracee },
+    /// It loops until another thread changes the memory. `turn` is the host's turn that found this.
+    Spinning { turn: u64 },
+}
+
+/// The event for which a blocked call waits, apart from a deadline or a signal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Wait {
+    Futex {
+        key: FutexKey,
+        bits: u32,
+    },
+    /// Any change that may make a descriptor ready or a child waitable. `epoch` counts these.
+    Change {
+        epoch: u64,
+    },
+    Nothing,
+}
+
+/// The progress of the current system call, over all runs of its handler.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct CallProgress {
+    pub(super) has_blocked: bool,
+    pub(super) deadline: Option<Deadline>,
+    /// Whether a futex wake-up has chosen this thread.
+    pub(super) is_woken: bool,
+    /// The bytes that a long write has transferred.
+    pub(super) written: usize,
+}
+
+#[derive(Debug)]
+pub(super) struct Thread {
+    pub(super) process: Tracee,
+    pub(super) state: ThreadState,
+    /// The registers at the entry of its latest system call.
+    pub(super) registers: Registers,
+    pub(super) call: CallProgress,
+    /// The futex that the kernel clears when the thread ends, or 0.
+    pub(super) exit_futex: u64,
+    /// Whether a signal has been sent to it or its process since it last ran.
+    pub(super) may_have_signal: bool,
+    /// It does not run before this time.
+    pub(super) stalled_until_ns: u64,
+    /// The number of times in a row that it was found spinning.
+    pub(super) spins: u32,
+    /// The calls since it last waited.
+    calls_awake: u64,
+    /// The polls without a result since it last waited.
+    vain_polls: u64,
+}
+
+impl Thread {
+    pub(super) fn new(id: Tracee, process: Tracee) -> Thread {
+        Thread {
+            process,
+            state: ThreadState::Ready { signal: 0 },
+            registers: id.registers(),
+            call: CallProgress::default(),
+            exit_futex: 0,
+            may_have_signal: false,
+            stalled_until_ns: 0,
+            spins: 0,
+            calls_awake: 0,
+            vain_polls: 0,
+        }
+    }
+
+    /// The time until the thread can take a turn. `None` if only another event can wake it.
+    pub(super) fn delay_ns(&self, clock: &Clock, epoch: u64, turn: u64) -> Option<u64> {
+        let stall_ns = self.stalled_until_ns.saturating_sub(clock.now());
+        match self.state {
+            ThreadState::Ready { .. } | ThreadState::AtCall => Some(stall_ns),
+            ThreadState::InVfork { .. } => None,
+            ThreadState::Spinning { turn: own } => {
+                (own != turn || self.may_have_signal).then_some(stall_ns)
+            }
+            ThreadState::Blocked(_) if self.may_have_signal => Some(0),
+            ThreadState::Blocked(Wait::Change { epoch: seen }) if seen != epoch => Some(0),
+            ThreadState::Blocked(_) => self.call.deadline.map(|deadline| clock.until(deadline)),
+        }
+    }
+
+    pub(super) fn count_wait(&mut self) {
+        self.calls_awake = 0;
+        self.vain_polls = 0;
+    }
+
+    pub(super) fn count_transfer(&mut self) {
+        self.vain_polls = self.vain_polls.min(FREE_POLLS - FREE_POLLS_AFTER_TRANSFER);
+    }
+
+    /// Counts a finished call, and slows down a thread that never waits. Its loop would otherwise
+    /// need a million calls for each virtual second.
+    pub(super) fn count_call(&mut self, is_vain_poll: bool, now_ns: u64) {
+        self.calls_awake += 1;
+        let mut excess = self.calls_awake.saturating_sub(FREE_CALLS);
+        if is_vain_poll {
+            self.vain_polls += 1;
+            excess = excess.max(self.vain_polls.saturating_sub(FREE_POLLS));
+        }
+        self.stalled_until_ns = now_ns + (excess * STALL_STEP_NS).min(STALL_MAX_NS);
+    }
+}

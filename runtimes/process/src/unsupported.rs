@@ -1,0 +1,31 @@
+//! Stands in for the runtime on platforms that do not have it.
+
+use seedbed_interface::Probe;
+use seedbed_sim::Footprint;
+
+use crate::wire::{Launch, StepInput, StepOutput};
+
+const NEEDS: &str = "seedbed runs external programs only on Linux with glibc, on x86-64. Use a \
+                     virtual machine or WSL 2 on such a CPU";
+
+pub(crate) use NoSupervisor as SupervisorLink;
+
+#[derive(Debug)]
+pub(crate) enum NoSupervisor {}
+
+impl NoSupervisor {
+    pub(crate) fn start(_: &Launch) -> Result<SupervisorLink, String> {
+        Err(NEEDS.to_owned())
+    }
+
+    pub(crate) fn step(&mut self, _: &StepInput) -> Result<StepOutput, String> {
+        match *self {}
+    }
+}
+
+pub(crate) fn describe_machine(_: &mut Footprint) {}
+
+/// Reports that this platform cannot run external programs.
+pub fn probe_machine() -> Vec<Probe> {
+    vec![Probe { name: "Linux on x86-64", is_required: true, problem: Some(NEEDS.to_owned()) }]
+}

@@ -1,0 +1,104 @@
+//! The messages between a node and its supervisor.
+//!
+//! The node sends one [`Launch`], and gets `Result<(), String>` back. Each [`StepInput`] is then
+//! answered by one [`StepOutput`].
+
+use std::fmt;
+use std::io::{self, Read, Write};
+use std::time::Duration;
+
+use seedbed_sim::codec;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// The program to start, and its simulated machine.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Launch {
+    pub(crate) command: Vec<String>,
+    /// The variables that the program inherits, by name.
+    pub(crate) environment: Vec<(String, String)>,
+    pub(crate) host_name: String,
+    pub(crate) seed: u64,
+    pub(crate) cpus: u32,
+    pub(crate) timer_slack_ns: u64,
+    pub(crate) cpu_limit: Duration,
+    pub(crate) traces_calls: bool,
+}
+
+/// The host's clocks at the start of a step, and its new input.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct StepInput {
+    pub(crate) monotonic_ns: u64,
+    pub(crate) wall_ns: i64,
+    #[serde(with = "codec::bytes")]
+    pub(crate) stdin: Vec<u8>,
+}
+
+/// Everything that the program did in one step.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct StepOutput {
+    #[serde(with = "codec::bytes")]
+    pub(crate) stdout: Vec<u8>,
+    #[serde(with = "codec::bytes")]
+    pub(crate) stderr: Vec<u8>,
+    /// The virtual time that the step took.
+    pub(crate) busy_ns: u64,
+    /// The time from the end of this step until a thread can run, if no input arrives.
+    pub(crate) idle_ns: Option<u64>,
+    /// The digest of all system calls so far.
+    pub(crate) digest: u64,
+    /// One line for each system call, if [`Launch::traces_calls`] is set.
+    pub(crate) calls: Vec<String>,
+    pub(crate) files_read: Vec<String>,
+    pub(crate) refused_calls: Vec<String>,
+    /// Whether the program has created a file in its working directory.
+    pub(crate) has_created_file: bool,
+    pub(crate) ending: Option<Ending>,
+}
+
+/// Why a supervisor takes no further step.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Ending {
+    /// The program's first process has ended.
+    Exit(ExitReason),
+    /// A thread reaches no system call. The text names it.
+    Stuck(String),
+    /// The program needs something that is not simulated. The text says what it does.
+    NotSimulated(String),
+}
+
+/// How a program has ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ExitReason {
+    /// It exited with this code.
+    Code(i32),
+    /// The signal with this name killed it.
+    Signal(String),
+}
+
+impl fmt::Display for ExitReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ExitReason::Code(code) => write!(f, "exited with code {code}"),
+            ExitReason::Signal(name) => write!(f, "was killed by {name}"),
+        }
+    }
+}
+
+/// Writes a message, preceded by its length.
+pub(crate) fn send(to: &mut impl Write, message: &impl Serialize) -> io::Result<()> {
+    let mut frame = vec![0; size_of::<u64>()];
+    codec::encode_into(message, &mut frame);
+    let (header, body) = frame.split_at_mut(size_of::<u64>());
+    header.copy_from_slice(&(body.len() as u64).to_le_bytes());
+    to.write_all(&frame)
+}
+
+/// Reads a message that [`send`] wrote.
+pub(crate) fn receive<T: DeserializeOwned>(from: &mut impl Read) -> io::Result<T> {
+    let mut header = [0; size_of::<u64>()];
+    from.read_exact(&mut header)?;
+    let mut body = vec![0; u64::from_le_bytes(header) as usize];
+    from.read_exact(&mut body)?;
+    codec::decode(&body).map_err(|error| io::Error::other(error.to_string()))
+}

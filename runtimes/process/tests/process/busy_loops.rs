@@ -1,0 +1,60 @@
+//! Loops that never wait.
+
+use std::hint::{black_box, spin_loop};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use seedbed_common::units::Nanos;
+
+use crate::guest::Guest;
+use crate::host::say;
+
+#[test]
+fn a_spinning_thread_lets_the_others_run() {
+    static IS_SET: AtomicBool = AtomicBool::new(false);
+    let Some(guest) = Guest::new(|| {
+        let start = Instant::now();
+        thread::spawn(|| {
+            thread::sleep(Duration::from_millis(5));
+            IS_SET.store(true, Ordering::SeqCst);
+        });
+        while !IS_SET.load(Ordering::SeqCst) {
+            spin_loop();
+        }
+        say(start.elapsed().as_nanos());
+    }) else {
+        return;
+    };
+    let [first, again] = [0, 0].map(|seed| guest.run(seed));
+    assert!(first.lines()[0].parse::<u64>().unwrap() >= 5_000_000);
+    assert_eq!(first.lines(), again.lines());
+    assert_eq!(first.sim.digest(), again.sim.digest());
+}
+
+#[test]
+fn a_loop_that_watches_the_clock_sees_time_pass() {
+    let Some(guest) = Guest::new(|| {
+        let start = Instant::now();
+        while start.elapsed() < Duration::from_secs(2) {}
+        say(start.elapsed().as_secs());
+    }) else {
+        return;
+    };
+    assert_eq!(guest.run(0).lines(), ["2"]);
+}
+
+#[test]
+fn an_endless_computation_is_unknown_and_names_its_thread() {
+    let Some(mut guest) = Guest::new(|| {
+        let count = || (0_u64..).map(black_box).max();
+        thread::Builder::new().name("counter".to_owned()).spawn(count).unwrap().join().unwrap();
+    }) else {
+        return;
+    };
+    guest.options.cpu_limit = Nanos(100_000_000);
+    let run = guest.run(0);
+    let obstacle = run.sim.obstacle().unwrap();
+    assert_eq!(obstacle.property, "busy-loop");
+    assert!(obstacle.message.contains("(`counter`) has computed for 100ms"), "{obstacle:?}");
+}

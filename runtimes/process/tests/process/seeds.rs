@@ -1,0 +1,64 @@
+//! The seed decides all that varies between real runs.
+
+use std::collections::{BTreeSet, HashSet};
+use std::fs::File;
+use std::io::Read as _;
+use std::sync::Mutex;
+use std::time::{Instant, SystemTime};
+use std::{process, thread};
+
+use crate::guest::Guest;
+use crate::host::say;
+
+#[test]
+fn one_seed_repeats_clocks_random_numbers_and_addresses() {
+    let Some(guest) = Guest::new(|| {
+        let mut bytes = [0; 8];
+        File::open("/dev/urandom").unwrap().read_exact(&mut bytes).unwrap();
+        say(u64::from_le_bytes(bytes));
+        say(format!("{:?}", HashSet::<u8>::from_iter(0..20)));
+        say(format!("{:?} {:?}", Instant::now(), SystemTime::now()));
+        say(format!("{} {:p} {:p}", process::id(), &bytes, Box::new(1)));
+    }) else {
+        return;
+    };
+    let [first, again, other] = [1, 1, 2].map(|seed| guest.run(seed));
+    assert_eq!(first.lines().len(), 4);
+    assert_eq!(first.lines(), again.lines());
+    assert_eq!(first.sim.digest(), again.sim.digest());
+    assert_ne!(first.lines()[0], other.lines()[0]);
+    assert_ne!(first.lines()[1], other.lines()[1]);
+}
+
+#[test]
+fn the_seed_orders_the_threads() {
+    let Some(guest) = Guest::new(|| {
+        let order = &Mutex::new(String::new());
+        thread::scope(|scope| {
+            for name in ['a', 'b', 'c'] {
+                scope.spawn(move || {
+                    for _ in 0..3 {
+                        order.lock().unwrap().push(name);
+                        thread::yield_now();
+                    }
+                });
+            }
+        });
+        say(order.lock().unwrap());
+    }) else {
+        return;
+    };
+    let order = |seed| guest.run(seed).lines()[0].clone();
+    let orders = Vec::from_iter((0..6).map(order));
+    assert!(BTreeSet::from_iter(&orders).len() >= 3, "{orders:?}");
+    assert_eq!(Vec::from_iter((0..6).map(order)), orders);
+}
+
+#[test]
+fn the_program_sees_the_configured_cores() {
+    let Some(mut guest) = Guest::new(|| say(thread::available_parallelism().unwrap())) else {
+        return;
+    };
+    guest.options.cpus = 7;
+    assert_eq!(guest.run(0).lines(), ["7"]);
+}
