@@ -5,7 +5,12 @@ jobs:
   run:
     runs-on: ubuntu-latest
     # A fresh Debian 12 with stable Rust. The script installs the rest.
-    container: rust:1-bookworm
+    container:
+      image: rust:1-bookworm
+      # The tests of external programs need user namespaces: see `seedbed doctor`.
+      options: >-
+        --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt apparmor=unconfined
+        --security-opt systempaths=unconfined
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4

@@ -1,0 +1,1 @@
+../python/node.py
