@@ -194,6 +194,12 @@ fn own_protocol() {
     });
 }
 
+/// The commands need Python and take a minute, so only `.ci/long` runs them.
+#[test]
+fn maelstrom() {
+    check_page("docs/maelstrom.md", only_with_studies);
+}
+
 #[test]
 fn judge() {
     check_page("docs/judge.md", str::to_owned);
