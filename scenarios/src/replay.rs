@@ -73,7 +73,11 @@ pub fn replay_failure(
     // A change without an effect on the run is not worth a line.
     let external = external.filter(|_| divergence.is_some());
     let changed_inputs = external.map_or_else(Vec::new, |inputs| inputs.changes(&output.footprint));
-    let is_unchanged = failure.build.executable == build.executable && changed_inputs.is_empty();
+    // A program that cannot start reads no file, so no change of an input shows.
+    let has_not_started = external.is_some() && output.footprint.files.is_empty();
+    let is_unchanged = failure.build.executable == build.executable
+        && changed_inputs.is_empty()
+        && !has_not_started;
     let is_broken = (digest.is_some() || is_unchanged) && divergence.is_some();
     Ok(Replay { output, divergence, violated_again, build_differences, changed_inputs, is_broken })
 }

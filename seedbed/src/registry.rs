@@ -36,7 +36,9 @@ impl Registry {
     #[must_use]
     pub fn standard() -> Registry {
         let families = Registry::new().with_family(seedbed_protocols::standard());
-        families.with_family(seedbed_maelstrom::protocols())
+        families
+            .with_family(seedbed_maelstrom::protocols())
+            .with_family(seedbed_server::protocols())
     }
 
     /// Adds a protocol. It replaces any protocol with the same name.

@@ -200,6 +200,12 @@ fn maelstrom() {
     check_page("docs/maelstrom.md", only_with_studies);
 }
 
+/// The commands need Redis, so only `.ci/long` runs them.
+#[test]
+fn servers() {
+    check_page("docs/servers.md", only_with_studies);
+}
+
 #[test]
 fn judge() {
     check_page("docs/judge.md", str::to_owned);

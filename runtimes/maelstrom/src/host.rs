@@ -1,6 +1,6 @@
 //! A host: either it runs the program, or it provides the services.
 
-use seedbed_sim::{Context, Node, NodeId, Obstacle, OpId};
+use seedbed_sim::{Context, DiskResult, Node, NodeId, Obstacle, OpId, SyncToken};
 use serde::Serialize;
 
 use crate::packet::{Envelope, Packet};
@@ -75,6 +75,12 @@ impl Node for MaelstromHost {
         match self {
             MaelstromHost::Program(program) => program.on_request(ctx, id, &request),
             MaelstromHost::Services(_) => ctx.reject(id),
+        }
+    }
+
+    fn on_synced(&mut self, ctx: &mut HostContext<'_>, token: SyncToken, result: DiskResult) {
+        if let MaelstromHost::Program(program) = self {
+            program.on_synced(ctx, token, result);
         }
     }
 

@@ -48,16 +48,26 @@ pub(crate) enum ExtraFault {
 /// One of Maelstrom's workloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum WorkloadName {
+pub enum WorkloadName {
+    /// Texts that come back.
     Echo,
+    /// Ids that differ.
     UniqueIds,
+    /// Numbers that reach all nodes.
     Broadcast,
+    /// A grow-only set.
     GSet,
+    /// A grow-only counter.
     GCounter,
+    /// A counter that also shrinks.
     PnCounter,
+    /// Linearizable registers.
     LinKv,
+    /// Append-only logs.
     Kafka,
+    /// Transactions on lists.
     TxnListAppend,
+    /// Transactions on registers.
     TxnRwRegister,
 }
 
@@ -75,7 +85,8 @@ impl WorkloadName {
         WorkloadName::TxnRwRegister,
     ];
 
-    pub(crate) fn name(self) -> &'static str {
+    /// Its name in scenario files.
+    pub fn name(self) -> &'static str {
         match self {
             WorkloadName::Echo => "echo",
             WorkloadName::UniqueIds => "unique-ids",
@@ -90,7 +101,22 @@ impl WorkloadName {
         }
     }
 
-    /// Whether clients read the state once more after the heal.
+    /// The types of its requests.
+    pub fn request_types(self) -> &'static [&'static str] {
+        match self {
+            WorkloadName::Echo => &["echo"],
+            WorkloadName::UniqueIds => &["generate"],
+            WorkloadName::Broadcast => &["broadcast", "read"],
+            WorkloadName::GSet | WorkloadName::GCounter | WorkloadName::PnCounter => {
+                &["add", "read"]
+            }
+            WorkloadName::LinKv => &["read", "write", "cas"],
+            WorkloadName::Kafka => &["send", "poll", "commit_offsets", "list_committed_offsets"],
+            WorkloadName::TxnListAppend | WorkloadName::TxnRwRegister => &["txn"],
+        }
+    }
+
+    /// Whether Maelstrom's clients read the state once more after the heal.
     pub(crate) fn has_final_reads(self) -> bool {
         use WorkloadName::{Broadcast, GCounter, GSet, Kafka, PnCounter};
         matches!(self, Broadcast | GSet | GCounter | PnCounter | Kafka)

@@ -1,10 +1,10 @@
 //! Translates between a program's lines and the simulation.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
-use seedbed_process::{Process, quote_line};
-use seedbed_sim::{Answer, NodeId, OpId};
+use seedbed_process::{Process, ProcessSpec, quote_line};
+use seedbed_sim::{Answer, DiskResult, NodeId, OpId, SyncToken};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
@@ -15,23 +15,14 @@ use crate::packet::{Envelope, Packet};
 use crate::params::{MaelstromParams, WorkloadName};
 use crate::replies::{ReplyFields, read_body};
 use crate::requests::Request;
+use crate::service::{KEEPS_RUNNING, Misbehaviour, WELL_FORMED, answer_of};
 use crate::stores::SERVICE_IDS;
 
-// The invariants that a program can violate.
-pub(crate) const WELL_FORMED: &str = "well-formed";
-pub(crate) const KEEPS_RUNNING: &str = "keeps-running";
+/// The invariant that a program completes its setup.
 pub(crate) const INITIALIZES: &str = "initializes";
 
 /// A program must answer each request of its setup within this many seconds, as in Maelstrom.
 const SETUP_SECONDS_MAX: u32 = 10;
-
-/// A violation by the program. The host delivers it after the step's log lines, so that a trace
-/// still has those.
-#[derive(Clone, Debug, Serialize)]
-pub(crate) struct Misbehaviour {
-    pub(crate) property: &'static str,
-    pub(crate) message: String,
-}
 
 /// A line of a program's standard output.
 #[derive(Deserialize)]
@@ -77,9 +68,6 @@ pub(crate) struct ProgramHost {
     /// `None` once the program has answered all of its requests.
     #[serde(skip)]
     setup: Option<Setup>,
-    /// The network may duplicate a client's request, but Maelstrom's clients never repeat one.
-    #[serde(skip)]
-    requests_seen: BTreeSet<OpId>,
     #[serde(skip)]
     lines_received: u64,
 }
@@ -98,14 +86,19 @@ impl ProgramHost {
             requests.push_back(json!({ "type": "topology", "msg_id": 2, "topology": topology }));
         }
         let services = (0..).map(NodeId::host).find(|host| ctx.role_of(*host) == SERVICES);
+        let spec = ProcessSpec {
+            command: params.command.clone(),
+            options: params.process.clone(),
+            has_disk: true,
+            ..ProcessSpec::default()
+        };
         let mut host = ProgramHost {
             node_id,
-            process: Process::start(ctx, &params.command, &params.process, HostTimer::WakeUp),
+            process: Process::start(ctx, &spec, None, HostTimer::WakeUp),
             workload: params.workload,
             node_ids,
             services: services.expect("`check_roles` requires this host"),
             setup: Some(Setup { requests, ..Setup::default() }),
-            requests_seen: BTreeSet::new(),
             lines_received: 0,
         };
         host.continue_setup(ctx);
@@ -171,9 +164,6 @@ impl ProgramHost {
             let (kind, workload) = (request.kind(), self.workload.name());
             reject_scenario(ctx, &format!("gets `{kind}`, but `params.workload` is `{workload}`"));
         }
-        if !self.requests_seen.insert(id) {
-            return;
-        }
         let mut body = request.fields();
         body["type"] = json!(request.kind());
         body["msg_id"] = json!(id.number);
@@ -199,9 +189,19 @@ impl ProgramHost {
         self.step(ctx);
     }
 
+    pub(crate) fn on_synced(
+        &mut self,
+        ctx: &mut HostContext<'_>,
+        token: SyncToken,
+        result: DiskResult,
+    ) {
+        self.process.on_synced(token, result);
+        self.step(ctx);
+    }
+
     /// Lets the program run, and routes its messages.
     pub(crate) fn step(&mut self, ctx: &mut HostContext<'_>) {
-        let progress = self.process.step(ctx, HostTimer::WakeUp);
+        let progress = self.process.step(ctx, None, HostTimer::WakeUp);
         for line in progress.lines.iter().filter(|line| !line.is_empty()) {
             if let Some(setup) = &mut self.setup {
                 setup.last_output = Some(line.clone());
@@ -267,7 +267,7 @@ impl ProgramHost {
         }
         let id = OpId { client, number };
         let error = ctx.is_traced().then(|| (body.get("code").cloned(), body.get("text").cloned()));
-        let answer = ReplyFields::new(body)?.into_answer(self.workload)?;
+        let answer = answer_of(self.workload, body)?;
         if let (Answer::Rejected | Answer::Unknown, Some((Some(code), text))) = (&answer, error) {
             ctx.note(|| format!("answers {id} with error {code}: {}", text.unwrap_or_default()));
         }

@@ -4,17 +4,16 @@ use std::time::Duration;
 
 use seedbed_common::draw::{Json, json, one_of};
 use seedbed_common::{Measure, OptionsError, Protocol, RunTotals, Schema, Status, Tolerance};
-use seedbed_sim::{
-    Invariant, InvariantError, Message, Observation, View, Watch, ensure, invariant,
-};
+use seedbed_sim::{Invariant, Message, Observation, View, Watch};
 
 use crate::checks;
 use crate::host::{MaelstromHost, SERVICES};
 use crate::packet::Packet;
 use crate::params::{ExtraFault, MaelstromParams};
-use crate::program::{INITIALIZES, KEEPS_RUNNING, WELL_FORMED};
+use crate::program::INITIALIZES;
+use crate::service::{KEEPS_RUNNING, WELL_FORMED, reported};
 
-/// These faults would do nothing, because a program's files are not on the simulated disk.
+/// These faults would do nothing to most nodes, which keep no files.
 const DISK_FAULTS: [&str; 6] =
     ["disk_slow", "disk_stuck", "disk_full", "read_errors", "write_errors", "failed_sync"];
 
@@ -35,7 +34,8 @@ impl Protocol for MaelstromHost {
             );
         }
         if count("node") == 0 || count(SERVICES) != 1 {
-            return Err(r#"write the hosts as `"nodes": {"node": 5, "services": 1}`"#.to_owned());
+            let nodes = r#"{"node": 5, "services": 1}"#;
+            return Err(format!("`nodes` needs both roles, as in `--set 'nodes={nodes}'`"));
         }
         Ok(())
     }
@@ -73,7 +73,7 @@ impl Protocol for MaelstromHost {
     }
 
     fn guarantees(params: &MaelstromParams) -> Vec<&'static str> {
-        checks::guarantees(params)
+        checks::guarantees(params.workload, &params.consistency_models)
     }
 
     fn tolerance(params: &MaelstromParams, hosts: usize) -> Tolerance {
@@ -105,7 +105,7 @@ impl Protocol for MaelstromHost {
                 "process": { "cpu_limit": params.process.cpu_limit },
             },
             "nodes": { "node": one_of([1, 2, 3, 3, 3, 5, 5]), SERVICES: 1 },
-            "workloads": [{ params.workload.name(): {} }],
+            "workloads": [{ params.workload.name(): { "final_reads": params.workload.has_final_reads() } }],
             "checks": ["promised"],
             "warm_up": "200ms",
             "unreachable": Packet::kinds(),
@@ -118,16 +118,6 @@ impl Protocol for MaelstromHost {
         fields["draw_without"] = json!(without);
         fields
     }
-}
-
-/// An invariant whose violations the host finds and delivers.
-fn reported(property: &'static str, about: &'static str) -> Box<dyn Invariant<MaelstromHost>> {
-    invariant::<MaelstromHost>(property, about, Watch::DELIVERED, move |seen, _| {
-        let Observation::Delivered { host, item } = *seen else { return Ok(()) };
-        ensure(item.property != property, || {
-            InvariantError::new(item.message.clone()).hosts(&[host])
-        })
-    })
 }
 
 /// Maelstrom's `:net :servers :msgs-per-op`.

@@ -17,14 +17,18 @@ use crate::params::WorkloadName;
 use crate::requests::{Request, TxnStep};
 
 pub(crate) const NOT_SUPPORTED: i64 = 10;
-pub(crate) const KEY_DOES_NOT_EXIST: i64 = 20;
-pub(crate) const PRECONDITION_FAILED: i64 = 22;
+/// The error code for a request that has had no effect, and may succeed later.
+pub const TEMPORARILY_UNAVAILABLE: i64 = 11;
+/// The error code for a missing key.
+pub const KEY_DOES_NOT_EXIST: i64 = 20;
+/// The error code for a `cas` that has found another value.
+pub const PRECONDITION_FAILED: i64 = 22;
 /// After an error with one of these codes, the request will never take effect.
 const DEFINITE_CODES: [i64; 9] = [1, 10, 11, 12, 14, 20, 21, 22, 30];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Reply {
+pub enum Reply {
     /// A reply without data to a request of this type.
     Acknowledged(String),
     /// The echoed value, as JSON.
@@ -49,7 +53,7 @@ pub(crate) enum Reply {
 /// A micro-operation with its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum CompletedStep {
+pub enum CompletedStep {
     ReadRegister { key: u64, value: Option<u64> },
     ReadList { key: u64, values: Vec<u64> },
     Updated(TxnStep),
@@ -115,7 +119,7 @@ pub(crate) fn micro_op_of(step: TxnStep) -> MicroOp<u64, u64> {
 
 /// Parses the body of a reply. An id with a number beyond 64 bits becomes its JSON text, because
 /// two such numbers could round to the same float.
-pub(crate) fn read_body(text: &str) -> serde_json::Result<Map<String, Value>> {
+pub fn read_body(text: &str) -> serde_json::Result<Map<String, Value>> {
     fn has_float(value: &Value) -> bool {
         match value {
             Value::Array(items) => items.iter().any(has_float),

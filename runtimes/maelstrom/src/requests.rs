@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::params::WorkloadName;
-use crate::program::Misbehaviour;
 use crate::replies::Reply;
+use crate::service::Misbehaviour;
 
 /// The service that Maelstrom's clients use.
 #[derive(Debug)]
-pub(crate) enum Maelstrom {}
+pub enum Maelstrom {}
 
 impl Service for Maelstrom {
     const NAME: &'static str = "maelstrom";
@@ -40,7 +40,7 @@ pub(crate) type Offsets = BTreeMap<u64, u64>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Request {
+pub enum Request {
     Echo(String),
     Generate,
     Broadcast(u64),
@@ -71,7 +71,7 @@ pub(crate) enum Request {
 /// A micro-operation of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum TxnStep {
+pub enum TxnStep {
     Read { key: u64 },
     Write { key: u64, value: u64 },
     Append { key: u64, value: u64 },
@@ -89,7 +89,7 @@ impl TxnStep {
 
 impl Request {
     /// The field `type` of its body.
-    pub(crate) fn kind(&self) -> &'static str {
+    pub fn kind(&self) -> &'static str {
         match self {
             Request::Echo(_) => "echo",
             Request::Generate => "generate",
@@ -107,7 +107,7 @@ impl Request {
     }
 
     /// The other fields of its body.
-    pub(crate) fn fields(&self) -> Value {
+    pub fn fields(&self) -> Value {
         match self {
             Request::Echo(text) => json!({ "echo": text }),
             Request::Generate | Request::Read => Value::Object(Map::new()),
@@ -132,7 +132,7 @@ impl Request {
     }
 
     /// Whether the clients of a workload send such requests.
-    pub(crate) fn belongs_to(&self, workload: WorkloadName) -> bool {
+    pub fn belongs_to(&self, workload: WorkloadName) -> bool {
         use WorkloadName::*;
         let workloads: &[WorkloadName] = match self {
             Request::Echo(_) => &[Echo],

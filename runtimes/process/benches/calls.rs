@@ -17,8 +17,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use divan::Bencher;
-use host::{Run, is_simulated, say};
-use seedbed_process::ProcessOptions;
+use host::{Cluster, is_simulated, say};
 
 const CALLS: [&str; 3] = ["clock", "yield", "pipe"];
 
@@ -53,8 +52,8 @@ fn real(name: &str) {
 
 #[divan::bench(args = CALLS, sample_size = 1)]
 fn intercepted(bencher: Bencher<'_, '_>, name: &str) {
-    let command = [env::current_exe().unwrap().display().to_string(), name.to_owned()];
-    let mut run = Run::new(0, &command, &ProcessOptions::default());
+    let command = vec![env::current_exe().unwrap().display().to_string(), name.to_owned()];
+    let mut run = Cluster::new(command).start(0);
     let mut now_ms = 1;
     run.until_ms(now_ms);
     bencher.bench_local(|| {

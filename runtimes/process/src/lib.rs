@@ -2,7 +2,8 @@
 //!
 //! A node owns a [`Process`], and calls [`Process::step`] in each of its handlers. A *supervisor*
 //! traces the program, and answers its system calls. The seed therefore decides the program's
-//! clocks, sleeps, random numbers, process ids, signals and the order of its threads.
+//! clocks, sleeps, random numbers, process ids, signals and the order of its threads. Its
+//! sockets and files are those of the simulated host.
 //!
 //! The runtime needs Linux on x86-64, but no privileges. Elsewhere this crate builds too, and each
 //! run is unknown. [`probe_machine`] tests the requirements.
@@ -11,7 +12,7 @@
 //! by mistake.
 //!
 //! ```
-//! use seedbed_process::{Process, ProcessOptions};
+//! use seedbed_process::{Process, ProcessSpec};
 //! use seedbed_sim::{Context, Message, Node, NodeId};
 //! use serde::{Deserialize, Serialize};
 //!
@@ -29,20 +30,22 @@
 //!     type Service = ();
 //!     type Message = Line;
 //!     type Timer = ();
-//!     type Params = ProcessOptions;
+//!     type Params = ();
 //!
-//!     fn boot(ctx: &mut Context<'_, Self>, options: &ProcessOptions) -> Date {
-//!         Date { process: Process::start(ctx, &["date".to_owned()], options, ()) }
+//!     fn boot(ctx: &mut Context<'_, Self>, _: &()) -> Date {
+//!         let spec = ProcessSpec { command: vec!["date".to_owned()], ..ProcessSpec::default() };
+//!         Date { process: Process::start(ctx, &spec, None, ()) }
 //!     }
 //!     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Line) {}
 //!     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: ()) {
-//!         for line in self.process.step(ctx, ()).lines {
+//!         for line in self.process.step(ctx, None, ()).lines {
 //!             ctx.broadcast(Line(line));
 //!         }
 //!     }
 //! }
 //! ```
 
+mod excuses;
 #[cfg(has_runtime)]
 mod linux;
 mod process;
@@ -57,5 +60,5 @@ use linux as platform;
 use unsupported as platform;
 
 pub use platform::probe_machine;
-pub use process::{Process, ProcessOptions, Progress, quote_line};
-pub use wire::ExitReason;
+pub use process::{Process, ProcessOptions, ProcessSpec, Progress, quote_line};
+pub use wire::{DATA_FOLDER, ExitReason};

@@ -1,15 +1,18 @@
 //! [`Process`], a node's handle for its program.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::env;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use seedbed_common::options;
 use seedbed_common::units::Nanos;
-use seedbed_sim::{Context, LogLevel, Node, Obstacle};
+use seedbed_sim::sockets::{SocketId, Sockets};
+use seedbed_sim::{Context, DiskResult, FileSystem, LogLevel, Node, NodeId, Obstacle, SyncToken};
 
+use crate::excuses::{DiskTrouble, Excuse, Excuses};
 use crate::platform::{SupervisorLink, describe_machine};
-use crate::wire::{Ending, ExitReason, Launch, StepInput, StepOutput};
+use crate::wire::{DiskEntry, Ending, ExitReason, Launch, StepInput, StepOutput};
 
 /// The variables that a program inherits, so that it finds the same interpreter as in a shell.
 const INHERITED: [&str; 2] = ["PATH", "HOME"];
@@ -19,8 +22,6 @@ const LOG_LINES_KEPT: usize = 12;
 const QUOTE_CHARS_MAX: usize = 300;
 /// A longer line is split, so that a program cannot fill the memory with one line.
 const LINE_BYTES_MAX: usize = 64 << 20;
-/// This file on the host's disk records that an earlier process has created files.
-const CREATED_FILES: &str = "created-files";
 
 // The properties of runs that end as unknown.
 const CANNOT_START: &str = "cannot-start";
@@ -44,15 +45,35 @@ options! {
     }
 }
 
+/// A program, and its connection to the host.
+#[derive(Clone, Debug, Default)]
+pub struct ProcessSpec {
+    /// The program and its arguments. The program is a path, or a name in `PATH`.
+    pub command: Vec<String>,
+    /// The environment variables in addition to `PATH` and `HOME`, by name.
+    pub environment: BTreeMap<String, String>,
+    /// The simulated machine.
+    pub options: ProcessOptions,
+    /// Whether its working directory is the host's disk. Otherwise that is an empty folder in
+    /// memory. At most one program of a host may have the disk.
+    pub has_disk: bool,
+    /// Whether its standard output goes to the log too.
+    pub logs_stdout: bool,
+    /// Advice for a user whose machine lacks the program.
+    pub install_hint: Option<String>,
+}
+
 /// A program that runs on a simulated host. Dropping the handle kills the program.
 #[derive(Debug)]
 pub struct Process {
     link: SupervisorLink,
     /// The input that the next step delivers.
     stdin: Vec<u8>,
+    terminates: bool,
     stdout: LineBuffer,
     stderr: LineBuffer,
     last_log_lines: VecDeque<String>,
+    excuses: Excuses,
     has_exited: bool,
 }
 
@@ -61,52 +82,58 @@ pub struct Process {
 pub struct Progress {
     /// The lines that the program has completed on its standard output.
     pub lines: Vec<String>,
-    /// Set if the program has ended in this step.
+    /// Its new log lines. The trace already has them.
+    pub log: Vec<String>,
+    /// Set if the program has ended in this step, unless a fault of the disk explains that.
     pub exit: Option<ExitReason>,
 }
 
 impl Process {
-    /// Starts `command`, whose first word is a path or a name in `PATH`. The program executes
-    /// nothing before the first [step](Process::step), for which this call sets `timer`.
+    /// Starts a program. It executes nothing before the first [step](Process::step), for which this
+    /// call sets `timer`. Without `sockets`, it has no network.
     ///
     /// If the program cannot start, the run ends as unknown. The protocol must list the program in
     /// `Protocol::programs`, so that only the user can allow it.
     pub fn start<N: Node>(
         ctx: &mut Context<'_, N>,
-        command: &[String],
-        options: &ProcessOptions,
+        spec: &ProcessSpec,
+        sockets: Option<&Sockets>,
         timer: N::Timer,
     ) -> Process {
-        if ctx.disk().exists(CREATED_FILES) {
-            let message = "restarts, but the files that its program wrote are not simulated";
-            give_up(ctx, NOT_SIMULATED, message);
-        }
         let inherit = |name: &&str| Some(((*name).to_owned(), env::var(name).ok()?));
+        let mut environment: BTreeMap<_, _> = INHERITED.iter().filter_map(inherit).collect();
+        ctx.footprint().settings.extend(environment.clone());
+        describe_machine(ctx.footprint());
+        environment.extend(spec.environment.clone());
+
+        let files = ctx.file_system();
         let launch = Launch {
-            command: command.to_vec(),
-            environment: INHERITED.iter().filter_map(inherit).collect(),
+            command: spec.command.clone(),
+            environment: environment.into_iter().collect(),
             host_name: ctx.me().to_string(),
+            hosts: sockets.map_or_else(Vec::new, list_hosts),
+            disk: spec.has_disk.then(|| list_folder(&files, "")),
+            logs_stdout: spec.logs_stdout,
             seed: ctx.rng().next(),
-            cpus: options.cpus,
-            timer_slack_ns: options.timer_slack.0,
-            cpu_limit: options.cpu_limit.duration(),
+            cpus: spec.options.cpus,
+            timer_slack_ns: spec.options.timer_slack.0,
+            cpu_limit: spec.options.cpu_limit.duration(),
             traces_calls: ctx.traces_calls(),
         };
-        let link = match SupervisorLink::start(&launch) {
-            Ok(link) => link,
-            Err(problem) => {
-                give_up(ctx, CANNOT_START, &format!("cannot start its program: {problem}"))
-            }
-        };
-        ctx.footprint().settings.extend(launch.environment);
-        describe_machine(ctx.footprint());
+        let link = SupervisorLink::start(&launch, files).unwrap_or_else(|problem| {
+            let hint = spec.install_hint.as_ref().map(|hint| format!("\nto install it: {hint}"));
+            let hint = hint.unwrap_or_default();
+            give_up(ctx, CANNOT_START, &format!("cannot start its program: {problem}{hint}"))
+        });
         ctx.set_timer(timer, Duration::ZERO);
         Process {
             link,
             stdin: Vec::new(),
+            terminates: false,
             stdout: LineBuffer::default(),
             stderr: LineBuffer::default(),
             last_log_lines: VecDeque::new(),
+            excuses: Excuses::default(),
             has_exited: false,
         }
     }
@@ -117,12 +144,34 @@ impl Process {
         self.stdin.push(b'\n');
     }
 
+    /// Sends SIGTERM in the next step.
+    pub fn terminate(&mut self) {
+        self.terminates = true;
+    }
+
+    /// Takes a result of [`Sockets::take_changed`]. Returns whether the socket belongs to this
+    /// program, which then needs a step.
+    pub fn on_socket_change(&mut self, socket: SocketId) -> bool {
+        self.link.on_socket_change(socket)
+    }
+
+    /// Takes the arguments of [`Node::on_synced`]. The program then needs a step.
+    pub fn on_synced(&mut self, token: SyncToken, result: DiskResult) {
+        self.link.on_synced(token, result);
+    }
+
     /// Runs the program's threads until all of them wait, or for a bounded number of system calls.
-    /// Call it after new input, and whenever `timer` fires.
+    /// Call it after new input, and whenever `timer` fires. Then flush the `sockets`.
     ///
     /// The host is busy for one microsecond per system call. The program's standard error becomes
-    /// the host's log.
-    pub fn step<N: Node>(&mut self, ctx: &mut Context<'_, N>, timer: N::Timer) -> Progress {
+    /// the host's log. If the program ends soon after an error of its disk, the host restarts.
+    /// If it ends soon after a refused call, the run is unknown.
+    pub fn step<N: Node>(
+        &mut self,
+        ctx: &mut Context<'_, N>,
+        sockets: Option<&mut Sockets>,
+        timer: N::Timer,
+    ) -> Progress {
         if self.has_exited {
             return Progress::default();
         }
@@ -130,37 +179,64 @@ impl Process {
             monotonic_ns: ctx.monotonic_clock().as_nanos() as u64,
             wall_ns: ctx.wall_clock().nanos(),
             stdin: std::mem::take(&mut self.stdin),
+            terminates: std::mem::take(&mut self.terminates),
         };
-        let mut output = match self.link.step(&input) {
+        let mut output = match self.link.step(input, sockets) {
             Ok(output) => output,
             Err(problem) => give_up(ctx, NOT_SIMULATED, &problem),
         };
+        let now = ctx.monotonic_clock();
+        // A call that an earlier process has survived is no excuse.
+        let known = &ctx.footprint().refused_calls;
+        for call in output.refused_calls.iter().filter(|call| !known.contains(*call)) {
+            self.excuses.note_refused_call(call, now);
+        }
+        if let Some(trouble) = self.link.take_disk_trouble() {
+            self.excuses.note_disk_trouble(trouble, now);
+        }
         record(ctx, &mut output);
-        let has_ended = output.ending.is_some();
-        for line in self.stderr.push(&output.stderr, has_ended) {
+        self.has_exited = output.ending.is_some();
+        let log = self.stderr.push(&output.stderr, self.has_exited);
+        for line in &log {
             ctx.log(LogLevel::Info, || line.clone());
             if self.last_log_lines.len() == LOG_LINES_KEPT {
                 self.last_log_lines.pop_front();
             }
-            self.last_log_lines.push_back(line);
+            self.last_log_lines.push_back(line.clone());
         }
         match output.idle_ns {
             Some(idle_ns) => ctx.set_timer(timer, Duration::from_nanos(idle_ns)),
             None => ctx.cancel_timer(timer),
         }
+        let exit = output.ending.and_then(|ending| self.end(ctx, ending));
+        Progress { lines: self.stdout.push(&output.stdout, self.has_exited), log, exit }
+    }
 
-        self.has_exited = has_ended;
-        let exit = match output.ending {
-            None => None,
-            Some(Ending::Exit(reason)) => Some(reason),
-            Some(Ending::Stuck(problem)) => {
-                give_up(ctx, BUSY_LOOP, &(problem + &self.describe_log()))
-            }
-            Some(Ending::NotSimulated(problem)) => {
-                give_up(ctx, NOT_SIMULATED, &(problem + &self.describe_log()))
-            }
+    /// Returns the reason for the program's end, if the node must handle it.
+    fn end<N: Node>(&self, ctx: &mut Context<'_, N>, ending: Ending) -> Option<ExitReason> {
+        let log = self.describe_log();
+        let reason = match ending {
+            Ending::Exit(reason) => reason,
+            Ending::Stuck(problem) => give_up(ctx, BUSY_LOOP, &(problem + &log)),
+            Ending::NotSimulated(problem) => give_up(ctx, NOT_SIMULATED, &(problem + &log)),
         };
-        Progress { lines: self.stdout.push(&output.stdout, has_ended), exit }
+        match self.excuses.explain(&reason, ctx.monotonic_clock()) {
+            None => return Some(reason),
+            Some(Excuse::RefusedCall(call)) => {
+                let problem =
+                    format!("has a program that {reason} soon after seedbed refused `{call}`{log}");
+                give_up(ctx, NOT_SIMULATED, &problem)
+            }
+            Some(Excuse::Disk(trouble)) => {
+                ctx.note(|| format!("restarts: its program {reason} after an error of the disk"));
+                match trouble {
+                    DiskTrouble::FailedCall => ctx.crash(),
+                    // The page cache would still show the data that the sync has lost.
+                    DiskTrouble::FailedSync => ctx.reboot(),
+                }
+            }
+        }
+        None
     }
 
     /// The latest lines of the program's log, as further lines of a message. Empty without a log.
@@ -176,6 +252,26 @@ impl Process {
     pub fn unfinished_line(&self) -> String {
         String::from_utf8_lossy(&self.stdout.partial).into_owned()
     }
+}
+
+fn list_hosts(sockets: &Sockets) -> Vec<(String, Ipv4Addr)> {
+    let names = (0..).map(|index| NodeId::host(index).to_string());
+    names.map_while(|name| Some((name.clone(), sockets.resolve(&name)?))).collect()
+}
+
+/// All names in and below a folder of the disk, parents first.
+fn list_folder(files: &FileSystem, folder: &str) -> Vec<DiskEntry> {
+    let mut entries = Vec::new();
+    for entry in files.read_dir(format!("/{folder}")).expect("no fault affects a listing") {
+        let path = format!("{folder}{}", entry.name);
+        if entry.metadata.is_dir {
+            entries.push(DiskEntry { path: path.clone(), length: None });
+            entries.extend(list_folder(files, &format!("{path}/")));
+        } else {
+            entries.push(DiskEntry { path, length: Some(entry.metadata.len) });
+        }
+    }
+    entries
 }
 
 /// Shortens a line of a program for a message.
@@ -195,11 +291,6 @@ fn record<N: Node>(ctx: &mut Context<'_, N>, output: &mut StepOutput) {
     }
     ctx.footprint().files.extend(output.files_read.drain(..));
     ctx.footprint().refused_calls.extend(output.refused_calls.drain(..));
-    if output.has_created_file && !ctx.disk().exists(CREATED_FILES) {
-        // A failed write only loses the warning at the next boot.
-        let _ = ctx.disk().append(CREATED_FILES, b"yes");
-        ctx.sync();
-    }
 }
 
 /// Ends the run as unknown. `problem` continues a sentence that begins with the host.

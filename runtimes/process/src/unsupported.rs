@@ -1,8 +1,10 @@
 //! Stands in for the runtime on platforms that do not have it.
 
 use seedbed_interface::Probe;
-use seedbed_sim::Footprint;
+use seedbed_sim::sockets::{SocketId, Sockets};
+use seedbed_sim::{DiskResult, FileSystem, Footprint, SyncToken};
 
+use crate::excuses::DiskTrouble;
 use crate::wire::{Launch, StepInput, StepOutput};
 
 const NEEDS: &str = "seedbed runs external programs only on Linux with glibc, on x86-64. Use a \
@@ -14,11 +16,27 @@ pub(crate) use NoSupervisor as SupervisorLink;
 pub(crate) enum NoSupervisor {}
 
 impl NoSupervisor {
-    pub(crate) fn start(_: &Launch) -> Result<SupervisorLink, String> {
+    pub(crate) fn start(_: &Launch, _: FileSystem) -> Result<SupervisorLink, String> {
         Err(NEEDS.to_owned())
     }
 
-    pub(crate) fn step(&mut self, _: &StepInput) -> Result<StepOutput, String> {
+    pub(crate) fn step(
+        &mut self,
+        _: StepInput,
+        _: Option<&mut Sockets>,
+    ) -> Result<StepOutput, String> {
+        match *self {}
+    }
+
+    pub(crate) fn on_socket_change(&mut self, _: SocketId) -> bool {
+        match *self {}
+    }
+
+    pub(crate) fn on_synced(&mut self, _: SyncToken, _: DiskResult) {
+        match *self {}
+    }
+
+    pub(crate) fn take_disk_trouble(&mut self) -> Option<DiskTrouble> {
         match *self {}
     }
 }

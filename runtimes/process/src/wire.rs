@@ -1,28 +1,47 @@
 //! The messages between a node and its supervisor.
 //!
 //! The node sends one [`Launch`], and gets `Result<(), String>` back. Each [`StepInput`] is then
-//! answered by one [`StepOutput`].
+//! answered by one [`StepOutput`]. Before that, the supervisor may send queries about the host's
+//! sockets and files; see `linux/queries.rs`.
 
 use std::fmt;
 use std::io::{self, Read, Write};
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use seedbed_sim::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+/// The working directory of a program.
+pub const DATA_FOLDER: &str = "/seedbed/data";
+
 /// The program to start, and its simulated machine.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Launch {
     pub(crate) command: Vec<String>,
-    /// The variables that the program inherits, by name.
+    /// The program's environment variables, by name.
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) host_name: String,
+    /// The names and addresses of all hosts. Empty if the program has no network.
+    pub(crate) hosts: Vec<(String, Ipv4Addr)>,
+    /// The names on the simulated disk, parents first. `None` if the program has no such disk.
+    pub(crate) disk: Option<Vec<DiskEntry>>,
+    /// Whether standard output counts as standard error.
+    pub(crate) logs_stdout: bool,
     pub(crate) seed: u64,
     pub(crate) cpus: u32,
     pub(crate) timer_slack_ns: u64,
     pub(crate) cpu_limit: Duration,
     pub(crate) traces_calls: bool,
+}
+
+/// A file or folder on the simulated disk.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct DiskEntry {
+    pub(crate) path: String,
+    /// `None` for a folder.
+    pub(crate) length: Option<u64>,
 }
 
 /// The host's clocks at the start of a step, and its new input.
@@ -32,6 +51,8 @@ pub(crate) struct StepInput {
     pub(crate) wall_ns: i64,
     #[serde(with = "codec::bytes")]
     pub(crate) stdin: Vec<u8>,
+    /// Whether the program now gets SIGTERM.
+    pub(crate) terminates: bool,
 }
 
 /// Everything that the program did in one step.
@@ -51,8 +72,6 @@ pub(crate) struct StepOutput {
     pub(crate) calls: Vec<String>,
     pub(crate) files_read: Vec<String>,
     pub(crate) refused_calls: Vec<String>,
-    /// Whether the program has created a file in its working directory.
-    pub(crate) has_created_file: bool,
     pub(crate) ending: Option<Ending>,
 }
 

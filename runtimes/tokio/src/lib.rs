@@ -51,10 +51,9 @@
 
 #![cfg_attr(
     not(has_runtime),
-    allow(dead_code, reason = "only the Linux runtime creates hosts and describes packets")
+    allow(dead_code, reason = "only the Linux runtime creates hosts and packets")
 )]
 
-mod describe;
 #[cfg(not(has_runtime))]
 mod elsewhere;
 mod host;
@@ -65,7 +64,8 @@ mod packet;
 pub mod plumbing;
 mod program;
 
-pub use crate::describe::Decoder;
+pub use seedbed_describe::Decoder;
+
 pub use crate::host::Host;
 pub use crate::packet::Packet;
 pub use crate::program::{Error, Program, Result};

@@ -51,7 +51,7 @@ impl<P> fmt::Debug for Packet<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.text {
             Some(text) => f.write_str(text),
-            None => f.write_str(&crate::describe::describe_raw(&self.payload.bytes)),
+            None => f.write_str(&seedbed_describe::describe_raw(&self.payload.bytes)),
         }
     }
 }

@@ -7,17 +7,21 @@ mod translated;
 
 use seedbed_checkers::scans::SetReport;
 use seedbed_checkers::transactions::IsolationLevel;
+use seedbed_checkers::{UnknownReason, Verdict};
 use seedbed_common::{CheckKind, HistoryMeasure, HistoryRecord};
 
-use crate::params::{MaelstromParams, WorkloadName};
+use crate::params::WorkloadName;
 use crate::requests::Maelstrom;
 use translated::final_reads;
 
 type Records = [HistoryRecord<Maelstrom>];
 
-/// The checks that a program must pass with these options.
-pub(crate) fn guarantees(params: &MaelstromParams) -> Vec<&'static str> {
-    let own = match params.workload {
+/// The check that makes a run unknown if all requests of one type have failed.
+pub const EACH_TYPE_TESTED: &str = "each-type-tested";
+
+/// The checks that a program must pass. Transactions must meet all `levels`.
+pub fn guarantees(workload: WorkloadName, levels: &[IsolationLevel]) -> Vec<&'static str> {
+    let own = match workload {
         WorkloadName::Echo => vec!["echoed"],
         WorkloadName::UniqueIds => vec!["unique-ids"],
         WorkloadName::Broadcast | WorkloadName::GSet => {
@@ -27,7 +31,7 @@ pub(crate) fn guarantees(params: &MaelstromParams) -> Vec<&'static str> {
         WorkloadName::LinKv => vec!["linearizable"],
         WorkloadName::Kafka => vec!["logs-consistent"],
         WorkloadName::TxnListAppend | WorkloadName::TxnRwRegister => {
-            params.consistency_models.iter().map(|level| level.name()).collect()
+            levels.iter().map(|level| level.name()).collect()
         }
     };
     [vec!["replies-fit"], own].concat()
@@ -41,6 +45,7 @@ pub(crate) fn all() -> Vec<CheckKind<Maelstrom>> {
             "each type of request succeeds at least once",
             general::each_type_succeeds,
         ),
+        each_type_tested(),
         CheckKind::from_calls("totally-available", "all requests succeed", general::all_succeed),
         CheckKind::from_calls("echoed", "each echo equals its request", general::echoed),
         CheckKind::new("unique-ids", "no id is returned twice", translated::unique_ids),
@@ -66,6 +71,20 @@ pub(crate) fn all() -> Vec<CheckKind<Maelstrom>> {
         checks.push(CheckKind::new(level.name(), "transactions meet this isolation level", check));
     }
     checks
+}
+
+/// Like `each-type-succeeds`, but it does not blame the program. The cause may be a wrong mapping of
+/// requests, or too many faults.
+fn each_type_tested() -> CheckKind<Maelstrom> {
+    let about = "the run is unknown unless each type of request succeeds";
+    let strict = CheckKind::from_calls(EACH_TYPE_TESTED, about, general::each_type_succeeds);
+    CheckKind::new(EACH_TYPE_TESTED, about, move |records| match (strict.judge)(records) {
+        Verdict::Fail(explanation) => Verdict::Unknown(UnknownReason {
+            message: explanation.summary,
+            is_out_of_budget: false,
+        }),
+        other => other,
+    })
 }
 
 /// The statistics of Jepsen's checker `set-full`.

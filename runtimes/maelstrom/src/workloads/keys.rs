@@ -11,7 +11,7 @@ pub(super) struct KeyPool {
     /// The number of writes to each key so far, including the replaced keys.
     pub(super) writes: BTreeMap<u64, u64>,
     writes_max: u64,
-    keys_used: u64,
+    pub(super) keys_used: u64,
 }
 
 /// A key and a value that no write has had together.

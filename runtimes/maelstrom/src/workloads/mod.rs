@@ -41,6 +41,8 @@ options! {
         /// The most steps in a transaction.
         #[range("1..10000", usual = "1..20")]
         max_txn_length: u64 = 4,
+        /// Whether clients read the whole state after the heal, until each node has answered.
+        final_reads: bool = true,
     }
 }
 
@@ -85,8 +87,9 @@ fn describe(workload: WorkloadName) -> &'static str {
 
 fn plan(workload: WorkloadName, options: &LoadOptions) -> WorkloadPlan<Maelstrom> {
     let keys = keys::KeyPool::new(options.key_count, options.max_writes_per_key);
+    let length_max = options.max_txn_length;
     let transactions =
-        |keys, update| simple::Transactions { keys, length_max: options.max_txn_length, update };
+        |keys, update| simple::Transactions { keys, length_max, update, final_reads: 0 };
     let generator: Rc<RefCell<dyn Generator>> = match workload {
         WorkloadName::Echo => shared(simple::Echoes),
         WorkloadName::UniqueIds => shared(simple::IdRequests),
@@ -111,7 +114,11 @@ fn plan(workload: WorkloadName, options: &LoadOptions) -> WorkloadPlan<Maelstrom
     };
     let config = client_config(options.clients, Some(options.rate), options.timeout);
     let config = ClientConfig { attempt_timeout: config.timeout, ..config };
-    let client = move |_| Box::new(MaelstromClient(generator.clone())) as Box<dyn Workload<_>>;
+    let has_final_reads = options.final_reads;
+    let client = move |_| {
+        Box::new(MaelstromClient { generator: generator.clone(), has_final_reads })
+            as Box<dyn Workload<_>>
+    };
     WorkloadPlan { is_sticky: true, ..WorkloadPlan::new(options.clients, config, client) }
 }
 
@@ -142,7 +149,10 @@ fn own_node(client: &ClientView<'_>) -> Option<NodeId> {
     Some(client.members[(client.number as usize).checked_rem(client.members.len())?])
 }
 
-struct MaelstromClient(Rc<RefCell<dyn Generator>>);
+struct MaelstromClient {
+    generator: Rc<RefCell<dyn Generator>>,
+    has_final_reads: bool,
+}
 
 impl Workload<Maelstrom> for MaelstromClient {
     fn next(
@@ -152,7 +162,7 @@ impl Workload<Maelstrom> for MaelstromClient {
         rng: &mut Rng,
     ) -> Next<Request> {
         let Some(node) = own_node(client) else { return Next::Done };
-        Next::Invoke(self.0.borrow_mut().next(client.number, last, rng), Target::Host(node))
+        Next::Invoke(self.generator.borrow_mut().next(client.number, last, rng), Target::Host(node))
     }
 
     fn next_final(
@@ -160,7 +170,10 @@ impl Workload<Maelstrom> for MaelstromClient {
         client: &ClientView<'_>,
         last: Option<&Reply>,
     ) -> Option<(Request, Target)> {
-        let (request, node) = self.0.borrow_mut().next_final(client, last)?;
+        if !self.has_final_reads {
+            return None;
+        }
+        let (request, node) = self.generator.borrow_mut().next_final(client, last)?;
         Some((request, Target::Host(node)))
     }
 }

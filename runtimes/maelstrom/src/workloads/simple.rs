@@ -65,6 +65,7 @@ impl Generator for Updates {
 pub(super) struct Registers {
     groups: BTreeMap<u32, GroupKey>,
     keys_used: u64,
+    final_reads: u64,
 }
 
 #[derive(Default)]
@@ -93,6 +94,26 @@ impl Generator for Registers {
             _ => Request::ReadKey(key),
         }
     }
+
+    fn next_final(
+        &mut self,
+        client: &ClientView<'_>,
+        _: Option<&Reply>,
+    ) -> Option<(Request, NodeId)> {
+        let (key, node) = next_final_read(&mut self.final_reads, self.keys_used, client)?;
+        Some((Request::ReadKey(key), node))
+    }
+}
+
+/// Counts a final read, and chooses one of `parts` and a node for it. Each part and each node gets
+/// at least one read.
+fn next_final_read(count: &mut u64, parts: u64, client: &ClientView<'_>) -> Option<(u64, NodeId)> {
+    let (index, nodes) = (*count, client.members.len() as u64);
+    if index >= parts.max(nodes) {
+        return None;
+    }
+    *count += 1;
+    Some((index % parts.max(1), client.members[index.checked_rem(nodes)? as usize]))
 }
 
 pub(super) struct Transactions {
@@ -100,6 +121,7 @@ pub(super) struct Transactions {
     pub(super) length_max: u64,
     /// Makes a step from a key and a value.
     pub(super) update: fn(u64, u64) -> TxnStep,
+    pub(super) final_reads: u64,
 }
 
 impl Generator for Transactions {
@@ -114,5 +136,17 @@ impl Generator for Transactions {
             }
         }
         Request::Txn(steps)
+    }
+
+    fn next_final(
+        &mut self,
+        client: &ClientView<'_>,
+        _: Option<&Reply>,
+    ) -> Option<(Request, NodeId)> {
+        const KEYS_PER_READ: u64 = 8;
+        let parts = self.keys.keys_used.div_ceil(KEYS_PER_READ);
+        let (part, node) = next_final_read(&mut self.final_reads, parts, client)?;
+        let keys = part * KEYS_PER_READ..(part + 1) * KEYS_PER_READ;
+        Some((Request::Txn(keys.map(|key| TxnStep::Read { key }).collect()), node))
     }
 }

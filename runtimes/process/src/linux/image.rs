@@ -17,7 +17,10 @@ use nix::sys::signal::SigSet;
 use nix::sys::stat::{Mode, umask};
 use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, execve, pipe2, read, setsid};
 use procfs_core::process::MMapPath;
-use seccompiler::{BpfProgram, SeccompAction, SeccompFilter, TargetArch};
+use seccompiler::{
+    BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition,
+    SeccompFilter, SeccompRule, TargetArch,
+};
 use syscalls::Sysno;
 
 use super::calls::UNTRACED;
@@ -31,8 +34,7 @@ use crate::wire::Launch;
 /// The address of the clock file in every process. It lies in the unused gap below the stack, close
 /// enough to the vDSO for a relative jump.
 const CLOCK_ADDRESS: u64 = 0x7fff_fe00_0000;
-/// The variables that every program gets.
-const FIXED_VARIABLES: [&str; 2] = ["LANG=C.UTF-8", "TZ=UTC"];
+const DEFAULT_VARIABLES: [(&str, &str); 2] = [("LANG", "C.UTF-8"), ("TZ", "UTC")];
 /// The limits of every program. That of the stack decides the addresses of all libraries.
 const LIMITS: [(Resource, u64); 3] = [
     (Resource::RLIMIT_STACK, 8 << 20),
@@ -42,8 +44,9 @@ const LIMITS: [(Resource, u64); 3] = [
 
 /// Forks the program's first process. Its first stop is at the entry of `execve`.
 pub(super) fn spawn(launch: &Launch, stdio: [&OwnedFd; 3]) -> Result<Tracee, String> {
-    let inherited = launch.environment.iter().map(|(name, value)| format!("{name}={value}"));
-    let environment = c_strings(inherited.chain(FIXED_VARIABLES.map(String::from)))?;
+    let mut variables = BTreeMap::from(DEFAULT_VARIABLES);
+    variables.extend(launch.environment.iter().map(|(name, value)| (&**name, &**value)));
+    let environment = c_strings(variables.iter().map(|(name, value)| format!("{name}={value}")))?;
     let arguments = c_strings(launch.command.iter().cloned())?;
     disable_aslr()?;
 
@@ -90,7 +93,8 @@ fn become_program(
         let (_, most) = getrlimit(resource).map_err(cannot("read a limit"))?;
         setrlimit(resource, wanted.min(most), wanted.min(most)).map_err(cannot("set a limit"))?;
     }
-    install_filter(UNTRACED, SeccompAction::Trace(0), SeccompAction::Allow)?;
+    let untraced = untraced_calls().map_err(cannot("build a seccomp rule"))?;
+    install_filter(untraced, SeccompAction::Trace(0), SeccompAction::Allow)?;
 
     let Err(error) = execve(&arguments[0], arguments, environment);
     let hint = match error {
@@ -106,14 +110,30 @@ pub(super) fn disable_aslr() -> Result<(), String> {
     personality::set(Persona::ADDR_NO_RANDOMIZE).map(drop).map_err(cannot("switch off ASLR"))
 }
 
+/// Calls by their number. A call without rules matches with any arguments.
+type FilterRules = BTreeMap<i64, Vec<SeccompRule>>;
+
+fn untraced_calls() -> Result<FilterRules, BackendError> {
+    let only_if = |argument, comparison, value: i32| {
+        let condition =
+            SeccompCondition::new(argument, SeccompCmpArgLen::Dword, comparison, value as u64)?;
+        SeccompRule::new(vec![condition]).map(|rule| vec![rule])
+    };
+    let mut rules =
+        FilterRules::from_iter(UNTRACED.iter().map(|call| (call.id().into(), Vec::new())));
+    let is_anonymous = SeccompCmpOp::MaskedEq(libc::MAP_ANONYMOUS as u64);
+    rules.insert(libc::SYS_mmap, only_if(3, is_anonymous, libc::MAP_ANONYMOUS)?);
+    rules.insert(libc::SYS_lseek, only_if(2, SeccompCmpOp::Le, libc::SEEK_END)?);
+    Ok(rules)
+}
+
 /// Installs a seccomp filter with one action for the `listed` calls, and one for all others.
 pub(super) fn install_filter(
-    listed: &[Sysno],
+    listed: FilterRules,
     for_others: SeccompAction,
     for_listed: SeccompAction,
 ) -> Result<(), String> {
-    let rules: BTreeMap<_, _> = listed.iter().map(|call| (call.id().into(), Vec::new())).collect();
-    let program = SeccompFilter::new(rules, for_others, for_listed, TargetArch::x86_64)
+    let program = SeccompFilter::new(listed, for_others, for_listed, TargetArch::x86_64)
         .and_then(BpfProgram::try_from)
         .map_err(cannot("build a seccomp filter"))?;
     seccompiler::apply_filter(&program).map_err(cannot("install a seccomp filter"))

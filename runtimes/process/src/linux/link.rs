@@ -8,10 +8,16 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
 
+use seedbed_sim::sockets::{SocketId, Sockets};
+use seedbed_sim::{DiskResult, FileSystem, SyncToken};
+
 use super::cannot;
 use super::cores::CoreLease;
+use super::devices::{DiskDevice, NetworkDevice};
 use super::native::entry::role_variable;
+use super::queries::{Query, Report, Response, StepStart};
 use super::serve::SUPERVISOR;
+use crate::excuses::DiskTrouble;
 use crate::wire::{self, Launch, StepInput, StepOutput};
 
 /// A command that starts the current executable in one of the roles of [`super::serve::main`].
@@ -29,12 +35,14 @@ pub(super) fn helper_command(role: &str) -> Command {
 pub(crate) struct SupervisorLink {
     channel: BufReader<UnixStream>,
     child: Child,
+    network: NetworkDevice,
+    disk: DiskDevice,
     _core: Option<Rc<CoreLease>>,
 }
 
 impl SupervisorLink {
     /// Starts a supervisor, and waits until its program is ready for the first step.
-    pub(crate) fn start(launch: &Launch) -> Result<SupervisorLink, String> {
+    pub(crate) fn start(launch: &Launch, files: FileSystem) -> Result<SupervisorLink, String> {
         // The supervisor inherits the core from this thread.
         let core = CoreLease::of_this_thread();
         let (ours, theirs) = UnixStream::pair().map_err(cannot("create a socket"))?;
@@ -43,14 +51,63 @@ impl SupervisorLink {
             .stdout(Stdio::null())
             .spawn()
             .map_err(cannot("start a supervisor"))?;
-        let mut link = SupervisorLink { channel: BufReader::new(ours), child, _core: core };
+        let mut link = SupervisorLink {
+            channel: BufReader::new(ours),
+            child,
+            network: NetworkDevice::default(),
+            disk: DiskDevice::new(files),
+            _core: core,
+        };
         let started: io::Result<Result<(), String>> = link.ask(launch);
         started.map_err(cannot("reach its supervisor"))??;
         Ok(link)
     }
 
-    pub(crate) fn step(&mut self, input: &StepInput) -> Result<StepOutput, String> {
-        self.ask(input).map_err(|error| format!("has lost its supervisor: {error}"))
+    /// Runs one step, and answers the supervisor's queries meanwhile.
+    pub(crate) fn step(
+        &mut self,
+        input: StepInput,
+        mut sockets: Option<&mut Sockets>,
+    ) -> Result<StepOutput, String> {
+        let start = StepStart {
+            input,
+            sockets: sockets.as_deref().map_or_else(Vec::new, |all| self.network.take_changes(all)),
+            syncs: std::mem::take(&mut self.disk.finished_syncs),
+        };
+        let mut report = self.ask(&start);
+        loop {
+            match report.map_err(|error| format!("has lost its supervisor: {error}"))? {
+                Report::Done(output) => return Ok(output),
+                Report::Query(query) => {
+                    let response = self.answer(query, sockets.as_deref_mut());
+                    report = self.ask(&response);
+                }
+            }
+        }
+    }
+
+    fn answer(&mut self, query: Query, sockets: Option<&mut Sockets>) -> Response {
+        let sockets =
+            || sockets.expect("a program that starts with sockets gets them in each step");
+        match query {
+            Query::NewSocket { is_udp } => self.network.open(sockets(), is_udp),
+            Query::Socket(handle, query) => self.network.answer(sockets(), handle, query),
+            Query::File(handle, query) => self.disk.answer_for_file(handle, query),
+            Query::Path(path, query) => self.disk.answer_for_path(&path, query),
+            Query::SyncAll => self.disk.sync_all(),
+        }
+    }
+
+    pub(crate) fn on_socket_change(&mut self, socket: SocketId) -> bool {
+        self.network.note_change(socket)
+    }
+
+    pub(crate) fn on_synced(&mut self, token: SyncToken, result: DiskResult) {
+        self.disk.on_synced(token, result);
+    }
+
+    pub(crate) fn take_disk_trouble(&mut self) -> Option<DiskTrouble> {
+        self.disk.trouble.take()
     }
 
     fn ask<T: serde::de::DeserializeOwned>(

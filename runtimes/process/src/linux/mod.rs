@@ -6,11 +6,15 @@
 //! ```text
 //! In seedbed's process:
 //!   link.rs        starts a supervisor, and talks to it
+//!   devices/       answers its queries, from the simulated sockets and files
 //!   cores.rs       keeps a run and its processes on one core
 //!   probes.rs      tests the machine
+//! In both:
+//!   queries.rs     the messages about sockets and files
 //! In the supervisor:
 //!   serve.rs       its main function
 //!   sandbox.rs     namespaces and mounts
+//!   interface.rs   the network interface that a program can list
 //!   supervisor.rs  the state of a host, and the step that runs its threads one at a time
 //!   thread.rs      the state of a thread
 //!   stops.rs       the reaction to each stop of a thread
@@ -26,11 +30,14 @@
 mod calls;
 mod clock;
 mod cores;
+mod devices;
 mod image;
+mod interface;
 mod link;
 #[allow(unsafe_code, reason = "`fork`, signal handlers and shared memory have no safe interface")]
 mod native;
 mod probes;
+mod queries;
 mod sandbox;
 mod serve;
 mod spin;

@@ -46,7 +46,7 @@ pub fn probe_machine() -> Vec<Probe> {
 
 fn test_namespaces() -> Result<(), String> {
     sandbox::enter_namespaces()?;
-    sandbox::build_root(&[], 1)
+    sandbox::build_root(&[], 1, &[])
 }
 
 fn test_ptrace() -> Result<(), String> {
@@ -65,7 +65,8 @@ fn test_ptrace() -> Result<(), String> {
 
 fn test_seccomp() -> Result<(), String> {
     // Without a tracer, the real filter would make every call fail.
-    image::install_filter(&[Sysno::vhangup], SeccompAction::Allow, SeccompAction::Trace(0))
+    let listed = [(Sysno::vhangup.id().into(), Vec::new())].into();
+    image::install_filter(listed, SeccompAction::Allow, SeccompAction::Trace(0))
 }
 
 fn test_cpuid() -> Result<(), String> {

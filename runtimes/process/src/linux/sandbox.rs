@@ -2,7 +2,8 @@
 //!
 //! | path | content |
 //! |---|---|
-//! | `/seedbed/data` | the working directory: empty and writable |
+//! | `/seedbed/data` | the working directory, which stands for the simulated disk |
+//! | `/etc/hosts` | the simulated hosts |
 //! | `/tmp`, `/dev/shm` | empty and writable |
 //! | `/proc`, `/sys`, `/dev` | a few fixed files |
 //! | all others | the real machine, read-only |
@@ -10,6 +11,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
+use std::net::Ipv4Addr;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
@@ -23,15 +25,15 @@ use nix::unistd::{chdir, chroot, getegid, geteuid};
 
 use super::cannot;
 use super::native::kernel;
+use crate::wire::DATA_FOLDER;
 
-/// The working directory of a program.
-pub(super) const DATA_FOLDER: &str = "/seedbed/data";
 /// The file that holds the clock page.
 pub(super) const CLOCK_FILE: &str = "/seedbed/clock";
 /// The memory that a program sees.
 pub(super) const MEMORY_BYTES: u64 = 4 << 30;
 /// The mount points that do not show the real machine. Each writable one holds up to 1 GiB.
-pub(super) const PRIVATE_MOUNTS: [&str; 5] = ["/", "/proc", "/tmp", "/dev/shm", "/seedbed"];
+pub(super) const PRIVATE_MOUNTS: [&str; 6] =
+    ["/", "/proc", "/tmp", "/dev/shm", "/seedbed", DATA_FOLDER];
 
 /// The new root is built over this folder, which every system has and no program needs.
 const STAGE: &str = "/sys";
@@ -69,7 +71,11 @@ pub(super) fn enter_namespaces() -> Result<(), String> {
 
 /// Builds the host's file tree, and makes it the root. If one of the `needed` paths lies in the
 /// real `/tmp`, it stays visible.
-pub(super) fn build_root(needed: &[PathBuf], cpus: u32) -> Result<(), String> {
+pub(super) fn build_root(
+    needed: &[PathBuf],
+    cpus: u32,
+    hosts: &[(String, Ipv4Addr)],
+) -> Result<(), String> {
     let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
     mount(NONE, "/", NONE, private, NONE).map_err(cannot("make the mounts private"))?;
     mount_memory("/").map_err(cannot("mount a tmpfs"))?;
@@ -79,6 +85,7 @@ pub(super) fn build_root(needed: &[PathBuf], cpus: u32) -> Result<(), String> {
     mount(Some("proc"), &staged("/proc"), Some("proc"), flags, NONE)
         .map_err(cannot("mount /proc"))?;
     add_hardware_files(cpus).map_err(cannot("describe the simulated hardware"))?;
+    add_host_names(hosts).map_err(cannot("replace /etc/hosts"))?;
     kernel::make_read_only(Path::new(STAGE))
         .map_err(cannot("make the mounts read-only, which needs Linux 5.12"))?;
 
@@ -170,11 +177,35 @@ fn add_hardware_files(cpus: u32) -> io::Result<()> {
     Ok(())
 }
 
+/// Makes resolvers find the simulated hosts, and keeps them from asking a name server.
+fn add_host_names(hosts: &[(String, Ipv4Addr)]) -> io::Result<()> {
+    if hosts.is_empty() {
+        return Ok(());
+    }
+    let mut addresses = "127.0.0.1 localhost\n".to_owned();
+    for (name, address) in hosts {
+        addresses += &format!("{address} {name}\n");
+    }
+    let sources = "passwd: files\ngroup: files\nhosts: files\n";
+    for (name, text) in [("hosts", addresses.as_str()), ("nsswitch.conf", sources)] {
+        let (source, real) = (staged("/sys").join(name), Path::new("/etc").join(name));
+        fs::write(&source, text)?;
+        // The file may be a link, whose target must be found in the new root.
+        match fs::canonicalize(real) {
+            Ok(target) => bind(&source, &staged(target))?,
+            Err(error) if name == "hosts" => return Err(error),
+            Err(_) => {}
+        }
+    }
+    Ok(())
+}
+
 fn add_writable_folders(needed: &[PathBuf]) -> io::Result<()> {
     for path in ["/tmp", "/dev/shm", "/seedbed"] {
         mount_memory(path)?;
     }
     fs::create_dir(staged(DATA_FOLDER))?;
+    mount_memory(DATA_FOLDER)?;
     for path in needed_in_tmp(needed)? {
         expose(&path)?;
         if !path.is_symlink() {

@@ -12,8 +12,9 @@ use nix::unistd::{AccessFlags, Pid, access};
 
 use super::native::{cpu, kernel};
 use super::probes::FEATURES;
+use super::queries::{NodeChannel, Report};
 use super::supervisor::Supervisor;
-use super::{cannot, sandbox};
+use super::{cannot, interface, sandbox};
 use crate::wire::{self, Launch};
 
 /// The role of a supervisor. Any other role is the name of a feature to test.
@@ -38,16 +39,19 @@ pub(super) fn main(role: &str) -> i32 {
 
 fn supervise() -> io::Result<()> {
     let mut channel = BufReader::new(UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?));
-    let started = start(wire::receive(&mut channel)?);
+    let launch = wire::receive(&mut channel)?;
+    // A response follows its query at once, so neither reader buffers bytes of the other.
+    let queries = NodeChannel(BufReader::new(channel.get_ref().try_clone()?));
+    let started = start(launch, queries);
     wire::send(channel.get_mut(), &started.as_ref().map(drop))?;
     let Ok(mut supervisor) = started else { return Ok(()) };
     loop {
         let output = supervisor.step(wire::receive(&mut channel)?);
-        wire::send(channel.get_mut(), &output)?;
+        wire::send(channel.get_mut(), &Report::Done(output))?;
     }
 }
 
-fn start(mut launch: Launch) -> Result<Supervisor, String> {
+fn start(mut launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
     let program = locate(&launch.command[0])?;
     launch.command[0] = program.to_string_lossy().into_owned();
     let mut needed: Vec<PathBuf> = launch.command.iter().map(PathBuf::from).collect();
@@ -57,9 +61,12 @@ fn start(mut launch: Launch) -> Result<Supervisor, String> {
 
     let advise = |problem: String| format!("{problem}. `seedbed doctor` says what to change");
     sandbox::enter_namespaces().map_err(advise)?;
-    sandbox::build_root(&needed, launch.cpus).map_err(advise)?;
+    if let Some((_, address)) = launch.hosts.iter().find(|(name, _)| *name == launch.host_name) {
+        interface::configure(*address).map_err(cannot("set the host's address")).map_err(advise)?;
+    }
+    sandbox::build_root(&needed, launch.cpus, &launch.hosts).map_err(advise)?;
     cpu::trap_in_supervisor().map_err(cannot("trap RDTSC")).map_err(advise)?;
-    Supervisor::new(launch).map_err(advise)
+    Supervisor::new(launch, node).map_err(advise)
 }
 
 /// The absolute path of an executable. A name without a slash is looked up in `PATH`.

@@ -89,6 +89,7 @@ impl Supervisor {
         self.threads.insert(process, Thread::new(process, process));
         self.release_vfork_parent(process);
         self.epoch += 1;
+        self.may_close = true;
 
         let random = self.random_bytes(16).try_into().expect("16 bytes");
         if let Err(error) = image::prepare(&mut self.waiter, process, &random) {
@@ -155,6 +156,7 @@ impl Supervisor {
         self.timers.forget_process(process);
         self.release_vfork_parent(process);
         self.epoch += 1;
+        self.may_close = true;
 
         match self.processes.remove(&process).expect("a known process").parent {
             Some(parent) => {

@@ -7,17 +7,19 @@ use std::arch::x86_64::CpuidResult;
 use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
 
+use nix::libc;
 use seedbed_sim::Rng;
 use seedbed_sim::digest::Digest;
 use seedbed_sim::rng::{Purpose, Streams};
 
-use super::calls::{FileTable, StandardStreams, Timers};
+use super::calls::{DataFiles, FileTable, SocketTable, StandardStreams, Timers};
 use super::clock::Clock;
 use super::native::kernel;
+use super::queries::{NodeChannel, StepStart};
 use super::thread::{Thread, ThreadState};
 use super::tracee::{Tracee, Waiter};
 use super::{cannot, image, watchdog};
-use crate::wire::{Launch, StepInput, StepOutput};
+use crate::wire::{Launch, StepOutput};
 
 /// The most turns in one step. The host's outputs and inputs wait until its step ends.
 const TURNS_PER_STEP: u32 = 200;
@@ -42,6 +44,7 @@ pub(super) struct Zombie {
 #[derive(Debug)]
 pub(super) struct Supervisor {
     pub(super) launch: Launch,
+    pub(super) node: NodeChannel,
     pub(super) clock: Clock,
     pub(super) rng: Rng,
     pub(super) waiter: Waiter,
@@ -50,7 +53,13 @@ pub(super) struct Supervisor {
     pub(super) zombies: Vec<Zombie>,
     pub(super) streams: StandardStreams,
     pub(super) files: FileTable,
+    pub(super) data: DataFiles,
+    pub(super) sockets: SocketTable,
     pub(super) timers: Timers,
+    /// Whether the current turn may close the last descriptor of a socket or a file.
+    pub(super) may_close: bool,
+    /// Whether this step has written to a simulated socket or to standard output.
+    pub(super) has_sent: bool,
     /// The answers of CPUID by leaf and subleaf. The instruction is slow in a virtual machine.
     pub(super) cpuid_answers: BTreeMap<[u32; 2], CpuidResult>,
     /// Counts the changes that may make a descriptor ready or a child waitable.
@@ -67,15 +76,18 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     /// Starts the program inside the sandbox.
-    pub(super) fn new(launch: Launch) -> Result<Supervisor, String> {
+    pub(super) fn new(launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
         let clock = Clock::new().map_err(cannot("create the clock"))?;
         let (streams, [stdin, stdout, stderr]) =
             StandardStreams::new().map_err(cannot("create pipes"))?;
+        let data =
+            DataFiles::new(launch.disk.as_deref()).map_err(cannot("fill the data folder"))?;
         let first = image::spawn(&launch, [&stdin, &stdout, &stderr])?;
         kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
         let mut supervisor = Supervisor {
             rng: Streams::new(launch.seed).open(Purpose::Host, 0),
             launch,
+            node,
             clock,
             waiter: Waiter::default(),
             threads: BTreeMap::new(),
@@ -83,7 +95,11 @@ impl Supervisor {
             zombies: Vec::new(),
             streams,
             files: FileTable::new().map_err(cannot("inspect the mounts"))?,
+            data,
+            sockets: SocketTable::new().map_err(cannot("prepare the sockets"))?,
             timers: Timers::default(),
+            may_close: false,
+            has_sent: false,
             cpuid_answers: BTreeMap::new(),
             epoch: 0,
             turn: 0,
@@ -96,10 +112,17 @@ impl Supervisor {
     }
 
     /// Runs threads until all of them wait, or until the step is long enough.
-    pub(super) fn step(&mut self, input: StepInput) -> StepOutput {
+    pub(super) fn step(&mut self, start: StepStart) -> StepOutput {
+        let StepStart { input, sockets, syncs } = start;
         self.clock.synchronize(input.monotonic_ns, input.wall_ns);
         let started_ns = self.clock.now();
         self.streams.add_input(&input.stdin);
+        self.on_socket_events(&sockets);
+        self.on_finished_syncs(&syncs);
+        if input.terminates {
+            let first = self.processes.iter().find(|(_, process)| process.parent.is_none());
+            self.send_signal(*first.expect("the program runs").0, None, libc::SIGTERM);
+        }
         let mut previous = None;
         for _ in 0..TURNS_PER_STEP {
             if self.streams.feed_stdin() {
@@ -107,13 +130,23 @@ impl Supervisor {
             }
             self.fire_timers();
             let Some(thread) = self.choose_thread(previous) else { break };
+            // A crash must be able to fall between a reply and a later write.
+            if self.has_sent && self.is_at_disk_change(thread) {
+                break;
+            }
             self.take_turn(thread);
+            if std::mem::take(&mut self.may_close) {
+                self.close_unused_sockets();
+                self.close_removed_files();
+            }
             if self.output.ending.is_some() {
                 break;
             }
             previous = Some(thread);
         }
 
+        self.flush_mappings();
+        self.has_sent = false;
         let mut output = std::mem::take(&mut self.output);
         output.digest = self.digest.value();
         output.busy_ns = self.clock.now() - started_ns;

@@ -39,6 +39,8 @@ pub(super) enum Wait {
     Change {
         epoch: u64,
     },
+    /// The end of a sync. No signal interrupts it.
+    Sync,
     Nothing,
 }
 
@@ -49,8 +51,10 @@ pub(super) struct CallProgress {
     pub(super) deadline: Option<Deadline>,
     /// Whether a futex wake-up has chosen this thread.
     pub(super) is_woken: bool,
-    /// The bytes that a long write has transferred.
-    pub(super) written: usize,
+    /// The bytes that the call has transferred so far.
+    pub(super) transferred: usize,
+    /// The result of the sync for which the call has waited.
+    pub(super) sync_result: Option<nix::Result<()>>,
 }
 
 #[derive(Debug)]
@@ -95,7 +99,7 @@ impl Thread {
         let stall_ns = self.stalled_until_ns.saturating_sub(clock.now());
         match self.state {
             ThreadState::Ready { .. } | ThreadState::AtCall => Some(stall_ns),
-            ThreadState::InVfork { .. } => None,
+            ThreadState::InVfork { .. } | ThreadState::Blocked(Wait::Sync) => None,
             ThreadState::Spinning { turn: own } => {
                 (own != turn || self.may_have_signal).then_some(stall_ns)
             }

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::fs;
 use std::io::{IoSlice, IoSliceMut};
 use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::ExitStatus;
@@ -186,6 +188,13 @@ impl Tracee {
     /// The path of one of the thread's files in `/proc`.
     pub(super) fn proc_file(self, name: &str) -> PathBuf {
         format!("/proc/{0}/task/{0}/{name}", self.0).into()
+    }
+
+    /// Whether the process has a descriptor of this file.
+    pub(super) fn has_open(self, device: u64, inode: u64) -> bool {
+        let descriptors = fs::read_dir(self.proc_file("fd")).into_iter().flatten().flatten();
+        let mut files = descriptors.filter_map(|entry| fs::metadata(entry.path()).ok());
+        files.any(|file| file.dev() == device && file.ino() == inode)
     }
 
     pub(super) fn memory_maps(self) -> Vec<MemoryMap> {

@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use seedbed_common::units::Nanos;
 
-use crate::guest::Guest;
+use crate::guest::guest;
 use crate::host::say;
 
 #[test]
 fn a_spinning_thread_lets_the_others_run() {
     static IS_SET: AtomicBool = AtomicBool::new(false);
-    let Some(guest) = Guest::new(|| {
+    let Some(cluster) = guest(|| {
         let start = Instant::now();
         thread::spawn(|| {
             thread::sleep(Duration::from_millis(5));
@@ -26,7 +26,7 @@ fn a_spinning_thread_lets_the_others_run() {
     }) else {
         return;
     };
-    let [first, again] = [0, 0].map(|seed| guest.run(seed));
+    let [first, again] = [0, 0].map(|seed| cluster.run(seed));
     assert!(first.lines()[0].parse::<u64>().unwrap() >= 5_000_000);
     assert_eq!(first.lines(), again.lines());
     assert_eq!(first.sim.digest(), again.sim.digest());
@@ -34,26 +34,26 @@ fn a_spinning_thread_lets_the_others_run() {
 
 #[test]
 fn a_loop_that_watches_the_clock_sees_time_pass() {
-    let Some(guest) = Guest::new(|| {
+    let Some(cluster) = guest(|| {
         let start = Instant::now();
         while start.elapsed() < Duration::from_secs(2) {}
         say(start.elapsed().as_secs());
     }) else {
         return;
     };
-    assert_eq!(guest.run(0).lines(), ["2"]);
+    assert_eq!(cluster.run(0).lines(), ["2"]);
 }
 
 #[test]
 fn an_endless_computation_is_unknown_and_names_its_thread() {
-    let Some(mut guest) = Guest::new(|| {
+    let Some(mut cluster) = guest(|| {
         let count = || (0_u64..).map(black_box).max();
         thread::Builder::new().name("counter".to_owned()).spawn(count).unwrap().join().unwrap();
     }) else {
         return;
     };
-    guest.options.cpu_limit = Nanos(100_000_000);
-    let run = guest.run(0);
+    cluster.spec.options.cpu_limit = Nanos(100_000_000);
+    let run = cluster.run(0);
     let obstacle = run.sim.obstacle().unwrap();
     assert_eq!(obstacle.property, "busy-loop");
     assert!(obstacle.message.contains("(`counter`) has computed for 100ms"), "{obstacle:?}");

@@ -5,8 +5,8 @@ use std::{fs, thread};
 
 use seedbed_sim::{ClockFault, Cpu, Fault};
 
-use crate::guest::Guest;
-use crate::host::{HOST, Run, say};
+use crate::guest::guest;
+use crate::host::{Cluster, HOST, Run, say};
 
 /// Prints the elapsed seconds of the monotonic clock and the wall clock, once a second.
 fn tick() {
@@ -18,8 +18,8 @@ fn tick() {
 }
 
 /// Runs for 6.5 s, with the fault from 1.5 s to 4.2 s.
-fn run_with(guest: &Guest, fault: Fault) -> Run {
-    let mut run = guest.start(0);
+fn run_with(cluster: &Cluster, fault: Fault) -> Run {
+    let mut run = cluster.start(0);
     run.until_ms(1_500);
     let hold = run.sim.inject(fault);
     run.until_ms(4_200);
@@ -32,33 +32,33 @@ fn run_with(guest: &Guest, fault: Fault) -> Run {
 
 #[test]
 fn a_pause_delays_a_sleep() {
-    let Some(guest) = Guest::new(tick) else { return };
-    assert_eq!(run_with(&guest, Fault::Pause(HOST)).lines(), ["1 1", "4 4", "5 5", "6 6"]);
+    let Some(cluster) = guest(tick) else { return };
+    assert_eq!(run_with(&cluster, Fault::Pause(HOST)).lines(), ["1 1", "4 4", "5 5", "6 6"]);
 }
 
 #[test]
 fn a_crash_starts_a_new_process() {
-    let Some(guest) = Guest::new(tick) else { return };
-    assert_eq!(run_with(&guest, Fault::Crash(HOST, None)).lines(), ["1 1", "2 2"]);
+    let Some(cluster) = guest(tick) else { return };
+    assert_eq!(run_with(&cluster, Fault::Crash(HOST, None)).lines(), ["1 1", "2 2"]);
 }
 
 #[test]
 fn a_step_moves_only_the_wall_clock() {
-    let Some(guest) = Guest::new(tick) else { return };
-    let run = run_with(&guest, Fault::Clock(HOST, ClockFault::Step(100_000_000_000)));
+    let Some(cluster) = guest(tick) else { return };
+    let run = run_with(&cluster, Fault::Clock(HOST, ClockFault::Step(100_000_000_000)));
     assert_eq!(run.lines()[..3], ["1 1", "2 102", "3 103"]);
 }
 
 #[test]
 fn a_fast_clock_shortens_sleeps() {
-    let Some(guest) = Guest::new(tick) else { return };
-    let run = run_with(&guest, Fault::Clock(HOST, ClockFault::Drift(1_000_000_000)));
+    let Some(cluster) = guest(tick) else { return };
+    let run = run_with(&cluster, Fault::Clock(HOST, ClockFault::Drift(1_000_000_000)));
     assert_eq!(run.lines().last().unwrap(), "9 9");
 }
 
 #[test]
 fn a_slow_host_needs_longer_for_its_calls() {
-    let Some(guest) = Guest::new(|| {
+    let Some(cluster) = guest(|| {
         let start = Instant::now();
         for _ in 0..2_000 {
             fs::metadata("/").unwrap();
@@ -67,21 +67,9 @@ fn a_slow_host_needs_longer_for_its_calls() {
     }) else {
         return;
     };
-    let mut slow = guest.start(0);
+    let mut slow = cluster.start(0);
     slow.sim.inject(Fault::Slow(HOST, Cpu { speed_ppm: 10_000, ..Cpu::PLAIN }));
     slow.until_ms(10_000);
-    let [usual, slow] = [guest.run(0), slow].map(|run| run.lines()[0].parse::<u64>().unwrap());
+    let [usual, slow] = [cluster.run(0), slow].map(|run| run.lines()[0].parse::<u64>().unwrap());
     assert!(slow > 20 * usual, "{slow} us against {usual} us");
-}
-
-#[test]
-fn a_restart_is_unknown_if_the_program_has_written_files() {
-    let Some(guest) = Guest::new(|| {
-        fs::write("state", "1").unwrap();
-        tick();
-    }) else {
-        return;
-    };
-    let run = run_with(&guest, Fault::Crash(HOST, None));
-    assert_eq!(run.sim.obstacle().unwrap().property, "not-simulated");
 }

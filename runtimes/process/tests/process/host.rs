@@ -1,11 +1,16 @@
-//! One simulated host that runs a program, and collects its lines.
+//! Simulated hosts that run a program, and collect its lines.
 
 use std::time::Duration;
 
-use seedbed_process::{ExitReason, Process, ProcessOptions};
-use seedbed_sim::{Config, Context, Message, Node, NodeId, Sim, SimTime, Stop};
+use seedbed_process::{ExitReason, Process, ProcessSpec};
+use seedbed_sim::sockets::{Payload, Sockets};
+use seedbed_sim::{
+    Config, ConnectionEvent, ConnectionId, Context, CrashModel, DiskResult, Fault, Message, Node,
+    NodeId, Sim, SimTime, Stop, SyncToken, TransportNeeds,
+};
 use serde::{Deserialize, Serialize};
 
+/// The host whose lines a test reads.
 pub const HOST: NodeId = NodeId::host(0);
 /// Separates the lines of [`say`] from those of the test harness.
 const MARK: &str = "> ";
@@ -15,9 +20,47 @@ pub fn say(line: impl std::fmt::Display) {
     println!("\n{MARK}{line}");
 }
 
+/// Says a result, with only the kind of an error.
+pub fn show<T: std::fmt::Debug>(result: std::io::Result<T>) {
+    say(format!("{:?}", result.map_err(|error| error.kind())));
+}
+
 /// Whether this process is the program of a simulated host.
 pub fn is_simulated() -> bool {
-    std::env::current_dir().is_ok_and(|folder| folder.as_os_str() == "/seedbed/data")
+    std::env::current_dir().is_ok_and(|folder| folder.as_os_str() == seedbed_process::DATA_FOLDER)
+}
+
+/// The text that [`say`] has printed in a line.
+pub fn said_in(line: &str) -> Option<String> {
+    line.strip_prefix(MARK).map(str::to_owned)
+}
+
+/// Hosts that all run the same program.
+#[derive(Clone)]
+pub struct Cluster {
+    pub spec: ProcessSpec,
+    pub hosts: u32,
+    pub has_network: bool,
+}
+
+impl Cluster {
+    /// One host with a disk and a network.
+    pub fn new(command: Vec<String>) -> Cluster {
+        let spec = ProcessSpec { command, has_disk: true, ..ProcessSpec::default() };
+        Cluster { spec, hosts: 1, has_network: true }
+    }
+
+    pub fn start(&self, seed: u64) -> Run {
+        let config = Config { boot_spread: Duration::ZERO, ..Config::new(seed, self.hosts) };
+        Run { sim: Sim::new(config, self.clone()) }
+    }
+
+    /// Runs the program for a simulated day, or until it ends.
+    pub fn run(&self, seed: u64) -> Run {
+        let mut run = self.start(seed);
+        run.until_ms(86_400_000);
+        run
+    }
 }
 
 pub struct Run {
@@ -25,16 +68,18 @@ pub struct Run {
 }
 
 impl Run {
-    pub fn new(seed: u64, command: &[String], options: &ProcessOptions) -> Run {
-        let config = Config { boot_spread: Duration::ZERO, ..Config::new(seed, 1) };
-        Run { sim: Sim::new(config, (command.to_vec(), options.clone())) }
-    }
-
     pub fn until_ms(&mut self, time: u64) {
         let until = SimTime::ZERO + Duration::from_millis(time);
         // Without this event, time would stand still while the host is paused or down.
         self.sim.wake_at(until, 0);
         while let Stop::TookEffect(_) = self.sim.run(until) {}
+    }
+
+    /// Crashes the host at this time, and restarts it at once.
+    pub fn crash_at_ms(&mut self, time: u64, model: CrashModel) {
+        self.until_ms(time);
+        let hold = self.sim.inject(Fault::Crash(HOST, Some(model))).expect("the host is up");
+        self.sim.release(hold);
     }
 
     pub fn host(&self) -> &Host {
@@ -44,7 +89,7 @@ impl Run {
 
     /// The lines of the current process. It must not have failed.
     pub fn lines(&self) -> &[String] {
-        let Host { process, lines, exit } = self.host();
+        let Host { process, lines, exit, .. } = self.host();
         let log = process.describe_log();
         assert!(matches!(exit, None | Some(ExitReason::Code(0))), "{exit:?}{log}");
         lines
@@ -55,32 +100,63 @@ impl Run {
 pub struct Host {
     #[serde(skip)]
     process: Process,
+    #[serde(skip)]
+    sockets: Option<Sockets>,
     lines: Vec<String>,
     pub exit: Option<ExitReason>,
 }
 
-/// The host has no peer.
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
-pub struct Silence;
+pub struct Bytes(Payload);
+
+impl Host {
+    fn step(&mut self, ctx: &mut Context<'_, Self>) {
+        while let Some(socket) = self.sockets.as_mut().and_then(Sockets::take_changed) {
+            self.process.on_socket_change(socket);
+        }
+        let progress = self.process.step(ctx, self.sockets.as_mut(), ());
+        self.lines.extend(progress.lines.iter().filter_map(|line| said_in(line)));
+        self.exit = self.exit.take().or(progress.exit);
+        if let Some(sockets) = &mut self.sockets {
+            sockets.flush(ctx, |_, payload| Bytes(payload));
+        }
+    }
+}
 
 impl Node for Host {
     type Service = ();
-    type Message = Silence;
+    type Message = Bytes;
     type Timer = ();
-    type Params = (Vec<String>, ProcessOptions);
+    type Params = Cluster;
+    const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
 
-    fn boot(ctx: &mut Context<'_, Self>, (command, options): &Self::Params) -> Host {
-        let process = Process::start(ctx, command, options, ());
-        Host { process, lines: Vec::new(), exit: None }
+    fn boot(ctx: &mut Context<'_, Self>, cluster: &Cluster) -> Host {
+        let sockets = cluster.has_network.then(|| Sockets::new(ctx));
+        let process = Process::start(ctx, &cluster.spec, sockets.as_ref(), ());
+        Host { process, sockets, lines: Vec::new(), exit: None }
     }
 
-    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Silence) {}
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, _: NodeId, message: Bytes) {
+        self.sockets.as_mut().unwrap().on_datagram(message.0);
+        self.step(ctx);
+    }
+
+    fn on_connection(
+        &mut self,
+        ctx: &mut Context<'_, Self>,
+        id: ConnectionId,
+        event: ConnectionEvent<Bytes>,
+    ) {
+        self.sockets.as_mut().unwrap().on_connection(ctx, id, event.map(|message| message.0));
+        self.step(ctx);
+    }
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, (): ()) {
-        let progress = self.process.step(ctx, ());
-        for line in progress.lines.iter().filter_map(|line| line.strip_prefix(MARK)) {
-            self.lines.push(line.to_owned());
-        }
-        self.exit = progress.exit;
+        self.step(ctx);
+    }
+
+    fn on_synced(&mut self, ctx: &mut Context<'_, Self>, token: SyncToken, result: DiskResult) {
+        self.process.on_synced(token, result);
+        self.step(ctx);
     }
 }

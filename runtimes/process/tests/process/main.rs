@@ -2,9 +2,11 @@
 #![cfg(has_runtime)]
 
 mod busy_loops;
+mod disk;
 mod faults;
 mod guest;
 mod host;
+mod network;
 mod sandbox;
 mod seeds;
 mod waiting;

@@ -7,12 +7,12 @@ use std::sync::Mutex;
 use std::time::{Instant, SystemTime};
 use std::{process, thread};
 
-use crate::guest::Guest;
+use crate::guest::guest;
 use crate::host::say;
 
 #[test]
 fn one_seed_repeats_clocks_random_numbers_and_addresses() {
-    let Some(guest) = Guest::new(|| {
+    let Some(cluster) = guest(|| {
         let mut bytes = [0; 8];
         File::open("/dev/urandom").unwrap().read_exact(&mut bytes).unwrap();
         say(u64::from_le_bytes(bytes));
@@ -22,7 +22,7 @@ fn one_seed_repeats_clocks_random_numbers_and_addresses() {
     }) else {
         return;
     };
-    let [first, again, other] = [1, 1, 2].map(|seed| guest.run(seed));
+    let [first, again, other] = [1, 1, 2].map(|seed| cluster.run(seed));
     assert_eq!(first.lines().len(), 4);
     assert_eq!(first.lines(), again.lines());
     assert_eq!(first.sim.digest(), again.sim.digest());
@@ -32,7 +32,7 @@ fn one_seed_repeats_clocks_random_numbers_and_addresses() {
 
 #[test]
 fn the_seed_orders_the_threads() {
-    let Some(guest) = Guest::new(|| {
+    let Some(cluster) = guest(|| {
         let order = &Mutex::new(String::new());
         thread::scope(|scope| {
             for name in ['a', 'b', 'c'] {
@@ -48,7 +48,7 @@ fn the_seed_orders_the_threads() {
     }) else {
         return;
     };
-    let order = |seed| guest.run(seed).lines()[0].clone();
+    let order = |seed| cluster.run(seed).lines()[0].clone();
     let orders = Vec::from_iter((0..6).map(order));
     assert!(BTreeSet::from_iter(&orders).len() >= 3, "{orders:?}");
     assert_eq!(Vec::from_iter((0..6).map(order)), orders);
@@ -56,9 +56,9 @@ fn the_seed_orders_the_threads() {
 
 #[test]
 fn the_program_sees_the_configured_cores() {
-    let Some(mut guest) = Guest::new(|| say(thread::available_parallelism().unwrap())) else {
+    let Some(mut cluster) = guest(|| say(thread::available_parallelism().unwrap())) else {
         return;
     };
-    guest.options.cpus = 7;
-    assert_eq!(guest.run(0).lines(), ["7"]);
+    cluster.spec.options.cpus = 7;
+    assert_eq!(cluster.run(0).lines(), ["7"]);
 }

@@ -11,14 +11,14 @@ use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::getpgrp;
 use seedbed_process::ExitReason;
 
-use crate::guest::Guest;
+use crate::guest::guest;
 use crate::host::say;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
 #[test]
 fn sleeps_and_timeouts_end_in_order() {
-    let Some(guest) = Guest::new(|| {
+    let Some(cluster) = guest(|| {
         let start = Instant::now();
         let (sender, receiver) = mpsc::channel();
         thread::spawn(move || {
@@ -31,12 +31,12 @@ fn sleeps_and_timeouts_end_in_order() {
     }) else {
         return;
     };
-    assert_eq!(guest.run(0).lines(), ["Err(Timeout) 7200", "Ok(\"news\") 10800"]);
+    assert_eq!(cluster.run(0).lines(), ["Err(Timeout) 7200", "Ok(\"news\") 10800"]);
 }
 
 #[test]
 fn a_full_pipe_blocks_its_writer_until_the_reader_wakes() {
-    let Some(guest) = Guest::new(|| {
+    let Some(cluster) = guest(|| {
         let start = Instant::now();
         let (mut reader, mut writer) = io::pipe().unwrap();
         thread::spawn(move || {
@@ -48,12 +48,12 @@ fn a_full_pipe_blocks_its_writer_until_the_reader_wakes() {
     }) else {
         return;
     };
-    assert_eq!(guest.run(0).lines(), ["written after 3600 s", "1000000"]);
+    assert_eq!(cluster.run(0).lines(), ["written after 3600 s", "1000000"]);
 }
 
 #[test]
 fn children_share_the_clock_and_receive_signals() {
-    let Some(guest) = Guest::new(|| {
+    let Some(cluster) = guest(|| {
         let start = Instant::now();
         let output = Command::new("sh").args(["-c", "sleep 60; echo done"]).output().unwrap();
         say(format!("{} {}", output.stdout.trim_ascii().escape_ascii(), start.elapsed().as_secs()));
@@ -65,12 +65,12 @@ fn children_share_the_clock_and_receive_signals() {
     }) else {
         return;
     };
-    assert_eq!(guest.run(0).lines(), ["done 60", "Some(9) 65"]);
+    assert_eq!(cluster.run(0).lines(), ["done 60", "Some(9) 65"]);
 }
 
 #[test]
 fn a_wait_for_a_group_ignores_other_children() {
-    let Some(guest) = Guest::new(|| {
+    let Some(cluster) = guest(|| {
         let start = Instant::now();
         let mut outsider = Command::new("true").process_group(0).spawn().unwrap();
         let mut member = Command::new("sleep").arg("60").spawn().unwrap();
@@ -81,17 +81,17 @@ fn a_wait_for_a_group_ignores_other_children() {
     }) else {
         return;
     };
-    assert_eq!(guest.run(0).lines(), ["60"]);
+    assert_eq!(cluster.run(0).lines(), ["60"]);
 }
 
 #[test]
 fn the_node_learns_the_exit_code() {
-    let Some(guest) = Guest::new(|| process::exit(3)) else { return };
-    assert_eq!(guest.run(0).host().exit, Some(ExitReason::Code(3)));
+    let Some(cluster) = guest(|| process::exit(3)) else { return };
+    assert_eq!(cluster.run(0).host().exit, Some(ExitReason::Code(3)));
 }
 
 #[test]
 fn the_node_learns_the_fatal_signal() {
-    let Some(guest) = Guest::new(|| process::abort()) else { return };
-    assert_eq!(guest.run(0).host().exit, Some(ExitReason::Signal("SIGABRT".to_owned())));
+    let Some(cluster) = guest(|| process::abort()) else { return };
+    assert_eq!(cluster.run(0).host().exit, Some(ExitReason::Signal("SIGABRT".to_owned())));
 }

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_describe::Decoders;
 use seedbed_sim::{ConnectionEvent, Context, Obstacle, Op, OpId};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
@@ -17,7 +18,6 @@ use super::ending::Ending;
 use super::native::Mode;
 use super::process::{Process, Run};
 use super::thread::{STACK_BYTES, Thread, Wait};
-use crate::describe::Decoders;
 use crate::host::{Host, Outputs, Request};
 use crate::plumbing::{Event, Wakeup};
 use crate::{Packet, Program};
@@ -144,7 +144,8 @@ impl<P: Program> Instance<P> {
 
         let mut decoders = self.process.is_traced().then(|| self.decoders.borrow_mut());
         self.process.io.borrow_mut().sockets.flush(ctx, |kind, payload| {
-            let text = decoders.as_mut().map(|decoders| decoders.describe::<P>(kind, &payload));
+            let text =
+                decoders.as_mut().map(|decoders| decoders.describe(kind, &payload, P::decoder));
             Packet::new(payload, text)
         });
         if let Some(Ending::Exit(note)) = ending {

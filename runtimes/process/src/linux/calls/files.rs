@@ -1,7 +1,7 @@
 //! Paths, folders and the status of files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::fs::{self, File, TryLockError};
 use std::io;
 use std::mem::offset_of;
 use std::os::unix::ffi::OsStrExt;
@@ -14,14 +14,14 @@ use syscalls::Sysno;
 
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::clock::WALL_CLOCK_AT_START_S;
-use crate::linux::sandbox::{DATA_FOLDER, PRIVATE_MOUNTS};
+use crate::linux::sandbox::PRIVATE_MOUNTS;
 use crate::linux::supervisor::Supervisor;
 
 /// The files in `/proc` that are the same in every run. All others seem to be missing.
 const STABLE_IN_PROC: [&str; 7] =
     ["cpuinfo", "meminfo", "stat", "self/cmdline", "self/exe", "self/fd", "self/maps"];
 /// The calls that the real kernel answers in the same way in every run.
-const REPEATABLE: [Sysno; 33] = [
+const REPEATABLE: [Sysno; 34] = [
     Sysno::chdir,
     Sysno::chmod,
     Sysno::chown,
@@ -34,15 +34,16 @@ const REPEATABLE: [Sysno; 33] = [
     Sysno::fchown,
     Sysno::fchownat,
     Sysno::fdatasync,
-    Sysno::flock,
     Sysno::fsync,
     Sysno::ftruncate,
     Sysno::getdents64,
     Sysno::link,
     Sysno::linkat,
+    Sysno::lseek,
     Sysno::memfd_create,
     Sysno::mkdir,
     Sysno::mkdirat,
+    Sysno::mmap,
     Sysno::msync,
     Sysno::rename,
     Sysno::renameat,
@@ -64,6 +65,8 @@ pub(in crate::linux) struct FileTable {
     private_devices: BTreeSet<u64>,
     /// The inode number that the program sees, by the real device and inode.
     inodes: BTreeMap<[u64; 2], u64>,
+    /// The device number that the program sees, by the real one.
+    devices: BTreeMap<u64, u64>,
     /// The paths that are already in the footprint.
     recorded: BTreeSet<PathBuf>,
 }
@@ -72,12 +75,22 @@ impl FileTable {
     pub(in crate::linux) fn new() -> io::Result<FileTable> {
         let devices = PRIVATE_MOUNTS.iter().map(|path| Ok(fs::metadata(path)?.dev()));
         let private_devices = devices.collect::<io::Result<_>>()?;
-        Ok(FileTable { private_devices, inodes: BTreeMap::new(), recorded: BTreeSet::new() })
+        Ok(FileTable {
+            private_devices,
+            inodes: BTreeMap::new(),
+            devices: BTreeMap::new(),
+            recorded: BTreeSet::new(),
+        })
+    }
+
+    /// Whether a device is one of the host's own mounts.
+    pub(super) fn is_private(&self, device: u64) -> bool {
+        self.private_devices.contains(&device)
     }
 }
 
 /// Resolves a path that is relative to the descriptor `folder`, or to the working directory.
-fn absolute(call: &Call, folder: i32, path: PathBuf) -> nix::Result<PathBuf> {
+pub(super) fn absolute(call: &Call, folder: i32, path: PathBuf) -> nix::Result<PathBuf> {
     if path.is_absolute() {
         return Ok(path);
     }
@@ -90,11 +103,12 @@ impl Supervisor {
         let [first, second, third, ..] = call.arguments;
         Some(match call.name {
             Sysno::open => self.open(call, libc::AT_FDCWD, first, second as i32),
-            Sysno::creat => self.open(call, libc::AT_FDCWD, first, libc::O_CREAT),
+            Sysno::creat => self.open(call, libc::AT_FDCWD, first, libc::O_CREAT | libc::O_TRUNC),
             Sysno::openat => self.open(call, first as i32, second, third as i32),
             Sysno::fstat => self.stat(call, second),
             Sysno::stat | Sysno::lstat => self.stat_path(call, libc::AT_FDCWD, first, second),
             Sysno::newfstatat => self.stat_path(call, first as i32, second, third),
+            Sysno::flock => self.lock(call),
             Sysno::statfs | Sysno::fstatfs => {
                 let (kind, block, count) = (libc::EXT4_SUPER_MAGIC as u64, 4096, 1 << 20);
                 let fields = [kind, block, count, count, count, count, count, 0, 255, block, 0];
@@ -111,15 +125,31 @@ impl Supervisor {
         let path = call.thread.read_path(path)?;
         self.record_argument(path.as_os_str().as_bytes());
         let path = absolute(call, folder, path)?;
+        if let Some(result) = self.open_data(call, &path, flags) {
+            return result;
+        }
         if let Ok(inside) = path.strip_prefix("/proc") {
             let is_stable = STABLE_IN_PROC.iter().any(|name| inside.starts_with(name));
             return if is_stable { Ok(Outcome::Pass) } else { Err(Errno::ENOENT) };
         }
-        if flags & libc::O_CREAT != 0 && path.starts_with(DATA_FOLDER) {
-            self.output.has_created_file = true;
-        }
         self.record_file(&path);
         Ok(Outcome::Pass)
+    }
+
+    /// Handles `flock`. A lock belongs to the open file, so the supervisor can take it.
+    fn lock(&mut self, call: &Call) -> CallResult {
+        let file = File::from(self.borrow(call, call.arguments[0])?);
+        let attempt = match call.arguments[1] as i32 {
+            libc::LOCK_EX => file.try_lock(),
+            libc::LOCK_SH => file.try_lock_shared(),
+            // The other operations do not wait.
+            _ => return self.pass_with_change(),
+        };
+        match attempt {
+            Err(TryLockError::WouldBlock) => Ok(Outcome::Block(self.any_change())),
+            // The real call now succeeds at once, or reports the same error.
+            Ok(()) | Err(TryLockError::Error(_)) => self.pass_with_change(),
+        }
     }
 
     /// Adds a file or folder to the run's footprint, if it belongs to the real machine.
@@ -129,7 +159,7 @@ impl Supervisor {
             return;
         }
         let Ok(metadata) = fs::metadata(path) else { return };
-        let is_real = !self.files.private_devices.contains(&metadata.dev());
+        let is_real = !self.files.is_private(metadata.dev());
         if is_real && (metadata.is_file() || metadata.is_dir()) {
             self.output.files_read.push(path.to_string_lossy().into_owned());
         }
@@ -154,6 +184,7 @@ impl Supervisor {
         const LINKS: usize = offset_of!(libc::stat, st_nlink) / 8;
         const MODE: usize = offset_of!(libc::stat, st_mode) / 8;
         const SIZE: usize = offset_of!(libc::stat, st_size) / 8;
+        const BLOCKS: usize = offset_of!(libc::stat, st_blocks) / 8;
         const ACCESSED: usize = offset_of!(libc::stat, st_atime) / 8;
         const MODIFIED: usize = offset_of!(libc::stat, st_mtime) / 8;
         const CHANGED: usize = offset_of!(libc::stat, st_ctime) / 8;
@@ -165,9 +196,8 @@ impl Supervisor {
         let mut words: [u64; WORDS] = call.thread.read_words(address)?;
         let kind = words[MODE] as u32 & libc::S_IFMT;
         // Python compares the time of a real file with that in its cache of compiled modules.
-        let keeps_time = kind == libc::S_IFREG
-            && words[LINKS] > 0
-            && !self.files.private_devices.contains(&words[DEVICE]);
+        let keeps_time =
+            kind == libc::S_IFREG && words[LINKS] > 0 && !self.files.is_private(words[DEVICE]);
         let seconds = if keeps_time { words[MODIFIED] } else { WALL_CLOCK_AT_START_S };
         for time in [ACCESSED, MODIFIED, CHANGED] {
             words[time] = seconds;
@@ -177,9 +207,12 @@ impl Supervisor {
             words[LINKS] = 1;
             words[SIZE] = 4096;
         }
+        words[BLOCKS] = words[SIZE].div_ceil(512);
         let unused = self.files.inodes.len() as u64 + 1;
         words[INODE] = *self.files.inodes.entry([words[DEVICE], words[INODE]]).or_insert(unused);
-        words[DEVICE] = 1;
+        // MariaDB takes a file on the device of `/dev/shm` for persistent memory, and skips syncs.
+        let unused = self.files.devices.len() as u64 + 1;
+        words[DEVICE] = *self.files.devices.entry(words[DEVICE]).or_insert(unused);
         call.thread.write_words(address, words)?;
         Ok(Outcome::Executed(0))
     }

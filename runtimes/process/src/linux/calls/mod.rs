@@ -6,8 +6,10 @@
 //!
 //! Descriptors stay real. The supervisor borrows one to ask whether a call on it would block.
 
+mod disk;
 mod files;
 mod futex;
+mod network;
 mod polling;
 mod processes;
 mod signals;
@@ -23,18 +25,22 @@ use std::os::fd::OwnedFd;
 use nix::errno::Errno;
 use syscalls::Sysno;
 
+pub(super) use disk::DataFiles;
 pub(super) use files::FileTable;
 pub(super) use futex::FutexKey;
+pub(super) use network::SocketTable;
 pub(super) use streams::StandardStreams;
 pub(super) use timers::Timers;
 
 use super::clock::Timeout;
 use super::native::kernel;
+use super::queries::{Query, Response, SocketQuery};
 use super::supervisor::Supervisor;
 use super::thread::{ThreadState, Wait};
 use super::tracee::{Registers, Tracee};
 
 /// The calls that never stop. They do not block, and their results depend only on the program.
+/// The filter also passes most calls of `mmap` and `lseek`.
 pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::access,
     Sysno::arch_prctl,
@@ -49,9 +55,7 @@ pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::getrlimit,
     Sysno::gettid,
     Sysno::getuid,
-    Sysno::lseek,
     Sysno::madvise,
-    Sysno::mmap,
     Sysno::mprotect,
     Sysno::mremap,
     Sysno::munmap,
@@ -127,9 +131,15 @@ impl Supervisor {
         };
         let call = Call { name, arguments, thread: id, process, registers };
 
-        let mut result = self.dispatch(&call);
+        let progress = self.thread(id).call;
+        let mut result = match progress.sync_result {
+            Some(synced) => synced.and(Ok(Outcome::Return(progress.transferred as i64))),
+            None => self.dispatch(&call),
+        };
         if let Ok(Outcome::Block(wait)) = result {
-            let Some(interrupted) = self.interrupt_by_signal(&call) else {
+            let interrupted =
+                if wait == Wait::Sync { None } else { self.interrupt_by_signal(&call) };
+            let Some(interrupted) = interrupted else {
                 let thread = self.thread(id);
                 thread.state = ThreadState::Blocked(wait);
                 thread.call.has_blocked = true;
@@ -151,6 +161,8 @@ impl Supervisor {
             Supervisor::futex_call,
             Supervisor::transfer_call,
             Supervisor::polling_call,
+            Supervisor::network_call,
+            Supervisor::disk_call,
             Supervisor::file_call,
             Supervisor::timer_call,
             Supervisor::process_call,
@@ -204,6 +216,14 @@ impl Supervisor {
     fn refuse(&mut self, name: &str) -> CallResult {
         self.output.refused_calls.push(name.to_owned());
         Err(Errno::ENOSYS)
+    }
+
+    /// Sends a query to the node. Earlier writes to mapped files must precede its effects.
+    fn ask(&mut self, query: Query) -> Response {
+        if !matches!(query, Query::Socket(_, SocketQuery::Receive { .. } | SocketQuery::Accept)) {
+            self.flush_mappings();
+        }
+        self.node.ask(query)
     }
 
     /// Lets the real kernel execute the call now, for a handler that needs its result.

@@ -24,6 +24,9 @@ use crate::linux::tracee::{Registers, Tracee};
 const IGNORED_BY_DEFAULT: u64 =
     bit(libc::SIGCHLD) | bit(libc::SIGCONT) | bit(libc::SIGURG) | bit(libc::SIGWINCH);
 
+/// The kernel's `ERESTARTSYS`. It becomes a restart or `EINTR`, as the signal's handler has asked.
+const RESTART_IF_WANTED: i64 = 512;
+
 const fn bit(signal: i32) -> u64 {
     1 << (signal - 1)
 }
@@ -111,7 +114,12 @@ impl Supervisor {
     }
 
     /// Sends the signal of a timer. Like Linux, the supervisor prefers the process's first thread.
-    pub(super) fn send_signal(&mut self, process: Tracee, thread: Option<Tracee>, signal: i32) {
+    pub(in crate::linux) fn send_signal(
+        &mut self,
+        process: Tracee,
+        thread: Option<Tracee>,
+        signal: i32,
+    ) {
         let first = (SignalSets::of(process).blocked & bit(signal) == 0).then_some(process);
         // The named thread may have ended.
         let _ = kernel::send_signal(process.0, thread.or(first).map(|thread| thread.0), signal);
@@ -161,7 +169,15 @@ impl Supervisor {
             Some(deadline) => {
                 self.report_remaining_sleep(call, self.clock.until(deadline)).and(Err(Errno::EINTR))
             }
-            None if progress.written > 0 => Ok(Outcome::Return(progress.written as i64)),
+            None if progress.transferred > 0 => Ok(Outcome::Return(progress.transferred as i64)),
+            // The real call would use the near end, so it must not run.
+            None if self.is_on_socket(call) => {
+                let harmless = Registers { orig_rax: Sysno::getpid.id() as u64, ..call.registers };
+                self.execute(call, Some(harmless));
+                let rax = -RESTART_IF_WANTED as u64;
+                call.thread.set_registers(Registers { rax, ..call.registers });
+                Ok(Outcome::Executed(-(Errno::EINTR as i64)))
+            }
             // The real call sees the signal at once, and the kernel knows whether to restart it.
             None => Ok(Outcome::Pass),
         })

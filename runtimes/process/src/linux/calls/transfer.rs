@@ -1,5 +1,6 @@
-//! Reads and writes, and the calls that create and close pipes and local sockets.
+//! Reads and writes, and the calls that create and close descriptors.
 
+use std::ops::Range;
 use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
@@ -10,6 +11,7 @@ use nix::sys::stat::{FileStat, fstat, makedev};
 use nix::unistd::write;
 use syscalls::Sysno;
 
+use super::network::{SocketRef, destination_of};
 use super::polling::readiness;
 use super::streams::OutputStream;
 use super::{Call, CallResult, Outcome};
@@ -17,18 +19,22 @@ use crate::linux::supervisor::Supervisor;
 
 /// The supervisor copies at most this much for one call. A longer transfer is short.
 pub(super) const TRANSFER_BYTES_MAX: u64 = 64 << 20;
+pub(super) const READS: [Sysno; 6] =
+    [Sysno::read, Sysno::readv, Sysno::pread64, Sysno::preadv, Sysno::recvfrom, Sysno::recvmsg];
+pub(super) const WRITES: [Sysno; 6] =
+    [Sysno::write, Sysno::writev, Sysno::pwrite64, Sysno::pwritev, Sysno::sendto, Sysno::sendmsg];
 /// `/dev/random` and `/dev/urandom`.
 const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
 
 /// A range of a program's memory.
 #[derive(Clone, Copy, Debug)]
-struct Buffer {
+pub(super) struct Buffer {
     address: u64,
-    length: u64,
+    pub(super) length: u64,
 }
 
 /// The buffers of a read or a write, in order.
-fn buffers_of(call: &Call) -> nix::Result<Vec<Buffer>> {
+pub(super) fn buffers_of(call: &Call) -> nix::Result<Vec<Buffer>> {
     let [_, address, length, ..] = call.arguments;
     let [vector, count] = match call.name {
         Sysno::readv | Sysno::writev | Sysno::preadv | Sysno::pwritev => [address, length],
@@ -54,49 +60,69 @@ fn is_stream(file: &FileStat) -> bool {
     ![libc::S_IFREG, libc::S_IFDIR, libc::S_IFCHR].contains(&(file.st_mode & libc::S_IFMT))
 }
 
-fn flags_of(descriptor: &OwnedFd) -> nix::Result<OFlag> {
+pub(super) fn flags_of(descriptor: &OwnedFd) -> nix::Result<OFlag> {
     fcntl(descriptor, FcntlArg::F_GETFL).map(OFlag::from_bits_retain)
 }
 
-/// Whether the call fails with `EAGAIN` where another would block.
-fn is_nonblocking(call: &Call, descriptor: &OwnedFd) -> nix::Result<bool> {
-    let call_flags = match call.name {
-        Sysno::recvfrom | Sysno::sendto => call.arguments[3],
-        Sysno::recvmsg | Sysno::sendmsg => call.arguments[2],
+/// The flags of a call such as `recvfrom`, and 0 for a call without flags.
+pub(super) fn message_flags(call: &Call) -> i32 {
+    match call.name {
+        Sysno::recvfrom | Sysno::sendto => call.arguments[3] as i32,
+        Sysno::recvmsg | Sysno::sendmsg => call.arguments[2] as i32,
         _ => 0,
-    };
-    let is_nonblocking_call = call_flags as i32 & libc::MSG_DONTWAIT != 0;
+    }
+}
+
+/// Whether the call fails with `EAGAIN` where another would block.
+pub(super) fn is_nonblocking(call: &Call, descriptor: &OwnedFd) -> nix::Result<bool> {
+    let is_nonblocking_call = message_flags(call) & libc::MSG_DONTWAIT != 0;
     Ok(is_nonblocking_call || flags_of(descriptor)?.contains(OFlag::O_NONBLOCK))
+}
+
+/// Reads a part of the bytes in the buffers.
+pub(super) fn gather(call: &Call, buffers: &[Buffer], part: Range<u64>) -> nix::Result<Vec<u8>> {
+    let (mut bytes, mut offset) = (Vec::new(), 0);
+    for Buffer { address, length } in buffers {
+        let [start, end] =
+            [part.start, part.end].map(|bound| bound.saturating_sub(offset).min(*length));
+        bytes.extend(call.thread.read(address + start, (end - start) as usize)?);
+        offset += length;
+    }
+    Ok(bytes)
+}
+
+/// Copies `bytes` into the buffers, after their first `skipped` bytes.
+pub(super) fn scatter(
+    call: &Call,
+    buffers: &[Buffer],
+    mut skipped: u64,
+    mut bytes: &[u8],
+) -> nix::Result<()> {
+    for Buffer { address, length } in buffers {
+        let start = skipped.min(*length);
+        skipped -= start;
+        let (piece, rest) = bytes.split_at(bytes.len().min((length - start) as usize));
+        call.thread.write(address + start, piece)?;
+        bytes = rest;
+    }
+    Ok(())
 }
 
 impl Supervisor {
     pub(super) fn transfer_call(&mut self, call: &Call) -> Option<CallResult> {
-        let [first, second, _, _, fifth, _] = call.arguments;
         Some(match call.name {
-            Sysno::read | Sysno::readv | Sysno::pread64 | Sysno::preadv => self.read(call),
-            Sysno::recvfrom | Sysno::recvmsg => self.read(call),
-            // An address could name a socket of the real machine.
-            Sysno::sendto if fifth != 0 => self.refuse("sendto with an address"),
-            Sysno::sendmsg if call.thread.read_words(second) != Ok([0]) => {
-                self.refuse("sendmsg with an address")
-            }
-            Sysno::write | Sysno::writev | Sysno::pwrite64 | Sysno::pwritev => self.write(call),
-            Sysno::sendto | Sysno::sendmsg => self.write(call),
-            Sysno::close => {
-                self.timers.forget_descriptor(call.process, first);
-                self.pass_with_change()
-            }
-            Sysno::dup2 | Sysno::dup3 | Sysno::close_range | Sysno::shutdown => {
+            name if READS.contains(&name) => self.read(call),
+            name if WRITES.contains(&name) => self.write(call),
+            Sysno::close | Sysno::dup2 | Sysno::dup3 | Sysno::close_range => {
+                if call.name == Sysno::close {
+                    self.timers.forget_descriptor(call.process, call.arguments[0]);
+                }
+                self.may_close = true;
                 self.pass_with_change()
             }
             Sysno::dup | Sysno::pipe | Sysno::pipe2 | Sysno::eventfd | Sysno::eventfd2 => {
                 Ok(Outcome::Pass)
             }
-            Sysno::socketpair | Sysno::getsockname | Sysno::getpeername => Ok(Outcome::Pass),
-            Sysno::getsockopt | Sysno::setsockopt | Sysno::ioctl => Ok(Outcome::Pass),
-            // The C library looks for local daemons, such as `nscd`. A host has none.
-            Sysno::socket if first as i32 == libc::AF_UNIX => Ok(Outcome::Pass),
-            Sysno::connect => Err(Errno::ENOENT),
             _ => return None,
         })
     }
@@ -104,6 +130,12 @@ impl Supervisor {
     fn read(&mut self, call: &Call) -> CallResult {
         let descriptor = self.borrow(call, call.arguments[0])?;
         let file = fstat(&descriptor)?;
+        if self.sockets.has(&file) {
+            return self.receive(call, &SocketRef::new(descriptor, &file));
+        }
+        if self.data.has(&file) {
+            return self.read_data(call, &descriptor, &file);
+        }
         if RANDOM_DEVICES.contains(&file.st_rdev) {
             let mut total = 0;
             for Buffer { address, length } in buffers_of(call)? {
@@ -126,7 +158,7 @@ impl Supervisor {
         self.wait_for_descriptor(call, &descriptor)
     }
 
-    fn wait_for_descriptor(&mut self, call: &Call, descriptor: &OwnedFd) -> CallResult {
+    pub(super) fn wait_for_descriptor(&mut self, call: &Call, descriptor: &OwnedFd) -> CallResult {
         if is_nonblocking(call, descriptor)? {
             return Err(Errno::EAGAIN);
         }
@@ -136,19 +168,30 @@ impl Supervisor {
     fn write(&mut self, call: &Call) -> CallResult {
         let descriptor = self.borrow(call, call.arguments[0])?;
         let file = fstat(&descriptor)?;
-        let mut bytes = Vec::new();
-        for Buffer { address, length } in buffers_of(call)? {
-            bytes.extend(call.thread.read(address, length as usize)?);
+        self.thread(call.thread).count_transfer();
+        if self.sockets.has(&file) {
+            return self.send(call, &SocketRef::new(descriptor, &file));
         }
-        let thread = self.thread(call.thread);
-        thread.count_transfer();
-        if !thread.call.has_blocked {
+        let bytes = gather(call, &buffers_of(call)?, 0..TRANSFER_BYTES_MAX)?;
+        if !self.thread(call.thread).call.has_blocked {
             self.record_argument(&bytes);
         }
 
+        if self.data.has(&file) {
+            return self.write_data(call, &descriptor, &file, bytes);
+        }
+        let family_at = |pointer| call.thread.read_array(pointer).map(u16::from_le_bytes);
+        let destination = destination_of(call)?;
+        if destination != 0 && i32::from(family_at(destination)?) == libc::AF_UNIX {
+            // The address could name a socket of the real machine.
+            return self.refuse("a message to a local address");
+        }
         match self.streams.output_of(&file) {
-            Some(OutputStream::Stdout) => self.output.stdout.extend(&bytes),
-            Some(OutputStream::Stderr) => self.output.stderr.extend(&bytes),
+            Some(OutputStream::Stdout) if !self.launch.logs_stdout => {
+                self.output.stdout.extend(&bytes);
+                self.has_sent = true;
+            }
+            Some(_) => self.output.stderr.extend(&bytes),
             None if !is_stream(&file) => return Ok(Outcome::Pass),
             None => return self.write_to_stream(call, &descriptor, &bytes),
         }
@@ -170,7 +213,7 @@ impl Supervisor {
         }
 
         // A long write could block half way, so the supervisor writes the pieces that fit.
-        let written_before = self.thread(call.thread).call.written;
+        let written_before = self.thread(call.thread).call.transferred;
         fcntl(descriptor, FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK))?;
         let piece = write(descriptor, &bytes[written_before..]);
         fcntl(descriptor, FcntlArg::F_SETFL(flags))?;
@@ -179,7 +222,7 @@ impl Supervisor {
             piece => written_before + piece?,
         };
         self.epoch += 1;
-        self.thread(call.thread).call.written = written;
+        self.thread(call.thread).call.transferred = written;
         if written < bytes.len() {
             return self.wait_for_descriptor(call, descriptor);
         }

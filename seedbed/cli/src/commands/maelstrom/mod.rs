@@ -6,11 +6,11 @@ mod scenario;
 mod statistics;
 mod store;
 
+use std::cmp::Reverse;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
-use seedbed_scenarios::run::Verdict;
 use seedbed_scenarios::shrink::text_of;
 use seedbed_scenarios::sweep::{Row, read_rows};
 use serde_json::Value;
@@ -85,8 +85,8 @@ impl TestArgs {
         let SweepResult { exit, rows } = self.sweep.run(laboratory, console, &[file], &folder)?;
 
         let records: Vec<_> = rows.iter().map(|row| &row.record).collect();
-        let shown = records.iter().find(|record| record.verdict != Verdict::Pass);
-        if let Some(shown) = shown.or(records.first()).filter(|_| exit != Exit::Interrupted) {
+        let shown = records.iter().min_by_key(|record| (Reverse(record.verdict), record.seed));
+        if let Some(shown) = shown.filter(|_| exit != Exit::Interrupted) {
             console.print_aside(&statistics::describe(&records));
             if shown.events > LOGGED_EVENTS_MAX {
                 console.print_aside("no logs: the run is too long. Lower --time-limit or --rate\n");

@@ -254,6 +254,7 @@ impl TestOptions {
             "clients": if is_per_node { count.saturating_mul(nodes) } else { count },
             "rate": rate,
             "timeout": self.client_timeout(),
+            "final_reads": self.has_final_reads(),
             "key_count": self.key_count,
             "max_txn_length": self.max_txn_length,
             "max_writes_per_key": self.max_writes_per_key,

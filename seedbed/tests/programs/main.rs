@@ -1,5 +1,6 @@
-//! End-to-end tests of `seedbed maelstrom` with small Python nodes. Without Python, or on a machine
-//! that `seedbed doctor` rejects, they are skipped. With `SEEDBED_REQUIRE_TOOLS=1`, they fail then.
+//! End-to-end tests of `maelstrom` and `server` with small Python programs. Without Python, or on a
+//! machine that `seedbed doctor` rejects, they are skipped. With `SEEDBED_REQUIRE_TOOLS=1`, they
+//! fail then.
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
 
 #[path = "../command/mod.rs"]
@@ -7,6 +8,7 @@ mod command;
 mod misbehaviour;
 mod replay;
 mod safety;
+mod servers;
 mod workloads;
 
 use std::fs::{self, Permissions};
@@ -48,7 +50,7 @@ fn ready_folder() -> Option<TestDir> {
     let is_required = std::env::var("SEEDBED_REQUIRE_TOOLS").is_ok_and(|value| value == "1");
     assert!(!is_required, "SEEDBED_REQUIRE_TOOLS is set: {problem}");
     // The test harness would hide the output of `eprintln!`.
-    writeln!(std::io::stderr(), "SKIPPED a test of `maelstrom`: {problem}").unwrap();
+    writeln!(std::io::stderr(), "SKIPPED a test of external programs: {problem}").unwrap();
     None
 }
 

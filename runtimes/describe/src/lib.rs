@@ -8,12 +8,11 @@ use std::net::SocketAddrV4;
 use seedbed_sim::sockets::{Payload, SocketKind};
 
 use self::http2::Http2Decoder;
-use crate::Program;
 
 /// The most characters of a text that a description quotes.
 const QUOTED_MAX: usize = 200;
 
-/// Describes one direction of a connection. [`Program::decoder`] creates it.
+/// Describes one direction of a connection.
 ///
 /// It runs only in traced runs, and outside the program. It sees every byte in order, so it can
 /// keep the start of a message until the rest is written.
@@ -23,7 +22,7 @@ const QUOTED_MAX: usize = 200;
 /// #[derive(Default)]
 /// struct Names(Vec<u8>);
 ///
-/// impl seedbed_tokio::Decoder for Names {
+/// impl seedbed_describe::Decoder for Names {
 ///     fn describe(&mut self, bytes: &[u8]) -> Option<String> {
 ///         self.0.extend(bytes);
 ///         let len = usize::from(*self.0.first()?);
@@ -40,11 +39,18 @@ pub trait Decoder {
 
 /// The decoders of one process, by source and destination.
 #[derive(Default)]
-pub(crate) struct Decoders(BTreeMap<(SocketAddrV4, SocketAddrV4), Box<dyn Decoder>>);
+pub struct Decoders(BTreeMap<(SocketAddrV4, SocketAddrV4), Box<dyn Decoder>>);
 
 impl Decoders {
-    pub(crate) fn describe<P: Program>(&mut self, kind: SocketKind, payload: &Payload) -> String {
-        let new_decoder = || P::decoder(payload).unwrap_or_else(|| detect(&payload.bytes));
+    /// Describes a datagram, or the next bytes of a connection. `custom` may choose a decoder from
+    /// the first bytes. Otherwise HTTP and text are recognised.
+    pub fn describe(
+        &mut self,
+        kind: SocketKind,
+        payload: &Payload,
+        custom: fn(&Payload) -> Option<Box<dyn Decoder>>,
+    ) -> String {
+        let new_decoder = || custom(payload).unwrap_or_else(|| detect(&payload.bytes));
         let described = match kind {
             SocketKind::Udp => new_decoder().describe(&payload.bytes),
             SocketKind::Tcp => {
@@ -64,7 +70,7 @@ fn detect(first: &[u8]) -> Box<dyn Decoder> {
 }
 
 /// Quotes the bytes if they are text, and counts them otherwise.
-pub(crate) fn describe_raw(bytes: &[u8]) -> String {
+pub fn describe_raw(bytes: &[u8]) -> String {
     let is_printable = |letter: char| !letter.is_control() || letter.is_ascii_whitespace();
     let text = str::from_utf8(bytes).ok().filter(|text| text.chars().all(is_printable));
     let words: Vec<&str> = text.unwrap_or_default().split_whitespace().collect();

@@ -40,8 +40,8 @@ print('drew', function(), file=sys.stderr)";
 }
 
 #[test]
-fn a_report_lists_the_refused_calls() {
+fn an_exit_after_a_refused_call_is_unknown() {
     let handler = "import _socket; _socket.socket()";
     let Some(folder) = folder_with_node(HANDLER, handler) else { return };
-    assert_says(&folder.run(ECHO), 100, &["refused", "socket"]);
+    assert_says(&folder.run(ECHO), 5, &["soon after seedbed refused `socket`"]);
 }

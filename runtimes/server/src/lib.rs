@@ -1,0 +1,30 @@
+//! The protocol `server`: an unmodified server on each host, described by the scenario alone.
+//!
+//! `seedbed-process` runs the server on the host's sockets and disk. The clients are those of
+//! Maelstrom's workloads. Each request travels to a host, where the *client* translates it for the
+//! server: either by a mapping to HTTP or RESP, or through a second program.
+//!
+//! ```text
+//! params.rs      the options of the protocol
+//! validate.rs    their checks
+//! protocol.rs    its invariants, milestones, selectors and contract
+//! host.rs        a host: its server, its client, and their sockets
+//! templates.rs   the placeholders in commands, files and requests
+//! log.rs         the patterns over log lines
+//! packet.rs      the messages between hosts
+//! clients/       the built-in clients, and client programs
+//! ```
+
+mod clients;
+mod host;
+mod log;
+mod packet;
+mod params;
+mod protocol;
+mod templates;
+mod validate;
+
+/// The protocols of this package, for the registry.
+pub fn protocols() -> Vec<&'static dyn seedbed_common::AnyProtocol> {
+    vec![seedbed_common::entry::<host::ServerHost>()]
+}

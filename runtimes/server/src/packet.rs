@@ -1,0 +1,39 @@
+//! The messages between hosts.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use seedbed_describe::describe_raw;
+use seedbed_sim::Message;
+use seedbed_sim::sockets::Payload;
+use serde::{Deserialize, Serialize};
+
+/// A datagram, or the bytes of one write to a connection.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Packet {
+    pub(crate) payload: Payload,
+    /// The description. Only a traced run has it, so the digest omits it.
+    #[serde(skip)]
+    pub(crate) text: Option<String>,
+}
+
+impl Message for Packet {
+    /// `local` is the traffic within a host, such as that between its client and its server.
+    fn kinds() -> Vec<Cow<'static, str>> {
+        vec!["remote".into(), "local".into()]
+    }
+
+    fn kind(&self) -> usize {
+        let Payload { source, destination, .. } = &self.payload;
+        if destination.ip().is_loopback() || source.ip() == destination.ip() { 1 } else { 0 }
+    }
+}
+
+impl fmt::Debug for Packet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.text {
+            Some(text) => f.write_str(text),
+            None => f.write_str(&describe_raw(&self.payload.bytes)),
+        }
+    }
+}

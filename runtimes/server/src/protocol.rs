@@ -1,0 +1,143 @@
+//! The roles, properties and contract of `server`.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use seedbed_common::draw::{Json, json};
+use seedbed_common::parts::leader;
+use seedbed_common::{
+    Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
+};
+use seedbed_maelstrom::service::{self, EACH_TYPE_TESTED, KEEPS_RUNNING, WELL_FORMED, reported};
+use seedbed_sim::{Invariant, Milestone, NodeId, View};
+
+use crate::host::{CLEAN_LOG, ServerHost};
+use crate::log::MILESTONES;
+use crate::params::{ExtraFault, ServerParams};
+use crate::validate;
+
+impl Protocol for ServerHost {
+    const NAME: &'static str = "server";
+    const ABOUT: &'static str = "an unmodified server, such as etcd, that the scenario describes";
+    const OPTIONS: fn() -> Schema = ServerParams::schema;
+
+    /// Roles differ only in the `params` that `hosts` gives them.
+    fn roles() -> &'static [(&'static str, &'static str)] {
+        &[
+            ("node", "runs a server"),
+            ("replica", "runs a server that follows another"),
+            ("monitor", "runs a server that watches the others"),
+            ("proxy", "runs a server that forwards requests"),
+        ]
+    }
+
+    fn check_params(params: &ServerParams) -> Result<(), OptionsError> {
+        validate::check(params)
+    }
+
+    fn check_roles(params: &ServerParams, _: &dyn Fn(&str) -> u64) -> Result<(), String> {
+        if ServerHost::programs(params).is_empty() {
+            return Err("the hosts need a program: set `params.command`".to_owned());
+        }
+        Ok(())
+    }
+
+    fn programs(params: &ServerParams) -> Vec<String> {
+        let commands = [&params.command, &params.client.program];
+        commands.into_iter().filter_map(|command| command.first().cloned()).collect()
+    }
+
+    fn invariants(_: &ServerParams) -> Vec<Box<dyn Invariant<Self>>> {
+        vec![
+            reported(CLEAN_LOG, "no log line matches `log.violation`"),
+            reported(KEEPS_RUNNING, "a program exits only when asked, or after a disk error"),
+            reported(WELL_FORMED, "a client program prints only valid replies"),
+        ]
+    }
+
+    fn milestones() -> Vec<Milestone<Self>> {
+        let ready = Milestone::<Self>::everywhere(
+            "ready",
+            "all running servers are ready",
+            |_, _, host| host.is_ready,
+        );
+        let elected = Milestone::<Self>::anywhere(
+            "leader-elected",
+            "a server logs that it leads",
+            |_, _, host| host.leadership.is_some(),
+        );
+        let logged = MILESTONES.map(|(name, about)| Milestone::reported(name, about));
+        [ready, elected.marks_convergence()].into_iter().chain(logged).collect()
+    }
+
+    fn measures() -> Vec<Box<dyn Measure<Self>>> {
+        vec![leader::leaderless_time()]
+    }
+
+    fn selectors() -> Vec<Selector<Self>> {
+        let followers = |world: &View<'_, Self>| {
+            let others = world.nodes().filter(|(_, node)| node.leadership.is_none());
+            others.map(|(host, _)| host).collect()
+        };
+        vec![
+            Selector::new("leader", "hosts whose log says that they lead, latest first", leaders),
+            Selector::new("follower", "the other running hosts", followers),
+        ]
+    }
+
+    fn status(&self) -> Status {
+        match self.leadership {
+            Some(leadership) => {
+                Status { name: "leader".into(), epoch: leadership.term, kind: RoleKind::Leader }
+            }
+            None if self.is_ready => Status { name: "ready".into(), ..Status::default() },
+            None => Status { name: "starting".into(), epoch: None, kind: RoleKind::Candidate },
+        }
+    }
+
+    fn guarantees(params: &ServerParams) -> Vec<&'static str> {
+        let mut checks = service::guarantees(params.workload, &params.consistency_models);
+        // It explains best why the other checks have nothing to judge.
+        checks.insert(0, EACH_TYPE_TESTED);
+        checks
+    }
+
+    fn tolerance(params: &ServerParams, hosts: usize) -> Tolerance {
+        let tolerates = |fault| params.tolerates.contains(&fault);
+        Tolerance {
+            crashes: hosts,
+            clocks: tolerates(ExtraFault::Clocks),
+            amnesia: tolerates(ExtraFault::BlankDisks),
+            damaged_copies: if tolerates(ExtraFault::BitRot) {
+                hosts.saturating_sub(1) / 2
+            } else {
+                0
+            },
+            ..Tolerance::default()
+        }
+    }
+
+    fn convergence_bound(params: &ServerParams, _: usize) -> Duration {
+        params.recovery.duration()
+    }
+
+    fn liveness_bound(_: &ServerParams, _: usize) -> Duration {
+        Duration::from_secs(2)
+    }
+
+    fn drawn_fields(params: &ServerParams) -> Json {
+        json!({
+            "workloads": [{ params.workload.name(): {} }],
+            "checks": ["promised"],
+            // A real server needs seconds to start and to elect a leader.
+            "warm_up": "3s",
+        })
+    }
+}
+
+fn leaders(world: &View<'_, ServerHost>) -> Vec<NodeId> {
+    let mut leaders =
+        Vec::from_iter(world.nodes().filter_map(|(host, node)| Some((node.leadership?, host))));
+    leaders.sort_by_key(|(leadership, host)| (Reverse(*leadership), *host));
+    leaders.into_iter().map(|(_, host)| host).collect()
+}
