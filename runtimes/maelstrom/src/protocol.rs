@@ -96,6 +96,7 @@ impl Protocol for MaelstromHost {
     }
 
     fn drawn_fields(params: &MaelstromParams) -> Json {
+        let load = json!({ "final_reads": params.workload.has_final_reads() });
         let mut fields = json!({
             // The user states these. The seed draws the topology and the simulated machine.
             "params": {
@@ -105,7 +106,7 @@ impl Protocol for MaelstromHost {
                 "process": { "cpu_limit": params.process.cpu_limit },
             },
             "nodes": { "node": one_of([1, 2, 3, 3, 3, 5, 5]), SERVICES: 1 },
-            "workloads": [{ params.workload.name(): { "final_reads": params.workload.has_final_reads() } }],
+            "workloads": [{ params.workload.name(): load }],
             "checks": ["promised"],
             "warm_up": "200ms",
             "unreachable": Packet::kinds(),

@@ -125,7 +125,9 @@ mod tests {
 
     #[test]
     fn a_sole_expression_keeps_its_type() {
-        let template = json!({ "k{{ key }}": ["{{ key }}", "{{ key }}{{ key }}", "{{ key | b64encode | b64decode }}"] });
+        let template = json!({
+            "k{{ key }}": ["{{ key }}", "{{ key }}{{ key }}", "{{ key | b64encode | b64decode }}"],
+        });
         assert_eq!(
             Templates::new().fill(&template, &variables()),
             Ok(json!({ "k7": [7, "77", "7"] }))

@@ -50,7 +50,8 @@ fn ready_folder() -> Option<TestDir> {
     let is_required = std::env::var("SEEDBED_REQUIRE_TOOLS").is_ok_and(|value| value == "1");
     assert!(!is_required, "SEEDBED_REQUIRE_TOOLS is set: {problem}");
     // The test harness would hide the output of `eprintln!`.
-    writeln!(std::io::stderr(), "SKIPPED a test of external programs: {problem}").unwrap();
+    let notice = format!("SKIPPED a test of external programs: {problem}\n");
+    std::io::stderr().write_all(notice.as_bytes()).unwrap();
     None
 }
 

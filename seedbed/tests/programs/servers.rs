@@ -40,22 +40,29 @@ while True:
 "#;
 
 fn scenario() -> Value {
+    let outcomes = |fields| json!([{ "if": "status == 200", "ok": fields }]);
     json!({
         "format_version": 1, "name": "tiny", "protocol": "server", "nodes": 1,
         "params": {
             "command": [PYTHON, "-S", "server.py", "{{ vars.bug }}"],
             "vars": { "bug": "none" },
             "files": { "server.py": [SERVER] },
-            "log": { "ready": "listening", "leader": "leads in term (?<term>\\d+)", "violation": "mismatch" },
+            "log": {
+                "ready": "listening",
+                "leader": "leads in term (?<term>\\d+)",
+                "violation": "mismatch",
+            },
             "workload": "g-set",
             "recovery": "0s",
             "client": { "http": "localhost:80", "requests": {
-                "add": { "path": "/{{ element }}", "outcomes": [{ "if": "status == 200", "ok": {} }] },
-                "read": { "path": "/", "outcomes": [{ "if": "status == 200", "ok": { "value": "{{ json }}" } }] },
+                "add": { "path": "/{{ element }}", "outcomes": outcomes(json!({})) },
+                "read": { "path": "/", "outcomes": outcomes(json!({ "value": "{{ json }}" })) },
             }},
         },
         "workloads": [{ "g-set": { "clients": 1, "rate": "20/s", "timeout": "200ms" } }],
-        "faults": [{ "crash": { "at": "1s", "select": "leader", "lose": "strict", "for": "100ms" } }],
+        "faults": [
+            { "crash": { "at": "1s", "select": "leader", "lose": "strict", "for": "100ms" } },
+        ],
         "end": { "heal_at": "2s", "settle": "2s" },
         "checks": ["promised"],
     })
@@ -95,7 +102,9 @@ fn each_planted_bug_violates_its_property() {
 
 #[test]
 fn a_rolling_restart_sends_sigterm_and_changes_the_command() {
-    let restart = json!({ "at": "1s", "select": "n1", "down": "10ms", "params": { "vars": { "bug": "log" } } });
+    let restart = json!({
+        "at": "1s", "select": "n1", "down": "10ms", "params": { "vars": { "bug": "log" } },
+    });
     let Some(output) = run_with(|tiny| tiny["faults"] = json!([{ "rolling_restart": restart }]))
     else {
         return;

@@ -29,7 +29,7 @@ pub(super) fn replies_fit(calls: &[Call<Maelstrom>]) -> InvariantResult {
 pub(super) fn echoed(calls: &[Call<Maelstrom>]) -> InvariantResult {
     for call in calls {
         if let (Request::Echo(sent), Some(Reply::Echoed(echo))) = (&call.op, call.ret())
-            && json!(sent).to_string() != *echo
+            && serde_json::from_str(echo).ok() != Some(json!(sent))
         {
             return blame(call, "an echo differs from its request".to_owned());
         }

@@ -73,8 +73,8 @@ pub(crate) fn all() -> Vec<CheckKind<Maelstrom>> {
     checks
 }
 
-/// Like `each-type-succeeds`, but it does not blame the program. The cause may be a wrong mapping of
-/// requests, or too many faults.
+/// Like `each-type-succeeds`, but it does not blame the program. The cause may be a wrong mapping
+/// of requests, or too many faults.
 fn each_type_tested() -> CheckKind<Maelstrom> {
     let about = "the run is unknown unless each type of request succeeds";
     let strict = CheckKind::from_calls(EACH_TYPE_TESTED, about, general::each_type_succeeds);

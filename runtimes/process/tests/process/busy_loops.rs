@@ -47,7 +47,7 @@ fn a_loop_that_watches_the_clock_sees_time_pass() {
 #[test]
 fn an_endless_computation_is_unknown_and_names_its_thread() {
     let Some(mut cluster) = guest(|| {
-        let count = || (0_u64..).map(black_box).max();
+        let count = || (0..u64::MAX).map(black_box).max();
         thread::Builder::new().name("counter".to_owned()).spawn(count).unwrap().join().unwrap();
     }) else {
         return;

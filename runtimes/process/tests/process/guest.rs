@@ -47,6 +47,7 @@ fn is_machine_ready() -> bool {
     let is_required = env::var("SEEDBED_REQUIRE_TOOLS").is_ok_and(|value| value == "1");
     assert!(!is_required, "SEEDBED_REQUIRE_TOOLS is set, but this machine {problem}");
     // The test harness would hide the output of `eprintln!`.
-    writeln!(io::stderr(), "SKIPPED a test of external programs: {problem}").unwrap();
+    let notice = format!("SKIPPED a test of external programs: {problem}\n");
+    io::stderr().write_all(notice.as_bytes()).unwrap();
     false
 }

@@ -1,5 +1,10 @@
 //! Tests the runtime with Rust programs. Each test starts this executable as its program.
 #![cfg(has_runtime)]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the programs use clocks and threads, as foreign code does"
+)]
 
 mod busy_loops;
 mod disk;

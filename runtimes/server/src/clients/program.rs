@@ -57,7 +57,7 @@ impl ProgramClient {
 
     fn answer(&mut self, ctx: &mut HostContext<'_>, line: &str) -> Result<(), String> {
         let body = read_body(line).map_err(|error| {
-            format!("{error}. Standard output is only for JSON objects; print all else to standard error")
+            format!("{error}. Print only JSON objects, and all else to standard error")
         })?;
         let number = body.get("in_reply_to").and_then(Value::as_u64);
         let id = number.and_then(|number| self.pending.remove(&number));

@@ -1,9 +1,9 @@
 //! The files in a program's working directory, which are on the simulated disk.
 //!
 //! A real folder in memory *mirrors* their names and lengths. The real kernel therefore handles
-//! descriptors, positions, listings, `stat` and locks. Each change goes to the simulated disk first,
-//! which may refuse it, and then to the mirror. Reads come from the simulated disk. The mirror has
-//! the content of a file only if the program maps that file.
+//! descriptors, positions, listings, `stat` and locks. Each change first goes to the simulated
+//! disk, which may refuse it, and then to the mirror. Reads come from the simulated disk. The
+//! mirror has the content of a file only if the program maps that file.
 
 mod mappings;
 mod names;
@@ -247,7 +247,7 @@ impl Supervisor {
         self.mirror_length(descriptor, file, response).and(SUCCESS)
     }
 
-    /// Gives the mirror the length that a file has after a query. Even a failed write may add bytes.
+    /// Gives the mirror the file's length after a query. Even a failed write may add bytes.
     fn mirror_length(
         &mut self,
         descriptor: &OwnedFd,
