@@ -38,9 +38,17 @@ impl Link {
     }
 }
 
+/// Reads a page without its blanket implementations. Rustdoc copies those from other crates, such
+/// as `tracing`, with links that we cannot fix.
+fn read_page(page: &Path) -> Result<String> {
+    let mut html = fs::read_to_string(page).with_context(|| page.display().to_string())?;
+    html.truncate(html.find("<h2 id=\"blanket-implementations\"").unwrap_or(html.len()));
+    Ok(html)
+}
+
 /// The local links in the `main` element of a page.
 pub fn links_of(page: &Path) -> Result<Vec<Link>> {
-    let html = fs::read_to_string(page).with_context(|| page.display().to_string())?;
+    let html = read_page(page)?;
     let main = html.split("<main>").nth(1).and_then(|rest| rest.split("</main>").next());
     let attribute = Regex::new(r#"(?:href|src)="([^"]+)""#)?;
     let mut links = Vec::new();
@@ -86,7 +94,7 @@ pub fn check_api() -> Result<()> {
         let dead = links.into_iter().filter(|link| !link.is_alive());
         broken.extend(dead.map(|link| link.describe(page)));
         // The last sections show the documentation of other crates' traits, which we cannot fix.
-        let html = fs::read_to_string(page)?;
+        let html = read_page(page)?;
         let own_part = html.split("id=\"trait-implementations\"").next().unwrap_or_default();
         for found in unresolved.find_iter(own_part) {
             broken.push(format!("{}: unresolved link {}", page.display(), found.as_str()));
