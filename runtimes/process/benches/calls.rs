@@ -6,7 +6,7 @@
 //!
 //! One iteration makes 1,000 calls, so a millisecond in the table is a microsecond per call. Times
 //! are wall-clock times, so read the column `fastest` on a busy machine.
-#![allow(clippy::disallowed_types, reason = "the program reads a clock")]
+#![allow(clippy::disallowed_types, reason = "the benchmark measures a read of the clock")]
 
 #[path = "../tests/process/host.rs"]
 #[allow(dead_code, reason = "the tests use more of it")]

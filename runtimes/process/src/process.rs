@@ -186,7 +186,7 @@ impl Process {
             Err(problem) => give_up(ctx, NOT_SIMULATED, &problem),
         };
         let now = ctx.monotonic_clock();
-        // A call that an earlier process has survived is no excuse.
+        // Only the first refusal of a call can explain an exit. The host survived earlier ones.
         let known = &ctx.footprint().refused_calls;
         for call in output.refused_calls.iter().filter(|call| !known.contains(*call)) {
             self.excuses.note_refused_call(call, now);

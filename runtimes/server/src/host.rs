@@ -166,7 +166,8 @@ impl ServerHost {
         }
         let params = &self.params;
         if params.client.program.is_empty() {
-            self.client = MappedClient::new(ctx, params, &self.sockets).map(Client::Mapped);
+            self.client =
+                MappedClient::new(ctx, params, &self.sockets).map(Box::new).map(Client::Mapped);
             return;
         }
         let spec = ProcessSpec {
@@ -174,7 +175,7 @@ impl ServerHost {
             ..process_spec(ctx, params, &params.client.program)
         };
         let process = Process::start(ctx, &spec, Some(&self.sockets), HostTimer::Client);
-        self.client = Some(Client::Program(ProgramClient::new(process, params.workload)));
+        self.client = Some(Client::Program(Box::new(ProgramClient::new(process, params.workload))));
     }
 
     /// Ends the run as unknown if the host has never worked.

@@ -55,7 +55,7 @@ options! {
         pub(crate) ready: Option<String> = None,
         /// The server is now the leader. A group `(?<term>...)` gives its term.
         pub(crate) leader: Option<String> = None,
-        /// The server is no longer the leader.
+        /// The server has stepped down.
         pub(crate) follower: Option<String> = None,
         /// The run fails.
         pub(crate) violation: Option<String> = None,

@@ -37,8 +37,8 @@ pub(super) const PRIVATE_MOUNTS: [&str; 6] =
 
 /// The new root is built over this folder, which every system has and no program needs.
 const STAGE: &str = "/sys";
-/// The user and group `nobody`. They are not root, so a program has no capabilities.
-const NOBODY: u32 = 65534;
+/// The id of a program's user and group. It is not root, so the program has no capabilities.
+const GUEST_ID: u32 = 65534;
 const NONE: Option<&str> = None;
 
 /// Enters new namespaces, and returns in a child that is process 1 there. Process ids therefore
@@ -52,8 +52,8 @@ pub(super) fn enter_namespaces() -> Result<(), String> {
         | CloneFlags::CLONE_NEWIPC;
     unshare(namespaces).map_err(cannot("create namespaces"))?;
     fs::write("/proc/self/setgroups", "deny")
-        .and_then(|()| fs::write("/proc/self/uid_map", format!("{NOBODY} {user} 1")))
-        .and_then(|()| fs::write("/proc/self/gid_map", format!("{NOBODY} {group} 1")))
+        .and_then(|()| fs::write("/proc/self/uid_map", format!("{GUEST_ID} {user} 1")))
+        .and_then(|()| fs::write("/proc/self/gid_map", format!("{GUEST_ID} {group} 1")))
         .map_err(cannot("map the user into its namespace"))?;
 
     let child = kernel::fork().map_err(cannot("fork"))?;

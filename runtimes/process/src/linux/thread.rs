@@ -4,7 +4,7 @@ use super::calls::FutexKey;
 use super::clock::{Clock, Deadline};
 use super::tracee::{Registers, Tracee};
 
-/// A thread may poll this often in vain at full speed.
+/// A thread may make this many empty polls at full speed.
 const FREE_POLLS: u64 = 200;
 /// After it has transferred data, it has at least this many such polls left.
 const FREE_POLLS_AFTER_TRANSFER: u64 = 8;
@@ -75,7 +75,7 @@ pub(super) struct Thread {
     /// The calls since it last waited.
     calls_awake: u64,
     /// The polls without a result since it last waited.
-    vain_polls: u64,
+    empty_polls: u64,
 }
 
 impl Thread {
@@ -90,7 +90,7 @@ impl Thread {
             stalled_until_ns: 0,
             spins: 0,
             calls_awake: 0,
-            vain_polls: 0,
+            empty_polls: 0,
         }
     }
 
@@ -111,21 +111,21 @@ impl Thread {
 
     pub(super) fn count_wait(&mut self) {
         self.calls_awake = 0;
-        self.vain_polls = 0;
+        self.empty_polls = 0;
     }
 
     pub(super) fn count_transfer(&mut self) {
-        self.vain_polls = self.vain_polls.min(FREE_POLLS - FREE_POLLS_AFTER_TRANSFER);
+        self.empty_polls = self.empty_polls.min(FREE_POLLS - FREE_POLLS_AFTER_TRANSFER);
     }
 
     /// Counts a finished call, and slows down a thread that never waits. Its loop would otherwise
     /// need a million calls for each virtual second.
-    pub(super) fn count_call(&mut self, is_vain_poll: bool, now_ns: u64) {
+    pub(super) fn count_call(&mut self, is_empty_poll: bool, now_ns: u64) {
         self.calls_awake += 1;
         let mut excess = self.calls_awake.saturating_sub(FREE_CALLS);
-        if is_vain_poll {
-            self.vain_polls += 1;
-            excess = excess.max(self.vain_polls.saturating_sub(FREE_POLLS));
+        if is_empty_poll {
+            self.empty_polls += 1;
+            excess = excess.max(self.empty_polls.saturating_sub(FREE_POLLS));
         }
         self.stalled_until_ns = now_ns + (excess * STALL_STEP_NS).min(STALL_MAX_NS);
     }

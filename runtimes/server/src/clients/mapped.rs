@@ -1,7 +1,7 @@
 //! The built-in client. It maps each request to HTTP or RESP, on a connection of its own.
 //!
-//! It runs on the server's host, but stands for a client elsewhere, whom a crash of that host would
-//! not affect. It therefore *overhears* a response in the step in which the server writes it.
+//! It runs on the server's host, but stands for a remote client. A crash of the host would not
+//! affect such a client. It therefore *overhears* a response as soon as the server writes it.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;

@@ -10,10 +10,9 @@ pub(crate) use program::ProgramClient;
 
 use crate::templates::Variables;
 
-#[allow(clippy::large_enum_variant, reason = "a host has only one client")]
 pub(crate) enum Client {
-    Mapped(MappedClient),
-    Program(ProgramClient),
+    Mapped(Box<MappedClient>),
+    Program(Box<ProgramClient>),
 }
 
 /// The state of a response of which some bytes have arrived.

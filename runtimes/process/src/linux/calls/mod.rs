@@ -72,7 +72,7 @@ pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::umask,
 ];
 
-/// The calls with which a loop looks for news. They are in vain if they return 0.
+/// The calls with which a loop polls. A poll is empty if it returns 0.
 const POLLS: [Sysno; 12] = [
     Sysno::clock_gettime,
     Sysno::epoll_pwait,
@@ -196,12 +196,12 @@ impl Supervisor {
             self.output.calls.push(format!("{line} at {now_ns}ns"));
         }
 
-        let is_vain_poll = match result {
+        let is_empty_poll = match result {
             Some(0) => POLLS.contains(&call.name),
             Some(error) if error == -(Errno::EAGAIN as i64) => true,
             _ => call.name == Sysno::time,
         };
-        self.thread(call.thread).count_call(is_vain_poll, now_ns);
+        self.thread(call.thread).count_call(is_empty_poll, now_ns);
     }
 
     /// Adds a path or written data to the digest, and to the trace of the current call.

@@ -277,7 +277,7 @@ impl TestOptions {
     }
 
     fn checks(&self) -> Value {
-        // Maelstrom's guide uses this rate to watch elections. There is no history then.
+        // Maelstrom's guide uses this rate to watch elections. The history is then empty.
         if self.rate == 0.0 && !self.has_final_reads() {
             return json!([]);
         }
