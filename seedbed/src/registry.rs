@@ -39,6 +39,7 @@ impl Registry {
         families
             .with_family(seedbed_maelstrom::protocols())
             .with_family(seedbed_server::protocols())
+            .with_family(seedbed_lab_programs::protocols())
     }
 
     /// Adds a protocol. It replaces any protocol with the same name.

@@ -4,6 +4,7 @@
 //! - A `diff` block that names a file edits that file.
 //! - In a `console` block, the lines after a command are its output. `...` matches any text.
 //! - A command that is shown without output must succeed.
+//! - A picture in `pictures/runs` shows the failure of the last `seedbed run` above it.
 //!
 //! `cargo xtask bless` replaces outputs that no longer match.
 #![cfg(unix)]
@@ -28,12 +29,15 @@ struct Shell {
     current: PathBuf,
     /// The exit code of the last command.
     code: i32,
+    /// The failure file of the last `seedbed run`.
+    failure: Option<String>,
 }
 
 impl Shell {
     fn new() -> Shell {
         let folder = TempDir::new().expect("a temporary folder");
-        let mut shell = Shell { current: folder.path().to_owned(), _folder: folder, code: 0 };
+        let mut shell =
+            Shell { current: folder.path().to_owned(), _folder: folder, code: 0, failure: None };
         let program = env!("CARGO_BIN_EXE_seedbed");
         shell.succeed(&format!("mkdir -p target/release && ln -s '{program}' target/release"));
         shell.succeed(&format!("mkdir scenarios && cp -R '{ROOT}/scenarios/library' scenarios"));
@@ -52,7 +56,24 @@ impl Shell {
             .output()
             .expect("a shell");
         self.code = output.status.code().expect("an exit code");
-        String::from_utf8(output.stdout).expect("UTF-8")
+        let text = String::from_utf8(output.stdout).expect("UTF-8");
+        if command.starts_with("seedbed run ") {
+            let page = text.lines().find_map(|line| line.strip_prefix("page "));
+            self.failure = page.map(|page| page.replace(".html", ".json"));
+        }
+        text
+    }
+
+    /// Compares each picture of a run in `prose` with the last failure.
+    fn check_pictures(&mut self, prose: &str) {
+        for rest in prose.split("](pictures/runs/").skip(1) {
+            let name = rest.split(')').next().unwrap_or_default();
+            let failure = self.failure.clone().expect("a failing run above the picture");
+            self.succeed(&format!("seedbed report '{failure}' --svg '{name}'"));
+            let actual = fs::read_to_string(self.current.join(name)).expect("a picture");
+            let path = Path::new(ROOT).join("docs/pictures/runs").join(name);
+            snapbox::assert_data_eq!(actual, snapbox::Data::read_from(&path, None).raw());
+        }
     }
 
     fn succeed(&mut self, command: &str) {
@@ -107,7 +128,11 @@ fn check_page(path: &str, adapt: fn(&str) -> String) {
     let (page, mut shell) = (read(path), Shell::new());
     assert!(page.contains("```console\n$ "), "{path} shows no command");
     let mut parts: Vec<String> = page.split("```").map(str::to_owned).collect();
-    for part in parts.iter_mut().skip(1).step_by(2) {
+    for (index, part) in parts.iter_mut().enumerate() {
+        if index % 2 == 0 {
+            shell.check_pictures(part);
+            continue;
+        }
         let (info, block) = part.split_once('\n').expect("a code block");
         if let Some(file) = info.strip_prefix("diff ") {
             apply_diff(&shell.current.join(file), block);
@@ -216,10 +241,42 @@ fn ci() {
     check_page("docs/ci.md", shortened);
 }
 
-/// The quickstarts, searches and studies take a minute, so only `.ci/long` runs them.
+#[test]
+fn automation() {
+    check_page("docs/automation.md", |command| match Command::new("python3").arg("-V").output() {
+        Err(_) if command.contains("python3") => String::new(),
+        _ => without_time_limit(command),
+    });
+}
+
+#[test]
+fn course() {
+    check_page("docs/course.md", str::to_owned);
+}
+
+#[test]
+fn gfs_and_mapreduce() {
+    check_page("docs/gfs-and-mapreduce.md", only_single_runs);
+}
+
+#[test]
+fn gossip() {
+    check_page("docs/gossip.md", only_single_runs);
+}
+
+#[test]
+fn raft() {
+    check_page("docs/raft.md", only_single_runs);
+}
+
 #[test]
 fn consensus() {
-    check_page("docs/consensus.md", only_with_studies);
+    check_page("docs/consensus.md", only_single_runs);
+}
+
+#[test]
+fn incidents() {
+    check_page("docs/incidents.md", only_single_runs);
 }
 
 fn only_with_studies(command: &str) -> String {
@@ -255,7 +312,7 @@ fn in_the_wild() {
 /// `.ci/run` runs the whole page, with its tables.
 #[test]
 fn fallacies() {
-    check_page("docs/fallacies.md", only_with_studies);
+    check_page("docs/fallacies.md", only_single_runs);
 }
 
 #[test]

@@ -1,18 +1,23 @@
-//! Builds `docs/` as a site with search in `target/site`, and checks every link and anchor.
+//! Builds `docs/` as a site with search and failure pages in `target/site`, and checks every link and anchor.
 
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use regex_lite::Regex;
 use walkdir::WalkDir;
 use xshell::{Shell, cmd};
 
 use crate::links::{files_below, links_of};
+
+const STEP_THROUGH: &str = "Step through this run in your browser";
 
 pub fn build() -> Result<()> {
     let (root, shell) = (crate::root(), crate::shell()?);
     let site = root.join("target/site");
     shell.remove_path(&site)?;
     cmd!(shell, "mdbook build docs").run().context("install mdBook with `.ci/install mdbook`")?;
+    // With `--tests`, the program shares the build of `cargo test --workspace`.
+    cmd!(shell, "cargo build --workspace --bins --tests --quiet").run()?;
     let files = shell.read_dir(site.join("docs"))?;
     let has_index = files.iter().any(|file| file.to_string_lossy().contains("searchindex"));
     ensure!(has_index, "the site has no search index");
@@ -25,6 +30,7 @@ pub fn build() -> Result<()> {
         }
         let page = site.join(source.strip_prefix(root)?).with_extension("html");
         ensure!(page.exists(), "add {} to docs/SUMMARY.md", source.display());
+        add_pages_of_runs(&shell, &source, &page)?;
         for link in links_of(&page)? {
             // Pages link to scenarios and examples, so the site gets a copy of those.
             if let Ok(inside) = link.target.strip_prefix(&site) {
@@ -40,6 +46,38 @@ pub fn build() -> Result<()> {
     ensure!(broken.is_empty(), "{}", broken.join("\n"));
     println!("{}", site.join("docs/index.html").display());
     Ok(())
+}
+
+/// Writes the failure page of each picture in `pictures/runs`, and links it below the picture. The
+/// picture shows the last `seedbed run` above it, which `seedbed/tests/docs.rs` checks.
+fn add_pages_of_runs(shell: &Shell, source: &Path, page: &Path) -> Result<()> {
+    let picture = Regex::new(r"\]\(pictures/runs/([a-z0-9-]+)\.svg\)")?;
+    let mut html = shell.read_file(page)?;
+    let mut arguments = None;
+    for line in shell.read_file(source)?.lines() {
+        if let Some(rest) = line.strip_prefix("$ seedbed run ") {
+            arguments = shlex::split(rest);
+        }
+        let Some(name) = picture.captures(line).map(|found| found[1].to_owned()) else { continue };
+        let arguments = arguments.as_ref().with_context(|| format!("no run precedes {name}"))?;
+        write_failure_page(shell, arguments, &page.with_file_name(format!("runs/{name}.html")))?;
+
+        let image = html.rfind(&format!("pictures/runs/{name}.svg")).context("a picture")?;
+        let end = image + html[image..].find("</p>").context("a paragraph")?;
+        let link = format!(r#"<a class="step-through" href="runs/{name}.html">{STEP_THROUGH}</a>"#);
+        html.insert_str(end, &link);
+    }
+    Ok(shell.write_file(page, html)?)
+}
+
+fn write_failure_page(shell: &Shell, arguments: &[String], page: &Path) -> Result<()> {
+    let scratch = tempfile::tempdir()?;
+    let seedbed = crate::root().join("target/debug/seedbed");
+    let _folder = shell.push_dir(scratch.path());
+    cmd!(shell, "{seedbed} run {arguments...}").quiet().ignore_status().output()?;
+    let pages = files_below(scratch.path(), "html")?;
+    let written = pages.first().with_context(|| format!("`run {arguments:?}` has no failure"))?;
+    Ok(shell.write_file(page, shell.read_file(written)?)?)
 }
 
 /// Copies a file or folder of the repository to the same place in the site, if it exists.

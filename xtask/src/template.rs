@@ -29,6 +29,9 @@ fn files() -> Vec<TemplateFile> {
     let mut files = vec![file(".", "", "clippy.toml")];
     files.extend(STARTER.map(|path| file("examples/starter", "", path)));
     files.extend(TOKIO_STARTER.map(|path| file("examples/tokio-starter", "tokio", path)));
+    for handout in ["kv.md", "mapreduce.md", "programs.md", "raft.md"] {
+        files.push(file("docs/labs", "labs", handout));
+    }
     files
 }
 

@@ -90,10 +90,12 @@ impl Draft<'_> {
             kinds.retain(|kind| *kind != RandomKind::Duplicate);
         }
         // A protocol without disks loses its state if all hosts are down at once.
+        let survives_any_crashes =
+            self.params.holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED);
         let survives_outage = !tolerance.amnesia
             && !tolerance.lacks_recovery
             && (tolerance.crashes > 0 || self.params.tolerance(self.hosts.len() + 2).crashes > 0)
-            && self.params.holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED)
+            && survives_any_crashes
             && !without.contains(&RandomKind::Crash);
         let (pace, is_core_only) = (self.pace, self.is_core_only());
         let limits =
@@ -106,6 +108,9 @@ impl Draft<'_> {
                 faults.extend(named(name, draw(&limits, &mut rng)));
             }
         }
+        if !survives_any_crashes && !tolerance.amnesia && tolerance.crashes > 0 {
+            self.limit_power_failures(&mut faults, tolerance.crashes);
+        }
         let mut rng = self.streams.open("join");
         let last = self.hosts.last().and_then(|name| name[1..].parse().ok()).unwrap_or(0_u64);
         let join = |number| {
@@ -114,6 +119,33 @@ impl Draft<'_> {
         };
         faults.extend(named("join", (1..=spare).map(join).collect()));
         Value::from(faults)
+    }
+
+    /// Lets only `count` hosts lose power during the whole run. The others have process crashes.
+    ///
+    /// A protocol that acknowledges unsynced data keeps it in the page caches of several hosts.
+    /// Power failures in quick succession lose all copies, although only one host is down at once.
+    fn limit_power_failures(&self, faults: &mut [Value], count: usize) {
+        let mut rng = self.streams.open("power failures");
+        let mut victims = self.hosts.clone();
+        rng.shuffle(&mut victims);
+        victims.truncate(count);
+        for fault in faults {
+            if let Some(crash) = fault.get_mut("crash") {
+                crash["lose"] = json!("nothing");
+            }
+            let Some(random) = fault.get_mut("random") else { continue };
+            let has = |kind: RandomKind| {
+                random["kinds"].as_array().is_some_and(|kinds| kinds.contains(&json!(kind)))
+            };
+            // A host reboots after a failed sync.
+            let (has_crash, has_reboot) = (has(RandomKind::Crash), has(RandomKind::FailedSync));
+            if has_reboot || (has_crash && chance(&mut rng, 1, 2)) {
+                random["select"] = json!(victims);
+            } else if has_crash {
+                random["lose"] = json!(["nothing"]);
+            }
+        }
     }
 
     /// Faults that hit one follower at a time, and so leave the leader its majority.

@@ -49,6 +49,13 @@ impl Message {
         let mut text = self.text.as_str();
         loop {
             let rest = text.trim_start_matches(char::is_alphanumeric).trim_start();
+            // In `Assign(Reduce(0))`, the number means nothing without the inner name.
+            let is_inner_variant = text != self.text
+                && rest.strip_prefix('(').is_some_and(|fields| !fields.contains(['(', '{']))
+                && !self.is_kind(text.trim_end_matches(rest));
+            if is_inner_variant {
+                return text;
+            }
             let inner =
                 rest.strip_prefix(['(', '{']).and_then(|inside| inside.strip_suffix([')', '}']));
             match inner.filter(|inner| split_items(inner).is_some()) {
@@ -56,6 +63,11 @@ impl Message {
                 None => return text,
             }
         }
+    }
+
+    /// Whether a name in the message's text is that of its kind.
+    fn is_kind(&self, name: &str) -> bool {
+        name.eq_ignore_ascii_case(&self.short_kind().replace('-', ""))
     }
 
     /// The kind and the content, such as `vote-reply (term: 2, granted: true)`.
@@ -67,8 +79,7 @@ impl Message {
             has_envelope.then(|| self.usual_values.without_envelope(&self.text, kind, CONTENT_MAX));
         let content = excerpt(inner.flatten().as_deref().unwrap_or(self.content()), topic);
         let (head, rest) = content.split_once([' ', ',']).unwrap_or((&content, ""));
-        let repeats_kind = head.eq_ignore_ascii_case(&kind.replace('-', ""));
-        match if repeats_kind { rest.trim_start() } else { &content } {
+        match if self.is_kind(head) { rest.trim_start() } else { &content } {
             "" => kind.to_owned(),
             content => format!("{kind} ({content})"),
         }

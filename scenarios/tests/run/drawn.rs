@@ -125,3 +125,15 @@ fn a_counter_keeps_its_additions_after_many_failed_writes() {
 fn a_row_that_was_handed_off_is_not_lost() {
     passing("cassandra/join-and-leave", json!({}), 179);
 }
+
+/// In these seeds, power failures in quick succession once lost both copies of a record.
+#[test]
+fn drawn_power_failures_stay_within_the_contract_of_kafka() {
+    let settings = json!({
+        "protocol": "kafka", "params.acks": "all", "params.log_flush_interval_messages": null,
+        "params.replication_factor": 2, "params.min_insync_replicas": 2,
+    });
+    for seed in [403, 843, 953] {
+        passing("suites/drawn.base", settings.clone(), seed);
+    }
+}

@@ -43,6 +43,11 @@ const PRECEDENCE: [Exit; 10] = [
 ];
 
 impl Exit {
+    /// The value with this exit code.
+    pub fn of_code(code: i32) -> Option<Exit> {
+        PRECEDENCE.into_iter().find(|exit| *exit as i32 == code)
+    }
+
     /// Returns the exit code with the higher precedence.
     #[must_use]
     pub fn or(self, other: Exit) -> Exit {

@@ -3,7 +3,10 @@
 use std::path::{self, Path, PathBuf};
 
 use clap::Args;
+use seedbed_scenarios::format::nearest_path;
 use serde_json::json;
+
+use crate::{CommandError, Exit};
 
 /// The built-in scenario that leaves everything but its protocol to the seed.
 pub const DRAWN: &str = "builtin:/suites/drawn.base.json";
@@ -34,9 +37,27 @@ pub struct Selection {
 
 /// The absolute path of a program that is a file, so that a failure replays in any folder. Any
 /// other name stays as it is.
-pub fn absolute_program(name: &str) -> String {
+fn absolute_program(name: &str) -> String {
     let path = path::absolute(name).ok().filter(|_| Path::new(name).is_file());
     path.map_or_else(|| name.to_owned(), |path| path.display().to_string())
+}
+
+/// The name under which a scenario starts the program that this option names.
+pub fn find_program(option: &str, name: &str) -> Result<String, CommandError> {
+    if name.contains('/') && !Path::new(name).is_file() {
+        let nearest = nearest_path(Path::new(name));
+        let hint = nearest.map(|path| format!("; did you mean `{path}`?")).unwrap_or_default();
+        let message = format!("{option} {name}: no such file{hint}");
+        return Err(CommandError::new(Exit::CommandLine, message));
+    }
+    Ok(absolute_program(name))
+}
+
+/// A program with its arguments. Those that are files become absolute, because the program has its
+/// own working directory.
+pub fn command_of(program: &str, arguments: &[String]) -> Vec<String> {
+    let arguments = arguments.iter().map(|argument| absolute_program(argument));
+    [program.to_owned()].into_iter().chain(arguments).collect()
 }
 
 impl ScenarioOverrides {

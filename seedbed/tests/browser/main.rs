@@ -5,6 +5,7 @@
 mod chromium;
 mod extremes;
 mod failure;
+mod site;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -5,6 +5,7 @@
 
 #[path = "../command/mod.rs"]
 mod command;
+mod labs;
 mod misbehaviour;
 mod replay;
 mod safety;

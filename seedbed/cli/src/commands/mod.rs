@@ -9,6 +9,7 @@ mod determinism;
 mod doctor;
 mod explain;
 mod export;
+mod grade;
 mod judge;
 mod judge_text;
 mod list;
@@ -70,8 +71,10 @@ pub struct CommandLine {
 /// A command with its arguments.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Writes a package for a protocol of your own, with a scenario and tests.
+    /// Writes a package for a protocol of your own, with a scenario and tests, or a lab.
     New(new::NewArgs),
+    /// Runs the tests of a lab on your solution, and prints a score.
+    Grade(grade::GradeArgs),
     /// Lists protocols, scenarios, studies, checks, faults and planted bugs.
     List(list::ListArgs),
     /// Copies a built-in scenario or study to a file, for editing.
@@ -129,6 +132,7 @@ impl Command {
     ) -> Result<Exit, CommandError> {
         match self {
             Command::New(arguments) => arguments.execute(laboratory, console, info.families),
+            Command::Grade(arguments) => arguments.execute(laboratory, console, info),
             Command::List(arguments) => arguments.execute(laboratory, console),
             Command::Copy(arguments) => arguments.execute(laboratory, console),
             Command::Check(arguments) => arguments.execute(laboratory, console),

@@ -282,7 +282,8 @@ impl GlomersArgs {
                     "`{bin}` has no file that is called `{name}` or `{program}`"
                 ));
             }
-            let program = file.map(|file| find_program(&file.display().to_string())).transpose()?;
+            let program =
+                file.map(|file| find_program("--bin", &file.display().to_string())).transpose()?;
             chosen.push((challenge, program));
         }
         if chosen.iter().all(|(_, program)| program.is_none()) {

@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::doctor;
 use super::sweep::SweepArgs;
 use crate::files::write_file;
-use crate::selection::absolute_program;
+use crate::selection::{command_of, find_program};
 use crate::text::shell_path;
 use crate::{CommandError, Console, Exit, Laboratory, ProgramInfo};
 use logs::LogOptions;
@@ -70,10 +70,8 @@ pub struct TestArgs {
 
 impl TestArgs {
     fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, CommandError> {
-        let program = find_program(&self.bin)?;
-        // The program has its own working directory, in which a relative path would fail.
-        let arguments = self.arguments.iter().map(|argument| absolute_program(argument));
-        let command: Vec<String> = [program.clone()].into_iter().chain(arguments).collect();
+        let program = find_program("--bin", &self.bin)?;
+        let command = command_of(&program, &self.arguments);
         let name = format!("maelstrom/{}", self.test.workload);
         let scenario = self.test.scenario(&name, &command)?;
 
@@ -99,19 +97,6 @@ impl TestArgs {
         }
         Ok(exit)
     }
-}
-
-/// The name under which a scenario starts the program of `--bin`.
-fn find_program(name: &str) -> Result<String, CommandError> {
-    if name.contains('/') && !Path::new(name).is_file() {
-        let nearest = seedbed_scenarios::format::nearest_path(Path::new(name));
-        let hint = nearest.map(|path| format!("; did you mean `{path}`?")).unwrap_or_default();
-        return Err(CommandError::new(
-            Exit::CommandLine,
-            format!("--bin {name}: no such file{hint}"),
-        ));
-    }
-    Ok(absolute_program(name))
 }
 
 fn write_scenario(folder: &Path, stem: &str, scenario: &Value) -> Result<PathBuf, CommandError> {

@@ -1,8 +1,10 @@
-//! `new`: writes a package for a protocol of one's own.
+//! `new`: writes a package for a protocol of one's own, or the skeleton of a lab.
 //!
 //! The folder `template` has the files. Its sources are a copy of `examples/starter` and
 //! `examples/tokio-starter`, which the workspace's tests cover. `cargo xtask bless` makes that
 //! copy, because a published package cannot include files from outside its folder.
+
+mod labs;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,9 +14,11 @@ use clap::Args;
 use seedbed_scenarios::format::names::suggest;
 use serde_json::json;
 
+use super::grade::LabName;
 use crate::files::write_file;
 use crate::text::shell_path;
 use crate::{CommandError, Console, Exit, Laboratory};
+use labs::Language;
 
 /// The name that the manifest uses for its package.
 const STARTER: &str = "starter";
@@ -34,11 +38,11 @@ const KEYWORDS: [&str; 51] = [
     "unsafe", "unsized", "use", "virtual", "where", "while", "yield",
 ];
 
-const MANIFEST: &str = include_str!("../../template/manifest.toml");
+const MANIFEST: &str = include_str!("../../../template/manifest.toml");
 
 /// The files that every new package has, by path.
 const COMMON_FILES: [(&str, &str); 2] = [
-    (".github/workflows/sweep.yml", include_str!("../../template/sweep.yml")),
+    (".github/workflows/sweep.yml", include_str!("../../../template/sweep.yml")),
     (".gitignore", "/target\n/failures\n/sweep\n"),
 ];
 
@@ -60,12 +64,12 @@ struct PackageKind {
 const NODE_PACKAGE: PackageKind = PackageKind {
     example: STARTER,
     files: &[
-        ("README.md", include_str!("../../template/README.md")),
-        ("src/main.rs", include_str!("../../template/src/main.rs")),
-        ("src/node.rs", include_str!("../../template/src/node.rs")),
-        ("src/service.rs", include_str!("../../template/src/service.rs")),
-        ("scenarios/faults.json", include_str!("../../template/scenarios/faults.json")),
-        ("clippy.toml", include_str!("../../template/clippy.toml")),
+        ("README.md", include_str!("../../../template/README.md")),
+        ("src/main.rs", include_str!("../../../template/src/main.rs")),
+        ("src/node.rs", include_str!("../../../template/src/node.rs")),
+        ("src/service.rs", include_str!("../../../template/src/service.rs")),
+        ("scenarios/faults.json", include_str!("../../../template/scenarios/faults.json")),
+        ("clippy.toml", include_str!("../../../template/clippy.toml")),
     ],
     library: r#"mimalloc = { version = "0.1.52", features = ["no_thp"] }"#,
     profiles: "libmimalloc-sys = { opt-level = 3, debug-assertions = false }\n",
@@ -76,10 +80,10 @@ const NODE_PACKAGE: PackageKind = PackageKind {
 const TOKIO_PACKAGE: PackageKind = PackageKind {
     example: "tokio-starter",
     files: &[
-        ("README.md", include_str!("../../template/tokio/README.md")),
-        ("src/main.rs", include_str!("../../template/tokio/src/main.rs")),
-        ("src/tickets.rs", include_str!("../../template/tokio/src/tickets.rs")),
-        ("scenarios/faults.json", include_str!("../../template/tokio/scenarios/faults.json")),
+        ("README.md", include_str!("../../../template/tokio/README.md")),
+        ("src/main.rs", include_str!("../../../template/tokio/src/main.rs")),
+        ("src/tickets.rs", include_str!("../../../template/tokio/src/tickets.rs")),
+        ("scenarios/faults.json", include_str!("../../../template/tokio/scenarios/faults.json")),
     ],
     library: r#"tokio = { version = "1", features = ["full"] }"#,
     profiles: "corosensei = { opt-level = 2, debug-assertions = false }\n\
@@ -90,12 +94,31 @@ const TOKIO_PACKAGE: PackageKind = PackageKind {
     bug: "protocol=Careless",
 };
 
+/// A path in the new folder, and its content.
+type NewFile = (&'static str, String);
+
+/// The text that `new` prints.
+struct Advice {
+    /// Follows "Created `name`: ".
+    summary: &'static str,
+    /// The first command to try.
+    command: String,
+    /// Follows "README.md there".
+    guide: &'static str,
+}
+
 /// The arguments of `new`.
 #[derive(Debug, Args)]
 pub struct NewArgs {
     /// The new folder. Its name, such as `my-paxos`, also names the package and the protocol.
-    #[arg(value_name = "NAME")]
-    folder: PathBuf,
+    #[arg(value_name = "NAME", required_unless_present = "lab")]
+    folder: Option<PathBuf>,
+    /// Writes the skeleton and the handout of a lab. NAME then defaults to `my-` and the lab.
+    #[arg(long, value_enum, conflicts_with_all = ["tokio", "with"])]
+    lab: Option<LabName>,
+    /// The language of the lab's skeleton.
+    #[arg(long, value_enum, default_value_t, requires = "lab")]
+    language: Language,
     /// Writes a package for async code on tokio, in place of a node. Its tests need Linux.
     #[arg(long)]
     tokio: bool,
@@ -131,32 +154,68 @@ impl NewArgs {
             )));
         }
         self.check_families(families).map_err(invalid)?;
-        let mut files = vec![("Cargo.toml", self.manifest(&name).map_err(invalid)?)];
-        // The lock file pins the dependencies to the versions that seedbed was tested with.
-        if let Ok(lock) = fs::read_to_string(checkout().join("Cargo.lock")) {
-            files.push(("Cargo.lock", lock));
-        }
-        let kind = self.kind();
-        for &(path, text) in kind.files.iter().chain(&COMMON_FILES) {
-            let text =
-                text.replace(kind.example, &name).replace("Registry::new()", &self.registry());
-            files.push((path, text));
-        }
+        let (files, advice) = match self.lab {
+            Some(lab) => {
+                let files = self.lab_files(lab, &name).map_err(invalid)?;
+                (files, labs::advice(lab, self.language, &console.program))
+            }
+            None => {
+                let PackageKind { summary, bug, .. } = self.kind();
+                let command = format!("cargo run -- sweep scenarios --set {bug}");
+                let files = self.package_files(&name).map_err(invalid)?;
+                (files, Advice { summary, command, guide: "says how to go on" })
+            }
+        };
         self.write_all(&files)?;
+        let (folder, Advice { summary, command, guide }) = (self.folder(), advice);
         let paths: Vec<&str> = files.iter().map(|(path, _)| *path).collect();
         console.print_result(
-            || json!({ "folder": self.folder.to_string_lossy(), "files": paths }),
+            || json!({ "folder": folder.to_string_lossy(), "files": paths }),
             || {
                 format!(
-                    "Created `{name}`: {}:\n\n  cd {}\n  cargo run -- sweep scenarios --set {}\n\n\
-                     README.md there says how to go on.\n",
-                    kind.summary,
-                    shell_path(&self.folder),
-                    kind.bug,
+                    "Created `{name}`: {summary}:\n\n  cd {}\n  {command}\n\n\
+                     README.md there {guide}.\n",
+                    shell_path(&folder),
                 )
             },
         );
         Ok(Exit::Success)
+    }
+
+    fn folder(&self) -> PathBuf {
+        let of_lab = || format!("my-{}", self.lab.map_or("", LabName::as_str)).into();
+        self.folder.clone().unwrap_or_else(of_lab)
+    }
+
+    /// The manifest and the lock file.
+    fn cargo_files(&self, name: &str) -> Result<Vec<NewFile>, String> {
+        let mut files = vec![("Cargo.toml", self.manifest(name)?)];
+        // The lock file pins the dependencies to the versions that seedbed was tested with.
+        if let Ok(lock) = fs::read_to_string(checkout().join("Cargo.lock")) {
+            files.push(("Cargo.lock", lock));
+        }
+        Ok(files)
+    }
+
+    fn package_files(&self, name: &str) -> Result<Vec<NewFile>, String> {
+        let mut files = self.cargo_files(name)?;
+        let kind = self.kind();
+        for &(path, text) in kind.files.iter().chain(&COMMON_FILES) {
+            let text =
+                text.replace(kind.example, name).replace("Registry::new()", &self.registry());
+            files.push((path, text));
+        }
+        Ok(files)
+    }
+
+    fn lab_files(&self, lab: LabName, name: &str) -> Result<Vec<NewFile>, String> {
+        let mut files = match self.language {
+            Language::Rust => self.cargo_files(name)?,
+            Language::Python => lab.program_protocol().map(|_| Vec::new())?,
+        };
+        let own = labs::files(lab, self.language).into_iter();
+        files.extend(own.map(|(path, text)| (path, text.to_owned())));
+        Ok(files)
     }
 
     fn kind(&self) -> &'static PackageKind {
@@ -164,10 +223,11 @@ impl NewArgs {
     }
 
     /// Writes all files or none. A half-written folder would make the next attempt fail.
-    fn write_all(&self, files: &[(&str, String)]) -> Result<(), CommandError> {
-        let existed = self.folder.exists();
+    fn write_all(&self, files: &[NewFile]) -> Result<(), CommandError> {
+        let folder = self.folder();
+        let existed = folder.exists();
         for (path, text) in files {
-            if let Err(error) = write_file(&self.folder.join(path), text.as_bytes()) {
+            if let Err(error) = write_new_file(&folder.join(path), text) {
                 self.remove_all(files, existed);
                 return Err(error);
             }
@@ -176,22 +236,24 @@ impl NewArgs {
     }
 
     /// Removes the files and their empty folders. Ignores errors, because not all of them exist.
-    fn remove_all(&self, files: &[(&str, String)], keeps_folder: bool) {
+    fn remove_all(&self, files: &[NewFile], keeps_folder: bool) {
+        let folder = self.folder();
         for (path, _) in files {
-            let _ = fs::remove_file(self.folder.join(path));
+            let _ = fs::remove_file(folder.join(path));
             for parent in Path::new(path).ancestors().skip(1) {
                 if parent != Path::new("") {
-                    let _ = fs::remove_dir(self.folder.join(parent));
+                    let _ = fs::remove_dir(folder.join(parent));
                 }
             }
         }
         if !keeps_folder {
-            let _ = fs::remove_dir(&self.folder);
+            let _ = fs::remove_dir(&folder);
         }
     }
 
     fn name(&self) -> Result<String, String> {
-        let name = self.folder.file_name().unwrap_or_default().to_string_lossy();
+        let folder = self.folder();
+        let name = folder.file_name().unwrap_or_default().to_string_lossy();
         let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
         let kebab =
             words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_lowercase();
@@ -209,9 +271,9 @@ impl NewArgs {
                  hyphens, as in `{example}`"
             ));
         }
-        let is_empty = fs::read_dir(&self.folder).is_ok_and(|mut files| files.next().is_none());
-        if self.folder.exists() && !is_empty {
-            return Err(format!("`{}` already exists: choose another name", self.folder.display()));
+        let is_empty = fs::read_dir(&folder).is_ok_and(|mut files| files.next().is_none());
+        if folder.exists() && !is_empty {
+            return Err(format!("`{}` already exists: choose another name", folder.display()));
         }
         Ok(kebab)
     }
@@ -243,6 +305,10 @@ impl NewArgs {
             dependencies += &format!("seedbed-tokio = {{ {} }}\n", self.source("runtimes/tokio")?);
         }
         let mut profiles = self.kind().profiles.to_owned();
+        if self.lab.is_some() {
+            dependencies += &format!("seedbed-labs = {{ {} }}\n", self.source("labs")?);
+            profiles += "seedbed-labs = { opt-level = 2, debug-assertions = false }\n";
+        }
         for family in self.families() {
             let source = self.source(&format!("protocols/{family}"))?;
             dependencies += &format!("seedbed-{family} = {{ {source} }}\n");
@@ -284,6 +350,18 @@ impl NewArgs {
             None => Err(format!("`{}` does not exist: pass `--git URL`", path.display())),
         }
     }
+}
+
+/// A file that begins with `#!` becomes executable.
+fn write_new_file(path: &Path, text: &str) -> Result<(), CommandError> {
+    write_file(path, text.as_bytes())?;
+    #[cfg(unix)]
+    if text.starts_with("#!/") {
+        use std::os::unix::fs::PermissionsExt;
+        let executable = fs::Permissions::from_mode(0o755);
+        fs::set_permissions(path, executable).map_err(CommandError::disk(path))?;
+    }
+    Ok(())
 }
 
 /// The root of the repository that this program was built from.

@@ -1,0 +1,19 @@
+//! The protocols `raft-lab-program` and `kv-lab-program`: the labs for programs that exchange JSON
+//! lines. `docs/labs/programs.md` describes the lines.
+//!
+//! They offer the services of `seedbed-labs`, so a program gets the same tests and rules as a
+//! solution in Rust.
+
+mod adapters;
+mod host;
+mod lines;
+
+use seedbed_common::{AnyProtocol, entry};
+
+use crate::adapters::{KvAdapter, RaftAdapter};
+use crate::host::LabProgram;
+
+/// The protocols of this package, for the registry.
+pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
+    vec![entry::<LabProgram<RaftAdapter>>(), entry::<LabProgram<KvAdapter>>()]
+}

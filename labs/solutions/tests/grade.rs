@@ -1,0 +1,143 @@
+//! The grader gives a solution full marks, and names the rule that each mistake breaks.
+//!
+//! Each mistake runs one test. With `LAB_ALL_PARTS=1` (`.ci/long labs`), it runs the whole lab, and
+//! must also keep the points of all earlier parts.
+
+use std::fs;
+use std::process::{Command, Output};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+/// The mistake, the part and test that find it, and the property that it violates.
+type Expectation = [&'static str; 4];
+
+const RAFT: &[Expectation] = &[
+    ["fixed-timeout", "A", "re-election", "expect-leader"],
+    ["heartbeat-ignored", "A", "initial-election", "expect-one-term"],
+    ["heartbeat-clears-vote", "A", "initial-election", "one-vote-per-term"],
+    ["grants-every-vote", "A", "contested-elections", "one-vote-per-term"],
+    ["vote-kept-in-new-term", "A", "re-election", "one-vote-per-term"],
+    ["stale-votes-counted", "A", "contested-elections", "majority-of-votes"],
+    ["half-is-majority", "A", "contested-elections", "majority-of-votes"],
+    ["adopts-any-term", "A", "contested-elections", "term-increases"],
+    ["placeholder-reported", "A", "initial-election", "well-formed"],
+    ["longest-log-wins", "B", "rejoin", "election-restriction"],
+    ["stale-leader-accepted", "B", "rejoin", "entries-from-current-leader"],
+    ["previous-term-ignored", "B", "rejoin", "follower-commit"],
+    ["conflict-keeps-tail", "B", "changing-leaders", "log-matching"],
+    ["always-truncates", "B", "late-messages", "keeps-matching-entries"],
+    ["never-backs-up", "B", "rejoin", "agree"],
+    ["match-is-own-log-end", "B", "late-messages", "commit-by-majority"],
+    ["commits-old-terms", "B", "changing-leaders", "commit-in-own-term"],
+    ["applies-uncommitted", "B", "basic-agree", "apply-committed"],
+    ["applies-last-command", "B", "late-messages", "state-machine-safety"],
+    ["vote-not-saved", "C", "persist1", "persistent-state"],
+    ["start-not-saved", "C", "persist1", "persistent-state"],
+    ["entries-not-saved", "C", "persist1", "persistent-state"],
+    ["log-never-trimmed", "D", "snapshot-basic", "log_length"],
+    ["snapshot-never-sent", "D", "snapshot-install", "agree"],
+    ["snapshot-not-applied-at-boot", "D", "snapshot-all-crash", "apply-in-order"],
+    ["old-snapshot-installed", "D", "snapshot-install-unreliable", "apply-in-order"],
+    ["snapshot-data-not-kept", "D", "snapshot-install-crash", "snapshot-matches-index"],
+];
+
+const KV: &[Expectation] = &[
+    ["put-appends", "A", "concurrent-clients", "linearizable"],
+    ["waits-for-heartbeat", "A", "speed", "ask"],
+    ["no-sessions", "B", "unreliable", "at-most-once"],
+    ["sessions-checked-on-arrival", "B", "replaced-leaders", "at-most-once"],
+    ["leader-reads-locally", "B", "deposed-leader", "fresh-reads"],
+    ["replies-before-commit", "B", "deposed-leader", "writes-kept"],
+    ["replies-by-index", "B", "replaced-leaders", "reply-fits-request"],
+    ["no-snapshots", "C", "snapshot-size", "expect-disk"],
+    ["sessions-not-in-snapshot", "C", "snapshot-restarts", "at-most-once"],
+];
+
+const MAPREDUCE: &[Expectation] = &[
+    ["reduces-early", "A", "word-count", "reduce-after-maps"],
+    ["finishes-when-assigned", "A", "word-count", "complete-output"],
+    ["partition-by-task", "A", "word-count", "correct-output"],
+    ["one-task-at-a-time", "B", "map-parallelism", "maps_at_once"],
+    ["short-timeout", "B", "no-repeats", "map_calls"],
+    ["no-timeout", "C", "dead-workers", "job-finished"],
+    ["shared-temporary-name", "C", "stragglers", "atomic-files"],
+    ["output-written-in-place", "C", "stragglers", "atomic-files"],
+    ["intermediate-written-in-place", "C", "stragglers", "atomic-files"],
+];
+
+fn grade(folder: &TempDir, mistake: &str, arguments: &str) -> Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_lab-solutions"));
+    command.arg("grade").args(arguments.split_whitespace()).current_dir(folder);
+    command.env("MISTAKE", mistake).output().expect("the program starts")
+}
+
+fn marks(folder: &TempDir, mistake: &str, arguments: &str) -> Value {
+    let output = grade(folder, mistake, &format!("{arguments} --format json"));
+    let marks: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let code = if marks["points"] == marks["points_max"] { 0 } else { 100 };
+    assert_eq!(output.status.code(), Some(code), "{}", String::from_utf8_lossy(&output.stderr));
+    marks
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().expect("a list")
+}
+
+fn check_lab(lab: &str, expectations: &[Expectation]) {
+    let folder = TempDir::new().unwrap();
+    assert_eq!(marks(&folder, "", &format!("--lab {lab}"))["points"], 100);
+    assert_eq!(marks(&folder, "skeleton", &format!("--lab {lab} A"))["points"], 0);
+
+    let runs_all = std::env::var_os("LAB_ALL_PARTS").is_some();
+    for &[mistake, part, test, property] in expectations {
+        let chosen = if runs_all { "" } else { test };
+        let marks = marks(&folder, mistake, &format!("--lab {lab} {chosen}"));
+        let mut parts = items(&marks["parts"]).iter();
+        let failed = parts.find(|part| part["points"] != part["points_max"]).expect(mistake);
+        assert_eq!(failed["name"], part, "{mistake}");
+        let test = items(&failed["tests"]).iter().find(|found| found["name"] == test).unwrap();
+        assert_eq!(test["problem"]["property"], property, "{mistake}");
+    }
+}
+
+#[test]
+fn raft() {
+    check_lab("raft", RAFT);
+}
+
+#[test]
+fn kv() {
+    check_lab("kv", KV);
+}
+
+#[test]
+fn mapreduce() {
+    check_lab("mapreduce", MAPREDUCE);
+}
+
+#[test]
+fn a_failure_has_its_rule_a_page_and_a_replay() {
+    let folder = TempDir::new().unwrap();
+    let output = grade(&folder, "longest-log-wins", "--lab raft basic-agree rejoin --junit j.xml");
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(text.contains("rule    Section 5.4.1: a server votes only"), "{text}");
+    assert!(text.ends_with("parts: B 3/6\nverdict: FAIL (score 3 of 6)\n"), "{text}");
+    let junit = fs::read_to_string(folder.path().join("j.xml")).unwrap();
+    assert!(junit.contains(r#"<failure message="election-restriction">"#), "{junit}");
+
+    let marks = marks(&folder, "longest-log-wins", "--lab raft rejoin");
+    let problem = &marks["parts"][0]["tests"][0]["problem"];
+    assert!(folder.path().join(problem["page"].as_str().unwrap()).is_file());
+    let mut replay = Command::new(env!("CARGO_BIN_EXE_lab-solutions"));
+    replay.args(["replay", problem["file"].as_str().unwrap()]).current_dir(&folder);
+    let output = replay.env("MISTAKE", "longest-log-wins").output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("reproduced"), "{output:?}");
+}
+
+#[test]
+fn an_unknown_test_gets_the_nearest_name() {
+    let output = grade(&TempDir::new().unwrap(), "", "--lab raft rejoim");
+    assert_eq!(output.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("`rejoin`"), "{output:?}");
+}

@@ -1,0 +1,90 @@
+//! The state that a server shows to the checks.
+
+use std::fmt;
+
+use seedbed_common::{RoleKind, Status};
+use seedbed_sim::NodeId;
+use serde::{Deserialize, Serialize};
+
+/// The role of a server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Role {
+    /// It answers requests. A server in a pre-vote is still a follower.
+    #[default]
+    Follower,
+    /// It has voted for itself, and asks for votes.
+    Candidate,
+    /// It has won the election of its term.
+    Leader,
+}
+
+/// The state of a server. The first entry of a log has index 1.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Report {
+    /// The current role.
+    pub role: Role,
+    /// The paper's `currentTerm`.
+    pub term: u64,
+    /// The paper's `votedFor`.
+    pub voted_for: Option<NodeId>,
+    /// The paper's `commitIndex`.
+    pub commit_index: u64,
+    /// The last index that the server's snapshot covers, or 0 without a snapshot.
+    pub snapshot_index: u64,
+    /// The term of each entry after the snapshot, in order.
+    pub log_terms: Vec<u64>,
+}
+
+impl Report {
+    /// The index of the last entry, which may be part of the snapshot.
+    pub(super) fn last_index(&self) -> u64 {
+        self.snapshot_index.saturating_add(self.log_terms.len() as u64)
+    }
+
+    /// The index and term of each entry after the snapshot.
+    pub(super) fn entries(&self) -> impl Iterator<Item = (u64, u64)> + '_ {
+        (self.snapshot_index + 1..).zip(self.log_terms.iter().copied())
+    }
+
+    /// Whether the log has this entry, or the snapshot covers its index.
+    pub(super) fn covers(&self, index: u64, term: u64) -> bool {
+        index <= self.snapshot_index || self.term_at(index) == Some(term)
+    }
+
+    /// The term of an entry after the snapshot.
+    pub(super) fn term_at(&self, index: u64) -> Option<u64> {
+        let offset = index.checked_sub(self.snapshot_index + 1)?;
+        self.log_terms.get(offset as usize).copied()
+    }
+
+    /// The role and term, for scripts and diagrams.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        let (name, kind) = match self.role {
+            Role::Follower => ("follower", RoleKind::Follower),
+            Role::Candidate => ("candidate", RoleKind::Candidate),
+            Role::Leader => ("leader", RoleKind::Leader),
+        };
+        Status { name: name.into(), epoch: Some(self.term), kind }
+    }
+}
+
+/// The format in stories: `term 3, vote for n2, log [1, 3×4], commit index 2`.
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "term {}, ", self.term)?;
+        match self.voted_for {
+            Some(candidate) => write!(f, "vote for {candidate}, ")?,
+            None => f.write_str("no vote, ")?,
+        }
+        if self.snapshot_index > 0 {
+            write!(f, "snapshot to index {}, ", self.snapshot_index)?;
+        }
+        let runs = self.log_terms.chunk_by(u64::eq).map(|run| match run.len() {
+            1 => run[0].to_string(),
+            length => format!("{}×{length}", run[0]),
+        });
+        write!(f, "log [{}], commit index {}", Vec::from_iter(runs).join(", "), self.commit_index)
+    }
+}

@@ -1,0 +1,275 @@
+//! The service of the Raft lab, and the parts that all hosts of a Raft share.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::parts::leader;
+use seedbed_common::{
+    Measure, OptionsError, Properties, Protocol, RunTotals, TestableService, WorkloadKind, options,
+};
+use seedbed_sim::{Context, Node, NodeId, Observation, OpId, Service, Target, View, Watch};
+use serde::Serialize;
+
+use super::history::RaftHistory;
+use super::{Report, rules};
+use crate::findings::invariants_of;
+
+options! {
+    /// The options of the Raft lab and the key/value lab.
+    pub struct LabParams {
+        /// The state machine takes a snapshot after this many entries. If omitted, it takes none.
+        #[range("1..1000000", usual = "5..50")]
+        pub snapshot_every: Option<u64> = None,
+    }
+}
+
+/// An input of a server's state machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Applied {
+    /// A committed command.
+    Command {
+        /// Its index in the log, from 1.
+        index: u64,
+        /// The text that was passed to `start`.
+        command: String,
+    },
+    /// The state after several commands.
+    Snapshot {
+        /// The last index that it covers.
+        index: u64,
+        /// The text that a state machine has passed to `snapshot`.
+        data: String,
+    },
+}
+
+/// The items that a host delivers to the checks.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RaftEvent {
+    /// The server has booted, or its state has changed.
+    State(Report),
+    /// The server has applied a command or a snapshot.
+    Applied(Applied),
+    /// The state machine has taken a snapshot.
+    SnapshotTaken(TakenSnapshot),
+    /// A program has exited, or has printed an invalid line. The text describes that.
+    BadOutput(String),
+}
+
+impl fmt::Display for RaftEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            RaftEvent::State(report) => report.fmt(f),
+            RaftEvent::Applied(Applied::Command { index, command }) => {
+                write!(f, "index {index} as applied (command {})", shortened(command))
+            }
+            RaftEvent::Applied(Applied::Snapshot { index, .. }) => {
+                write!(f, "a snapshot as applied, up to index {index}")
+            }
+            RaftEvent::SnapshotTaken(TakenSnapshot { index, .. }) => {
+                write!(f, "a snapshot as taken, up to index {index}")
+            }
+            RaftEvent::BadOutput(_) => f.write_str("a problem of its program"),
+        }
+    }
+}
+
+/// A snapshot that a state machine passes to its server.
+#[derive(Clone, Debug, Serialize)]
+pub struct TakenSnapshot {
+    /// The last index that it covers.
+    pub index: u64,
+    /// The state.
+    pub data: String,
+}
+
+/// The beginning of a command, for messages.
+pub(super) fn shortened(command: &str) -> String {
+    match command.char_indices().nth(80) {
+        Some((end, _)) => format!("{}...", &command[..end]),
+        None => command.to_owned(),
+    }
+}
+
+/// The service of the Raft lab. An operation is a command, and its result is the command's index.
+#[derive(Debug)]
+pub enum CommandLog {}
+
+impl Service for CommandLog {
+    const NAME: &'static str = "raft-lab";
+    type Op = String;
+    type Ret = u64;
+    type Item = RaftEvent;
+
+    fn describe_op(command: &String) -> String {
+        format!("start {}", shortened(command))
+    }
+
+    fn describe_ret(index: &u64) -> String {
+        format!("index {index}")
+    }
+
+    fn describe_item(event: &RaftEvent) -> String {
+        event.to_string()
+    }
+}
+
+impl TestableService for CommandLog {
+    const ABOUT: &'static str = "the Raft lab: clients start commands at the leader";
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        let about = "clients start unique commands";
+        vec![WorkloadKind::from_fn("commands", about, Target::Leader, |client| {
+            format!("c{}-{}", client.number + 1, client.count())
+        })]
+    }
+
+    fn final_operations(_: &[NodeId]) -> Vec<(String, Target)> {
+        vec![("last".to_owned(), Target::Leader)]
+    }
+
+    fn properties<P: Protocol<Service = Self>>(_: &[&str]) -> Properties<P> {
+        raft_properties()
+    }
+
+    fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {
+        vec![Box::<LogLength>::default()]
+    }
+
+    fn drawn_fields(_: &[&str]) -> Json {
+        let clients = json!({ "clients": between(1, 3), "rate": between("3/s", "30/s") });
+        json!({ "workloads": [{ "commands": clients }], "checks": [] })
+    }
+
+    fn parse_op(value: &Json) -> Result<String, OptionsError> {
+        match value {
+            Json::String(text) => Ok(text.clone()),
+            Json::Number(number) => Ok(number.to_string()),
+            _ => Err(OptionsError::new("", "a command must be a string or a number")),
+        }
+    }
+
+    fn committed(event: &RaftEvent) -> Option<(u64, Json)> {
+        let RaftEvent::Applied(Applied::Command { index, command }) = event else { return None };
+        Some((*index, json!(command)))
+    }
+
+    fn caught_up(event: &RaftEvent) -> Option<u64> {
+        let RaftEvent::Applied(Applied::Snapshot { index, .. }) = event else { return None };
+        Some(*index)
+    }
+}
+
+/// The rules of Raft, and the selectors `leader` and `follower`.
+pub(crate) fn raft_properties<P: Protocol<Service: Service<Item = RaftEvent>>>() -> Properties<P> {
+    let mut history = RaftHistory::default();
+    let watches = Watch::DELIVERED | Watch::SENT | Watch::CRASHED;
+    let invariants = invariants_of::<P>(rules::ALL, watches, move |seen, world| {
+        match *seen {
+            Observation::Delivered { host, item } => {
+                return history.on_event(host, item, world.members().len());
+            }
+            Observation::Sent { from, to, .. } if from != to => history.on_sent(from),
+            Observation::Crashed { host } => history.on_crash(host),
+            _ => {}
+        }
+        Ok(())
+    });
+    Properties { invariants, selectors: leader::selectors(), ..Properties::default() }
+}
+
+/// The fields of drawn scenarios. The handout promises working disks and a fast network.
+#[must_use]
+pub fn drawn_servers() -> Json {
+    json!({
+        "nodes": one_of([3, 3, 5]),
+        "network": { "latency": { "uniform": ["100us", between("1ms", "20ms")] } },
+        "end": { "heal_at": between("4s", "12s"), "settle": "5s" },
+        "draw_without": ["disk_stuck", "disk_full", "read_errors", "write_errors", "failed_sync"],
+    })
+}
+
+/// The measure `log_length`.
+#[derive(Default)]
+pub(crate) struct LogLength(BTreeMap<NodeId, usize>);
+
+impl<N: Node<Service: Service<Item = RaftEvent>>> Measure<N> for LogLength {
+    fn name(&self) -> &'static str {
+        "log_length"
+    }
+
+    fn about(&self) -> &'static str {
+        "the most entries that a server keeps after its snapshot, at the end of the run"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::DELIVERED
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, N>, _: &View<'_, N>) {
+        if let Observation::Delivered { host, item: RaftEvent::State(report) } = *seen {
+            self.0.insert(host, report.log_terms.len());
+        }
+    }
+
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
+        self.0.values().max().map(|length| *length as f64)
+    }
+}
+
+/// The state machine of the Raft lab. It answers the clients, and takes snapshots.
+#[derive(Debug, Default)]
+pub struct Tester {
+    snapshot_every: Option<u64>,
+    /// The commands that this server has accepted, by index.
+    waiting: BTreeMap<u64, WaitingCommand>,
+}
+
+#[derive(Debug)]
+struct WaitingCommand {
+    id: OpId,
+    command: String,
+}
+
+impl Tester {
+    /// A state machine that has applied nothing.
+    #[must_use]
+    pub fn new(snapshot_every: Option<u64>) -> Tester {
+        Tester { snapshot_every, waiting: BTreeMap::new() }
+    }
+
+    /// Takes the server's answer to `start`.
+    pub fn on_started<N: Node<Service = CommandLog>>(
+        &mut self,
+        ctx: &mut Context<'_, N>,
+        id: OpId,
+        command: String,
+        index: Option<u64>,
+    ) {
+        let Some(index) = index else { return ctx.try_elsewhere(id, None) };
+        ctx.accepted(id, index);
+        self.waiting.insert(index, WaitingCommand { id, command });
+    }
+
+    /// Applies a command or a snapshot. The caller passes the result to the server's `snapshot`.
+    pub fn on_applied<N: Node<Service = CommandLog>>(
+        &mut self,
+        ctx: &mut Context<'_, N>,
+        applied: Applied,
+    ) -> Option<TakenSnapshot> {
+        let Applied::Command { index, command } = applied else { return None };
+        if let Some(waiting) = self.waiting.remove(&index)
+            && waiting.command == command
+        {
+            ctx.reply(waiting.id, index);
+        }
+        if index % self.snapshot_every? != 0 {
+            return None;
+        }
+        let snapshot = TakenSnapshot { index, data: format!("the state after index {index}") };
+        ctx.deliver(RaftEvent::SnapshotTaken(snapshot.clone()));
+        Some(snapshot)
+    }
+}
