@@ -21,7 +21,7 @@ jobs:
   long:
     strategy:
       fail-fast: false
-      matrix: { step: [minimum-rust, package, workflows, aarch64, machines, tokio] }
+      matrix: { step: [minimum-rust, package, workflows, aarch64, machines, tokio, course, site, labs rust] }
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:

@@ -1,4 +1,4 @@
-//! Builds `docs/` as a site with search and failure pages in `target/site`, and checks every link and anchor.
+//! Builds `docs/` as a site with search and failure pages in `target/site`, and checks its links.
 
 use std::path::Path;
 

@@ -14,8 +14,13 @@ use crate::lines::OutputLine;
 pub(crate) struct RaftAdapter {
     tester: Tester,
     /// The `start` lines without an answer, by their `id`.
-    starts: BTreeMap<u64, (OpId, String)>,
+    starts: BTreeMap<u64, OpenStart>,
     last_id: u64,
+}
+
+struct OpenStart {
+    op: OpId,
+    command: String,
 }
 
 impl LabAdapter for RaftAdapter {
@@ -31,7 +36,7 @@ impl LabAdapter for RaftAdapter {
     fn request_line(&mut self, id: OpId, command: String) -> Json {
         self.last_id += 1;
         let line = json!({ "type": "start", "id": self.last_id, "command": command });
-        self.starts.insert(self.last_id, (id, command));
+        self.starts.insert(self.last_id, OpenStart { op: id, command });
         line
     }
 
@@ -43,7 +48,7 @@ impl LabAdapter for RaftAdapter {
         let applied = match line {
             OutputLine::Started { id, index } => {
                 let unknown = || format!("`started` with the id {id}, which no open `start` has");
-                let (op, command) = self.starts.remove(&id).ok_or_else(unknown)?;
+                let OpenStart { op, command } = self.starts.remove(&id).ok_or_else(unknown)?;
                 self.tester.on_started(ctx, op, command, index);
                 return Ok(None);
             }
@@ -52,8 +57,10 @@ impl LabAdapter for RaftAdapter {
             _ => return Err("a line of the key/value lab: grade it with `--lab kv`".to_owned()),
         };
         ctx.deliver(RaftEvent::Applied(applied.clone()));
-        let line_of = |TakenSnapshot { index, data }| json!({ "type": "snapshot", "index": index, "data": data });
-        Ok(self.tester.on_applied(ctx, applied).map(line_of))
+        let Some(TakenSnapshot { index, data }) = self.tester.on_applied(ctx, applied) else {
+            return Ok(None);
+        };
+        Ok(Some(json!({ "type": "snapshot", "index": index, "data": data })))
     }
 }
 
@@ -75,9 +82,9 @@ impl LabAdapter for KvAdapter {
         let client = id.client.to_string();
         self.clients.insert(client.clone(), id.client);
         let (name, key, value) = match op {
-            Operation::Get(key) => ("get", key, None),
-            Operation::Put(key, value) => ("put", key, Some(value)),
-            Operation::Append(key, value) => ("append", key, Some(value)),
+            Operation::Get { key } => ("get", key, None),
+            Operation::Put { key, value } => ("put", key, Some(value)),
+            Operation::Append { key, value } => ("append", key, Some(value)),
         };
         json!({
             "type": "request", "client": client, "number": id.number,

@@ -143,7 +143,7 @@ impl Raft for Server {
                 }
             }
             RaftMessage::AppendReply { success, index, .. } => {
-                if is_current && self.role == Role::Leader {
+                if (is_current || mistake("stale-replies-counted")) && self.role == Role::Leader {
                     self.on_append_reply(ctx, from, success, index);
                 }
             }
@@ -264,7 +264,9 @@ impl Server {
         let granted = (is_free || mistake("grants-every-vote")) && is_up_to_date;
         if granted {
             self.state.voted_for = Some(candidate);
-            ctx.save(&self.state);
+            if !mistake("granted-vote-not-saved") {
+                ctx.save(&self.state);
+            }
             reset_election_timer(ctx);
         }
         granted
@@ -276,8 +278,8 @@ impl Server {
         }
         self.votes.insert(voter);
         let peers = ctx.peers();
-        let needed =
-            if mistake("half-is-majority") { peers.len() / 2 } else { peers.len() / 2 + 1 };
+        let servers = peers.len() + 1;
+        let needed = if mistake("half-is-majority") { servers / 2 } else { servers / 2 + 1 };
         if self.votes.len() >= needed {
             self.role = Role::Leader;
             let progress = Progress { next: self.last().index + 1, matched: 0 };

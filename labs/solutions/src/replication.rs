@@ -122,6 +122,9 @@ impl Server {
             }
             return;
         }
+        if mistake("answers-every-reply") {
+            return self.send_entries(ctx, from);
+        }
         let index = if mistake("match-is-own-log-end") { last } else { index };
         progress.matched = progress.matched.max(index);
         progress.next = progress.next.max(index + 1);

@@ -40,12 +40,12 @@ impl KvStore {
     fn execute(&mut self, Request { id, op }: Request) -> Reply {
         let checks_sessions = !mistake("no-sessions") && !mistake("sessions-checked-on-arrival");
         match op {
-            Operation::Get(key) => return self.read(&key),
+            Operation::Get { key } => return self.read(&key),
             _ if self.is_repeated(id) && checks_sessions => return Reply::Done,
-            Operation::Put(key, value) if !mistake("put-appends") => {
+            Operation::Put { key, value } if !mistake("put-appends") => {
                 self.state.values.insert(key, value);
             }
-            Operation::Put(key, value) | Operation::Append(key, value) => {
+            Operation::Put { key, value } | Operation::Append { key, value } => {
                 *self.state.values.entry(key).or_default() += &value
             }
         }
@@ -60,7 +60,7 @@ impl Store for KvStore {
     }
 
     fn on_request(&mut self, ctx: &mut StoreContext<'_>, id: OpId, op: Operation) {
-        let is_get = matches!(op, Operation::Get(_));
+        let is_get = matches!(op, Operation::Get { .. });
         if !is_get && self.is_repeated(id) && !mistake("no-sessions") {
             return ctx.reply(id, Reply::Done);
         }
@@ -69,7 +69,7 @@ impl Store for KvStore {
         };
         self.waiting.insert(index, id);
         match op {
-            Operation::Get(key) if mistake("leader-reads-locally") => {
+            Operation::Get { key } if mistake("leader-reads-locally") => {
                 ctx.reply(id, self.read(&key))
             }
             _ if !is_get && mistake("replies-before-commit") => ctx.reply(id, Reply::Done),

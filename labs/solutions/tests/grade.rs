@@ -19,9 +19,11 @@ const RAFT: &[Expectation] = &[
     ["grants-every-vote", "A", "contested-elections", "one-vote-per-term"],
     ["vote-kept-in-new-term", "A", "re-election", "one-vote-per-term"],
     ["stale-votes-counted", "A", "contested-elections", "majority-of-votes"],
-    ["half-is-majority", "A", "contested-elections", "majority-of-votes"],
+    ["half-is-majority", "A", "even-split", "majority-of-votes"],
     ["adopts-any-term", "A", "contested-elections", "term-increases"],
     ["placeholder-reported", "A", "initial-election", "well-formed"],
+    ["answers-every-reply", "A", "initial-election", "message-rate"],
+    ["stale-replies-counted", "B", "re-elected-leader", "commit-by-majority"],
     ["longest-log-wins", "B", "rejoin", "election-restriction"],
     ["stale-leader-accepted", "B", "rejoin", "entries-from-current-leader"],
     ["previous-term-ignored", "B", "rejoin", "follower-commit"],
@@ -33,6 +35,7 @@ const RAFT: &[Expectation] = &[
     ["applies-uncommitted", "B", "basic-agree", "apply-committed"],
     ["applies-last-command", "B", "late-messages", "state-machine-safety"],
     ["vote-not-saved", "C", "persist1", "persistent-state"],
+    ["granted-vote-not-saved", "C", "crash-after-each-change", "persistent-state"],
     ["start-not-saved", "C", "persist1", "persistent-state"],
     ["entries-not-saved", "C", "persist1", "persistent-state"],
     ["log-never-trimmed", "D", "snapshot-basic", "log_length"],
@@ -44,7 +47,7 @@ const RAFT: &[Expectation] = &[
 
 const KV: &[Expectation] = &[
     ["put-appends", "A", "concurrent-clients", "linearizable"],
-    ["waits-for-heartbeat", "A", "speed", "ask"],
+    ["waits-for-heartbeat", "A", "speed", "latency_p50_ns"],
     ["no-sessions", "B", "unreliable", "at-most-once"],
     ["sessions-checked-on-arrival", "B", "replaced-leaders", "at-most-once"],
     ["leader-reads-locally", "B", "deposed-leader", "fresh-reads"],
@@ -122,7 +125,7 @@ fn a_failure_has_its_rule_a_page_and_a_replay() {
     let output = grade(&folder, "longest-log-wins", "--lab raft basic-agree rejoin --junit j.xml");
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(text.contains("rule    Section 5.4.1: a server votes only"), "{text}");
-    assert!(text.ends_with("parts: B 3/6\nverdict: FAIL (score 3 of 6)\n"), "{text}");
+    assert!(text.ends_with("parts: B 2/4\nverdict: FAIL (score 2 of 4)\n"), "{text}");
     let junit = fs::read_to_string(folder.path().join("j.xml")).unwrap();
     assert!(junit.contains(r#"<failure message="election-restriction">"#), "{junit}");
 
@@ -132,7 +135,7 @@ fn a_failure_has_its_rule_a_page_and_a_replay() {
     let mut replay = Command::new(env!("CARGO_BIN_EXE_lab-solutions"));
     replay.args(["replay", problem["file"].as_str().unwrap()]).current_dir(&folder);
     let output = replay.env("MISTAKE", "longest-log-wins").output().unwrap();
-    assert!(String::from_utf8_lossy(&output.stdout).contains("reproduced"), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("replayed exactly"), "{output:?}");
 }
 
 #[test]

@@ -33,7 +33,8 @@ pub(super) fn all() -> Vec<CheckKind<KeyValues>> {
         CheckKind::from_calls(
             "writes-kept",
             "Sections 5.3 and 8 of the Raft paper: a server acknowledges a write only after it is \
-             committed. The write is never lost, and a later read returns it, even at a new leader.",
+             committed. The write is never lost, and a later read returns it, even at a new \
+             leader.",
             |calls| gets_see_appends(calls, true),
         ),
         CheckKind::from_calls(
@@ -54,9 +55,10 @@ pub(super) fn all() -> Vec<CheckKind<KeyValues>> {
 fn replies_fit(calls: &[KvCall]) -> InvariantResult {
     for call in calls {
         let Some(reply) = call.ret() else { continue };
-        let fits = matches!(call.op, Operation::Get(_)) == matches!(reply, Reply::Value(_));
+        let fits = matches!(call.op, Operation::Get { .. }) == matches!(reply, Reply::Value(_));
         ensure(fits, || {
-            InvariantError::new(format!("`{}` returned {reply}", call.op)).item(call.id)
+            let got = if *reply == Reply::Done { "no value" } else { "a value" };
+            InvariantError::new(format!("`{}` returned {got}", call.op)).item(call.id)
         })?;
     }
     Ok(())
@@ -72,7 +74,7 @@ struct Read<'a> {
 
 fn reads(calls: &[KvCall]) -> impl Iterator<Item = Read<'_>> {
     calls.iter().filter_map(|call| match (&call.op, call.ret()?) {
-        (Operation::Get(key), Reply::Value(value)) => {
+        (Operation::Get { key }, Reply::Value(value)) => {
             Some(Read { call, key, parts: value.split_inclusive(SEPARATOR).collect() })
         }
         _ => None,
@@ -83,7 +85,7 @@ fn at_most_once(calls: &[KvCall]) -> InvariantResult {
     for Read { call, key, parts } in reads(calls) {
         let mut seen = BTreeSet::new();
         let Some(repeated) = parts.into_iter().find(|part| !seen.insert(*part)) else { continue };
-        let append = Operation::Append(key.to_owned(), repeated.to_owned());
+        let append = Operation::Append { key: key.to_owned(), value: repeated.to_owned() };
         // A script may append one value several times.
         if let [write] = Vec::from_iter(calls.iter().filter(|other| other.op == append))[..] {
             let message = format!("`{append}` took effect twice: `get {key}` returned it twice");
@@ -97,7 +99,7 @@ fn at_most_once(calls: &[KvCall]) -> InvariantResult {
 fn gets_see_appends(calls: &[KvCall], is_final: bool) -> InvariantResult {
     let mut overwritten = BTreeSet::new();
     for call in calls {
-        if let Operation::Put(key, _) = &call.op {
+        if let Operation::Put { key, .. } = &call.op {
             overwritten.insert(key.as_str());
         }
     }
@@ -108,7 +110,7 @@ fn gets_see_appends(calls: &[KvCall], is_final: bool) -> InvariantResult {
         let seen = BTreeSet::from_iter(read.parts);
         for write in calls.iter().filter(|write| write.ret().is_some() && write.precedes(read.call))
         {
-            if let Operation::Append(key, value) = &write.op
+            if let Operation::Append { key, value } = &write.op
                 && key == read.key
                 && value.ends_with(SEPARATOR)
                 && !seen.contains(value.as_str())
@@ -129,10 +131,10 @@ fn linearizable(records: &[HistoryRecord<KeyValues>]) -> Verdict {
     let history = translate_history(
         &with_open_refusals(records),
         |_, op| match op {
-            Operation::Get(key) => Some(KvOp::Get(key_of(key))),
-            Operation::Put(key, value) => Some(KvOp::Put(key_of(key), value_of(value))),
-            Operation::Append(_, value) if value.is_empty() => None,
-            Operation::Append(key, value) => Some(KvOp::Append(key_of(key), value_of(value))),
+            Operation::Get { key } => Some(KvOp::Get(key_of(key))),
+            Operation::Put { key, value } => Some(KvOp::Put(key_of(key), value_of(value))),
+            Operation::Append { value, .. } if value.is_empty() => None,
+            Operation::Append { key, value } => Some(KvOp::Append(key_of(key), value_of(value))),
         },
         |reply| match reply {
             Reply::Value(value) => KvRet::Value(value_of(value)),

@@ -37,11 +37,24 @@ pub trait Store: Sized + Serialize + 'static {
 #[serde(rename_all = "kebab-case")]
 pub enum Operation {
     /// Returns the value of a key.
-    Get(String),
-    /// Replaces the value of a key, the first text, with the second text.
-    Put(String, String),
-    /// Appends the second text to the value of a key, the first text.
-    Append(String, String),
+    Get {
+        /// The key.
+        key: String,
+    },
+    /// Replaces the value of a key.
+    Put {
+        /// The key.
+        key: String,
+        /// The new value.
+        value: String,
+    },
+    /// Extends the value of a key.
+    Append {
+        /// The key.
+        key: String,
+        /// The text to add at the end.
+        value: String,
+    },
 }
 
 /// The result of an [`Operation`].
@@ -57,9 +70,9 @@ pub enum Reply {
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Operation::Get(key) => write!(f, "get {key}"),
-            Operation::Put(key, value) => write!(f, "put {key} {value:?}"),
-            Operation::Append(key, value) => write!(f, "append {key} {value:?}"),
+            Operation::Get { key } => write!(f, "get {key}"),
+            Operation::Put { key, value } => write!(f, "put {key} {value:?}"),
+            Operation::Append { key, value } => write!(f, "append {key} {value:?}"),
         }
     }
 }

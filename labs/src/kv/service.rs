@@ -54,7 +54,7 @@ impl TestableService for KeyValues {
     }
 
     fn is_observation(op: &Operation, _: &Reply) -> bool {
-        matches!(op, Operation::Get(_))
+        matches!(op, Operation::Get { .. })
     }
 
     fn properties<P: Protocol<Service = Self>>(_: &[&str]) -> Properties<P> {
@@ -115,19 +115,19 @@ fn plan(options: RequestOptions) -> Result<WorkloadPlan<KeyValues>, OptionsError
     let next = move |client: &mut ClientState<'_, KeyValues>| {
         let key = key_of(client.rng.below(keys));
         if client.rng.chance(gets) {
-            return Operation::Get(key);
+            return Operation::Get { key };
         }
         let value = format!("{}.{}{}", client.number + 1, client.count(), checks::SEPARATOR);
         if client.rng.chance(puts) {
-            Operation::Put(key, value)
+            Operation::Put { key, value }
         } else {
-            Operation::Append(key, value)
+            Operation::Append { key, value }
         }
     };
     let config =
         ClientConfig { attempt_timeout: ATTEMPT_TIMEOUT, ..client_config(clients, rate, TIMEOUT) };
     let mut plan = OperationMix::new().rest(Target::Leader, next).plan(clients, config);
-    let final_get = move |number| (Operation::Get(key_of(number)), Target::Leader);
+    let final_get = move |number| (Operation::Get { key: key_of(number) }, Target::Leader);
     plan.final_operations = Box::new(move |_| (0..keys).map(final_get).collect());
     Ok(plan)
 }

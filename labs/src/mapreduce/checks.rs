@@ -16,7 +16,8 @@ pub(super) const JOB_FINISHED: &str = "job-finished";
 
 const COMPLETE_OUTPUT: Rule = Rule {
     name: "complete-output",
-    about: "Section 3.1, step 7: the job ends only when all reduce tasks have written their output.",
+    about: "Section 3.1, step 7: the job ends only when all reduce tasks have written their \
+            output.",
 };
 const ATOMIC_FILES: Rule = Rule {
     name: "atomic-files",
@@ -57,6 +58,7 @@ impl JobEvent {
     }
 }
 
+/// The text follows "n2 reports" in a story.
 impl fmt::Display for JobEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

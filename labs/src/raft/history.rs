@@ -1,19 +1,23 @@
 //! Checks the reports of all servers against the rules of Raft.
 //!
 //! The invariants of figure 3 fail long after their cause. These checks therefore test the rules of
-//! figure 2, from which the invariants follow. A program may handle several messages between two
-//! reports, so each check allows for that.
+//! figure 2, from which the invariants follow. A crash can fall between a save and its report,
+//! so the first report after a boot may have a change that the checks have not seen.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::rc::Rc;
+use std::time::Duration;
 
-use seedbed_sim::NodeId;
+use seedbed_sim::{NodeId, SimTime};
 
 use super::rules::*;
 use super::service::{Applied, RaftEvent, shortened};
 use super::{Report, Role};
 use crate::findings::RuleResult;
+
+/// This bound ends an endless exchange of messages, which would otherwise run for minutes.
+const MESSAGES_PER_SECOND_MAX: u32 = 10_000;
 
 /// The end of a log. A greater value is more up-to-date (section 5.4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,6 +48,9 @@ struct ServerHistory {
     has_reported_since_boot: bool,
     /// The last index that it has applied since its boot.
     applied: u64,
+    /// The number of its messages since `counted_since`.
+    messages: u32,
+    counted_since: SimTime,
 }
 
 #[derive(Default)]
@@ -82,9 +89,20 @@ impl Change<'_> {
 }
 
 impl RaftHistory {
-    pub(super) fn on_sent(&mut self, host: NodeId) {
+    pub(super) fn on_sent(&mut self, host: NodeId, now: SimTime) -> RuleResult {
         let server = self.servers.entry(host).or_default();
         server.promised = Rc::clone(&server.report);
+        if now - server.counted_since >= Duration::from_secs(1) {
+            server.counted_since = now;
+            server.messages = 0;
+        }
+        server.messages += 1;
+        if server.messages > MESSAGES_PER_SECOND_MAX {
+            let message =
+                format!("{host} sent more than {MESSAGES_PER_SECOND_MAX} messages in 1 s");
+            return MESSAGE_RATE.broken_by(host, message);
+        }
+        Ok(())
     }
 
     pub(super) fn on_crash(&mut self, host: NodeId) {
@@ -292,8 +310,8 @@ impl RaftHistory {
             return Ok(());
         }
         let message = format!(
-            "{host} is in term {}, and added an entry of term {term} at index {index}. No leader of \
-             its term has that entry",
+            "{host} is in term {}, and added an entry of term {term} at index {index}. No leader \
+             of its term has that entry",
             new.term
         );
         CURRENT_LEADER.broken_by(host, message)
@@ -370,7 +388,7 @@ impl RaftHistory {
     fn on_command(&mut self, host: NodeId, index: u64, command: &str) -> RuleResult {
         let server = self.servers.entry(host).or_default();
         let last = std::mem::replace(&mut server.applied, index);
-        if index != last + 1 {
+        if last.checked_add(1) != Some(index) {
             let message = match last {
                 0 => format!("{host} applied index {index} first, without the state before it"),
                 _ => format!("{host} applied index {index} after index {last}"),

@@ -12,11 +12,14 @@ macro_rules! rules {
 rules! {
     WELL_FORMED = "well-formed":
         "The handout: a server keeps running, and its reports and lines have the right form.";
+    MESSAGE_RATE = "message-rate":
+        "The handout: a server sends a few messages for each entry. Look for a request and a reply \
+         that cause each other without any progress.";
     TERM_INCREASES = "term-increases":
         "Figure 2, State: currentTerm only increases.";
     ONE_VOTE = "one-vote-per-term":
         "Section 5.2: in each term, a server votes for at most one candidate of that term. A \
-         candidate votes for itself.";
+         candidate votes for itself, and steps down if it sees a higher term.";
     ELECTION_RESTRICTION = "election-restriction":
         "Section 5.4.1: a server votes only for a candidate whose log is at least as up-to-date as \
          its own.";

@@ -58,6 +58,7 @@ pub enum RaftEvent {
     BadOutput(String),
 }
 
+/// The text follows "n1 reports" in a story.
 impl fmt::Display for RaftEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -166,16 +167,16 @@ impl TestableService for CommandLog {
 pub(crate) fn raft_properties<P: Protocol<Service: Service<Item = RaftEvent>>>() -> Properties<P> {
     let mut history = RaftHistory::default();
     let watches = Watch::DELIVERED | Watch::SENT | Watch::CRASHED;
-    let invariants = invariants_of::<P>(rules::ALL, watches, move |seen, world| {
-        match *seen {
-            Observation::Delivered { host, item } => {
-                return history.on_event(host, item, world.members().len());
-            }
-            Observation::Sent { from, to, .. } if from != to => history.on_sent(from),
-            Observation::Crashed { host } => history.on_crash(host),
-            _ => {}
+    let invariants = invariants_of::<P>(rules::ALL, watches, move |seen, world| match *seen {
+        Observation::Delivered { host, item } => {
+            history.on_event(host, item, world.members().len())
         }
-        Ok(())
+        Observation::Sent { from, to, .. } if from != to => history.on_sent(from, world.now()),
+        Observation::Crashed { host } => {
+            history.on_crash(host);
+            Ok(())
+        }
+        _ => Ok(()),
     });
     Properties { invariants, selectors: leader::selectors(), ..Properties::default() }
 }
@@ -184,7 +185,7 @@ pub(crate) fn raft_properties<P: Protocol<Service: Service<Item = RaftEvent>>>()
 #[must_use]
 pub fn drawn_servers() -> Json {
     json!({
-        "nodes": one_of([3, 3, 5]),
+        "nodes": one_of([3, 3, 4, 5]),
         "network": { "latency": { "uniform": ["100us", between("1ms", "20ms")] } },
         "end": { "heal_at": between("4s", "12s"), "settle": "5s" },
         "draw_without": ["disk_stuck", "disk_full", "read_errors", "write_errors", "failed_sync"],
@@ -265,7 +266,8 @@ impl Tester {
         {
             ctx.reply(waiting.id, index);
         }
-        if index % self.snapshot_every? != 0 {
+        // The servers take their snapshots at different indexes, as real ones do.
+        if !index.wrapping_add(3 * ctx.me().index() as u64).is_multiple_of(self.snapshot_every?) {
             return None;
         }
         let snapshot = TakenSnapshot { index, data: format!("the state after index {index}") };

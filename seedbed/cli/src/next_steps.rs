@@ -36,7 +36,7 @@ pub fn welcome(laboratory: &Laboratory, console: &Console) -> String {
         ("shrink FAILURE.json", "a smaller scenario that still fails"),
         ("list", "protocols, scenarios, faults, bugs"),
         ("new my-protocol", "a package for your own protocol"),
-        ("new --lab raft", "a lab of the course, which `grade` tests"),
+        ("new --lab raft", "a lab of the course"),
         ("maelstrom test --help", "tests of a program in any language"),
         ("help", "all commands, and the exit codes"),
     ];

@@ -130,13 +130,15 @@ impl GradeArgs {
 /// An installed `seedbed` has no student's code, so it passes its arguments on to the package in
 /// the current folder.
 fn grade_with_cargo() -> Result<Exit, CommandError> {
-    let manifest = fs::read_to_string("Cargo.toml").unwrap_or_default();
-    let is_lab = manifest.lines().any(|line| line.starts_with("seedbed-labs "))
-        && manifest.contains("[package]");
+    let folder = env::current_dir().unwrap_or_default();
+    let manifest_in = |folder: &Path| fs::read_to_string(folder.join("Cargo.toml")).ok();
+    let manifest = folder.ancestors().find_map(manifest_in).unwrap_or_default();
+    let is_lab = manifest.contains("seedbed-labs") && manifest.contains("[package]");
     if !is_lab || env::var_os(IN_PACKAGE).is_some() {
         return Err(invalid(
             "found no solution to grade\n  \
-             help: run this in a package from `seedbed new --lab`, or pass `--lab NAME --program PATH`",
+             help: run this in a package from `seedbed new --lab`, or pass \
+             `--lab NAME --program PATH`",
         ));
     }
     let mut cargo = Command::new("cargo");

@@ -26,10 +26,12 @@ pub fn files(lab: LabName, language: Language) -> Vec<(&'static str, &'static st
     };
     let mut files =
         vec![("README.md", handout), (".gitignore", "/target\n/failures\n__pycache__\n")];
+    if lab.program_protocol().is_ok() {
+        files.push(("PROGRAMS.md", template!("labs/programs.md")));
+    }
     match language {
         Language::Rust => files.push(("clippy.toml", template!("clippy.toml"))),
         Language::Python => files.extend([
-            ("PROGRAMS.md", template!("labs/programs.md")),
             ("lab.py", template!("labs/python/lab.py")),
             ("raft.py", template!("labs/python/raft.py")),
         ]),

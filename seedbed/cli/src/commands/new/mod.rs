@@ -95,7 +95,7 @@ const TOKIO_PACKAGE: PackageKind = PackageKind {
 };
 
 /// A path in the new folder, and its content.
-type NewFile = (&'static str, String);
+type PackageFile = (&'static str, String);
 
 /// The text that `new` prints.
 struct Advice {
@@ -188,7 +188,7 @@ impl NewArgs {
     }
 
     /// The manifest and the lock file.
-    fn cargo_files(&self, name: &str) -> Result<Vec<NewFile>, String> {
+    fn cargo_files(&self, name: &str) -> Result<Vec<PackageFile>, String> {
         let mut files = vec![("Cargo.toml", self.manifest(name)?)];
         // The lock file pins the dependencies to the versions that seedbed was tested with.
         if let Ok(lock) = fs::read_to_string(checkout().join("Cargo.lock")) {
@@ -197,7 +197,7 @@ impl NewArgs {
         Ok(files)
     }
 
-    fn package_files(&self, name: &str) -> Result<Vec<NewFile>, String> {
+    fn package_files(&self, name: &str) -> Result<Vec<PackageFile>, String> {
         let mut files = self.cargo_files(name)?;
         let kind = self.kind();
         for &(path, text) in kind.files.iter().chain(&COMMON_FILES) {
@@ -208,7 +208,7 @@ impl NewArgs {
         Ok(files)
     }
 
-    fn lab_files(&self, lab: LabName, name: &str) -> Result<Vec<NewFile>, String> {
+    fn lab_files(&self, lab: LabName, name: &str) -> Result<Vec<PackageFile>, String> {
         let mut files = match self.language {
             Language::Rust => self.cargo_files(name)?,
             Language::Python => lab.program_protocol().map(|_| Vec::new())?,
@@ -223,7 +223,7 @@ impl NewArgs {
     }
 
     /// Writes all files or none. A half-written folder would make the next attempt fail.
-    fn write_all(&self, files: &[NewFile]) -> Result<(), CommandError> {
+    fn write_all(&self, files: &[PackageFile]) -> Result<(), CommandError> {
         let folder = self.folder();
         let existed = folder.exists();
         for (path, text) in files {
@@ -236,7 +236,7 @@ impl NewArgs {
     }
 
     /// Removes the files and their empty folders. Ignores errors, because not all of them exist.
-    fn remove_all(&self, files: &[NewFile], keeps_folder: bool) {
+    fn remove_all(&self, files: &[PackageFile], keeps_folder: bool) {
         let folder = self.folder();
         for (path, _) in files {
             let _ = fs::remove_file(folder.join(path));
