@@ -49,12 +49,12 @@ pub struct TestMarks {
     pub points_max: u64,
     pub seeds: u64,
     pub failed_seeds: u64,
-    pub problem: Option<Problem>,
+    pub problem: Option<TestProblem>,
 }
 
 /// The reason why a test gives no points. It describes the shortest failing run.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Problem {
+pub struct TestProblem {
     pub property: String,
     pub rule: String,
     pub message: String,
@@ -68,31 +68,31 @@ pub struct Problem {
     pub is_repeated: bool,
 }
 
-impl Problem {
-    pub fn nondeterministic(seed: u64) -> Problem {
-        Problem {
+impl TestProblem {
+    pub fn nondeterministic(seed: u64) -> TestProblem {
+        TestProblem {
             property: "deterministic".to_owned(),
             rule: "The handout: a solution uses no HashMap, thread, real clock or static variable."
                 .to_owned(),
             message: "two runs of the same seed differ".to_owned(),
             seed: seed.to_string(),
-            ..Problem::default()
+            ..TestProblem::default()
         }
     }
 
-    pub fn stuck(seed: u64, seconds: f64) -> Problem {
-        Problem {
+    pub fn stuck(seed: u64, seconds: f64) -> TestProblem {
+        TestProblem {
             property: "handler-returns".to_owned(),
             rule: "The handout: each method returns at once. Look for an endless loop.".to_owned(),
             message: format!("the run has not ended after {seconds:.0} s, so the grading stops"),
             seed: seed.to_string(),
-            ..Problem::default()
+            ..TestProblem::default()
         }
     }
 
-    pub fn unknown(seed: u64, why: &str) -> Problem {
+    pub fn unknown(seed: u64, why: &str) -> TestProblem {
         let (property, message) = ("no verdict".to_owned(), why.to_owned());
-        Problem { property, message, seed: seed.to_string(), ..Problem::default() }
+        TestProblem { property, message, seed: seed.to_string(), ..TestProblem::default() }
     }
 
     fn describe(&self) -> String {
@@ -152,7 +152,7 @@ impl TestMarks {
         let score = format!("{}/{}", self.points, self.points_max);
         let line = format!("  {word}  {:<28} {score:>5}  {remark}\n", self.name);
         let new_problem = self.problem.as_ref().filter(|problem| !problem.is_repeated);
-        line + &new_problem.map(Problem::describe).unwrap_or_default()
+        line + &new_problem.map(TestProblem::describe).unwrap_or_default()
     }
 
     fn to_junit(&self, class: &str) -> TestCase {

@@ -12,7 +12,7 @@ use seedbed_scenarios::sweep::{
 use serde_json::{Value, json};
 
 use super::lab::{Lab, LabName, LabTest};
-use super::marks::{Grade, Marks, Problem, TestMarks};
+use super::marks::{Grade, Marks, TestMarks, TestProblem};
 use crate::pages::{has_page, write_pages};
 use crate::progress::new_bar;
 use crate::signals::STOP;
@@ -124,17 +124,17 @@ impl Grader<'_> {
         if let Some(run) = &tally.first_panic {
             // No code of the student runs outside a handler.
             marks.result = Grade::Unknown;
-            marks.problem = Some(Problem::unknown(run.seed, &run.why));
+            marks.problem = Some(TestProblem::unknown(run.seed, &run.why));
         } else if let Some(broken) = outcome.broken.first() {
             marks.result = Grade::Fail;
-            marks.problem = Some(Problem::nondeterministic(broken.seed));
+            marks.problem = Some(TestProblem::nondeterministic(broken.seed));
         } else if let Some(written) = shortest {
             let is_new = explained.insert(written.report.failure.property.clone());
             marks.result = Grade::Fail;
             marks.problem = Some(self.problem_of(test, written, is_new));
         } else if let Some(run) = unproven.filter(|_| !outcome.judgements[0].findings.is_empty()) {
             marks.result = Grade::Unknown;
-            marks.problem = Some(Problem::unknown(run.seed, &run.why));
+            marks.problem = Some(TestProblem::unknown(run.seed, &run.why));
         } else {
             marks.result = Grade::Pass;
             marks.points = test.points;
@@ -142,13 +142,13 @@ impl Grader<'_> {
         marks
     }
 
-    fn problem_of(&self, test: &LabTest, written: &WrittenFailure, is_new: bool) -> Problem {
+    fn problem_of(&self, test: &LabTest, written: &WrittenFailure, is_new: bool) -> TestProblem {
         let (path, failure) = (&written.path, &written.report.failure);
         let page = (is_new && has_page(&written.report)).then(|| {
             write_pages(self.laboratory, self.console, &[(path, &written.report)], 1);
             path.with_extension("html")
         });
-        Problem {
+        TestProblem {
             property: failure.property.clone(),
             rule: self.rule_of(&failure.property).unwrap_or(&test.rule).to_owned(),
             message: without_script_path(&failure.message).to_owned(),
@@ -190,7 +190,7 @@ impl SweepObserver for TestObserver<'_> {
     /// A thread cannot be stopped, so the process ends with the marks up to here.
     fn stuck(&self, _: &SweepPlan, run: &ActiveRun) {
         let console = self.grader.console;
-        let problem = Some(Problem::stuck(run.job.seed, run.seconds));
+        let problem = Some(TestProblem::stuck(run.job.seed, run.seconds));
         let result = TestMarks { result: Grade::Fail, problem, ..TestMarks::not_run(self.test) };
         self.bar.finish_and_clear();
         console.print_aside(&result.describe(console));
