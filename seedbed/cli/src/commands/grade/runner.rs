@@ -19,7 +19,7 @@ use crate::signals::STOP;
 use crate::text::replay_command;
 use crate::{CommandError, Console, Exit, Laboratory};
 
-/// A program runs about a hundred times slower than Rust, and gets this many times fewer seeds.
+/// A program runs much slower than Rust, and gets this many times fewer seeds.
 const SEEDS_PER_PROGRAM_SEED: u64 = 20;
 
 /// The code to grade.
