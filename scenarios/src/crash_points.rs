@@ -51,8 +51,8 @@ pub struct CrashRound {
 pub struct RoundResult {
     /// The number of cases that ran.
     pub tried: u64,
-    /// The number of those without a verdict.
-    pub unknown: u64,
+    /// The cases without a verdict, earliest point first.
+    pub unknown: Vec<(CrashCase, RunRecord)>,
     /// The failing cases, earliest point first.
     pub failures: Vec<(CrashCase, RunRecord)>,
     /// The cases that crash the hosts of the passing cases again, while they recover.
@@ -148,7 +148,7 @@ impl<'a> CrashPoints<'a> {
             result.tried += 1;
             match (output.record.verdict, &case[..]) {
                 (Verdict::Fail, _) => result.failures.push((case.clone(), output.record)),
-                (Verdict::Unknown, _) => result.unknown += 1,
+                (Verdict::Unknown, _) => result.unknown.push((case.clone(), output.record)),
                 (Verdict::Pass | Verdict::Vacuous, [first]) => {
                     let later = output.crash_points.iter();
                     let later = later
@@ -163,6 +163,7 @@ impl<'a> CrashPoints<'a> {
         });
         let mut result = result.into_inner().unwrap_or_else(PoisonError::into_inner);
         result.failures.sort_by_key(|(case, _)| order_of(case));
+        result.unknown.sort_by_key(|(case, _)| order_of(case));
         result.recoveries = self.shuffled(result.recoveries);
         result
     }

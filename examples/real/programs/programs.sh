@@ -72,6 +72,11 @@ require_programs() {
         require mosquitto /usr/bin/python3 -c 'import paho.mqtt'
         allowed=(--allow-run mosquitto --allow-run ./mosquitto/client.py)
         ;;
+    duckdb/* | lmdb/*)
+        require python3 type /usr/bin/python3
+        require "${1%/*}" test -d "$tools/${1%/*}/${1%/*}"
+        allowed=(--allow-run "./${1%/*}/client.py")
+        ;;
     fjall/* | jammdb/* | okaywal/* | persy/* | redb/* | sled/*)
         build_stores
         PATH=$PWD/stores/target/debug:$PATH

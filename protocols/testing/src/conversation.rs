@@ -116,9 +116,7 @@ impl Conversation {
 
         let is_as_expected = match &scenario.expect {
             Expect::Pass => output.record.verdict == Verdict::Pass,
-            Expect::Violation(expected) => {
-                output.record.property == Some(expected.property.clone())
-            }
+            Expect::Violation(expected) => output.record.shows(expected),
         };
         assert!(is_as_expected, "the scenario expects another verdict:\n{transcript}");
         let examples = debug_output(&lines);

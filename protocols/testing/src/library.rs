@@ -156,8 +156,8 @@ fn passes(record: &RunRecord) -> Result<(), Failed> {
 
 /// The first seed that violates the expected property.
 fn first_violation(plan: &RunPlan, expected: &ExpectedViolation) -> Result<u64, Failed> {
-    let ExpectedViolation { property, within_seeds } = expected;
-    let is_violated = |seed: &u64| run(plan, *seed).property.as_ref() == Some(property);
+    let ExpectedViolation { property, within_seeds, .. } = expected;
+    let is_violated = |seed: &u64| run(plan, *seed).shows(expected);
     let seed = (0..*within_seeds).find(is_violated);
     seed.ok_or_else(|| format!("no violation of `{property}` in {within_seeds} seeds").into())
 }

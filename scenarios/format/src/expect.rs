@@ -133,6 +133,7 @@ pub enum Expect {
 }
 
 /// A violation that must be found.
+#[skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ExpectedViolation {
@@ -140,6 +141,18 @@ pub struct ExpectedViolation {
     pub property: String,
     /// The number of seeds within which the violation must occur.
     pub within_seeds: u64,
+    /// Text that the violation's message must contain. Use it if several bugs can violate the
+    /// property, such as `keeps-running`.
+    pub message_contains: Option<String>,
+}
+
+impl ExpectedViolation {
+    /// Whether a violation of `property` with this message is the expected one.
+    #[must_use]
+    pub fn matches(&self, property: &str, message: &str) -> bool {
+        let text = self.message_contains.as_deref().unwrap_or_default();
+        property == self.property && message.contains(text)
+    }
 }
 
 /// Whether a scenario stays within the faults that the protocol claims to tolerate.

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::received::Received;
 use super::series::Series;
-use crate::format::Reseed;
+use crate::format::{ExpectedViolation, Reseed};
 
 /// The version of the object's layout.
 pub const RECORD_VERSION: u32 = 1;
@@ -105,6 +105,14 @@ impl RunRecord {
     pub fn violates(&self, property: &str) -> bool {
         let mut violated = self.property.iter().chain(&self.also);
         self.verdict == Verdict::Fail && violated.any(|name| name == property)
+    }
+
+    /// Whether the run failed with the expected violation.
+    #[must_use]
+    pub fn shows(&self, expected: &ExpectedViolation) -> bool {
+        let property = self.property.as_deref().unwrap_or_default();
+        let message = self.message.as_deref().unwrap_or_default();
+        self.verdict == Verdict::Fail && expected.matches(property, message)
     }
 
     /// Looks up a measure, or the time of a milestone in nanoseconds. Milestones are named

@@ -2,7 +2,7 @@
 
 use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally, WarningTally};
-use crate::format::{Expect, Statistic};
+use crate::format::{Expect, ExpectedViolation, Statistic};
 use crate::quantile::percentile;
 use crate::run::judge::describe_miss;
 use crate::run::{RUN_PANICKED, Warning};
@@ -67,22 +67,8 @@ pub fn judge(slot: &UnitInfo, tally: &UnitTally, whole: bool) -> Judgement {
             findings.extend(
                 panic.map(|record| violated(format!("seed {}: {}", record.seed, record.why))),
             );
-            let (property, ran) = (&expected.property, tally.early);
-            let seeds = count_of(expected.within_seeds, "seed");
             if whole && shown.is_none() {
-                findings.push(
-                    if let Some(InconclusiveRun { seed, why, .. }) = &tally.first_unknown {
-                        not_shown(format!(
-                            "`{property}` was not violated; seed {seed} is unknown: {why}"
-                        ))
-                    } else if ran >= expected.within_seeds {
-                        let what = "expected-violation-missing";
-                        violated(format!("{what}: `{property}` was not violated within {seeds}"))
-                    } else {
-                        let what = format!("`{property}` should be violated within {seeds}");
-                        not_shown(format!("{what}, but only {ran} ran"))
-                    },
-                );
+                findings.push(judge_missing_violation(expected, tally));
             }
         }
     }
@@ -107,6 +93,22 @@ pub fn judge(slot: &UnitInfo, tally: &UnitTally, whole: bool) -> Judgement {
         findings,
         warnings,
         shown,
+    }
+}
+
+fn judge_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> Finding {
+    let property = match &expected.message_contains {
+        Some(text) => format!("`{}` with the message `{text}`", expected.property),
+        None => format!("`{}`", expected.property),
+    };
+    let seeds = count_of(expected.within_seeds, "seed");
+    let ran = tally.early;
+    if let Some(InconclusiveRun { seed, why, .. }) = &tally.first_unknown {
+        not_shown(format!("{property} was not violated; seed {seed} is unknown: {why}"))
+    } else if ran >= expected.within_seeds {
+        violated(format!("expected-violation-missing: {property} was not violated within {seeds}"))
+    } else {
+        not_shown(format!("{property} should be violated within {seeds}, but only {ran} ran"))
     }
 }
 

@@ -227,9 +227,8 @@ impl UnitTally {
             && position < expected.within_seeds
         {
             self.early += 1;
-            let named = record.property.as_ref() == Some(&expected.property);
             let is_known = row.signature.as_deref().is_some_and(|name| standard.is_known(name));
-            if named && record.verdict == Verdict::Fail && !is_known {
+            if record.shows(expected) && !is_known {
                 self.shown_count += 1;
                 let here = (position, record.seed);
                 self.shown = Some(self.shown.map_or(here, |other| other.min(here)));

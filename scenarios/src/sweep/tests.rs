@@ -352,6 +352,20 @@ fn a_known_failure_is_not_the_expected_violation() {
 }
 
 #[test]
+fn a_violation_with_another_message_is_not_the_expected_one() {
+    let bug = || {
+        let violation = json!({"property": "safe", "within_seeds": 8, "message_contains": "odd"});
+        json!({"expect": {"violation": violation}})
+    };
+    let even = |seed| if seed == 2 { (Verdict::Fail, "safe") } else { (Verdict::Pass, "") };
+    let missing = "expected-violation-missing: `safe` with the message `odd` was not violated \
+                   within 8 seeds";
+    assert_eq!(findings(bug(), 8, even), [missing]);
+    let odd = |seed| if seed == 3 { (Verdict::Fail, "safe") } else { (Verdict::Pass, "") };
+    assert!(findings(bug(), 8, odd).is_empty());
+}
+
+#[test]
 fn sometimes_is_judged_over_enough_seeds() {
     let pass: fn(u64) -> (Verdict, &'static str) = |_| (Verdict::Pass, "");
     let often = |share: &str, seeds: u64| json!({"sometimes": {"even": share}, "seeds": seeds});

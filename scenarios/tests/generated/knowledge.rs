@@ -263,6 +263,7 @@ impl<'s> Writer<'s> {
             (_, "kind") => json!(self.draw.one(&names.kinds)),
             ("Measure", "name") => json!(self.draw.one(&names.measures)),
             ("ExpectedViolation", "property") => json!(self.draw.one(&names.properties)),
+            ("ExpectedViolation", "message_contains") => json!("n1"),
             (_, "unreachable") if schema["type"] == "string" => {
                 json!(self.draw.one(&names.milestones))
             }

@@ -32,7 +32,7 @@ fn explore(protocol: &str, fields: Value) -> [RoundResult; 2] {
 #[test]
 fn a_correct_protocol_survives_every_point() {
     for round in explore("two-phase-commit", transactions(None)) {
-        assert!(round.tried > 10 && round.unknown == 0, "{} points", round.tried);
+        assert!(round.tried > 10 && round.unknown.is_empty(), "{} points", round.tried);
         assert!(round.failures.is_empty(), "{:?}", round.failures[0]);
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::format::{Expect, load};
-use seedbed_scenarios::run::{RunOptions, Verdict};
+use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
 use seedbed_scenarios::sweep::Runner;
 use walkdir::WalkDir;
@@ -50,10 +50,7 @@ pub fn first_failure(runner: &RegistryRunner, file: &Path) -> Option<Failure> {
     let unit = runner.prepare(loaded.document.value(), &protocol)?;
     let mut runs =
         (0..expected.within_seeds).map(|seed| runner.run(&unit, seed, &RunOptions::default()));
-    let output = runs.find(|output| {
-        let record = &output.record;
-        record.verdict == Verdict::Fail && record.property.as_ref() == Some(&expected.property)
-    })?;
+    let output = runs.find(|output| output.record.shows(expected))?;
     // Shrinking needs neither the digests nor the build.
     let build = Build {
         version: String::new(),

@@ -81,6 +81,7 @@ pub(super) enum SocketQuery {
     /// Has the argument of `shutdown`.
     Shutdown(i32),
     SetKeepalive(bool),
+    SetPortSharing(bool),
     /// Fails with the socket's pending error, if it has one.
     TakeError,
     LocalAddress,

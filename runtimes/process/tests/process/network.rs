@@ -2,7 +2,7 @@
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream, ToSocketAddrs as _, UdpSocket};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::process::Command;
 use std::thread;
@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use nix::poll::PollTimeout;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
+use nix::sys::socket::{self, AddressFamily, Backlog, SockFlag, SockType, SockaddrIn, sockopt};
 use nix::sys::utsname::uname;
 use seedbed_sim::{CrashModel, Fault, NodeId};
 
@@ -63,6 +64,38 @@ fn errors_of_connections() {
         thread::sleep(MOMENT);
         show(client.read(&mut [0]));
         show(client.write(b"late"));
+    });
+}
+
+/// A listener with `SO_REUSEPORT` on the loopback interface. Its `accept` does not block.
+fn sharing_listener(port: u16) -> TcpListener {
+    let flags = SockFlag::SOCK_NONBLOCK;
+    let socket = socket::socket(AddressFamily::Inet, SockType::Stream, flags, None).unwrap();
+    socket::setsockopt(&socket, sockopt::ReusePort, &true).unwrap();
+    socket::bind(socket.as_raw_fd(), &SockaddrIn::new(127, 0, 0, 1, port)).unwrap();
+    socket::listen(&socket, Backlog::MAXCONN).unwrap();
+    TcpListener::from(socket)
+}
+
+#[test]
+fn listeners_share_a_port_until_the_last_one_closes() {
+    assert_as_on_linux(|| {
+        let first = sharing_listener(0);
+        let address = first.local_addr().unwrap();
+        let second = sharing_listener(address.port());
+        show(TcpListener::bind(address).map(drop));
+
+        let clients = Vec::from_iter((0..40).map(|_| TcpStream::connect(address).unwrap()));
+        thread::sleep(MOMENT);
+        let accept_all = |listener: &TcpListener| listener.incoming().map_while(Result::ok).count();
+        let counts = [&first, &second].map(accept_all);
+        say(counts.iter().sum::<usize>() == clients.len());
+        say(counts.contains(&0));
+
+        drop(first);
+        show(TcpStream::connect(address).map(drop));
+        drop(second);
+        show(TcpStream::connect(address).map(drop));
     });
 }
 

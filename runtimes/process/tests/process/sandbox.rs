@@ -19,6 +19,18 @@ fn the_system_is_read_only() {
 }
 
 #[test]
+fn stat_and_open_agree_about_the_files_in_proc() {
+    let Some(cluster) = guest(|| {
+        for path in ["/proc/self/cgroup", "/proc/meminfo"] {
+            say(format!("{} {}", fs::metadata(path).is_ok(), fs::File::open(path).is_ok()));
+        }
+    }) else {
+        return;
+    };
+    assert_eq!(cluster.run(0).lines(), ["false false", "true true"]);
+}
+
+#[test]
 fn each_run_has_fresh_scratch_folders() {
     const FILES: [&str; 2] = ["file", "/tmp/file-of-a-seedbed-test"];
     let Some(cluster) = guest(|| {

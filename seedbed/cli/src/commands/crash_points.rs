@@ -25,7 +25,8 @@ use crate::{CommandError, Console, Exit, Laboratory};
 #[derive(Debug, Args)]
 pub struct CrashPointArgs {
     /// Repeats the run with a crash at each step, disk operation and send of each host. Unsynced
-    /// writes are lost, kept and torn in turn. Then crashes each host again while it recovers.
+    /// writes are lost, kept and torn in turn. Then crashes each host again while it recovers,
+    /// unless it runs an external program.
     #[arg(id = "crash_points", long = "crash-points")]
     #[arg(conflicts_with_all = ["until", "show", "keep_going", "series"])]
     #[arg(conflicts_with_all = ["trace", "history", "output"])]
@@ -72,6 +73,7 @@ impl CrashPointArgs {
         let has_time = || self.time_max.is_none_or(|time| begun.elapsed() < time.duration());
         let mut counts = PointCounts::default();
         let mut failures = Vec::new();
+        let mut unknown = Vec::new();
         for place in ["", " during recovery"] {
             let CrashRound { cases, skipped } = &round;
             let planned = count_of(cases.len() as u64, "crash point");
@@ -85,7 +87,7 @@ impl CrashPointArgs {
             counts.points += cases.len() as u64;
             counts.skipped += skipped;
             counts.tried += result.tried;
-            counts.unknown += result.unknown;
+            unknown.extend(result.unknown);
             failures.extend(result.failures);
             round = result.recoveries;
             counts.is_complete = counts.tried == counts.points;
@@ -94,8 +96,13 @@ impl CrashPointArgs {
             }
         }
         counts.fail = failures.len() as u64;
+        counts.unknown = unknown.len() as u64;
 
-        let text = report_failures(laboratory, console, &points, &failures)?;
+        let mut text = report_failures(laboratory, console, &points, &failures)?;
+        if let Some((case, record)) = unknown.first() {
+            let why = record.message.as_deref().unwrap_or_default();
+            text += &format!("the first unknown run crashes {}: {why}\n", describe_case(case));
+        }
         console.print_result(|| json!(counts), || text);
         console.conclude(counts.describe());
         Ok(counts.exit())
@@ -129,6 +136,13 @@ impl PointCounts {
     }
 }
 
+fn describe_case(case: &CrashCase) -> String {
+    let crashes = case.iter().map(|crash| {
+        format!("{} at point {} (lose {})", crash.host, crash.point, json!(crash.lose))
+    });
+    crashes.collect::<Vec<_>>().join(", then ")
+}
+
 /// Writes a failure file and a page for the earliest failure of each signature, and describes them.
 fn report_failures(
     laboratory: &Laboratory,
@@ -153,10 +167,7 @@ fn report_failures(
             .map_err(|error| CommandError::new(Exit::Internal, error))?;
         write_pages(laboratory, console, &[(&path, &report)], 1);
         text += &failure_block(console, &report, &unit.scenario.name, None, &path);
-        let crashes = case.iter().map(|crash| {
-            format!("{} at point {} (lose {})", crash.host, crash.point, json!(crash.lose))
-        });
-        let crashes = crashes.collect::<Vec<_>>().join(", then ");
+        let crashes = describe_case(case);
         text += &format!("  crash      {crashes}; {} of the points fail this way\n\n", group.len());
     }
     Ok(text)

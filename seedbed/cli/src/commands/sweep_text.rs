@@ -12,7 +12,7 @@ use seedbed_scenarios::sweep::{
     DigestMismatch, Finding, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome,
     SweepPlan, Unit, UnitInfo, WrittenFailure,
 };
-use seedbed_scenarios::text::count_of;
+use seedbed_scenarios::text::{abridge, count_of};
 use serde_json::{Value, json};
 
 use crate::pages::has_page;
@@ -22,6 +22,8 @@ use crate::text::{
 };
 use crate::{Console, Exit};
 
+/// The message of an expected violation is abridged to this length.
+const EXAMPLE_CHARS_MAX: usize = 200;
 /// How many failures are shown.
 const FAILURES_MAX: usize = 10;
 
@@ -209,8 +211,8 @@ fn judgement_lines(
         };
         let shown = judgement.shown.filter(|_| judgement.as_expected == Some(true));
         let counted = match &judgement.slot.standard.expect {
-            Expect::Violation(it) if it.within_seeds < judgement.runs => {
-                format!(" of the first {}", it.within_seeds)
+            Expect::Violation(expected) if expected.within_seeds < judgement.runs => {
+                format!(" of the first {}", expected.within_seeds)
             }
             _ => String::new(),
         };
@@ -256,15 +258,29 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
         }
     }
     judgement_lines(console, &rows, &outcome.judgements, &|index| {
-        let example = outcome.written.iter().find(|written| written.job.unit == index)?;
-        let is_expected = plan.units[index].standard.expects_violation();
-        let replay = replay_command(console, &example.path);
-        let page = shell_path(&example.path.with_extension("html"));
-        is_expected.then(|| match has_page(&example.report) {
-            true => format!("see {page}, or {replay}"),
-            false => format!("see {replay}"),
-        })
+        let Expect::Violation(expected) = &plan.units[index].standard.expect else { return None };
+        let is_other = |written: &&WrittenFailure| {
+            let failure = &written.report.failure;
+            !expected.matches(&failure.property, &failure.message)
+        };
+        // Prefer the expected violation. If it is missing, another failure may be the reason.
+        let examples = outcome.written.iter().filter(|written| written.job.unit == index);
+        examples.min_by_key(is_other).map(|example| describe_example(console, example))
     })
+}
+
+/// The first line of a failure's message, and where to see the rest.
+fn describe_example(console: &Console, example: &WrittenFailure) -> String {
+    let failure = &example.report.failure;
+    let message = abridge(failure.message.lines().next().unwrap_or_default(), EXAMPLE_CHARS_MAX);
+    let headline = format!("seed {}, {}: {message}", failure.seed, failure.property);
+    let replay = replay_command(console, &example.path);
+    if has_page(&example.report) {
+        let page = shell_path(&example.path.with_extension("html"));
+        format!("{headline}\nsee {page}, or {replay}")
+    } else {
+        format!("{headline}\nsee {replay}")
+    }
 }
 
 /// For each fault kind, the number of seeds in which it took effect. Kinds that never took effect

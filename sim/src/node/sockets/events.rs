@@ -103,12 +103,13 @@ impl Sockets {
     fn on_accepted<N: Node>(&mut self, ctx: &mut Context<'_, N>, connection: ConnectionId) {
         let room = ctx.room(connection);
         let Some(handle) = ctx.machine.connections_mut().handle_mut(connection) else { return };
-        let Some(listener) = self.receiver_at(SocketKind::Tcp, handle.local) else { return };
+        let receiver = self.receiver_for(SocketKind::Tcp, handle.remote, handle.local);
+        let Some(listener) = receiver else { return };
         let mut stream = ByteStream::connecting(handle.remote);
         stream.phase = StreamPhase::Unaccepted;
         stream.room = room;
         let state = SocketState::Stream(stream);
-        let id = self.insert(Socket { local: handle.local, has_keepalive: false, state });
+        let id = self.insert(Socket::new(handle.local, state));
         self.connections.insert(id, connection);
         self.by_connection.insert(connection, id);
         if self.socket(listener).has_keepalive {
@@ -212,12 +213,20 @@ impl Sockets {
         ctx.send_on(connection, wrap(SocketKind::Tcp, payload));
     }
 
+    /// Whether any of the listeners that share this address can take a connection.
+    fn has_backlog_room(&self, address: SocketAddrV4) -> bool {
+        self.receivers_at(SocketKind::Tcp, address).into_iter().any(|id| {
+            matches!(&self.socket(id).state, SocketState::Listening(backlog) if backlog.has_room())
+        })
+    }
+
     /// Tells the kernel whether a socket can take more, which causes back pressure on its peers.
     fn report_buffers<N: Node>(&mut self, ctx: &mut Context<'_, N>, id: SocketId) {
         let Some(socket) = self.sockets.get_mut(&id) else { return };
         match (&mut socket.state, self.connections.get(&id)) {
-            (SocketState::Listening(backlog), _) => {
-                ctx.set_accepting(socket.local, backlog.has_room());
+            (SocketState::Listening(_), _) => {
+                let local = socket.local;
+                ctx.set_accepting(local, self.has_backlog_room(local));
             }
             (SocketState::Stream(stream), Some(&connection)) => {
                 // A message is larger than its payload, so the window fills a little sooner.

@@ -123,6 +123,8 @@ pub struct Sockets {
 struct Socket {
     local: SocketAddrV4,
     has_keepalive: bool,
+    /// Whether `SO_REUSEPORT` is set.
+    shares_port: bool,
     state: SocketState,
 }
 
@@ -136,6 +138,10 @@ enum SocketState {
 }
 
 impl Socket {
+    fn new(local: SocketAddrV4, state: SocketState) -> Socket {
+        Socket { local, has_keepalive: false, shares_port: false, state }
+    }
+
     fn kind(&self) -> SocketKind {
         match self.state {
             SocketState::Udp(_) => SocketKind::Udp,
@@ -175,7 +181,7 @@ impl Sockets {
             SocketKind::Tcp => SocketState::Fresh,
             SocketKind::Udp => SocketState::Udp(Mailbox::default()),
         };
-        self.insert(Socket { local: UNBOUND, has_keepalive: false, state })
+        self.insert(Socket::new(UNBOUND, state))
     }
 
     fn insert(&mut self, socket: Socket) -> SocketId {
@@ -288,7 +294,10 @@ impl Sockets {
         match socket.state {
             SocketState::Stream(_) => self.actions.push(end_of_stream),
             SocketState::Listening(backlog) => {
-                self.actions.push(Action::StopListening(socket.local));
+                match self.receivers_at(SocketKind::Tcp, socket.local).first() {
+                    Some(&sharer) => _ = self.touched.insert(sharer),
+                    None => self.actions.push(Action::StopListening(socket.local)),
+                }
                 for waiting in backlog.waiting {
                     self.abort(waiting);
                 }
@@ -301,6 +310,12 @@ impl Sockets {
     pub fn set_keepalive(&mut self, id: SocketId, is_on: bool) {
         self.socket_mut(id).has_keepalive = is_on;
         self.actions.push(Action::SetKeepalive { socket: id, is_on });
+    }
+
+    /// Sets `SO_REUSEPORT`. Sockets that all have it can bind to exactly the same address. The
+    /// sender's port then selects the one that gets a connection or a datagram.
+    pub fn set_port_sharing(&mut self, id: SocketId, is_on: bool) {
+        self.socket_mut(id).shares_port = is_on;
     }
 
     /// Returns and clears the pending error (`SO_ERROR`).

@@ -48,7 +48,7 @@ impl Sockets {
         }
         if address.port() == 0 {
             address.set_port(self.free_port(kind)?);
-        } else if self.receiver_at(kind, address).is_some() {
+        } else if self.is_taken(id, address) {
             return Err(SocketError::AddressInUse);
         }
         self.socket_mut(id).local = address;
@@ -85,15 +85,36 @@ impl Sockets {
         }
     }
 
-    /// The listener or UDP socket whose address overlaps with `address`.
-    pub(super) fn receiver_at(&self, kind: SocketKind, address: SocketAddrV4) -> Option<SocketId> {
+    /// Whether another socket prevents socket `id` from receiving at `address`.
+    pub(super) fn is_taken(&self, id: SocketId, address: SocketAddrV4) -> bool {
+        let socket = self.socket(id);
+        self.receivers_at(socket.kind(), address).into_iter().any(|other| {
+            let other = self.socket(other);
+            !(socket.shares_port && other.shares_port && other.local == address)
+        })
+    }
+
+    /// The listener or UDP socket that gets what `source` sends to `destination`.
+    pub(super) fn receiver_for(
+        &self,
+        kind: SocketKind,
+        source: SocketAddrV4,
+        destination: SocketAddrV4,
+    ) -> Option<SocketId> {
+        let receivers = self.receivers_at(kind, destination);
+        let index = usize::from(source.port()).checked_rem(receivers.len())?;
+        Some(receivers[index])
+    }
+
+    /// The listeners or UDP sockets whose addresses overlap with `address`.
+    pub(super) fn receivers_at(&self, kind: SocketKind, address: SocketAddrV4) -> Vec<SocketId> {
         let receives = |Socket { local, state, .. }: &Socket| {
             let has_wildcard = local.ip().is_unspecified() || address.ip().is_unspecified();
             let overlaps = has_wildcard || local.ip() == address.ip();
             overlaps && matches!(state, SocketState::Listening(_) | SocketState::Udp(_))
         };
-        let holders = self.ports.get(&(kind, address.port()))?;
-        holders.iter().copied().find(|holder| receives(self.socket(*holder)))
+        let holders = self.ports.get(&(kind, address.port())).into_iter().flatten();
+        holders.copied().filter(|holder| receives(self.socket(*holder))).collect()
     }
 
     /// Checks a destination. As on Linux, 0.0.0.0 means this host.

@@ -166,12 +166,17 @@ impl Sockets {
         }
         self.bind_if_unbound(id)?;
         let local = self.socket(id).local;
-        if self.receiver_at(SocketKind::Tcp, local).is_some() {
+        if self.is_taken(id, local) {
             return Err(SocketError::AddressInUse);
+        }
+        // The kernel has one listener for all sockets that share an address.
+        if self.receivers_at(SocketKind::Tcp, local).is_empty() {
+            self.actions.push(Action::Listen(local));
+        } else {
+            self.touched.insert(id);
         }
         let backlog = Backlog { waiting: VecDeque::new(), limit: backlog };
         self.socket_mut(id).state = SocketState::Listening(backlog);
-        self.actions.push(Action::Listen(local));
         Ok(())
     }
 

@@ -73,7 +73,8 @@ impl Sockets {
         if self.host_at(*datagram.destination.ip()) != Some(self.me) {
             return;
         }
-        let Some(id) = self.receiver_at(SocketKind::Udp, datagram.destination) else { return };
+        let receiver = self.receiver_for(SocketKind::Udp, datagram.source, datagram.destination);
+        let Some(id) = receiver else { return };
         let SocketState::Udp(mailbox) = &mut self.socket_mut(id).state else { return };
         let is_wanted = mailbox.peer.is_none_or(|peer| peer == datagram.source);
         if is_wanted && mailbox.buffer_used < RECEIVE_BUFFER {

@@ -98,6 +98,18 @@ pub(super) fn absolute(call: &Call, folder: i32, path: PathBuf) -> nix::Result<P
     Ok(fs::read_link(call.thread.proc_file(&link)).map_err(|_| Errno::EBADF)?.join(path))
 }
 
+fn is_stable_in_proc(path: &Path) -> bool {
+    STABLE_IN_PROC.iter().any(|name| path.starts_with(Path::new("/proc").join(name)))
+}
+
+/// Whether a file seems to be missing. The links in `/proc` may lead to files that are not hidden.
+fn is_hidden(file: &Path) -> bool {
+    let is_in_proc = |target: PathBuf| target.starts_with("/proc");
+    file.starts_with("/proc")
+        && !is_stable_in_proc(file)
+        && file.canonicalize().is_ok_and(is_in_proc)
+}
+
 impl Supervisor {
     pub(super) fn file_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, ..] = call.arguments;
@@ -131,9 +143,8 @@ impl Supervisor {
         if let Some(result) = self.open_data(call, &path, flags) {
             return result;
         }
-        if let Ok(inside) = path.strip_prefix("/proc") {
-            let is_stable = STABLE_IN_PROC.iter().any(|name| inside.starts_with(name));
-            return if is_stable { Ok(Outcome::Pass) } else { Err(Errno::ENOENT) };
+        if path.starts_with("/proc") {
+            return if is_stable_in_proc(&path) { Ok(Outcome::Pass) } else { Err(Errno::ENOENT) };
         }
         self.record_file(&path);
         Ok(Outcome::Pass)
@@ -174,6 +185,10 @@ impl Supervisor {
         let path = call.thread.read_path(path).ok().filter(|path| !path.as_os_str().is_empty());
         let path = path.and_then(|path| absolute(call, folder, path).ok());
         if let Some(file) = path.filter(|path| path.is_file()) {
+            // Programs expect that they can open a file that `stat` has found.
+            if is_hidden(&file) {
+                return Err(Errno::ENOENT);
+            }
             self.record_file(&file);
         }
         self.stat(call, address)

@@ -39,6 +39,9 @@ use super::supervisor::Supervisor;
 use super::thread::{ThreadState, Wait};
 use super::tracee::{Registers, Tracee};
 
+/// A trace cuts long lines. With this much of a call's data, the result and the file still fit.
+const DETAIL_CHARS_MAX: usize = 1_000;
+
 /// The calls that never stop. They do not block, and their results depend only on the program.
 /// The filter also passes most calls of `mmap` and `lseek`.
 pub(super) const UNTRACED: &[Sysno] = &[
@@ -188,7 +191,11 @@ impl Supervisor {
         self.digest.fold2(call.thread.0.as_raw() as u64, call.name.id() as u64);
         self.digest.fold2(now_ns, result.unwrap_or(0) as u64);
         if self.launch.traces_calls {
-            let (thread, name, details) = (call.thread.0, call.name, &self.call_details);
+            let (thread, name) = (call.thread.0, call.name);
+            let mut details: String = self.call_details.chars().take(DETAIL_CHARS_MAX).collect();
+            if details.len() < self.call_details.len() {
+                details += "...";
+            }
             let mut line = format!("thread {thread} calls {name}({details})");
             if let Some(result) = result {
                 let _ = write!(line, " = {result}");

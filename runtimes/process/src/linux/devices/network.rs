@@ -107,6 +107,7 @@ impl NetworkDevice {
             SocketQuery::Shutdown(libc::SHUT_RDWR) => sockets.shutdown(id, Shutdown::Both)?,
             SocketQuery::Shutdown(_) => return Err(SocketError::InvalidArgument),
             SocketQuery::SetKeepalive(is_on) => sockets.set_keepalive(id, is_on),
+            SocketQuery::SetPortSharing(is_on) => sockets.set_port_sharing(id, is_on),
             SocketQuery::TakeError => return sockets.take_error(id).map_or(Ok(()), Err),
             SocketQuery::LocalAddress => response.address = Some(sockets.local_address(id)),
             SocketQuery::PeerAddress => response.address = Some(sockets.peer_address(id)?),

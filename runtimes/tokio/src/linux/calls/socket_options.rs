@@ -1,5 +1,6 @@
-//! The options of sockets. Keepalive, a zero linger and the timeouts of calls take effect. The
-//! others are only stored and read back. The scenario decides when a connection counts as dead.
+//! The options of sockets. Keepalive, port sharing, a zero linger and the timeouts of calls take
+//! effect. The others are only stored and read back. The scenario decides when a connection counts
+//! as dead.
 
 use std::collections::BTreeMap;
 
@@ -59,6 +60,7 @@ pub(super) fn set(process: &Process, [fd, level, name, value, len, _]: [Word; 6]
     options.values.insert(key, value.to_vec());
     match key {
         (SOL_SOCKET, libc::SO_KEEPALIVE) => io.sockets.set_keepalive(socket, !is_zero(value)),
+        (SOL_SOCKET, libc::SO_REUSEPORT) => io.sockets.set_port_sharing(socket, !is_zero(value)),
         (IPPROTO_IP, libc::IP_ADD_MEMBERSHIP) => not_simulated("multicast"),
         _ => {}
     }

@@ -5,7 +5,7 @@
 //! at the end of each step, so no later effect can overtake such a write.
 
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{self, File};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::FileExt;
 
@@ -102,7 +102,7 @@ impl Supervisor {
                 mapping.copy = mapping.pages();
             }
             if mapping.copy.is_none() {
-                self.give_up_on_mapping(TOO_LARGE);
+                self.give_up_on_mapping(file.st_ino, TOO_LARGE);
             }
         }
         Ok(Outcome::Pass)
@@ -158,20 +158,23 @@ impl Supervisor {
             let length = bytes.len() as u64;
             let write = Query::File(self.data.handles[&inode], FileQuery::Write { offset, bytes });
             if self.node.ask(write).value != length {
-                return self.give_up_on_mapping("while its disk refuses writes");
+                return self.give_up_on_mapping(inode, "while its disk refuses writes");
             }
         }
         let can_write = |process: &Tracee| self.data.can_write_through_mapping(*process, inode);
         if is_large && !self.processes.keys().any(can_write) {
             self.data.mappings.get_mut(&inode).expect("a mapped file").copy = None;
         } else if is_too_large {
-            self.give_up_on_mapping(TOO_LARGE);
+            self.give_up_on_mapping(inode, TOO_LARGE);
         }
     }
 
-    fn give_up_on_mapping(&mut self, circumstance: &str) {
+    fn give_up_on_mapping(&mut self, inode: u64, circumstance: &str) {
+        let mirror = &self.data.mappings[&inode].mirror;
+        let path = fs::read_link(own_path(mirror)).unwrap_or_default();
+        let name = path.file_name().unwrap_or_default().display();
         self.give_up(format!(
-            "writes through a shared `mmap` {circumstance}, which is not simulated"
+            "writes through a shared `mmap` of `{name}` {circumstance}, which is not simulated"
         ));
     }
 
@@ -180,7 +183,7 @@ impl Supervisor {
         let is_unwatched =
             self.data.mappings.get(&inode).is_some_and(|mapping| mapping.copy.is_none());
         if is_unwatched && self.data.can_write_through_mapping(call.process, inode) {
-            self.give_up_on_mapping("that `mprotect` has made writable");
+            self.give_up_on_mapping(inode, "that `mprotect` has made writable");
         }
     }
 

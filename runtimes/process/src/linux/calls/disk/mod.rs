@@ -88,7 +88,7 @@ impl DataFiles {
 }
 
 /// The supervisor's path to a descriptor that it has borrowed.
-fn own_path(descriptor: &OwnedFd) -> PathBuf {
+fn own_path(descriptor: &impl AsRawFd) -> PathBuf {
     format!("/proc/self/fd/{}", descriptor.as_raw_fd()).into()
 }
 

@@ -148,7 +148,12 @@ impl Supervisor {
         if result == Err(Errno::EADDRINUSE)
             && options.contains_key(&[libc::SOL_SOCKET, libc::SO_REUSEPORT])
         {
-            self.give_up("shares a port with `SO_REUSEPORT`, which is not simulated".to_owned());
+            // Linux may allow this, for example if only one of the addresses is a wildcard.
+            self.give_up(
+                "sets `SO_REUSEPORT` on a port that is in use. The simulator shares a port only \
+                 between sockets that all have this option and the same address"
+                    .to_owned(),
+            );
         }
         result
     }

@@ -45,10 +45,13 @@ impl Supervisor {
         let option = [level as i32, name as i32];
         let value =
             call.thread.read(pointer, u64::from(size as u32).min(VALUE_BYTES_MAX) as usize)?;
+        let is_on = value.iter().any(|byte| *byte != 0);
         match option {
             [SOL_SOCKET, libc::SO_KEEPALIVE] => {
-                let is_on = value.iter().any(|byte| *byte != 0);
                 self.ask_socket(socket, SocketQuery::SetKeepalive(is_on))?;
+            }
+            [SOL_SOCKET, libc::SO_REUSEPORT] => {
+                self.ask_socket(socket, SocketQuery::SetPortSharing(is_on))?;
             }
             [libc::IPPROTO_IP, libc::IP_ADD_MEMBERSHIP] => {
                 self.give_up("joins a multicast group, which is not simulated".to_owned());
