@@ -150,6 +150,12 @@ fn retries_do_not_overload_the_disks_of_colossus() {
     passing("suites/drawn.base", json!({ "protocol": "colossus" }), 3626);
 }
 
+/// Restarted hosts once kept gossiping a dead member, until another host had forgotten its death.
+#[test]
+fn restarts_do_not_revive_a_dead_member() {
+    passing("suites/drawn.base", json!({ "protocol": "heartbeat" }), 20_816_000_164);
+}
+
 /// A late request once created a removed SSTable again, and the empty file caused a panic.
 #[test]
 fn an_sstable_that_was_created_again_counts_as_missing() {

@@ -18,6 +18,8 @@
 //! - The receiver replies with its own counters. Otherwise a member that happens to get no gossip
 //!   for a while would declare all others dead.
 //! - A restarted member starts at 0, learns its previous count from a peer, and continues from it.
+//! - A restarted member passes a peer's count on only after it has seen that count grow. Otherwise
+//!   a series of restarts could keep the last count of a dead member in the gossip for ever.
 //! - A member periodically contacts a configured host that is not a live member. This is how
 //!   members join and how a group merges after a partition.
 //! - A member that has left repeats its leave announcement if a peer still lists it as alive or

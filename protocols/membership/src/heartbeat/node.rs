@@ -28,6 +28,9 @@ pub struct Heartbeat {
     #[serde(skip)]
     live_digest: u64,
     has_left: bool,
+    /// Until this time, a newly listed peer may be a dead one that this host forgot in a restart.
+    #[serde(skip)]
+    doubts_until: Duration,
 }
 
 #[derive(Debug, Serialize)]
@@ -40,6 +43,9 @@ struct Peer {
     /// The times at which `count` has grown.
     #[serde(skip)]
     arrivals: ArrivalWindow,
+    /// Whether `count` may be the last one of a dead member. It must grow before it is passed on.
+    #[serde(skip)]
+    is_doubtful: bool,
 }
 
 /// The node's timers.
@@ -159,12 +165,19 @@ impl Heartbeat {
             let first_reconnect = ctx.rng().duration(Duration::ZERO, every.duration().min(period));
             ctx.set_timer(HeartbeatTimer::Reconnect, first_reconnect);
         }
+        let has_forgotten_peers = ctx.incarnation() > 1 || count > 0;
+        let doubts_until = if has_forgotten_peers {
+            ctx.monotonic_clock() + params.forget_after.duration()
+        } else {
+            Duration::ZERO
+        };
         Heartbeat {
             params: params.clone(),
             count,
             peers: VecMap::new(),
             live_digest: member_digest(ctx.me(), MemberStatus::Alive),
             has_left: false,
+            doubts_until,
         }
     }
 
@@ -218,8 +231,9 @@ impl Heartbeat {
         for (&member, peer) in &self.peers {
             let has_left = peer.status == MemberStatus::Left;
             let has_left_recently = has_left && now < peer.status_since + leave_gossip_time;
+            let is_known_live = peer.status.is_live() && !peer.is_doubtful;
             // The receiver always gets its own count, which it may have lost in a restart.
-            if peer.status.is_live() || has_left_recently || member == receiver {
+            if is_known_live || has_left_recently || member == receiver {
                 beats.push(Beat { member, count: peer.count, has_left });
             }
         }
@@ -249,7 +263,14 @@ impl Heartbeat {
         let Some(peer) = self.peers.get_mut(&member) else {
             // A new member starts like one that was forgotten, and then changes its status.
             let arrivals = ArrivalWindow::new(now, expected_interval);
-            let peer = Peer { count, status: MemberStatus::Forgotten, status_since: now, arrivals };
+            let is_doubtful = now < self.doubts_until;
+            let peer = Peer {
+                count,
+                status: MemberStatus::Forgotten,
+                status_since: now,
+                arrivals,
+                is_doubtful,
+            };
             self.peers.insert(member, peer);
             return self.change_status(ctx, member, status);
         };
@@ -257,6 +278,7 @@ impl Heartbeat {
             return;
         }
         peer.count = count;
+        peer.is_doubtful = false;
         if peer.status.is_live() {
             peer.arrivals.on_heartbeat(now);
         } else {
