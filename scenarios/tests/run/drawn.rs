@@ -156,6 +156,12 @@ fn restarts_do_not_revive_a_dead_member() {
     passing("suites/drawn.base", json!({ "protocol": "heartbeat" }), 20_816_000_164);
 }
 
+/// The low count of a restarted member reaches a host only after the member's next crash.
+#[test]
+fn a_forgotten_member_may_return_in_a_new_incarnation() {
+    passing("suites/drawn.base", json!({ "protocol": "heartbeat" }), 20_816_008_988);
+}
+
 /// A late request once created a removed SSTable again, and the empty file caused a panic.
 #[test]
 fn an_sstable_that_was_created_again_counts_as_missing() {

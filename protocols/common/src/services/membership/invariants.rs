@@ -1,6 +1,8 @@
 //! Invariants of all membership protocols.
 
-use seedbed_sim::{Invariant, InvariantError, Node, Observation, Watch, ensure, invariant};
+use seedbed_sim::{
+    Invariant, InvariantError, Node, NodeId, Observation, VecMap, VecSet, Watch, ensure, invariant,
+};
 
 use super::{MemberStatus, MemberUpdate, Membership};
 use crate::parts::host_map::HostMap;
@@ -18,10 +20,14 @@ struct Tombstone {
 /// after the member reboots (Das et al. 2002, section 4.2; andydunstall/piko#314).
 ///
 /// Within the contract, the invariant holds if hosts remember dead members for longer than any
-/// outage lasts. A host that has forgotten a running member may rediscover that member.
+/// outage lasts. A host that has forgotten a member may rediscover it if the member is running, or
+/// has restarted since the host last marked it alive. Its versions may then be low.
 pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>> {
     // Keyed by observer, then by member.
     let mut tombstones: HostMap<HostMap<Tombstone>> = HostMap::default();
+    // For each member that has restarted, the hosts that have marked it alive since.
+    let mut informed: VecMap<NodeId, VecSet<NodeId>> = VecMap::new();
+    let mut has_booted: HostMap<()> = HostMap::default();
     let about = "a member marked dead is marked alive again only with a newer version";
     let watches = Watch::DELIVERED | Watch::BOOTED;
     invariant::<N>("no-resurrection", about, watches, move |seen, world| {
@@ -30,6 +36,9 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
                 tombstones.remove(host);
                 for tombstones in tombstones.values_mut() {
                     tombstones.remove(host);
+                }
+                if has_booted.insert(host, ()).is_some() {
+                    informed.insert(host, VecSet::new());
                 }
             }
             // A host that has left remembers nothing when it comes back.
@@ -40,6 +49,8 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
             }
             Observation::Delivered { host, item: &MemberUpdate { member, status, version } } => {
                 let tombstones = tombstones.get_or_insert_with(host, HostMap::default);
+                let is_new_incarnation = status.is_live()
+                    && informed.get_mut(&member).is_some_and(|hosts| hosts.insert(host));
                 if !status.is_live() {
                     let tombstone = tombstones.get_or_insert_with(member, Tombstone::default);
                     // A running member that was forgotten may have restarted with low versions.
@@ -49,7 +60,8 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
                     tombstone.version = version.max(tombstone.version);
                     tombstone.is_forgotten = status == MemberStatus::Forgotten;
                 } else if let Some(tombstone) = tombstones.remove(member) {
-                    let may_return = tombstone.is_forgotten && world.node(member).is_some();
+                    let is_running = world.node(member).is_some();
+                    let may_return = tombstone.is_forgotten && (is_running || is_new_incarnation);
                     ensure(version > tombstone.version || may_return, || {
                         let message = format!(
                             "{host} changed {member} from dead to {status} without a newer \
