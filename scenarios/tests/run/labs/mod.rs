@@ -191,6 +191,8 @@ fn write_test(page: &mut String, test: &str, path: &Path) {
     }
     let checks = field(path, "checks").map(|(checks, _)| checks).unwrap_or_default();
     found.extend(checks.as_array().into_iter().flatten().map(checked));
+    let measures = field(path, "measures").map(|(measures, _)| measures).unwrap_or_default();
+    found.extend(measures.as_array().into_iter().flatten().filter_map(bounded_mean));
     assert!(!found.is_empty(), "{path:?} checks nothing");
     let _ = writeln!(page, "| MIT asserts | checked by | bounds |\n|---|---|---|");
     for Assertion { claim, step, bounds } in found {
@@ -209,6 +211,14 @@ fn checked(check: &Value) -> Assertion {
     };
     let claim = CHECKS.iter().find(|(known, _)| *known == name).expect("an entry in `CHECKS`");
     Assertion { claim: claim.1.to_owned(), step: name.to_owned(), bounds: bound.replace('_', " ") }
+}
+
+/// The assertion that an entry of `measures` corresponds to, if it bounds the mean of all seeds.
+fn bounded_mean(measure: &Value) -> Option<Assertion> {
+    let name = measure["name"].as_str()?;
+    let mut assertion = checked(&serde_json::json!({ name: measure.get("mean")? }));
+    assertion.bounds += ", on average";
+    Some(assertion)
 }
 
 fn page(lab: &Lab) -> String {
