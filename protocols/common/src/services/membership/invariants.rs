@@ -49,8 +49,6 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
             }
             Observation::Delivered { host, item: &MemberUpdate { member, status, version } } => {
                 let tombstones = tombstones.get_or_insert_with(host, HostMap::default);
-                let is_new_incarnation = status.is_live()
-                    && informed.get_mut(&member).is_some_and(|hosts| hosts.insert(host));
                 if !status.is_live() {
                     let tombstone = tombstones.get_or_insert_with(member, Tombstone::default);
                     // A running member that was forgotten may have restarted with low versions.
@@ -59,7 +57,13 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
                     }
                     tombstone.version = version.max(tombstone.version);
                     tombstone.is_forgotten = status == MemberStatus::Forgotten;
-                } else if let Some(tombstone) = tombstones.remove(member) {
+                    return Ok(());
+                }
+                let mut is_new_incarnation = false;
+                if let Some(hosts) = informed.get_mut(&member) {
+                    is_new_incarnation = hosts.insert(host);
+                }
+                if let Some(tombstone) = tombstones.remove(member) {
                     let is_running = world.node(member).is_some();
                     let may_return = tombstone.is_forgotten && (is_running || is_new_incarnation);
                     ensure(version > tombstone.version || may_return, || {
