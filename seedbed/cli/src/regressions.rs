@@ -7,7 +7,6 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::ops::RangeInclusive;
 use std::path::Path;
 
 use seedbed_scenarios::format::{Expect, FileKind};
@@ -87,24 +86,27 @@ fn replay(
     laboratory: &Laboratory,
     console: &Console,
 ) -> Result<Option<RunRecord>, CommandError> {
-    let search = |unit: &Unit, seeds: RangeInclusive<u64>, property: Option<&String>| {
-        let runs = seeds.map(|seed| laboratory.run(unit, seed, &RunOptions::default()));
-        let is_violated = |record: &RunRecord| {
-            property.map_or(record.verdict == Verdict::Fail, |property| record.violates(property))
-        };
-        runs.map(|output| output.record).find(is_violated)
-    };
+    let run = |unit: &Unit, seed| laboratory.run(unit, seed, &RunOptions::default()).record;
     if FileKind::of_file(path) != Some(FileKind::Scenario) {
         let failure = read_failure(laboratory, path, "")?;
         let unit = laboratory.unit_of_failure(path, &failure)?;
-        return Ok(search(&unit, failure.seed..=failure.seed, Some(&failure.property)));
+        let record = run(&unit, failure.seed);
+        return Ok(record.violates(&failure.property).then_some(record));
     }
     for unit in laboratory.load_units(console, path, &[])? {
-        let (count, property) = match &unit.scenario.expect {
-            Expect::Violation(expected) => (expected.within_seeds, Some(&expected.property)),
-            _ => (unit.standard.own_seeds(), None),
+        let records = |count| (0..count).map(|seed| run(&unit, seed));
+        let found = match &unit.scenario.expect {
+            // Without a text, it also counts if the run violated another property first.
+            Expect::Violation(expected) if expected.message_contains.is_none() => {
+                records(expected.within_seeds).find(|record| record.violates(&expected.property))
+            }
+            Expect::Violation(expected) => {
+                records(expected.within_seeds).find(|record| record.shows(expected))
+            }
+            Expect::Pass => {
+                records(unit.standard.own_seeds()).find(|record| record.verdict == Verdict::Fail)
+            }
         };
-        let found = search(&unit, 0..=count - 1, property);
         if found.is_some() {
             return Ok(found);
         }

@@ -12,7 +12,7 @@ use seedbed_scenarios::sweep::{
     DigestMismatch, Finding, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome,
     SweepPlan, Unit, UnitInfo, WrittenFailure,
 };
-use seedbed_scenarios::text::{abridge, count_of};
+use seedbed_scenarios::text::{abridge_around, count_of};
 use serde_json::{Value, json};
 
 use crate::pages::has_page;
@@ -265,14 +265,16 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
         };
         // Prefer the expected violation. If it is missing, another failure may be the reason.
         let examples = outcome.written.iter().filter(|written| written.job.unit == index);
-        examples.min_by_key(is_other).map(|example| describe_example(console, example))
+        let example = examples.min_by_key(is_other)?;
+        let key_words = expected.message_contains.as_deref().unwrap_or_default();
+        Some(describe_example(console, example, key_words))
     })
 }
 
 /// The first line of a failure's message, and where to see the rest.
-fn describe_example(console: &Console, example: &WrittenFailure) -> String {
+fn describe_example(console: &Console, example: &WrittenFailure, key_words: &str) -> String {
     let failure = &example.report.failure;
-    let message = abridge(failure.message.lines().next().unwrap_or_default(), EXAMPLE_CHARS_MAX);
+    let message = abridge_message(&failure.message, key_words);
     let headline = format!("seed {}, {}: {message}", failure.seed, failure.property);
     let replay = replay_command(console, &example.path);
     if has_page(&example.report) {
@@ -281,6 +283,13 @@ fn describe_example(console: &Console, example: &WrittenFailure) -> String {
     } else {
         format!("{headline}\nsee {replay}")
     }
+}
+
+/// Shortens the first line of a message, and keeps the `key_words` in it.
+fn abridge_message(message: &str, key_words: &str) -> String {
+    let line = message.lines().next().unwrap_or_default();
+    let is_wanted = |word: &str| key_words.split_whitespace().any(|key| word.contains(key));
+    abridge_around(line, EXAMPLE_CHARS_MAX, is_wanted)
 }
 
 /// For each fault kind, the number of seeds in which it took effect. Kinds that never took effect
@@ -416,4 +425,18 @@ pub fn broken(plan: &SweepPlan, all: &[DigestMismatch]) -> String {
         "error: non-deterministic: {name} ({protocol}{point}) seed {seed} had digest {one}, then \
          {other}; {place}\n{others}  help: {help}\n"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_abridged_message_keeps_its_key_words() {
+        let filler = "filler ".repeat(40);
+        let message = format!("n1 exited: {filler}Error(checksum mismatch) {filler}end\nbacktrace");
+        let abridged = abridge_message(&message, "checksum mismatch");
+        assert!(abridged.contains("Error(checksum mismatch)"), "{abridged}");
+        assert!(abridged.len() <= EXAMPLE_CHARS_MAX, "{abridged}");
+    }
 }

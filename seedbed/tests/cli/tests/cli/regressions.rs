@@ -43,3 +43,17 @@ fn a_shrunk_scenario_can_be_kept_as_well() {
         lab.expect(code, "sweep fine.json");
     }
 }
+
+#[test]
+fn a_kept_scenario_with_a_text_fails_again_only_with_that_text() {
+    let lab = TestDir::new();
+    lab.scenario("fine.json", "tiny", json!({}));
+    for (text, code) in [("99", 100), ("another bug", 0)] {
+        let violation =
+            json!({ "property": "no-99", "within_seeds": 30, "message_contains": text });
+        let fields = json!({ "params": { "say_99_in": 20 }, "expect": { "violation": violation } });
+        lab.scenario("small.json", "tiny", fields);
+        lab.write("seedbed-regressions/small.json", &lab.read("small.json"));
+        lab.expect(code, "sweep fine.json");
+    }
+}
