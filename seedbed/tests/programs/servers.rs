@@ -158,6 +158,18 @@ fn a_crash_can_fall_between_a_reply_and_a_later_write() {
 }
 
 #[test]
+fn an_unknown_crash_point_names_its_reason() {
+    // After an early crash, this run has no time for a write.
+    let short = |tiny: &mut Value| {
+        tiny["faults"] = json!([]);
+        tiny["workloads"][0]["g-set"]["rate"] = json!("100/s");
+        tiny["end"]["heal_at"] = json!("60ms");
+    };
+    let Some(output) = run_with_options("--crash-points", short) else { return };
+    assert_says(&output, 5, &["the first unknown run crashes n1 at point 0", "no value was added"]);
+}
+
+#[test]
 fn a_mapping_under_which_no_write_succeeds_is_unknown() {
     let never = |tiny: &mut Value| {
         tiny["params"]["client"]["requests"]["add"]["outcomes"][0]["if"] = json!("status == 201")

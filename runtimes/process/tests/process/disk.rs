@@ -250,6 +250,22 @@ fn an_exit_after_a_disk_error_restarts_the_host() {
 }
 
 #[test]
+fn a_mapped_write_to_a_failing_disk_makes_the_run_unknown() {
+    let Some(cluster) = guest(|| {
+        fs::write("table", "old").unwrap();
+        let mut mapping = map(&open_for_both("table"));
+        thread::sleep(Duration::from_secs(1));
+        mapping.copy_from_slice(b"new");
+        thread::park();
+    }) else {
+        return;
+    };
+    let run = run_with(&cluster, FailureMode::WriteErrors(Rate::ALWAYS));
+    let message = &run.sim.obstacle().unwrap().message;
+    assert!(message.contains("`mmap` of `table` while its disk refuses writes"), "{message}");
+}
+
+#[test]
 fn a_link_makes_the_run_unknown() {
     let Some(cluster) = guest(|| std::os::unix::fs::symlink("/etc", "link").unwrap()) else {
         return;

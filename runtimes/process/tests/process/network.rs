@@ -1,6 +1,7 @@
 //! TCP and UDP behave as on Linux, and follow the simulated network.
 
 use std::io::{self, Read as _, Write as _};
+use std::iter;
 use std::net::{Shutdown, TcpListener, TcpStream, ToSocketAddrs as _, UdpSocket};
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -67,12 +68,17 @@ fn errors_of_connections() {
     });
 }
 
-/// A listener with `SO_REUSEPORT` on the loopback interface. Its `accept` does not block.
-fn sharing_listener(port: u16) -> TcpListener {
+/// A socket with `SO_REUSEPORT` on the loopback interface. Its calls do not block.
+fn sharing_socket(kind: SockType, port: u16) -> OwnedFd {
     let flags = SockFlag::SOCK_NONBLOCK;
-    let socket = socket::socket(AddressFamily::Inet, SockType::Stream, flags, None).unwrap();
+    let socket = socket::socket(AddressFamily::Inet, kind, flags, None).unwrap();
     socket::setsockopt(&socket, sockopt::ReusePort, &true).unwrap();
     socket::bind(socket.as_raw_fd(), &SockaddrIn::new(127, 0, 0, 1, port)).unwrap();
+    socket
+}
+
+fn sharing_listener(port: u16) -> TcpListener {
+    let socket = sharing_socket(SockType::Stream, port);
     socket::listen(&socket, Backlog::MAXCONN).unwrap();
     TcpListener::from(socket)
 }
@@ -96,6 +102,26 @@ fn listeners_share_a_port_until_the_last_one_closes() {
         show(TcpStream::connect(address).map(drop));
         drop(second);
         show(TcpStream::connect(address).map(drop));
+    });
+}
+
+#[test]
+fn udp_sockets_on_one_port_share_the_datagrams() {
+    assert_as_on_linux(|| {
+        let first = UdpSocket::from(sharing_socket(SockType::Datagram, 0));
+        let address = first.local_addr().unwrap();
+        let second = UdpSocket::from(sharing_socket(SockType::Datagram, address.port()));
+        show(UdpSocket::bind(address).map(drop));
+
+        let senders = Vec::from_iter((0..40).map(|_| UdpSocket::bind("127.0.0.1:0").unwrap()));
+        for sender in &senders {
+            sender.send_to(b"x", address).unwrap();
+        }
+        thread::sleep(MOMENT);
+        let receive_all = |socket: &UdpSocket| iter::from_fn(|| socket.recv(&mut [0]).ok()).count();
+        let counts = [&first, &second].map(receive_all);
+        say(counts.iter().sum::<usize>() == senders.len());
+        say(counts.contains(&0));
     });
 }
 

@@ -76,6 +76,7 @@ compare![
     sockets::tcp_back_pressure,
     sockets::udp,
     sockets::options,
+    sockets::shared_ports,
     sockets::pairs_and_pipes,
     waiting::timeouts,
     waiting::threads,

@@ -1,5 +1,5 @@
 use std::io::{self, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream, UdpSocket};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
@@ -115,6 +115,27 @@ pub fn options(log: &mut Transcript, _: &Path) -> io::Result<()> {
     log.result(client.write_timeout());
     log.result(client.set_ttl(9).and_then(|()| client.ttl()));
     log.result(client.take_error());
+    Ok(())
+}
+
+fn sharing_listener(address: SocketAddr) -> io::Result<tokio::net::TcpListener> {
+    let socket = tokio::net::TcpSocket::new_v4()?;
+    socket.set_reuseport(true)?;
+    socket.bind(address)?;
+    socket.listen(8)
+}
+
+#[tokio::main]
+pub async fn shared_ports(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    let first = sharing_listener(([127, 0, 0, 1], 0).into())?;
+    let address = first.local_addr()?;
+    let second = sharing_listener(address)?;
+    log.outcome(TcpListener::bind(address));
+    drop(first);
+    log.outcome(tokio::net::TcpStream::connect(address).await);
+    log.outcome(second.accept().await);
+    drop(second);
+    log.outcome(tokio::net::TcpStream::connect(address).await);
     Ok(())
 }
 
