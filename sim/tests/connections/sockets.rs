@@ -84,6 +84,35 @@ fn a_full_backlog_delays_connections() {
 }
 
 #[test]
+fn listeners_that_share_a_port_fill_all_their_backlogs() {
+    let mut machines = Machines::new();
+    let listeners = machines.on(N2, |sockets| {
+        [(); 2].map(|()| {
+            let listener = sockets.open(SocketKind::Tcp);
+            sockets.set_port_sharing(listener, true);
+            sockets.bind(listener, address("0.0.0.0:80")).unwrap();
+            sockets.listen(listener, 0).unwrap();
+            listener
+        })
+    });
+    // Even ports all select the first listener.
+    let clients = ["0.0.0.0:1000", "0.0.0.0:1002", "0.0.0.0:1004"].map(|local| {
+        machines.wait(10);
+        machines.on(N1, |sockets| {
+            let client = sockets.open(SocketKind::Tcp);
+            sockets.bind(client, address(local)).unwrap();
+            sockets.connect(client, address("10.0.0.2:80")).unwrap();
+            client
+        })
+    });
+    machines.wait(1_000);
+    let connected = machines.on(N1, |sockets| clients.map(|id| sockets.peer_address(id).is_ok()));
+    assert_eq!(connected, [true, true, false]);
+    let accepted = machines.on(N2, |sockets| listeners.map(|id| sockets.accept(id).is_ok()));
+    assert_eq!(accepted, [true, true]);
+}
+
+#[test]
 fn a_slow_reader_blocks_the_writer_and_then_wakes_it() {
     let mut machines = Machines::new();
     let [client, server] = machines.pair();

@@ -105,6 +105,10 @@ fn listeners_share_a_port_until_the_last_one_closes() {
     });
 }
 
+fn count_datagrams(socket: &UdpSocket) -> usize {
+    iter::from_fn(|| socket.recv(&mut [0]).ok()).count()
+}
+
 #[test]
 fn udp_sockets_on_one_port_share_the_datagrams() {
     assert_as_on_linux(|| {
@@ -118,10 +122,25 @@ fn udp_sockets_on_one_port_share_the_datagrams() {
             sender.send_to(b"x", address).unwrap();
         }
         thread::sleep(MOMENT);
-        let receive_all = |socket: &UdpSocket| iter::from_fn(|| socket.recv(&mut [0]).ok()).count();
-        let counts = [&first, &second].map(receive_all);
+        let counts = [&first, &second].map(count_datagrams);
         say(counts.iter().sum::<usize>() == senders.len());
         say(counts.contains(&0));
+    });
+}
+
+#[test]
+fn a_connected_socket_on_a_shared_port_gets_only_the_datagrams_of_its_peer() {
+    assert_as_on_linux(|| {
+        let unconnected = UdpSocket::from(sharing_socket(SockType::Datagram, 0));
+        let address = unconnected.local_addr().unwrap();
+        let connected = UdpSocket::from(sharing_socket(SockType::Datagram, address.port()));
+        let senders = Vec::from_iter((0..20).map(|_| UdpSocket::bind("127.0.0.1:0").unwrap()));
+        connected.connect(senders[0].local_addr().unwrap()).unwrap();
+        for sender in &senders {
+            sender.send_to(b"x", address).unwrap();
+        }
+        thread::sleep(MOMENT);
+        say(format!("{:?}", [&unconnected, &connected].map(count_datagrams)));
     });
 }
 

@@ -29,6 +29,7 @@ cases![
     real_name,
     ipv6,
     unix_socket,
+    partly_shared_port,
     real_files,
     static_thread,
     static_socket,
@@ -151,7 +152,7 @@ async fn exit_twice(host: Host<Probe>) -> Result<String> {
 
 #[test]
 fn a_call_that_is_not_simulated_is_unknown() {
-    let expected: [(&str, &[&str]); 8] = [
+    let expected: [(&str, &[&str]); 9] = [
         ("io_uring", &["n1 uses the system call `io_uring_setup`", "  in tokio::endings::"]),
         ("child_process", &["a child process"]),
         ("shared_mmap", &["a shared `mmap`"]),
@@ -160,6 +161,7 @@ fn a_call_that_is_not_simulated_is_unknown() {
         ("system_file", &["`/etc/seedbed-tokio` for writing"]),
         ("ipv6", &["an IPv6 socket"]),
         ("unix_socket", &["a Unix socket"]),
+        ("partly_shared_port", &["`SO_REUSEPORT`"]),
     ];
     for (case, parts) in expected {
         assert_ends(Trial::of(case), Verdict::Unknown, "not-simulated", parts);
@@ -200,6 +202,17 @@ async fn ipv6(_: Host<Probe>) -> Result<String> {
 
 async fn unix_socket(_: Host<Probe>) -> Result<String> {
     Ok(format!("{:?}", std::os::unix::net::UnixStream::connect("/run/docker.sock")))
+}
+
+async fn partly_shared_port(_: Host<Probe>) -> Result<String> {
+    let mut listeners = Vec::new();
+    for address in ["0.0.0.0:80", "127.0.0.1:80"] {
+        let socket = tokio::net::TcpSocket::new_v4()?;
+        socket.set_reuseport(true)?;
+        socket.bind(address.parse()?)?;
+        listeners.push(socket.listen(1)?);
+    }
+    Ok(format!("{listeners:?}"))
 }
 
 const PATH_IN_TMP: &str = "/tmp/seedbed-tokio-must-not-create-this";

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::net::SocketAddrV4;
 
+use super::ports::select_by_sender;
 use super::tcp::{ByteStream, StreamPhase};
 use super::{Payload, Socket, SocketId, SocketKind, SocketState, Sockets};
 use crate::network::{ConnectionError, ConnectionId};
@@ -103,8 +104,7 @@ impl Sockets {
     fn on_accepted<N: Node>(&mut self, ctx: &mut Context<'_, N>, connection: ConnectionId) {
         let room = ctx.room(connection);
         let Some(handle) = ctx.machine.connections_mut().handle_mut(connection) else { return };
-        let receiver = self.receiver_for(SocketKind::Tcp, handle.remote, handle.local);
-        let Some(listener) = receiver else { return };
+        let Some(listener) = self.listener_for(handle.remote, handle.local) else { return };
         let mut stream = ByteStream::connecting(handle.remote);
         stream.phase = StreamPhase::Unaccepted;
         stream.room = room;
@@ -213,11 +213,16 @@ impl Sockets {
         ctx.send_on(connection, wrap(SocketKind::Tcp, payload));
     }
 
-    /// Whether any of the listeners that share this address can take a connection.
-    fn has_backlog_room(&self, address: SocketAddrV4) -> bool {
-        self.receivers_at(SocketKind::Tcp, address).into_iter().any(|id| {
-            matches!(&self.socket(id).state, SocketState::Listening(backlog) if backlog.has_room())
-        })
+    /// The listener that gets a new connection. It has a full backlog only if all of them have.
+    fn listener_for(&self, remote: SocketAddrV4, local: SocketAddrV4) -> Option<SocketId> {
+        let listeners = self.receivers_at(SocketKind::Tcp, local);
+        let with_room = listeners.clone().filter(|id| self.has_backlog_room(*id));
+        select_by_sender(with_room, remote).or_else(|| select_by_sender(listeners, remote))
+    }
+
+    fn has_backlog_room(&self, listener: SocketId) -> bool {
+        let state = &self.socket(listener).state;
+        matches!(state, SocketState::Listening(backlog) if backlog.has_room())
     }
 
     /// Tells the kernel whether a socket can take more, which causes back pressure on its peers.
@@ -226,7 +231,8 @@ impl Sockets {
         match (&mut socket.state, self.connections.get(&id)) {
             (SocketState::Listening(_), _) => {
                 let local = socket.local;
-                ctx.set_accepting(local, self.has_backlog_room(local));
+                let mut listeners = self.receivers_at(SocketKind::Tcp, local);
+                ctx.set_accepting(local, listeners.any(|id| self.has_backlog_room(id)));
             }
             (SocketState::Stream(stream), Some(&connection)) => {
                 // A message is larger than its payload, so the window fills a little sooner.

@@ -294,8 +294,9 @@ impl Sockets {
         match socket.state {
             SocketState::Stream(_) => self.actions.push(end_of_stream),
             SocketState::Listening(backlog) => {
-                match self.receivers_at(SocketKind::Tcp, socket.local).first() {
-                    Some(&sharer) => _ = self.touched.insert(sharer),
+                let sharer = self.receivers_at(SocketKind::Tcp, socket.local).next();
+                match sharer {
+                    Some(sharer) => _ = self.touched.insert(sharer),
                     None => self.actions.push(Action::StopListening(socket.local)),
                 }
                 for waiting in backlog.waiting {
@@ -313,7 +314,8 @@ impl Sockets {
     }
 
     /// Sets `SO_REUSEPORT`. Sockets that all have it can bind to exactly the same address. The
-    /// sender's port then selects the one that gets a connection or a datagram.
+    /// sender's port then selects the one that gets a connection or a datagram. A UDP socket that
+    /// is connected to the sender comes first. Unlike on Linux, a full listener is skipped.
     pub fn set_port_sharing(&mut self, id: SocketId, is_on: bool) {
         self.socket_mut(id).shares_port = is_on;
     }

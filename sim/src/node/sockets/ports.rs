@@ -88,33 +88,25 @@ impl Sockets {
     /// Whether another socket prevents socket `id` from receiving at `address`.
     pub(super) fn is_taken(&self, id: SocketId, address: SocketAddrV4) -> bool {
         let socket = self.socket(id);
-        self.receivers_at(socket.kind(), address).into_iter().any(|other| {
+        self.receivers_at(socket.kind(), address).any(|other| {
             let other = self.socket(other);
             !(socket.shares_port && other.shares_port && other.local == address)
         })
     }
 
-    /// The listener or UDP socket that gets what `source` sends to `destination`.
-    pub(super) fn receiver_for(
+    /// The listeners or UDP sockets whose addresses overlap with `address`.
+    pub(super) fn receivers_at(
         &self,
         kind: SocketKind,
-        source: SocketAddrV4,
-        destination: SocketAddrV4,
-    ) -> Option<SocketId> {
-        let receivers = self.receivers_at(kind, destination);
-        let index = usize::from(source.port()).checked_rem(receivers.len())?;
-        Some(receivers[index])
-    }
-
-    /// The listeners or UDP sockets whose addresses overlap with `address`.
-    pub(super) fn receivers_at(&self, kind: SocketKind, address: SocketAddrV4) -> Vec<SocketId> {
-        let receives = |Socket { local, state, .. }: &Socket| {
+        address: SocketAddrV4,
+    ) -> impl Iterator<Item = SocketId> + Clone {
+        let receives = move |Socket { local, state, .. }: &Socket| {
             let has_wildcard = local.ip().is_unspecified() || address.ip().is_unspecified();
             let overlaps = has_wildcard || local.ip() == address.ip();
             overlaps && matches!(state, SocketState::Listening(_) | SocketState::Udp(_))
         };
         let holders = self.ports.get(&(kind, address.port())).into_iter().flatten();
-        holders.copied().filter(|holder| receives(self.socket(*holder))).collect()
+        holders.copied().filter(move |holder| receives(self.socket(*holder)))
     }
 
     /// Checks a destination. As on Linux, 0.0.0.0 means this host.
@@ -143,4 +135,13 @@ impl Sockets {
         }
         Ok(source)
     }
+}
+
+/// Selects one of the sockets that share a port, by the port of the sender.
+pub(super) fn select_by_sender(
+    mut sockets: impl Iterator<Item = SocketId> + Clone,
+    sender: SocketAddrV4,
+) -> Option<SocketId> {
+    let index = usize::from(sender.port()).checked_rem(sockets.clone().count())?;
+    sockets.nth(index)
 }

@@ -170,7 +170,7 @@ impl Sockets {
             return Err(SocketError::AddressInUse);
         }
         // The kernel has one listener for all sockets that share an address.
-        if self.receivers_at(SocketKind::Tcp, local).is_empty() {
+        if self.receivers_at(SocketKind::Tcp, local).next().is_none() {
             self.actions.push(Action::Listen(local));
         } else {
             self.touched.insert(id);

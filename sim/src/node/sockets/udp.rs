@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddrV4;
 
 use super::events::Action;
+use super::ports::select_by_sender;
 use super::{
     Payload, Readiness, SocketError, SocketId, SocketKind, SocketResult, SocketState, Sockets,
 };
@@ -73,14 +74,25 @@ impl Sockets {
         if self.host_at(*datagram.destination.ip()) != Some(self.me) {
             return;
         }
-        let receiver = self.receiver_for(SocketKind::Udp, datagram.source, datagram.destination);
-        let Some(id) = receiver else { return };
+        let Some(id) = self.receiver_of(&datagram) else { return };
         let SocketState::Udp(mailbox) = &mut self.socket_mut(id).state else { return };
-        let is_wanted = mailbox.peer.is_none_or(|peer| peer == datagram.source);
-        if is_wanted && mailbox.buffer_used < RECEIVE_BUFFER {
+        if mailbox.buffer_used < RECEIVE_BUFFER {
             mailbox.buffer_used += datagram.bytes.len() + DATAGRAM_OVERHEAD;
             mailbox.datagrams.push_back(datagram);
             self.changed.insert(id);
         }
+    }
+
+    /// As on Linux, a socket that is connected to the sender comes before unconnected ones.
+    fn receiver_of(&self, datagram: &Payload) -> Option<SocketId> {
+        let select_with_peer = |peer: Option<SocketAddrV4>| {
+            let has_peer = |id: &SocketId| match &self.socket(*id).state {
+                SocketState::Udp(mailbox) => mailbox.peer == peer,
+                _ => false,
+            };
+            let receivers = self.receivers_at(SocketKind::Udp, datagram.destination);
+            select_by_sender(receivers.filter(has_peer), datagram.source)
+        };
+        select_with_peer(Some(datagram.source)).or_else(|| select_with_peer(None))
     }
 }

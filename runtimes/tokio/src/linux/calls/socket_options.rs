@@ -36,6 +36,11 @@ impl SocketOptions {
         fields.is_some_and(|(is_on, seconds)| !is_zero(is_on) && is_zero(seconds))
     }
 
+    /// `SO_REUSEPORT` is on.
+    pub(super) fn shares_port(&self) -> bool {
+        self.values.get(&(SOL_SOCKET, libc::SO_REUSEPORT)).is_some_and(|value| !is_zero(value))
+    }
+
     pub(super) fn timeout_ns(&self, direction: Direction) -> Option<u64> {
         let name = match direction {
             Direction::Receive => libc::SO_RCVTIMEO,

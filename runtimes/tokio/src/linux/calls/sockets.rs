@@ -37,10 +37,10 @@ pub(super) fn dispatch(
         libc::SYS_connect => connect(thread, fd, second),
         libc::SYS_accept => accept(thread, fd, second, third, 0),
         libc::SYS_accept4 => accept(thread, fd, second, third, fourth.int()),
-        libc::SYS_bind => with_socket(process, fd, |io, socket| {
+        libc::SYS_bind => claim_port(process, fd, |io, socket| {
             Ok(io.sockets.bind(socket, read_address(second)?)?)
         }),
-        libc::SYS_listen => with_socket(process, fd, |io, socket| {
+        libc::SYS_listen => claim_port(process, fd, |io, socket| {
             // Linux replaces a negative or larger backlog by `net.core.somaxconn`.
             let backlog = (second.int() as u32).min(libc::SOMAXCONN as u32);
             Ok(io.sockets.listen(socket, backlog as usize)?)
@@ -108,6 +108,24 @@ fn with_socket(
     let mut io = process.io.borrow_mut();
     let (socket, _) = io.socket(id)?;
     call(&mut io, socket).map(|()| 0)
+}
+
+/// Runs `bind` or `listen`.
+fn claim_port(
+    process: &Process,
+    fd: i32,
+    call: impl FnOnce(&mut Io, SocketId) -> CallResult<()>,
+) -> CallResult {
+    let result = with_socket(process, fd, call);
+    if result == Err(Errno(libc::EADDRINUSE)) {
+        let id = process.find(fd)?;
+        let shares_port = process.io.borrow_mut().socket(id)?.1.shares_port();
+        // Linux may allow this, for example if only one of the addresses is a wildcard.
+        if shares_port {
+            not_simulated("`SO_REUSEPORT` on a port whose owner has another address or lacks it");
+        }
+    }
+    result
 }
 
 fn read_address(argument: Word) -> CallResult<SocketAddrV4> {
