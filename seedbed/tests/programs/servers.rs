@@ -96,6 +96,18 @@ fn a_trace_of_the_calls_names_the_file_of_a_write() {
 }
 
 #[test]
+fn a_trace_of_the_calls_names_the_file_of_a_long_write_too() {
+    let Some(folder) = ready_folder() else { return };
+    let mut tiny = scenario();
+    let program = format!("open('long', 'w', buffering=1).write('x' * 50000 + '\\n'){SERVER}");
+    tiny["params"]["files"]["server.py"] = json!([program]);
+    folder.write("tiny.json", tiny.to_string());
+    folder.run(&format!("run tiny.json --allow-run {PYTHON} --trace trace.jsonl --calls"));
+    let trace = std::fs::read_to_string(folder.path("trace.jsonl")).unwrap();
+    assert!(trace.lines().any(|line| line.contains("xxx...") && line.contains("./long")));
+}
+
+#[test]
 fn the_story_of_a_lost_write_shows_the_next_power_failure() {
     let Some(folder) = ready_folder() else { return };
     let mut tiny = scenario();

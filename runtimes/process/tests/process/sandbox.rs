@@ -4,6 +4,8 @@ use std::net::{TcpListener, TcpStream};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::{env, fs};
 
+use nix::unistd::AccessFlags;
+
 use crate::guest::guest;
 use crate::host::say;
 
@@ -19,15 +21,17 @@ fn the_system_is_read_only() {
 }
 
 #[test]
-fn stat_and_open_agree_about_the_files_in_proc() {
+fn access_stat_and_open_agree_about_the_files_in_proc() {
     let Some(cluster) = guest(|| {
         for path in ["/proc/self/cgroup", "/proc/meminfo"] {
-            say(format!("{} {}", fs::metadata(path).is_ok(), fs::File::open(path).is_ok()));
+            let is_readable = nix::unistd::access(path, AccessFlags::R_OK).is_ok();
+            let (exists, opens) = (fs::metadata(path).is_ok(), fs::File::open(path).is_ok());
+            say(format!("{is_readable} {exists} {opens}"));
         }
     }) else {
         return;
     };
-    assert_eq!(cluster.run(0).lines(), ["false false", "true true"]);
+    assert_eq!(cluster.run(0).lines(), ["false false false", "true true true"]);
 }
 
 #[test]

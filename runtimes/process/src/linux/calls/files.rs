@@ -21,12 +21,10 @@ use crate::linux::supervisor::Supervisor;
 const STABLE_IN_PROC: [&str; 7] =
     ["cpuinfo", "meminfo", "stat", "self/cmdline", "self/exe", "self/fd", "self/maps"];
 /// The calls that the real kernel answers in the same way in every run.
-const REPEATABLE: [Sysno; 34] = [
+const REPEATABLE: [Sysno; 32] = [
     Sysno::chdir,
     Sysno::chmod,
     Sysno::chown,
-    Sysno::faccessat,
-    Sysno::faccessat2,
     Sysno::fallocate,
     Sysno::fchdir,
     Sysno::fchmod,
@@ -110,6 +108,21 @@ fn is_hidden(file: &Path) -> bool {
         && file.canonicalize().is_ok_and(is_in_proc)
 }
 
+/// The absolute path of the regular file that a call names.
+fn named_file(call: &Call, folder: i32, path: u64) -> Option<PathBuf> {
+    // An empty or null path stands for the descriptor itself.
+    let path = call.thread.read_path(path).ok().filter(|path| !path.as_os_str().is_empty())?;
+    absolute(call, folder, path).ok().filter(|path| path.is_file())
+}
+
+/// Programs expect that they can open a file that `access` has found.
+fn check_access(call: &Call, folder: i32, path: u64) -> CallResult {
+    match named_file(call, folder, path) {
+        Some(file) if is_hidden(&file) => Err(Errno::ENOENT),
+        _ => Ok(Outcome::Pass),
+    }
+}
+
 impl Supervisor {
     pub(super) fn file_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, ..] = call.arguments;
@@ -120,6 +133,8 @@ impl Supervisor {
             Sysno::fstat => self.stat(call, second),
             Sysno::stat | Sysno::lstat => self.stat_path(call, libc::AT_FDCWD, first, second),
             Sysno::newfstatat => self.stat_path(call, first as i32, second, third),
+            Sysno::access => check_access(call, libc::AT_FDCWD, first),
+            Sysno::faccessat | Sysno::faccessat2 => check_access(call, first as i32, second),
             Sysno::flock => self.lock(call),
             Sysno::statfs | Sysno::fstatfs => {
                 let (kind, block, count) = (libc::EXT4_SUPER_MAGIC as u64, 4096, 1 << 20);
@@ -181,10 +196,7 @@ impl Supervisor {
 
     /// The size and the time of a file are inputs too: Python checks its cache with them.
     fn stat_path(&mut self, call: &Call, folder: i32, path: u64, address: u64) -> CallResult {
-        // An empty or null path stands for the descriptor itself.
-        let path = call.thread.read_path(path).ok().filter(|path| !path.as_os_str().is_empty());
-        let path = path.and_then(|path| absolute(call, folder, path).ok());
-        if let Some(file) = path.filter(|path| path.is_file()) {
+        if let Some(file) = named_file(call, folder, path) {
             // Programs expect that they can open a file that `stat` has found.
             if is_hidden(&file) {
                 return Err(Errno::ENOENT);

@@ -45,7 +45,6 @@ const DETAIL_CHARS_MAX: usize = 1_000;
 /// The calls that never stop. They do not block, and their results depend only on the program.
 /// The filter also passes most calls of `mmap` and `lseek`.
 pub(super) const UNTRACED: &[Sysno] = &[
-    Sysno::access,
     Sysno::arch_prctl,
     Sysno::brk,
     Sysno::fcntl,
