@@ -209,6 +209,7 @@ fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
             }
             @if let Expect::Violation(expected) = &judgement.slot.standard.expect {
                 " · must violate " (expected.property)
+                @if let Some(text) = &expected.message_contains { " with “" (text) "”" }
             }
         }
         @for finding in &judgement.findings {

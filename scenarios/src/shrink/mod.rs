@@ -50,6 +50,7 @@ use self::reductions::{REDUCTIONS, UNROLL};
 use self::trials::Trials;
 use crate::failure::Failure;
 use crate::format::Scenario;
+use crate::format::{Expect, ExpectedViolation};
 use crate::reference::pretty;
 use crate::run::{CLIENTS_FINISHED, Decision, RunRecord};
 
@@ -313,8 +314,22 @@ fn strip_sweep_fields(scenario: &Value, property: &str) -> Value {
         }
     }
     edit::remove_empty_fields(&mut bare);
-    bare["expect"] = json!({ "violation": { "property": property, "within_seeds": 1 } });
+    bare["expect"] = expectation(property, 1, expected_text(scenario));
     bare
+}
+
+/// The `message_contains` of a scenario.
+fn expected_text(scenario: &Value) -> Option<&str> {
+    scenario["expect"]["violation"]["message_contains"].as_str()
+}
+
+/// The value of the field `expect`.
+fn expectation(property: &str, within_seeds: u64, text: Option<&str>) -> Value {
+    json!(Expect::Violation(ExpectedViolation {
+        property: property.to_owned(),
+        within_seeds,
+        message_contains: text.map(str::to_owned),
+    }))
 }
 
 /// Sets `name`, `about`, `default_seed` and `expect` of the shrunk scenario.
@@ -327,11 +342,11 @@ fn titled(case: &Case) -> Case {
     scenario["about"] = json!(format!("With seed {}: {sentence}.", case.seed));
     scenario["default_seed"] = json!(case.seed);
     let within = case.seed.saturating_add(1);
-    let property = &case.record.property;
+    let property = case.record.property.as_deref().unwrap_or_default();
     // Beyond the contract, only `expect` turns the check of the property on.
     if within <= LOWEST_MAX || scenario["contract"] == "beyond" {
-        scenario["expect"] =
-            json!({ "violation": { "property": property, "within_seeds": within } });
+        let text = expected_text(&case.scenario).filter(|text| message.contains(text));
+        scenario["expect"] = expectation(property, within, text);
     } else if let Some(fields) = scenario.as_object_mut() {
         fields.remove("expect");
     }

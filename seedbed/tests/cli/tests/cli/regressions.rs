@@ -57,3 +57,16 @@ fn a_kept_scenario_with_a_text_fails_again_only_with_that_text() {
         lab.expect(code, "sweep fine.json");
     }
 }
+
+#[test]
+fn a_shrunk_scenario_and_the_page_of_the_sweep_keep_the_expected_text() {
+    let lab = TestDir::new();
+    let violation = json!({ "property": "no-99", "within_seeds": 30, "message_contains": "said" });
+    let fields = json!({ "params": { "say_99_in": 20 }, "expect": { "violation": violation } });
+    lab.scenario("known.json", "tiny", fields);
+    lab.expect(0, "sweep known.json --out results");
+    assert!(lab.read("results/index.html").contains("must violate no-99 with “said”"));
+    let failure = crate::first_failure(&lab.path("results/failures"));
+    lab.expect(0, &format!("shrink results/failures/{failure} --output small.json"));
+    assert_eq!(lab.read_json("small.json")["expect"]["violation"]["message_contains"], "said");
+}
