@@ -21,7 +21,8 @@ struct Tombstone {
 ///
 /// Within the contract, the invariant holds if hosts remember dead members for longer than any
 /// outage lasts. A host that has forgotten a member may rediscover it if the member is running, or
-/// has restarted since the host last marked it alive. Its versions may then be low.
+/// has restarted since the host last marked it alive. Its versions may then be low, so the
+/// invariant cannot tell that first rediscovery from stale gossip.
 pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>> {
     // Keyed by observer, then by member.
     let mut tombstones: HostMap<HostMap<Tombstone>> = HostMap::default();
