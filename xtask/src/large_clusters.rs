@@ -84,7 +84,7 @@ fn run_case(shell: &Shell, case: &str, hosts: u32) -> Result<Usage> {
     let path = file.path().to_string_lossy();
     let mut command = vec!["timeout", "600", "target/release/seedbed", "run", &path, "--seed", "1"];
     if case == "series" {
-        command.push("--series");
+        command.extend(["--series", "--format", "json"]);
     }
     measure(shell, &command)
 }
