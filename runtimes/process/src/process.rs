@@ -97,6 +97,7 @@ impl Process {
     ///
     /// If the program cannot start, the run ends as unknown. The protocol must list the program in
     /// `Protocol::programs`, so that only the user can allow it.
+    #[cfg_attr(not(has_runtime), allow(unused_variables, reason = "no program can start"))]
     pub fn start<N: Node>(
         ctx: &mut Context<'_, N>,
         spec: &ProcessSpec,
