@@ -3,8 +3,9 @@
 use std::process::Command;
 
 fn main() {
-    println!("cargo:rerun-if-changed=build.rs");
-    let commit = git(&["rev-parse", "--short=12", "HEAD"]);
+    // The release workflow names the commit, because git may not work in its container.
+    println!("cargo:rerun-if-env-changed=SEEDBED_COMMIT");
+    let commit = std::env::var("SEEDBED_COMMIT").ok().or_else(|| git(&["rev-parse", "HEAD"]));
     // Watch only paths that exist: a missing path makes cargo rebuild every time.
     for name in ["HEAD", "logs/HEAD"] {
         let path = git(&["rev-parse", "--path-format=absolute", "--git-path", name]);
@@ -12,7 +13,7 @@ fn main() {
             println!("cargo:rerun-if-changed={path}");
         }
     }
-    println!("cargo:rustc-env=SEEDBED_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
+    println!("cargo:rustc-env=SEEDBED_SHORT_COMMIT={:.12}", commit.as_deref().unwrap_or("unknown"));
 }
 
 /// Returns git's output, or `None` if git is missing, fails or prints nothing.

@@ -15,7 +15,7 @@ use std::fmt;
 use database::{Engine, Mix, Planted, Skew, Workload};
 use divan::Bencher;
 use seedbed_checkers::Verdict;
-use seedbed_checkers::transactions::{IsolationLevel, Options, check};
+use seedbed_checkers_transactions::{IsolationLevel, Options, check};
 
 const BASE: Workload = Workload {
     sessions: 20,

@@ -6,14 +6,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use divan::Bencher;
-use seedbed_checkers::scans::{
-    self, AvailabilityDemand, BankOp, BankRet, BankRules, CrashedHolders, MessageOp, MessageRet,
-    QueueOrder, StaleReads,
-};
+use seedbed_checkers::scans::{self, BankOp, BankRet, BankRules, CrashedHolders, StaleReads};
 use seedbed_checkers::weak::{ConsistencyLevel, consistent, eventually_converges};
 use seedbed_checkers::{
     Budget, History, Keyed, Kv, Process, QueueOp, Register, SetOp, SetRet, TakeRet,
 };
+use seedbed_checkers_extra::{AvailabilityDemand, MessageOp, MessageRet, QueueOrder};
 
 #[path = "../tests/random/support/fuzz.rs"]
 #[expect(dead_code, reason = "shared with tests")]
@@ -44,13 +42,15 @@ fn main() {
 #[divan::bench(items_count = OPERATIONS)]
 fn counter(bencher: Bencher<'_, '_>) {
     let history = objects::counter(LOAD);
-    bencher.bench_local(|| scans::counter(&history, 0));
+    bencher.bench_local(|| seedbed_checkers_extra::counter(&history, 0));
 }
 
 #[divan::bench(items_count = OPERATIONS)]
 fn availability(bencher: Bencher<'_, '_>) {
     let history = objects::counter(LOAD);
-    bencher.bench_local(|| scans::availability(&history, 1_000, AvailabilityDemand::default()));
+    bencher.bench_local(|| {
+        seedbed_checkers_extra::availability(&history, 1_000, AvailabilityDemand::default())
+    });
 }
 
 /// Each read returns the whole set, so the cost depends on the total size of all reads.
@@ -69,13 +69,13 @@ fn mutual_exclusion(bencher: Bencher<'_, '_>) {
 #[divan::bench(items_count = OPERATIONS)]
 fn queue(bencher: Bencher<'_, '_>) {
     let history = queue_history(OPERATIONS);
-    bencher.bench_local(|| scans::queue(&history, QueueOrder::FirstInFirstOut));
+    bencher.bench_local(|| seedbed_checkers_extra::queue(&history, QueueOrder::FirstInFirstOut));
 }
 
 #[divan::bench(items_count = OPERATIONS)]
 fn message_log(bencher: Bencher<'_, '_>) {
     let history = messages(OPERATIONS);
-    bencher.bench_local(|| scans::message_log(&history));
+    bencher.bench_local(|| seedbed_checkers_extra::message_log(&history));
 }
 
 #[divan::bench(items_count = OPERATIONS)]
@@ -88,7 +88,7 @@ fn bank(bencher: Bencher<'_, '_>) {
 #[divan::bench(items_count = OPERATIONS)]
 fn unique_ids(bencher: Bencher<'_, '_>) {
     let history = sequence(OPERATIONS, |index| ("generate", index as u64 * 7919 % 1_000_000_007));
-    bencher.bench_local(|| scans::unique_ids(&history));
+    bencher.bench_local(|| seedbed_checkers_extra::unique_ids(&history));
 }
 
 #[divan::bench(items_count = STORE_LOAD.operations)]

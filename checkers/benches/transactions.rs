@@ -11,7 +11,7 @@ mod store;
 
 use divan::Bencher;
 use divan::counter::ItemsCount;
-use seedbed_checkers::transactions::{IsolationLevel, Options, check};
+use seedbed_checkers_transactions::{IsolationLevel, Options, check};
 
 /// The numbers of transactions.
 const SIZES: [usize; 3] = [10_000, 100_000, 1_000_000];

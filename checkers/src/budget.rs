@@ -25,7 +25,7 @@ impl Default for Budget {
 
 impl Budget {
     /// The approximate size of a stored state, for searches that count bytes.
-    pub(crate) const BYTES_PER_STATE: u64 = (64 << 20) / 700_000;
+    pub const BYTES_PER_STATE: u64 = (64 << 20) / 700_000;
 
     /// No limit: for histories that are known to be easy.
     pub const UNLIMITED: Budget = Budget { steps: u64::MAX, states: u64::MAX };

@@ -97,7 +97,8 @@ impl OperationId {
         usize::try_from(self.0).expect("an operation index fits in usize")
     }
 
-    pub(crate) fn at(index: usize) -> OperationId {
+    /// The id of the operation at this index of its history.
+    pub fn at(index: usize) -> OperationId {
         OperationId(u64::try_from(index).expect("usize fits in u64"))
     }
 }
@@ -151,12 +152,15 @@ impl<O, R> Operation<O, R> {
 }
 
 /// A type-erased operation that can only be displayed.
-pub(crate) type AnyOperation<'a> = Operation<&'a dyn fmt::Display, &'a dyn fmt::Display>;
+pub type AnyOperation<'a> = Operation<&'a dyn fmt::Display, &'a dyn fmt::Display>;
 
 /// A type-erased history, so that code for displaying operations is compiled only once.
-pub(crate) trait AnyHistory {
+#[expect(clippy::len_without_is_empty, reason = "no checker asks that")]
+pub trait AnyHistory {
+    /// The number of operations.
     fn len(&self) -> usize;
 
+    /// One operation, without its types.
     fn any(&self, id: OperationId) -> AnyOperation<'_>;
 }
 
@@ -218,11 +222,13 @@ pub struct HistoryError {
 }
 
 impl HistoryError {
-    pub(crate) fn new(problem: String) -> HistoryError {
+    /// An error without a line.
+    pub fn new(problem: String) -> HistoryError {
         HistoryError { line: None, problem }
     }
 
-    pub(crate) fn on_line(self, line: usize) -> HistoryError {
+    /// Adds the line of the file.
+    pub fn on_line(self, line: usize) -> HistoryError {
         HistoryError { line: Some(line), ..self }
     }
 
@@ -350,7 +356,8 @@ fn check_result(kind: Kind, has_answer: bool) -> Result<(), HistoryError> {
     }
 }
 
-pub(crate) fn completion_mismatch(process: Process, kind: Kind) -> HistoryError {
+/// The error for a completion of another operation than the one that the process invoked.
+pub fn completion_mismatch(process: Process, kind: Kind) -> HistoryError {
     HistoryError::new(format!(
         "{process} completes (`{kind}`) a different operation than it invoked"
     ))
@@ -443,7 +450,7 @@ impl<O, R> History<O, R> {
     }
 
     /// The operation ID of each record in [`History::records`].
-    pub(crate) fn record_ids(&self) -> impl Iterator<Item = OperationId> {
+    pub fn record_ids(&self) -> impl Iterator<Item = OperationId> {
         self.ledger.entries.iter().map(|entry| entry.id)
     }
 
@@ -532,7 +539,7 @@ impl<O, R> History<O, R> {
 
 impl History<(), ()> {
     /// Fills in the requests and results, and keeps the times.
-    pub(crate) fn with<O, R, F>(self, mut content_of: F) -> Result<History<O, R>, HistoryError>
+    pub fn with<O, R, F>(self, mut content_of: F) -> Result<History<O, R>, HistoryError>
     where
         F: FnMut(OperationId, Outcome<()>) -> Result<(O, Outcome<R>), HistoryError>,
     {

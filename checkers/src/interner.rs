@@ -8,7 +8,7 @@ use rustc_hash::FxBuildHasher;
 /// Assigns consecutive IDs to distinct values, in order of first appearance. So no ID depends on a
 /// hash. IDs are `u32`, because the searches store millions of them.
 #[derive(Clone, Debug)]
-pub(crate) struct Interner<T>(IndexSet<T, FxBuildHasher>);
+pub struct Interner<T>(IndexSet<T, FxBuildHasher>);
 
 impl<T> Default for Interner<T> {
     fn default() -> Interner<T> {
@@ -34,6 +34,7 @@ impl<T: Eq + Hash> Interner<T> {
         self.0.into_iter().collect()
     }
 
+    #[expect(clippy::len_without_is_empty, reason = "no checker asks that")]
     pub fn len(&self) -> usize {
         self.0.len()
     }

@@ -4,8 +4,16 @@
 //!   [`Operation`]s. It reads and writes JSON Lines (see [`json_lines`]).
 //! - A checker takes a history and returns a [`Verdict`]: pass, fail or unknown. A failure has an
 //!   [`Explanation`] with the violated clause and the conflicting operations.
-//! - [`transactions`] judges transactions at 24 isolation levels.
+//! - [`linearizable()`] and [`weak`] check objects against their [`models`].
 //! - [`log_consistent`] checks replicated logs. [`log`] lists its rules.
+//!
+//! Three more packages build on this one:
+//!
+//! | package | purpose |
+//! |---|---|
+//! | `seedbed-checkers-transactions` | checks transactions at 24 isolation levels |
+//! | `seedbed-checkers-extra` | checks counters, queues, message logs and unique identifiers |
+//! | `seedbed-judge` | reads the histories of other tools, and chooses a checker by name |
 //!
 //! Checkers are deterministic: a history gets the same verdict and evidence on every machine. The
 //! crate does not depend on the simulator, so histories can come from any system.
@@ -27,20 +35,20 @@
 #![warn(clippy::iter_over_hash_type)]
 
 pub mod budget;
-pub mod formats;
 pub mod history;
-mod interner;
+#[doc(hidden)]
+pub mod interner;
 pub mod json_lines;
-pub mod judge;
 pub mod linearizable;
 pub mod log;
 pub mod models;
 pub mod process;
 pub mod scans;
 mod stable_hash;
-mod text;
+pub mod stores;
+#[doc(hidden)]
+pub mod text;
 pub mod timeline;
-pub mod transactions;
 pub mod value;
 pub mod verdict;
 pub mod weak;

@@ -1,12 +1,12 @@
 //! Formatting of numbers in messages.
 
 /// A count with its noun: `1 operation`, `2 operations`.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
+pub fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// `value / 10^decimals`, without trailing zeros.
-pub(crate) fn decimal(value: u64, decimals: u32) -> String {
+pub fn decimal(value: u64, decimals: u32) -> String {
     let (unit, width) = (10_u64.pow(decimals), decimals as usize);
     let text = format!("{}.{:0width$}", value / unit, value % unit);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
@@ -14,7 +14,7 @@ pub(crate) fn decimal(value: u64, decimals: u32) -> String {
 
 /// A time such as `1.5 ms`. It is not rounded, because one nanosecond can decide whether two
 /// operations are concurrent.
-pub(crate) fn exact_time(time_ns: u64) -> String {
+pub fn exact_time(time_ns: u64) -> String {
     let (decimals, unit) = match time_ns {
         ..1_000 => (0, "ns"),
         1_000..1_000_000_000 => (6, "ms"),
@@ -24,13 +24,13 @@ pub(crate) fn exact_time(time_ns: u64) -> String {
 }
 
 /// A time truncated to three significant digits: `2.85 s`.
-pub(crate) fn short_time(time_ns: u64) -> String {
+pub fn short_time(time_ns: u64) -> String {
     let step = 10_u64.pow(time_ns.max(1).ilog10().saturating_sub(2));
     exact_time(time_ns - time_ns % step)
 }
 
 /// A memory size, rounded to whole MiB if it is at least 1 MiB.
-pub(crate) fn size(bytes: u64) -> String {
+pub fn size(bytes: u64) -> String {
     match bytes >> 20 {
         0 => format!("{bytes} B"),
         _ => format!("{} MiB", (bytes >> 19).div_ceil(2)),

@@ -64,7 +64,8 @@ impl Verdict {
         if other.severity() > self.severity() { other } else { self }
     }
 
-    pub(crate) fn severity(&self) -> u8 {
+    /// Orders verdicts: a pass is lowest, and a failure is highest.
+    pub fn severity(&self) -> u8 {
         match self {
             Verdict::Pass => 0,
             Verdict::Unknown(_) => 1,
@@ -113,7 +114,8 @@ impl Explanation {
         Explanation::of(clause, summary, history, &mut ids.into_iter())
     }
 
-    pub(crate) fn of(
+    /// An explanation that cites these operations of a history.
+    pub fn of(
         clause: &str,
         summary: String,
         history: &dyn AnyHistory,
@@ -152,12 +154,12 @@ pub struct Evidence {
     pub invocation: Option<(Process, u64)>,
     /// `line` without the interval, for histories that have no timestamps.
     #[serde(skip)]
-    pub(crate) untimed_line: String,
+    pub untimed_line: String,
 }
 
 impl Evidence {
     /// Describes operation `id`, with `label` as a prefix and `note` as a suffix.
-    pub(crate) fn new(history: &dyn AnyHistory, id: OperationId, label: &str, note: &str) -> Self {
+    pub fn new(history: &dyn AnyHistory, id: OperationId, label: &str, note: &str) -> Self {
         let operation = history.any(id);
         Evidence {
             id,

@@ -32,6 +32,7 @@ type Protocol = &'static dyn AnyProtocol;
 pub struct Registry {
     known: VecMap<&'static str, Protocol>,
     library: Library,
+    missing_help: Option<String>,
     allowed: AllowedPrograms,
 }
 
@@ -92,6 +93,20 @@ impl Registry {
         self
     }
 
+    /// Says how to get the protocols that this registry lacks. Errors about unknown protocols
+    /// show this text.
+    #[must_use]
+    pub fn with_missing_help(mut self, help: String) -> Registry {
+        self.missing_help = Some(help);
+        self
+    }
+
+    /// The text of [`Registry::with_missing_help`].
+    #[must_use]
+    pub fn missing_help(&self) -> Option<&str> {
+        self.missing_help.as_deref()
+    }
+
     /// Lets scenarios start this external program. Without consent, their runs are unknown.
     #[must_use]
     pub fn allowing_program(mut self, program: impl Into<String>) -> Registry {
@@ -150,6 +165,7 @@ impl Registry {
             .concat(),
             measures: entries(measure_names()),
             properties: entries(PROPERTIES),
+            missing_help: self.missing_help.clone(),
         }
     }
 

@@ -10,7 +10,7 @@
 //! | reuse a write-ahead log, version vectors or a failure detector | [`parts`] |
 //! | test async code on tokio | the package `seedbed-tokio` |
 //! | run a protocol in `cargo test` | [`sweep`] |
-//! | get all commands of seedbed in your own program | [`main`], [`Registry`] |
+//! | get `run`, `sweep`, `replay` and more in your own program | [`main`], [`Registry`] |
 //! | judge a history of client operations | [`checkers`] |
 //! | drive the simulator by hand, or test one node | [`sim`] |
 //!
@@ -20,11 +20,20 @@
 //! }
 //! ```
 //!
-//! # The feature `standard`
+//! # Features
 //!
-//! This default feature adds all built-in protocols, as the module `protocols`. Turn it off to
-//! build none of them. For one family, depend on its package, such as `seedbed-raft`, and call
-//! [`Registry::with_family`].
+//! No feature is on by default, so a package builds only what it names.
+//!
+//! | feature | adds |
+//! |---|---|
+//! | `services` | the [`services`] `log`, `kv`, `broadcast`, `files` and `jobs` |
+//! | `services-extra` | also `consensus`, `atomic_commit`, `membership`, `counter` and `set` |
+//! | `transactions` | also the service `transactions`, with the checker of isolation levels |
+//! | `standard` | all services, all built-in protocols, and the runtime for external programs |
+//!
+//! For one family of protocols, depend on its package, such as `seedbed-raft`, and call
+//! [`Registry::with_family`]. The package `seedbed-judge` reads the histories of other tools.
+//! The package `seedbed-cli` has the program `seedbed`.
 //!
 //! # The allocator
 //!
@@ -33,7 +42,17 @@
 
 pub mod prelude;
 mod registry;
+pub mod services;
 mod sweep;
+
+/// Checkers for client histories: the package `seedbed-checkers`.
+pub mod checkers {
+    pub use seedbed_checkers::*;
+    #[cfg(feature = "services-extra")]
+    pub use seedbed_checkers_extra as extra;
+    #[cfg(feature = "transactions")]
+    pub use seedbed_checkers_transactions as transactions;
+}
 
 /// The simulator: the package `seedbed-sim`.
 pub mod sim {
@@ -58,12 +77,10 @@ pub mod advanced {
 
 use std::process::ExitCode;
 
-use seedbed_cli::ProgramInfo;
+use seedbed_commands::{Command, Execute, ProgramInfo};
 
 #[doc(inline)]
-pub use seedbed_checkers as checkers;
-#[doc(inline)]
-pub use seedbed_common::{draw, parts, services, words};
+pub use seedbed_common::{draw, parts, words};
 #[cfg(feature = "standard")]
 pub use seedbed_protocols as protocols;
 
@@ -73,16 +90,19 @@ pub use crate::sweep::{ScenarioSource, Sweep, sweep, sweep_protocol};
 /// The whole program: reads the command line, executes the command, and returns the exit code.
 #[must_use]
 pub fn main(registry: Registry) -> ExitCode {
+    main_with::<Command>(registry)
+}
+
+/// Like [`main`], for the programs of seedbed that have more commands.
+#[doc(hidden)]
+#[must_use]
+pub fn main_with<C: Execute>(registry: Registry) -> ExitCode {
     let info = ProgramInfo {
-        commit: env!("SEEDBED_COMMIT"),
-        #[cfg(feature = "standard")]
-        families: seedbed_protocols::FAMILIES,
-        #[cfg(not(feature = "standard"))]
-        families: &[],
+        commit: env!("SEEDBED_SHORT_COMMIT"),
         #[cfg(feature = "standard")]
         probe_machine: Some(seedbed_process::probe_machine),
         #[cfg(not(feature = "standard"))]
         probe_machine: None,
     };
-    seedbed_cli::main(registry.0, info)
+    seedbed_commands::main::<C>(registry.0, info)
 }

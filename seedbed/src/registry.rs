@@ -9,7 +9,7 @@ use seedbed_scenarios::library::Library;
 ///
 /// ```
 /// # use seedbed::prelude::*;
-/// // Call this from `main` to get all commands of seedbed for your protocol.
+/// // Call this from `main` to get the commands of seedbed for your protocol.
 /// fn run<MyProtocol: Protocol>() -> std::process::ExitCode {
 ///     seedbed::main(Registry::new().with::<MyProtocol>())
 /// }

@@ -2,8 +2,8 @@
 
 use std::fmt::Display;
 
-pub use seedbed_cli::testing::ScenarioSource;
-use seedbed_cli::testing::TestSweep;
+pub use seedbed_commands::testing::ScenarioSource;
+use seedbed_commands::testing::TestSweep;
 use seedbed_common::Protocol;
 
 use crate::Registry;
@@ -29,7 +29,7 @@ use crate::Registry;
 pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
     Sweep(TestSweep {
         registry: Registry::new().with::<P>().0,
-        commit: env!("SEEDBED_COMMIT"),
+        commit: env!("SEEDBED_SHORT_COMMIT"),
         protocol: P::NAME,
         scenario: scenario.into(),
         settings: Vec::new(),

@@ -76,8 +76,9 @@ pub use subhistory::Subhistory;
 pub use violation::{MAX_PREFIXES, Prefix, Remaining, Violation};
 
 use judge::PartsVerdict;
+pub use subhistory::SplitHistory;
 use subhistory::{CallTimes, HistoryPart};
-pub(crate) use subhistory::{INITIAL, SplitHistory, States};
+pub(crate) use subhistory::{INITIAL, States};
 
 /// The name of this checker in scenarios and reports.
 pub const NAME: &str = "linearizable";
@@ -121,7 +122,7 @@ pub fn check_linearizable<M: Model>(
 }
 
 /// [`check_linearizable`] for the parts of a history.
-pub(crate) fn check_split(parts: &SplitHistory<'_>, budget: Budget) -> Report {
+pub fn check_split(parts: &SplitHistory<'_>, budget: Budget) -> Report {
     let (judgement, spent) = judge_split(parts, budget, Rules::ALL);
     match judgement {
         PartsVerdict::Linearizable => Report { verdict: Verdict::Pass, spent, violation: None },

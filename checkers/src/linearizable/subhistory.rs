@@ -228,12 +228,14 @@ pub(crate) struct HistoryPart<'a> {
 }
 
 /// The parts of a history, in the order of their first operations.
-pub(crate) struct SplitHistory<'a> {
+pub struct SplitHistory<'a> {
+    /// The whole history.
     pub history: &'a dyn AnyHistory,
-    pub parts: Vec<HistoryPart<'a>>,
+    pub(crate) parts: Vec<HistoryPart<'a>>,
 }
 
 impl<'a> SplitHistory<'a> {
+    /// Splits a history by the keys of its operations.
     pub fn of<M: Model>(model: &'a M, history: &'a History<M::Op, M::Ret>) -> SplitHistory<'a> {
         let operations =
             || history.iter().filter(|(_, operation)| !matches!(operation.outcome, Outcome::Fail));

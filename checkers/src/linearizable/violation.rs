@@ -134,7 +134,7 @@ impl Violation {
     }
 
     /// `is_timed` is false if the times are only record numbers.
-    pub(crate) fn timeline_of(&self, history: &dyn AnyHistory, is_timed: bool) -> Timeline {
+    pub fn timeline_of(&self, history: &dyn AnyHistory, is_timed: bool) -> Timeline {
         let prefix = self.prefixes.first();
         let place = |id| prefix.and_then(|prefix| prefix.order.iter().position(|&at| at == id));
         let bars = self

@@ -12,7 +12,6 @@
 //! | [`Register`] | read, write, compare-and-set |
 //! | [`Kv`] | the same by key, with append and delete |
 //! | [`VersionedKv`] | get, and put that expects a version |
-//! | [`etcd::Etcd`] | ranges, transactions, leases and compaction, with revisions |
 //! | [`Counter`] | read, add |
 //! | [`Set`] | add, remove, contains, read |
 //! | [`Queue`], [`Stack`] | enqueue and dequeue, push and pop |
@@ -21,7 +20,6 @@
 
 mod append;
 mod counter;
-pub mod etcd;
 mod keyed;
 mod kv;
 mod lock;

@@ -9,35 +9,20 @@
 //! | scan | input | finds |
 //! |---|---|---|
 //! | [`set_full`] | [`crate::SetOp`] add and read | elements lost, stale, recovered, unexpected |
-//! | [`unique_ids`] | any operation that returns an identifier | duplicate identifiers |
-//! | [`counter`] | [`crate::CounterOp`] | counts that no choice of concurrent adds explains |
-//! | [`queue`] | [`crate::QueueOp`] | values lost, duplicated, reordered, unexpected, recovered |
-//! | [`message_log`] | [`MessageOp`] send and poll | messages lost, duplicated, reordered |
-//! | [`kafka::check`] | calls of Jepsen's `kafka` workload | the errors of Jepsen's checker |
 //! | [`bank`] | [`BankOp`] | totals that change, debts |
 //! | [`mutual_exclusion`] | [`crate::LockOp`] | locks held by two owners at once |
-//! | [`availability`] | any | a low success rate, long gaps |
+//!
+//! The package `seedbed-checkers-extra` has more scans.
 
-mod availability;
 mod bank;
-mod counter;
-pub mod kafka;
-mod message_log;
 mod mutual_exclusion;
 mod quantiles;
-mod queue;
 mod set_full;
-mod unique_ids;
 
-pub use availability::{AvailabilityDemand, AvailabilityReport, Window, availability};
 pub use bank::{BankOp, BankReport, BankRet, BankRules, bank};
-pub use counter::{CounterReport, counter, final_reads};
-pub use message_log::{MessageOp, MessageReport, MessageRet, message_log};
 pub use mutual_exclusion::{CrashedHolders, LockReport, mutual_exclusion};
 pub use quantiles::Quantiles;
-pub use queue::{QueueOrder, QueueReport, queue};
 pub use set_full::{SetReport, StaleReads, set_full};
-pub use unique_ids::{UniqueIdsReport, unique_ids};
 
 use serde::{Deserialize, Serialize};
 
@@ -54,18 +39,20 @@ pub struct Scan<R> {
 }
 
 /// Keeps the first violation. Callers check the most serious kinds first.
-struct VerdictBuilder<'a> {
+pub struct VerdictBuilder<'a> {
     history: &'a dyn AnyHistory,
-    verdict: Verdict,
+    /// The verdict so far.
+    pub verdict: Verdict,
 }
 
 impl<'a> VerdictBuilder<'a> {
-    fn new(history: &'a dyn AnyHistory) -> VerdictBuilder<'a> {
+    /// Starts with a pass.
+    pub fn new(history: &'a dyn AnyHistory) -> VerdictBuilder<'a> {
         VerdictBuilder { history, verdict: Verdict::Pass }
     }
 
     /// Records a violation, unless there already is one. The summary is built only if needed.
-    fn fail(
+    pub fn fail(
         &mut self,
         clause: &str,
         ids: impl IntoIterator<Item = OperationId>,
@@ -79,17 +66,22 @@ impl<'a> VerdictBuilder<'a> {
     }
 
     /// Downgrades a pass to unknown.
-    fn unknown(&mut self, reason: &str) {
+    pub fn unknown(&mut self, reason: &str) {
         if self.verdict.is_pass() {
             self.verdict = Verdict::unknown(reason.to_owned());
         }
     }
 }
 
-fn ended_ns<O, R>(operation: &Operation<O, R>) -> u64 {
+/// The completion time of an operation.
+///
+/// # Panics
+/// If the operation has not completed.
+pub fn ended_ns<O, R>(operation: &Operation<O, R>) -> u64 {
     operation.ended_ns.expect("an `ok` operation has a completion time")
 }
 
-fn count(number: usize) -> u64 {
+/// A number of items, in the type that reports use.
+pub fn count(number: usize) -> u64 {
     u64::try_from(number).expect("usize fits in u64")
 }

@@ -23,6 +23,9 @@ use super::registers::Registers;
 /// The name of this checker in scenarios and reports.
 pub const EVENTUAL_CONVERGENCE: &str = "eventual-convergence";
 
+/// A one-line description of this checker.
+pub const ABOUT_CONVERGENCE: &str = "reads after the last write of their key agree";
+
 /// Checks whether a register history converged. Ignores reads invoked before `quiet_ns`. Without a
 /// final read, the verdict is unknown.
 pub fn eventually_converges<M: Registers>(

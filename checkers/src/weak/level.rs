@@ -59,6 +59,37 @@ impl ConsistencyLevel {
         }
     }
 
+    /// A one-line description.
+    pub fn about(self) -> &'static str {
+        match self {
+            ConsistencyLevel::Sequential => {
+                "one total order of all operations respects the order of each process"
+            }
+            ConsistencyLevel::CausalMemory => {
+                "each process sees an order of the writes that respects causality"
+            }
+            ConsistencyLevel::CausalConvergence => {
+                "all processes see the same causal order of writes"
+            }
+            ConsistencyLevel::Causal => {
+                "no read returns a value that was overwritten in its causal past"
+            }
+            ConsistencyLevel::Pram => {
+                "each process sees the writes of any other process in program order"
+            }
+            ConsistencyLevel::ReadYourWrites => "a process sees its own writes",
+            ConsistencyLevel::MonotonicReads => {
+                "a process never reads an older value after a newer one"
+            }
+            ConsistencyLevel::MonotonicWrites => {
+                "the writes of each process become visible in program order"
+            }
+            ConsistencyLevel::WritesFollowReads => {
+                "a write is ordered after the writes that its process had read"
+            }
+        }
+    }
+
     /// Whether every history that satisfies this level also satisfies `other`.
     pub fn implies(self, other: ConsistencyLevel) -> bool {
         self == other || self.directly_implies().iter().any(|&weaker| weaker.implies(other))

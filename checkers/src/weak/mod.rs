@@ -76,10 +76,10 @@ mod sequential;
 mod sources;
 mod view;
 
-pub use convergence::{EVENTUAL_CONVERGENCE, eventually_converges};
+pub use convergence::{ABOUT_CONVERGENCE, EVENTUAL_CONVERGENCE, eventually_converges};
 pub use level::{ConsistencyLevel, ParseConsistencyLevelError};
 pub use registers::{RegisterAccess, Registers};
-pub(crate) use sequential::judge_parts;
+pub use sequential::judge_parts;
 pub use sequential::{sequential, sequential_registers};
 
 use crate::budget::{Budget, Spent};

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use seedbed_checkers::scans::{
-    AvailabilityDemand, BankOp, BankRet, BankRules, CrashedHolders, MessageOp, MessageRet,
-    QueueOrder, Scan, StaleReads, availability, bank, counter, message_log, mutual_exclusion,
-    queue, set_full, unique_ids,
+    BankOp, BankRet, BankRules, CrashedHolders, Scan, StaleReads, bank, mutual_exclusion, set_full,
 };
 use seedbed_checkers::{
     CounterOp, CounterRet, History, LockOp, LockRet, Process, QueueOp, SetOp, SetRet, TakeRet,
     Verdict,
+};
+use seedbed_checkers_extra::{
+    AvailabilityDemand, MessageOp, MessageRet, QueueOrder, availability, counter, message_log,
+    queue, unique_ids,
 };
 
 /// The completion time and result of an operation.
@@ -161,7 +163,7 @@ mod counters {
         (invoked_ns, CounterOp::Read, Done(ended_ns, CounterRet::Value(value)))
     }
 
-    fn scan(operations: &[Op]) -> Scan<seedbed_checkers::scans::CounterReport> {
+    fn scan(operations: &[Op]) -> Scan<seedbed_checkers_extra::CounterReport> {
         counter(&history_of(operations), 0)
     }
 
@@ -228,7 +230,7 @@ mod queues {
         (invoked_ns, QueueOp::Dequeue, Done(ended_ns, TakeRet::Empty))
     }
 
-    fn scan(operations: &[Op]) -> Scan<seedbed_checkers::scans::QueueReport> {
+    fn scan(operations: &[Op]) -> Scan<seedbed_checkers_extra::QueueReport> {
         queue(&history_of(operations), QueueOrder::FirstInFirstOut)
     }
 
@@ -293,7 +295,7 @@ mod logs {
         (invoked_ns, MessageOp::Poll("k", from), Done(ended_ns, answer))
     }
 
-    fn scan(operations: &[Op]) -> Scan<seedbed_checkers::scans::MessageReport> {
+    fn scan(operations: &[Op]) -> Scan<seedbed_checkers_extra::MessageReport> {
         message_log(&history_of(operations))
     }
 

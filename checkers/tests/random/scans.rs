@@ -4,13 +4,12 @@
 //! - No false negatives: each scan agrees with a slow reference implementation of its rules.
 
 use seedbed_checkers::linearizable::{Rules, is_linearizable};
-use seedbed_checkers::scans::{
-    CrashedHolders, QueueOrder, StaleReads, counter, mutual_exclusion, queue, set_full,
-};
+use seedbed_checkers::scans::{CrashedHolders, StaleReads, mutual_exclusion, set_full};
 use seedbed_checkers::{
     Budget, Counter, CounterOp, CounterRet, History, Lock, LockOp, LockRet, Model, Operation,
     Outcome, Process, Queue, QueueOp, Set, SetOp, SetRet, TakeRet, Verdict,
 };
+use seedbed_checkers_extra::{QueueOrder, counter, queue};
 
 use crate::support::cases::cases;
 use crate::support::fuzz::Random;

@@ -1,4 +1,4 @@
-//! All commands of seedbed, with this package's protocol: `cargo run -- sweep scenarios`.
+//! The commands of seedbed, with this package's protocol: `cargo run -- sweep scenarios`.
 
 mod node;
 mod service;

@@ -1,4 +1,4 @@
-//! All commands of seedbed, with this package's programs: `cargo run -- sweep scenarios`.
+//! The commands of seedbed, with this package's programs: `cargo run -- sweep scenarios`.
 
 mod tickets;
 

@@ -45,8 +45,8 @@ fn main() -> ExitCode {
     if mistake("skeleton") {
         use skeletons::mapreduce::{Coordinator, Worker};
         use skeletons::{raft::Server, store::KvStore};
-        return seedbed::main(registry::<Server, KvStore, Coordinator, Worker>());
+        return seedbed_grader::main(registry::<Server, KvStore, Coordinator, Worker>());
     }
     use mapreduce::{Coordinator, Worker};
-    seedbed::main(registry::<raft::Server, store::KvStore, Coordinator, Worker>())
+    seedbed_grader::main(registry::<raft::Server, store::KvStore, Coordinator, Worker>())
 }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use seedbed_checkers::{Budget, KvOp, KvRet, Value, Verdict, judge};
+use seedbed_checkers::{Budget, KvOp, KvRet, Value, Verdict, stores};
 use seedbed_common::{Call, CheckKind, HistoryRecord, translate_history};
 use seedbed_sim::{HistoryEvent, InvariantError, InvariantResult, ensure, violation};
 
@@ -141,7 +141,7 @@ fn linearizable(records: &[HistoryRecord<KeyValues>]) -> Verdict {
             Reply::Done => KvRet::Done,
         },
     );
-    judge::linearizable_kv(&history, Budget::default())
+    stores::linearizable_kv(&history, Budget::default())
 }
 
 /// Turns each `fail` into an `info`. A store may answer `not_leader` for a command that is in its

@@ -24,6 +24,7 @@ families! {
     seedbed_chubby as chubby,
     seedbed_commit as commit,
     seedbed_crdt as crdt,
+    seedbed_directory as directory,
     seedbed_dynamo as dynamo,
     seedbed_fallacies as fallacies,
     seedbed_flp as flp,

@@ -15,9 +15,9 @@ use seedbed_common::draw::{Json, json};
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_common::services::kv::{Keys, Kv, KvOp, KvRet, Text, VersionedValue};
 use seedbed_common::units::Nanos;
 use seedbed_common::{FaultClass, Protocol, Schema, Tolerance, options, words};
+use seedbed_services::kv::{Keys, Kv, KvOp, KvRet, Text, VersionedValue};
 use seedbed_sim::{Context, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -15,8 +15,8 @@ use std::collections::VecDeque;
 
 use seedbed_chubby::Chubby;
 use seedbed_chubby::locks::{LocksOp, LocksRet};
-use seedbed_common::services::files::{FileOp, FileRet};
 use seedbed_gfs::Gfs;
+use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{Answer, Context, EmbeddedOutput, Node, OpId, VecMap};
 
 use crate::{Bigtable, BigtableCtx};

@@ -1,6 +1,6 @@
 //! The contents of memtables, SSTables and commit logs.
 
-use seedbed_common::services::kv::{KvRet, Text};
+use seedbed_services::kv::{KvRet, Text};
 use seedbed_sim::{OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -16,7 +16,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use serde::{Deserialize, Serialize, Serializer};
 
 /// Sorts after every key of a client. It ends each level, and each row of the user's table.

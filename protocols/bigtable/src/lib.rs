@@ -95,14 +95,14 @@ use std::time::Duration;
 use seedbed_chubby::{self as chubby, Chubby, ChubbyParams};
 use seedbed_common::draw::{Json, between, json};
 use seedbed_common::parts::roles::{NODE, require_hosts};
-use seedbed_common::services::files::FileSystem;
-use seedbed_common::services::kv::drawn_load;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Content, HostInfo, InitialFile, InputFile, Measure, OptionsError, Protocol,
     RoleKind, Schema, Selector, Status, Tolerance, entry, options,
 };
 use seedbed_gfs::{Gfs, GfsParams};
+use seedbed_services::files::FileSystem;
+use seedbed_services::kv::drawn_load;
 use seedbed_sim::{Context, Invariant, Milestone, lift};
 
 pub use bugs::Bug;

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use seedbed_chubby::ChubbyMessage;
-use seedbed_common::services::kv::{Keys, KvOp, KvRet};
 use seedbed_common::words::{bracketed, count};
 use seedbed_gfs::GfsMessage;
+use seedbed_services::kv::{Keys, KvOp, KvRet};
 use seedbed_sim::{Message, OpId, codec};
 use serde::{Deserialize, Serialize};
 

@@ -6,8 +6,8 @@
 //! A tablet's row is the only durable record of the tablet. It says which keys the tablet has,
 //! which server has it, and where its data is in GFS. `key.rs` explains where the row is stored.
 
-use seedbed_common::services::files::INPUT;
-use seedbed_common::services::kv::Text;
+use seedbed_services::files::INPUT;
+use seedbed_services::kv::Text;
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

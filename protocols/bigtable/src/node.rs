@@ -7,9 +7,9 @@ use seedbed_chubby::Chubby;
 use seedbed_chubby::locks::SessionEvent;
 use seedbed_common::parts::numbering::first_number;
 use seedbed_common::parts::roles::hosts_for;
-use seedbed_common::services::kv::{Kv, KvOp};
 use seedbed_gfs::{Gfs, GfsTimer};
 use seedbed_raft::multi::GroupTimer;
+use seedbed_services::kv::{Kv, KvOp};
 use seedbed_sim::{Embedded, Node, NodeId, OpId};
 use serde::Serialize;
 

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use seedbed_chubby::locks::{LocksOp, LocksRet};
 use seedbed_common::Content;
-use seedbed_common::services::kv::{Keys, KvOp, KvRet, Text};
 use seedbed_raft::multi::REQUEST_TIMEOUT;
+use seedbed_services::kv::{Keys, KvOp, KvRet, Text};
 use seedbed_sim::{Answer, OpId, VecMap, codec};
 use serde::Serialize;
 

@@ -9,8 +9,8 @@ use std::rc::Rc;
 
 use seedbed_common::parts::journal;
 use seedbed_common::parts::sstable::{self, SsTableIndex};
-use seedbed_common::services::files::{FileOp, FileRet};
-use seedbed_common::services::kv::{Sessions, Text};
+use seedbed_services::files::{FileOp, FileRet};
+use seedbed_services::kv::{Sessions, Text};
 use seedbed_sim::rng::mix;
 use serde::{Deserialize, Serialize};
 

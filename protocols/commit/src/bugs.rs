@@ -1,7 +1,7 @@
 //! Bugs that `params.bug` plants, one at a time.
 
-use seedbed_common::services::atomic_commit::Decision;
 use seedbed_common::{BugInfo, bugs};
+use seedbed_services_extra::atomic_commit::Decision;
 use seedbed_sim::OpId;
 
 use crate::participant::Stage;

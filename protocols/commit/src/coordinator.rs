@@ -1,6 +1,6 @@
 //! The steps that the coordinators of all commit protocols share.
 
-use seedbed_common::services::atomic_commit::Decision;
+use seedbed_services_extra::atomic_commit::Decision;
 use seedbed_sim::NodeId;
 
 use crate::site::{Ctx, Site, Timer, send};

@@ -1,8 +1,8 @@
 //! The invariants of atomic commitment (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
 
 use seedbed_common::parts::journal::Tail;
-use seedbed_common::services::atomic_commit::{CommitEvent, CommitRet, CommitStep, Decision};
 use seedbed_common::words;
+use seedbed_services_extra::atomic_commit::{CommitEvent, CommitRet, CommitStep, Decision};
 use seedbed_sim::Observation::{self, Crashed, Delivered, Replied, Sent};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, Message, NodeId, OpId, VecMap, VecSet, Watch, ensure,

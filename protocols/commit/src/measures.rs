@@ -3,8 +3,8 @@
 //! Gray and Lamport count until the participants know the outcome. Mohan et al. also count the
 //! acknowledgements and their syncs. A message from a host to itself is free in both.
 
-use seedbed_common::services::atomic_commit::{CommitEvent, CommitStep, Decision};
 use seedbed_common::{Measure, RunTotals};
+use seedbed_services_extra::atomic_commit::{CommitEvent, CommitStep, Decision};
 use seedbed_sim::Observation::{self, Crashed, Delivered, Durable, Received, Sent};
 use seedbed_sim::{Message, NodeId, OpId, SimTime, VecMap, VecSet, View, Watch};
 

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::atomic_commit::{CommitEvent, CommitStep, Decision, Vote};
+use seedbed_services_extra::atomic_commit::{CommitEvent, CommitStep, Decision, Vote};
 use seedbed_sim::{DiskResult, NodeId, OpId};
 use serde::Serialize;
 

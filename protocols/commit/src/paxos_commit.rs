@@ -35,10 +35,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_common::services::atomic_commit::{Decision, Vote};
 use seedbed_common::units::Nanos;
 use seedbed_common::{BugInfo, RoleKind, Status, options, planted, words};
 use seedbed_paxos::{Acceptor, Ballot};
+use seedbed_services_extra::atomic_commit::{Decision, Vote};
 use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

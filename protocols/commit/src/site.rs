@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::parts::journal;
-use seedbed_common::services::atomic_commit::{AtomicCommit, CommitOp, CommitRet, Decision, Vote};
+use seedbed_services_extra::atomic_commit::{AtomicCommit, CommitOp, CommitRet, Decision, Vote};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use seedbed_common::services::atomic_commit::{Decision, Vote};
 use seedbed_paxos::Acceptor;
+use seedbed_services_extra::atomic_commit::{Decision, Vote};
 use seedbed_sim::{Message, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,7 @@
 //! - [`Protocol`] describes a node type, its properties and its contract. [`entry`] creates its
 //!   registry entry. [`options!`] declares its options, and [`bugs!`] its planted bugs.
 //! - [`TestableService`] describes the client operations, workloads and history checks of a
-//!   service. [`services`] has the standard ones.
+//!   service. The packages in `protocols/services` have the standard ones.
 //! - [`draw`] declares the values from which a seed draws a scenario.
 //! - [`parts`] has building blocks, such as a write-ahead log and version vectors.
 //! - [`words`] formats lists, counts and bytes for the descriptions of messages.
@@ -12,15 +12,16 @@ pub mod draw;
 pub mod options;
 pub mod parts;
 mod protocol;
-pub mod services;
 pub mod words;
 
 pub use options::Schema;
-pub use protocol::checks::{Call, calls};
+pub use protocol::checks::{Call, calls, latency_quantile};
 pub use protocol::erase::entry;
-pub use protocol::history::{checker_history, translate_history};
+pub use protocol::history::{
+    checker_history, encoded_history, has_observation, process_of, translate_history,
+};
 pub use protocol::measure::{Flow, Measure, RunTotals};
-pub use protocol::mix::{ClientState, OperationMix, client_config};
+pub use protocol::mix::{ClientState, OperationMix, client_config, eight_attempts};
 pub use protocol::properties::Properties;
 pub use protocol::service::{
     CheckKind, CleanupOps, HistoryMeasure, HistoryMeasureFn, HistoryRecord, TestableService,
@@ -31,5 +32,6 @@ pub use seedbed_interface::{
     AnyProtocol, BugInfo, CLIENTS_FINISHED, Content, FaultClass, FileRange, HostInfo, InitialFile,
     InputFile, OptionsError, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Status, Tolerance, units,
 };
+// The macros of this package need these names.
 #[doc(hidden)]
-pub use seedbed_sim as sim;
+pub use {protocol::erase::erased_service, seedbed_interface::AnyService, seedbed_sim as sim};

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use seedbed_checkers::{CounterOp, CounterRet};
-use seedbed_common::services::counter::Counter;
 use seedbed_common::words;
+use seedbed_services_extra::counter::Counter;
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 

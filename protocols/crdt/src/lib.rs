@@ -51,8 +51,8 @@ use seedbed_common::draw::Json;
 use std::time::Duration;
 
 use seedbed_common::parts::logarithm;
-use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::{AnyProtocol, FaultClass, Protocol, Schema, entry};
+use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use seedbed_common::draw::{Json, json};
-use seedbed_common::services::kv::drawn_load;
-use seedbed_common::services::kv::{Applied, Keys, Kv, KvOp, Text, VersionedValue};
 use seedbed_common::words;
+use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::{Applied, Keys, Kv, KvOp, Text, VersionedValue};
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 

@@ -4,8 +4,8 @@ use std::fmt;
 
 use seedbed_checkers::{SetOp, SetRet};
 use seedbed_common::parts::causality::{CausalContext, Dot};
-use seedbed_common::services::set::Set;
 use seedbed_common::words;
+use seedbed_services_extra::set::Set;
 use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

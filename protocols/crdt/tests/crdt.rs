@@ -1,8 +1,8 @@
 //! Tests that merging is a join for every data type (Shapiro et al. 2011, definition 2.3).
 
 use seedbed_checkers::{CounterOp, SetOp};
-use seedbed_common::services::kv::KvOp;
 use seedbed_crdt::{Crdt, GCounter, GSet, LwwMap, OrSet, PnCounter, Replica};
+use seedbed_services::kv::KvOp;
 use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{NodeId, Op, Service};
 

@@ -3,7 +3,7 @@
 
 use seedbed_common::bugs;
 use seedbed_common::parts::causality::{Dot, Replica};
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::NodeId;
 
 use crate::{Dynamo, Siblings};

@@ -19,7 +19,7 @@
 
 use seedbed_common::parts::causality::{CausalContext, Dot, Replica};
 use seedbed_common::planted;
-use seedbed_common::services::kv::{KvOp, KvRet, Text};
+use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{Answer, NodeId, VecMap};
 use serde::Serialize;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use seedbed_common::parts::causality::Dot;
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Invariant, InvariantError, Observation, Watch, ensure, invariant};
 
 use crate::Dynamo;

@@ -84,9 +84,9 @@ mod siblings;
 use std::time::Duration;
 
 use seedbed_common::draw::{Json, json, one_of};
-use seedbed_common::services::FINAL_READ_TIME;
-use seedbed_common::services::kv::drawn_load;
 use seedbed_common::{AnyProtocol, Measure, OptionsError, Protocol, Schema, Tolerance, entry};
+use seedbed_services::FINAL_READ_TIME;
+use seedbed_services::kv::drawn_load;
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;

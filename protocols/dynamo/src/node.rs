@@ -8,7 +8,7 @@
 //! Section numbers refer to the Dynamo paper (DeCandia et al., SOSP 2007).
 
 use seedbed_common::parts::causality::CausalContext;
-use seedbed_common::services::kv::{Kv, KvOp, KvRet, Text};
+use seedbed_services::kv::{Kv, KvOp, KvRet, Text};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 

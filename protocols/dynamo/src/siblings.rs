@@ -20,8 +20,8 @@
 use std::fmt;
 
 use seedbed_common::parts::causality::{CausalContext, Dot, Replica};
-use seedbed_common::services::kv::Text;
 use seedbed_common::{planted, words};
+use seedbed_services::kv::Text;
 use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! The invariant that only protocols with rounds have.
 
-use seedbed_common::services::consensus::instance_violation;
+use seedbed_services_extra::consensus::instance_violation;
 use seedbed_sim::Observation::Sent;
 use seedbed_sim::{Invariant, NodeId, VecMap, Watch, ensure, invariant};
 

@@ -1,7 +1,7 @@
 //! The measure that only protocols with rounds have.
 
-use seedbed_common::services::consensus::Decided;
 use seedbed_common::{Measure, RunTotals};
+use seedbed_services_extra::consensus::Decided;
 use seedbed_sim::Observation::{self, Delivered};
 use seedbed_sim::{VecMap, View, Watch};
 

@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 
 use seedbed_common::parts::journal;
 use seedbed_common::planted;
-use seedbed_common::services::consensus::{self, Consensus, Propose};
+use seedbed_services_extra::consensus::{self, Consensus, Propose};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

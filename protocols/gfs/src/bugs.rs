@@ -4,9 +4,9 @@
 use std::ops::Range;
 
 use seedbed_common::{Content, bugs};
+use seedbed_directory::extents::{Extents, checksum};
 use seedbed_sim::{DiskResult, NodeId};
 
-use crate::extents::{Extents, checksum};
 use crate::master::Master;
 use crate::message::{ChunkData, ChunkVersion};
 use crate::namespace::{ChunkId, Version};

@@ -5,14 +5,14 @@
 
 use seedbed_common::Content;
 use seedbed_common::parts::journal;
-use seedbed_common::services::files::{FileOp, FileRet};
+use seedbed_directory::extents::{Extents, Integrity};
+use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{
     Cursor, DiskView, Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap,
     View, Watch, ensure, invariant,
 };
 
 use crate::chunkserver::{Replica, path_of};
-use crate::extents::{Extents, Integrity};
 use crate::master::log::{CHECKPOINT_PREFIX, LOG_PREFIX, LogFiles, position_in};
 use crate::message::{
     CallId, ChunkLocation, ChunkVersion, GfsMessage, Outcome, Piece, Reply, Request,

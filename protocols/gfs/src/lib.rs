@@ -68,13 +68,11 @@
 //!
 //! # Also in this package
 //!
-//! [`directory`] offers the same service from a single host.
+//! `mapreduce-gfs` is [`MapReduce`] with its input and output in this file system.
 
 mod bugs;
 mod chunkserver;
 mod client;
-pub mod directory;
-mod extents;
 mod invariants;
 mod master;
 mod message;
@@ -86,6 +84,7 @@ mod protocol;
 mod tests;
 
 use seedbed_common::{AnyProtocol, entry};
+use seedbed_mapreduce::MapReduce;
 
 pub use bugs::{BUGS, Bug};
 pub use message::GfsMessage;
@@ -95,5 +94,5 @@ pub use params::GfsParams;
 /// The protocols of this package, for the registry.
 #[must_use]
 pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
-    vec![entry::<directory::Directory>(), entry::<Gfs>()]
+    vec![entry::<Gfs>(), entry::<MapReduce<Gfs>>()]
 }

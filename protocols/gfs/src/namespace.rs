@@ -5,18 +5,16 @@
 
 use std::fmt;
 
-use seedbed_common::services::files::FileRet;
+use seedbed_services::files::FileRet;
 use seedbed_sim::{NodeId, VecMap, VecSet, codec};
 use serde::{Deserialize, Serialize};
 
 /// The paper's *chunk handle*. Handles are never reused.
 pub(crate) type ChunkId = u64;
 
-/// A chunk version number. Each lease increases it (section 4.5).
-pub(crate) type Version = u64;
-
-/// The version of a chunk before its first lease, and of a replica that is still being cloned.
-pub(crate) const NO_VERSION: Version = 0;
+// Each lease increases the version of its chunk (section 4.5). A chunk before its first lease has
+// none, like a replica that is still being cloned.
+pub(crate) use seedbed_directory::extents::{NO_VERSION, Version};
 
 /// The master remembers the results of this many namespace operations of each client.
 const RESULTS_PER_CLIENT: usize = 1000;

@@ -1,6 +1,6 @@
 //! The node: the client library, plus a master or chunkserver if the host has that role.
 
-use seedbed_common::services::files::{FileOp, Files};
+use seedbed_services::files::{FileOp, Files};
 use seedbed_sim::{Context, DiskError, DiskResult, Node, NodeId, OpId};
 use serde::Serialize;
 

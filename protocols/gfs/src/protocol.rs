@@ -7,16 +7,16 @@ use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::journal;
-use seedbed_common::services::files::{self, FileSystem, INPUT, StorageCosts, StoredPiece};
 use seedbed_common::{
     BugInfo, Content, FaultClass, FileRange, HostInfo, InitialFile, InputFile, Measure,
     OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
 };
+use seedbed_directory::extents::{self, Extents, Integrity};
+use seedbed_services::files::{self, FileSystem, INPUT, StorageCosts, StoredPiece};
 use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
 use crate::chunkserver::{CHUNK_PREFIX, chunk_at, path_of};
-use crate::extents::{self, Extents, Integrity};
 use crate::invariants;
 use crate::master::Master;
 use crate::master::log::CHECKPOINT_PREFIX;

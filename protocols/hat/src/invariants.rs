@@ -1,7 +1,7 @@
 //! The invariant that both protocols share. Isolation levels cannot detect a lost write: a read of
 //! an older value satisfies them all.
 
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{
     Answer, Invariant, InvariantError, InvariantResult, Node, NodeId, Observation, OpId, VecMap,
     VecSet, View, Watch, ensure, invariant,

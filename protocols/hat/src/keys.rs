@@ -1,8 +1,8 @@
 //! Helpers for keys that both protocols share: their placement, and their description.
 
 use seedbed_common::parts::journal;
-use seedbed_common::services::kv::Text;
 use seedbed_common::words::bracketed;
+use seedbed_services::kv::Text;
 use seedbed_sim::rng::mix;
 use seedbed_sim::{NodeId, VecMap};
 

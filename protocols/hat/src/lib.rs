@@ -57,9 +57,9 @@ mod session;
 mod stamp;
 
 use seedbed_common::draw::{Json, between, json, one_of};
-use seedbed_common::services::kv::Text;
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, Protocol, Schema, Tolerance, entry, options};
+use seedbed_services::kv::Text;
 use seedbed_sim::{Context, Invariant, Milestone};
 use serde::{Deserialize, Serialize};
 

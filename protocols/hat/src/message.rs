@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use seedbed_common::services::kv::Text;
 use seedbed_common::words::list;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Message, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 use std::mem;
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::Text;
-use seedbed_common::services::transactions::{Access, ReadValues, TransactionRequest};
+use seedbed_services::kv::Text;
+use seedbed_services_transactions::{Access, ReadValues, TransactionRequest};
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

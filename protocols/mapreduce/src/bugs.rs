@@ -2,8 +2,8 @@
 //! a `planted!` line.
 
 use seedbed_common::bugs;
-use seedbed_common::services::files::FileOp;
-use seedbed_common::services::jobs::{AttemptId, JobEvent};
+use seedbed_services::files::FileOp;
+use seedbed_services::jobs::{AttemptId, JobEvent};
 use seedbed_sim::{DiskResult, NodeId};
 
 use crate::context::{Ctx, FilePurpose, Setup};

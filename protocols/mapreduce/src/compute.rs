@@ -1,7 +1,7 @@
 //! The computation of map and reduce tasks, as pure functions.
 
 use seedbed_common::Content;
-use seedbed_common::services::jobs::JobSpec;
+use seedbed_services::jobs::JobSpec;
 use seedbed_sim::{VecMap, codec};
 use serde::{Deserialize, Serialize};
 

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::ops::{Deref, DerefMut};
 
-use seedbed_common::services::files::{FileOp, FileSystem};
-use seedbed_common::services::jobs::{AttemptId, Task};
+use seedbed_services::files::{FileOp, FileSystem};
+use seedbed_services::jobs::{AttemptId, Task};
 use seedbed_sim::{Context, Node};
 
 use crate::jobs::JobSet;

@@ -3,8 +3,8 @@
 //! They check files and delivered events, not the coordinator's record of progress.
 
 use seedbed_common::Content;
-use seedbed_common::services::files::{FileSystem, INPUT, OUTPUT};
-use seedbed_common::services::jobs::{AttemptId, JobEvent, JobRet, JobSpec, Task};
+use seedbed_services::files::{FileSystem, INPUT, OUTPUT};
+use seedbed_services::jobs::{AttemptId, JobEvent, JobRet, JobSpec, Task};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, NodeId, Observation, OpId, VecMap, VecSet, View, Watch,
     ensure, invariant,

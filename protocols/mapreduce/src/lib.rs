@@ -75,8 +75,7 @@ mod protocol;
 mod worker;
 
 use seedbed_common::{AnyProtocol, entry};
-use seedbed_gfs::Gfs;
-use seedbed_gfs::directory::Directory;
+use seedbed_directory::Directory;
 
 pub use bugs::{BUGS, Bug};
 pub use jobs::{Job, JobNames, JobSet, MapEmitter, Record, ReduceEmitter, Standard, Yields};
@@ -87,5 +86,5 @@ pub use params::MapReduceParams;
 /// The protocols of this package, for the registry.
 #[must_use]
 pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
-    vec![entry::<MapReduce<Directory>>(), entry::<MapReduce<Gfs>>()]
+    vec![entry::<MapReduce<Directory>>()]
 }

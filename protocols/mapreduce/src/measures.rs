@@ -1,8 +1,8 @@
 //! The measures that the MIT lab's tests check: task counts and parallelism.
 
-use seedbed_common::services::files::FileSystem;
-use seedbed_common::services::jobs::{AttemptId, JobEvent, TaskKind};
 use seedbed_common::{Measure, RunTotals};
+use seedbed_services::files::FileSystem;
+use seedbed_services::jobs::{AttemptId, JobEvent, TaskKind};
 use seedbed_sim::{NodeId, Observation, VecMap, VecSet, View, Watch};
 
 use crate::jobs::JobSet;

@@ -2,8 +2,8 @@
 
 use std::marker::PhantomData;
 
-use seedbed_common::services::files::{FileRet, FileSystem};
-use seedbed_common::services::jobs::{AttemptId, JobOp, Jobs};
+use seedbed_services::files::{FileRet, FileSystem};
+use seedbed_services::jobs::{AttemptId, JobOp, Jobs};
 use seedbed_sim::{
     Answer, Context, DiskError, DiskResult, Embedded, EmbeddedOutput, Embeds, Node, NodeId, OpId,
     VecMap,

@@ -1,6 +1,6 @@
 //! The names of output files in the shared file system.
 
-use seedbed_common::services::jobs::{AttemptId, JobSpec, Task};
+use seedbed_services::jobs::{AttemptId, JobSpec, Task};
 
 /// The committed output of a reduce task.
 pub(crate) fn final_name(spec: &JobSpec, reduce: u32) -> String {

@@ -6,11 +6,11 @@ use std::time::Duration;
 use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
-use seedbed_common::services::files::{self, FileSystem};
 use seedbed_common::{
     BugInfo, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile, Measure, OptionsError,
     Protocol, RoleKind, Schema, Status, Tolerance,
 };
+use seedbed_services::files::{self, FileSystem};
 use seedbed_sim::{Invariant, Milestone, NodeId, View, lift};
 
 use crate::bugs::BUGS;

@@ -9,9 +9,9 @@ pub use swim::Swim;
 
 use seedbed_common::Protocol;
 use seedbed_common::draw::{Json, between, json, one_of};
-use seedbed_common::services::membership::{MemberStatus, member_digest};
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, entry};
+use seedbed_services_extra::membership::{MemberStatus, member_digest};
 use seedbed_sim::{HostValue, Milestone, NodeId, View};
 
 use requests::GroupMember;

@@ -1,6 +1,6 @@
 //! The client requests, which all membership protocols serve in the same way.
 
-use seedbed_common::services::membership::{MemberList, Membership, MembershipOp, MembershipRet};
+use seedbed_services_extra::membership::{MemberList, Membership, MembershipOp, MembershipRet};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 
 /// A node that can leave its group and join it again.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use seedbed_common::services::membership::{MemberStatus, MemberUpdate};
 use seedbed_membership::swim::{
     Body, Claim, Lifeguard, Swim, SwimMessage, SwimParams, SwimTimer, Update,
 };
+use seedbed_services_extra::membership::{MemberStatus, MemberUpdate};
 use seedbed_sim::NodeId;
 use seedbed_sim::testing::{Effect, EffectOf, NodeHarness};
 

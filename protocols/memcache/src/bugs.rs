@@ -1,6 +1,6 @@
 //! Published bugs that `params.bug` plants, one at a time, and their longer code.
 
-use seedbed_common::services::kv::KvRet;
+use seedbed_services::kv::KvRet;
 
 use crate::cluster::server_of;
 use crate::message::{Invalidation, MemcacheMessage, RequestTag, Row};

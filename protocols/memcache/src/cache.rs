@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{OpId, VecMap, VecSet};
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 
 use seedbed_common::parts::journal;
 use seedbed_common::planted;
-use seedbed_common::services::kv::{Keys, KvOp, KvRet};
+use seedbed_services::kv::{Keys, KvOp, KvRet};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
 use serde::Serialize;
 

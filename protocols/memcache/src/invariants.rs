@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_common::services::kv::Text;
 use seedbed_common::words::duration;
+use seedbed_services::kv::Text;
 use seedbed_sim::Observation::{Crashed, Received, Sent};
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, OpId, VecMap, VecSet, View, Watch, ensure,

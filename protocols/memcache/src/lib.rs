@@ -52,9 +52,9 @@ mod web;
 use std::time::Duration;
 
 use seedbed_common::draw::{Json, between, json, one_of};
-use seedbed_common::services::kv::drawn_load;
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, Measure, Protocol, Schema, Tolerance, entry, options};
+use seedbed_services::kv::drawn_load;
 use seedbed_sim::{Invariant, Milestone};
 use serde::{Deserialize, Serialize};
 

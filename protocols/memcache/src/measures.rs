@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use seedbed_common::Measure;
 use seedbed_common::parts::tally::{Formula, tallied};
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{NodeId, Observation, SimTime, VecMap, View, Watch};
 
 use crate::message::MemcacheMessage;

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use seedbed_common::services::kv::{KvOp, KvRet, Text};
 use seedbed_common::words::{bracketed, bytes};
+use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{Message, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 

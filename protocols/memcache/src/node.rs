@@ -1,6 +1,6 @@
 //! A host: it passes each event to the web host, the cache server or the database.
 
-use seedbed_common::services::kv::{Kv, KvOp};
+use seedbed_services::kv::{Kv, KvOp};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 

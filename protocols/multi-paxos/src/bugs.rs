@@ -2,8 +2,8 @@
 
 use std::any::Any;
 
-use seedbed_common::services::kv::{KvOp, Sessions};
 use seedbed_common::{BugInfo, bugs};
+use seedbed_services::kv::{KvOp, Sessions};
 use seedbed_sim::{Answer, OpId, codec};
 
 use crate::machine::{Op, OpKind, Operation, Ret, StateMachine, Store};

@@ -21,11 +21,11 @@ use std::fmt;
 
 use seedbed_common::draw::{Json, json};
 use seedbed_common::parts::causality::VersionVector;
-use seedbed_common::services::kv::drawn_load;
-use seedbed_common::services::kv::{Keys, Kv, KvOp, KvRet};
 use seedbed_common::units::Nanos;
 use seedbed_common::words::list;
 use seedbed_common::{Protocol, Schema, Tolerance, options};
+use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::{Keys, Kv, KvOp, KvRet};
 use seedbed_sim::{Context, Message, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! The invariants of Paxos. They read messages and synced disks, never a node's memory.
 
 use seedbed_common::parts::journal::Tail;
-use seedbed_common::services::consensus::{Decided, instance_violation};
+use seedbed_services_extra::consensus::{Decided, instance_violation};
 use seedbed_sim::Observation::{self, Crashed, Delivered, Sent};
 use seedbed_sim::{Invariant, NodeId, VecMap, View, Watch, ensure, invariant};
 

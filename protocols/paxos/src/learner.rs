@@ -4,7 +4,7 @@
 //! *distinguished learner*: it counts the votes, and tells the other hosts.
 
 use seedbed_common::planted;
-use seedbed_common::services::consensus::Decided;
+use seedbed_services_extra::consensus::Decided;
 use seedbed_sim::NodeId;
 
 use crate::bugs::Bug;

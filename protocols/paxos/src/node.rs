@@ -1,7 +1,7 @@
 //! One host: its state, its disk, and the dispatch of events to its three roles.
 
 use seedbed_common::parts::journal;
-use seedbed_common::services::consensus::{Consensus, Propose};
+use seedbed_services_extra::consensus::{Consensus, Propose};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -12,7 +12,7 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::log::{Command, LogRet};
+use seedbed_services::log::{Command, LogRet};
 use seedbed_sim::{NodeId, OpId};
 use serde::Serialize;
 

@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::log::LogRet;
+use seedbed_services::log::LogRet;
 use seedbed_sim::{Answer, NodeId, OpId};
 use serde::Serialize;
 

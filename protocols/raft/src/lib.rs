@@ -171,17 +171,17 @@ mod terms;
 
 use seedbed_common::TestableService;
 use seedbed_common::draw::{Json, json, one_of};
-use seedbed_common::services::log::drawn_operator;
+use seedbed_services::log::drawn_operator;
 use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
-use seedbed_common::services::log::DURABLE_TERM;
 use seedbed_common::{
     AnyProtocol, CLIENTS_FINISHED, FaultClass, FileRange, Measure, OptionsError, Protocol,
     RoleKind, Schema, Selector, Status, Tolerance, entry,
 };
 use seedbed_common::{STABLE_LEADER, STEADY_TRAFFIC};
+use seedbed_services::log::DURABLE_TERM;
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
 pub use bugs::{BUGS, Bug};

@@ -12,7 +12,7 @@
 //! without counting itself, and steps down when the change commits.
 
 use seedbed_common::planted;
-use seedbed_common::services::log::LogRet;
+use seedbed_services::log::LogRet;
 use seedbed_sim::{Answer, NodeId, OpId};
 use serde::Serialize;
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::log::{Log as LogService, LogOp};
+use seedbed_services::log::{Log as LogService, LogOp};
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{Context, DiskError, Node, NodeId, OpId, VecSet};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Log replication (section 5.3) and the commit rule (section 5.4.2).
 
 use seedbed_common::planted;
-use seedbed_common::services::log::Committed;
+use seedbed_services::log::Committed;
 use seedbed_sim::NodeId;
 
 use crate::bugs::{self, Bug};

@@ -1,7 +1,7 @@
 //! The store's state machine executes each request once, even if the log has duplicates.
 
-use seedbed_common::services::kv::{Keys, KvOp, KvRet};
 use seedbed_raft::kv::{Machine, Request};
+use seedbed_services::kv::{Keys, KvOp, KvRet};
 use seedbed_sim::{NodeId, OpId};
 
 const MINUTE: u64 = 60_000_000_000;

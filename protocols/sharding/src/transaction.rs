@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use seedbed_common::services::kv::Text;
-use seedbed_common::services::transactions::{Access, ReadValues};
 use seedbed_common::words::bracketed;
 use seedbed_raft::multi::{GroupId, place_of};
+use seedbed_services::kv::Text;
+use seedbed_services_transactions::{Access, ReadValues};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize, Serializer};
 

@@ -10,7 +10,7 @@ use seedbed_scenarios::format::{open_regular, read_regular};
 use seedbed_scenarios::run::{Messages, RunRecord, Series, Verdict};
 use seedbed_scenarios::sample::Precision;
 use seedbed_scenarios::sweep::{Convergence, Criteria, Point, Spread};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
 use super::group::Group;
@@ -183,7 +183,7 @@ pub(super) struct HeaderLine {
     pub seeds: Option<Value>,
     #[serde(default)]
     pub scenarios: Option<Vec<PlannedScenario>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "read_study")]
     study: Option<Study>,
     #[serde(default)]
     reachable: VecMap<String, ProtocolNames>,
@@ -208,8 +208,16 @@ struct SummaryFile {
     histograms: Vec<Spread>,
     #[serde(default)]
     convergence: VecMap<String, Convergence>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "read_study")]
     study: Option<Study>,
+}
+
+/// Calls the existing reader of a study, so that this package does not compile another.
+fn read_study<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Study>, D::Error> {
+    match Option::<Value>::deserialize(deserializer)? {
+        Some(json) => Study::from_json(&json).map(Some).map_err(de::Error::custom),
+        None => Ok(None),
+    }
 }
 
 /// The supported `format_version`.

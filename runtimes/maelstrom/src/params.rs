@@ -1,6 +1,6 @@
 //! The options of the protocol.
 
-use seedbed_checkers::transactions::IsolationLevel;
+use seedbed_checkers_transactions::IsolationLevel;
 use seedbed_common::options;
 use seedbed_common::units::Nanos;
 use seedbed_process::ProcessOptions;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use seedbed_checkers::transactions::{MicroOp, Seen};
+use seedbed_checkers_transactions::{MicroOp, Seen};
 use seedbed_sim::Answer;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_checkers::transactions::IsolationLevel;
+use seedbed_checkers_transactions::IsolationLevel;
 use seedbed_common::options;
 use seedbed_common::units::Nanos;
 use seedbed_maelstrom::service::WorkloadName;

@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::document::Document;
 use super::draw::Completion;
 use super::error::Error;
+use super::names::suggest;
 use super::path::Path;
 use super::units::Nanos;
 
@@ -103,6 +104,20 @@ pub struct Catalog {
     pub measures: Vec<Entry>,
     /// Properties that every protocol can violate (`node-panicked`).
     pub properties: Vec<Entry>,
+    /// Says how to get the built-in protocols that this program lacks.
+    pub missing_help: Option<String>,
+}
+
+impl Catalog {
+    /// The help of the error about an unknown protocol.
+    pub(crate) fn unknown_protocol_help(&self, name: &str) -> String {
+        let similar = suggest(name, self.protocols.keys().map(String::as_str));
+        let similar = similar.unwrap_or_else(|| "this program has no protocols".to_owned());
+        match &self.missing_help {
+            Some(help) => format!("{similar}\n{help}"),
+            None => similar,
+        }
+    }
 }
 
 /// The catalog entry of a protocol.

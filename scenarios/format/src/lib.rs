@@ -34,6 +34,7 @@ pub mod faults;
 mod files;
 pub mod hosts;
 pub mod inputs;
+mod json;
 mod known;
 pub mod latency;
 mod named;

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use seedbed_interface::{AnyProtocol, InputFile};
 use seedbed_sim::{IsolatedJob, Isolation, IsolationError};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::record::RunRecord;
 use super::{INTERRUPTED, RunOptions, RunOutput, execute};
@@ -19,7 +20,7 @@ const NO_RESULT: &str = "no-result";
 
 #[derive(Serialize, Deserialize)]
 struct IsolatedInput<'a> {
-    scenario: Cow<'a, Scenario>,
+    scenario: Value,
     files: Cow<'a, [InputFile]>,
     seed: u64,
     options: Cow<'a, RunOptions>,
@@ -37,7 +38,7 @@ pub(super) fn run(
         ..RunOutput::default()
     };
     let input = IsolatedInput {
-        scenario: Cow::Borrowed(scenario),
+        scenario: scenario.to_json(),
         files: Cow::Borrowed(&scenario.given.files),
         seed,
         options: Cow::Borrowed(options),
@@ -61,7 +62,7 @@ pub(super) fn run(
 fn run_in_new_process(protocol: Box<dyn Any>, input: &[u8]) -> Vec<u8> {
     let protocol = *protocol.downcast::<&'static dyn AnyProtocol>().expect("a registry entry");
     let input: IsolatedInput<'_> = serde_json::from_slice(input).expect("an encoded input");
-    let mut scenario = input.scenario.into_owned();
+    let mut scenario = Scenario::from_json(&input.scenario).expect("an encoded scenario");
     scenario.given.files = input.files.into();
     let output = execute::catching_panics(protocol, &scenario, input.seed, || {
         execute::simulate(

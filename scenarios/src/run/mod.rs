@@ -32,7 +32,7 @@ mod window;
 mod world;
 
 use seedbed_sim::{Footprint, PassedPoint, Subject};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de};
 
 pub use director::Decision;
 pub use judge::{OPERATIONS_COMMITTED, measure_names};
@@ -110,6 +110,7 @@ pub struct RunOptions {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RunOutput {
     /// The verdict, digest and counters.
+    #[serde(deserialize_with = "read_record")]
     pub record: RunRecord,
     /// The first violation.
     pub violation: Option<ViolationPoint>,
@@ -154,4 +155,10 @@ pub struct ViolationPoint {
     pub subject: Subject,
     /// Whether the event itself violated the property. False for deadlines and history checks.
     pub is_invariant: bool,
+}
+
+/// Reads a record as a sweep does, so that its large reader is compiled only once.
+fn read_record<'de, D: Deserializer<'de>>(deserializer: D) -> Result<RunRecord, D::Error> {
+    let json = serde_json::Value::deserialize(deserializer)?;
+    seedbed_interface::decode(&json).map_err(de::Error::custom)
 }

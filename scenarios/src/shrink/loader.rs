@@ -25,7 +25,7 @@ pub trait ScenarioLoader: Runner {
 }
 
 /// A runner for the protocols of a registry.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct RegistryRunner {
     /// The protocols.
     pub registry: Registry,

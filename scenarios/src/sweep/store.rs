@@ -162,7 +162,7 @@ impl Header {
     /// The study that the rows were made for.
     #[must_use]
     pub fn study(&self) -> Option<Study> {
-        serde_json::from_value(self.0.get("study")?.clone()).ok()
+        Study::from_json(self.0.get("study")?).ok()
     }
 
     /// The units, in row order. `None` if the header is incomplete.

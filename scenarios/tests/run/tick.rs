@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use seedbed_common::services::ordered::{Position, applied_in_order};
 use seedbed_common::{
     CheckKind, FaultClass, HistoryRecord, OptionsError, Protocol, Selector, TestableService,
     Tolerance, WorkloadKind, WorkloadPlan, checker_history, parse_options,
 };
+use seedbed_services::ordered::{Position, applied_in_order};
 use seedbed_sim::{
     ClientConfig, ClientView, Context, Invariant, Message, Milestone, Next, Node, NodeId, OpId,
     Outcome, Retry, Rng, Service, Target, View, Workload, ensure, state_invariant,

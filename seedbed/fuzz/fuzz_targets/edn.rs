@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use seedbed_checkers::formats;
+use seedbed_judge::formats;
 
 fuzz_target!(|text: &str| {
     if let Err(error) = formats::read(text, Some(formats::Format::JepsenEdn)) {

@@ -53,7 +53,7 @@ pub fn sequential<M: Model>(
 }
 
 /// [`sequential`] for the parts of a history.
-pub(crate) fn judge_parts(parts: &SplitHistory<'_>, budget: Budget) -> Verdict {
+pub fn judge_parts(parts: &SplitHistory<'_>, budget: Budget) -> Verdict {
     if is_proven_linearizable(parts, budget) {
         return Verdict::Pass;
     }

@@ -1,8 +1,8 @@
 //! Checks the cases of `anomalies.json` in every supported input format.
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::formats::read;
-use seedbed_checkers::judge::{ModelKind, Question, judge};
+use seedbed_judge::formats::read;
+use seedbed_judge::judge::{ModelKind, Question, judge};
 use serde_json::{Value, json};
 
 use super::data;

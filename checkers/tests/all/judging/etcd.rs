@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::formats::{FolderFile, read_folder};
-use seedbed_checkers::judge::Judgement;
+use seedbed_judge::formats::{FolderFile, read_folder};
+use seedbed_judge::judge::Judgement;
 use serde_json::{Value as Json, json};
 
 use super::{judged, judged_at, outcome};

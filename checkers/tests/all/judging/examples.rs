@@ -3,13 +3,13 @@
 
 use std::fmt;
 
-use seedbed_checkers::formats::typed::{IdOp, Translate, typed};
-use seedbed_checkers::judge::{Level, MODELS, ModelKind, Question, judge};
-use seedbed_checkers::scans::MessageOp;
-use seedbed_checkers::transactions::TransactionOp;
 use seedbed_checkers::{
     CounterOp, KvOp, LogOp, QueueOp, RegisterOp, SetOp, StackOp, Value, Verdict, VersionedKvOp,
 };
+use seedbed_checkers_extra::MessageOp;
+use seedbed_checkers_transactions::TransactionOp;
+use seedbed_judge::formats::typed::{IdOp, Translate, typed};
+use seedbed_judge::judge::{Level, MODELS, ModelKind, Question, judge};
 use serde::de::DeserializeOwned;
 
 use super::{data, judged, one_source};

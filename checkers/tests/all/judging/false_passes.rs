@@ -60,7 +60,7 @@ fn a_completion_must_not_contradict_its_invocation() {
 #[test]
 fn a_completion_must_have_the_key_of_its_invocation() {
     let text = "{:process 0 :type :invoke :f :get :key 1}\n{:process 0 :type :ok :f :get :key 2}";
-    let error = seedbed_checkers::formats::read(text, None).unwrap_err().to_string();
+    let error = seedbed_judge::formats::read(text, None).unwrap_err().to_string();
     assert!(error.starts_with("line 2: process 0 completes `get` on key 2"), "{error}");
 }
 

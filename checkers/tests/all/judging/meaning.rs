@@ -1,12 +1,12 @@
 //! Translation of untyped calls into model operations, and the errors for invalid calls.
 
-use seedbed_checkers::formats::typed::typed;
 use seedbed_checkers::{
     KeyedOp, KvOp, KvRet, LockOp, LockRet, Outcome, QueueOp, RegisterOp, RegisterRet, SetOp,
     SetRet, TakeRet, Value, Verdict, VersionedKvOp, VersionedKvRet,
 };
+use seedbed_judge::formats::typed::typed;
 
-use seedbed_checkers::judge::{ModelKind, Question, judge};
+use seedbed_judge::judge::{ModelKind, Question, judge};
 
 use super::{judged, one_source};
 

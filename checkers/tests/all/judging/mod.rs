@@ -13,8 +13,8 @@ mod sessions;
 mod workloads;
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::formats::{Source, read};
-use seedbed_checkers::judge::{Judgement, ModelKind, Question, judge};
+use seedbed_judge::formats::{Source, read};
+use seedbed_judge::judge::{Judgement, ModelKind, Question, judge};
 
 /// Reads a file in `tests/data`.
 pub(crate) fn data(name: &str) -> String {

@@ -1,7 +1,7 @@
 //! Regression tests for histories from other tools that seedbed once misread.
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::judge::{Judgement, ModelKind, Question, judge};
+use seedbed_judge::judge::{Judgement, ModelKind, Question, judge};
 
 use super::{data, judged, judged_at, one_source};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use seedbed_checkers::judge::reference_page;
+use seedbed_judge::judge::reference_page;
 use snapbox::{Data, assert_data_eq};
 
 #[test]

@@ -1,6 +1,6 @@
 //! The formats of other isolation checkers. Each test writes the same lost update.
 
-use seedbed_checkers::formats::{FolderFile, Format, Source, read, read_bytes, read_folder};
+use seedbed_judge::formats::{FolderFile, Format, Source, read, read_bytes, read_folder};
 
 use super::{data, judged_at, one_source, outcome};
 

@@ -1,10 +1,10 @@
 //! The workloads and file formats of Jepsen, Knossos and Maelstrom, and the size of the evidence.
 
-use seedbed_checkers::formats::{read, typed::typed};
-use seedbed_checkers::judge::{ModelKind, Question, judge};
 use seedbed_checkers::linearizable::check_linearizable;
 use seedbed_checkers::models::Kv;
 use seedbed_checkers::{Budget, Value, Verdict};
+use seedbed_judge::formats::{read, typed::typed};
+use seedbed_judge::judge::{ModelKind, Question, judge};
 
 use super::{history, judged, one_source};
 

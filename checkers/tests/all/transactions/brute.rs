@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Seen};
+use seedbed_checkers_transactions::{IsolationLevel, MicroOp, Seen};
 
 use super::history::{Txn, TxnOutcome};
 use super::relation::{Relation, permutations};

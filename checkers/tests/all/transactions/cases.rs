@@ -1,6 +1,6 @@
 //! Checks each transaction case in `data/anomalies.json` at every level that it lists.
 
-use seedbed_checkers::transactions::{
+use seedbed_checkers_transactions::{
     IsolationLevel, IsolationReport, MicroOp, Options, Seen, check, report,
 };
 use serde_json::Value as Json;

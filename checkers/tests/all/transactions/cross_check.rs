@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::transactions::{IsolationLevel, IsolationReport, Options, check, report};
+use seedbed_checkers_transactions::{IsolationLevel, IsolationReport, Options, check, report};
 
 use super::brute;
 use super::evidence::assert_cases_suffice;

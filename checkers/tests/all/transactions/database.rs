@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use seedbed_checkers::Process;
-use seedbed_checkers::transactions::{
+use seedbed_checkers_transactions::{
     Completed, IsolationLevel, MicroOp, Seen, TransactionHistory, TransactionOp,
 };
 

@@ -2,9 +2,10 @@
 
 use std::fmt::Write;
 
-use seedbed_checkers::judge::{Level, ModelKind, Question, judge};
-use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Options, Seen, check};
-use seedbed_checkers::{Explanation, Verdict, formats};
+use seedbed_checkers::{Explanation, Verdict};
+use seedbed_checkers_transactions::{IsolationLevel, MicroOp, Options, Seen, check};
+use seedbed_judge::formats;
+use seedbed_judge::judge::{Level, ModelKind, Question, judge};
 
 use super::history::{Micro, Txn, TxnOutcome, history};
 use super::planted::txn;

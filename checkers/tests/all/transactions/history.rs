@@ -1,7 +1,7 @@
 //! Builds test histories from lists of transactions.
 
-use seedbed_checkers::transactions::{Completed, MicroOp, TransactionHistory, TransactionOp};
 use seedbed_checkers::{Kind, Process, Record};
+use seedbed_checkers_transactions::{Completed, MicroOp, TransactionHistory, TransactionOp};
 
 pub type Micro = MicroOp<String, i64>;
 pub type History = TransactionHistory<String, i64>;

@@ -2,7 +2,7 @@
 //! them valid.
 
 use seedbed_checkers::Outcome;
-use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Options, Seen, check, report};
+use seedbed_checkers_transactions::{IsolationLevel, MicroOp, Options, Seen, check, report};
 
 use super::brute;
 use super::history::{Txn, TxnOutcome, history};

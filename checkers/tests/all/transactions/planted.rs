@@ -1,6 +1,6 @@
 //! Plants each kind of anomaly, checks its name and explanation, and checks a near miss.
 
-use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Options, Seen, check, report};
+use seedbed_checkers_transactions::{IsolationLevel, MicroOp, Options, Seen, check, report};
 
 use super::history::{Micro, Txn, TxnOutcome, history};
 
@@ -50,7 +50,7 @@ fn micro_op(text: &str) -> Micro {
 fn wrong(lines: &[&str]) -> Vec<(String, String)> {
     let txns: Vec<Txn> = lines.iter().map(|line| txn(line)).collect();
     let report = report(&history(&txns), &Options::default());
-    let named = |anomaly: &seedbed_checkers::transactions::Anomaly| {
+    let named = |anomaly: &seedbed_checkers_transactions::Anomaly| {
         (anomaly.kind.to_string(), anomaly.explanation.to_string())
     };
     report.anomalies.iter().map(named).collect()

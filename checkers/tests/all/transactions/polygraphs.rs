@@ -5,7 +5,7 @@
 //! versions is then forced, but most combinations have a cycle.
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Options, Seen, check};
+use seedbed_checkers_transactions::{IsolationLevel, MicroOp, Options, Seen, check};
 
 use super::evidence::assert_cases_suffice;
 use super::history::{Txn, TxnOutcome, history};

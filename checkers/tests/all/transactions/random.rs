@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_checkers::transactions::{MicroOp, Seen};
+use seedbed_checkers_transactions::{MicroOp, Seen};
 
 use super::history::{Micro, Txn, TxnOutcome};
 use super::rng::Rng;

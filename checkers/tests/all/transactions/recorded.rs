@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Options, Seen, check, report};
+use seedbed_checkers_transactions::{IsolationLevel, MicroOp, Options, Seen, check, report};
 
 use super::history::{Txn, TxnOutcome, history};
 use super::random::{self, Shape};

@@ -2,7 +2,7 @@
 //! its start and its end.
 
 use seedbed_checkers::Process;
-use seedbed_checkers::transactions::{Completed, MicroOp, Seen, TransactionHistory, TransactionOp};
+use seedbed_checkers_transactions::{Completed, MicroOp, Seen, TransactionHistory, TransactionOp};
 
 use super::rng::Rng;
 

@@ -1,7 +1,7 @@
 //! Runs `cross_check` on several families of random histories.
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::transactions::{IsolationLevel, Options, SearchBudget, check};
+use seedbed_checkers_transactions::{IsolationLevel, Options, SearchBudget, check};
 
 use super::cross_check::{Tally, sweep};
 use super::history::history;

@@ -1,11 +1,11 @@
 //! Histories of registers that give no hint of the version order.
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::transactions::IsolationLevel::{
+use seedbed_checkers_transactions::IsolationLevel::{
     self, Serializable, SnapshotIsolation, StrongSessionSerializable,
     StrongSessionSnapshotIsolation,
 };
-use seedbed_checkers::transactions::{MicroOp, Options, SearchBudget, Seen, check};
+use seedbed_checkers_transactions::{MicroOp, Options, SearchBudget, Seen, check};
 
 use super::database::{self, Engine, Mix, Planted, Sessions, Skew, Workload};
 use super::rng::Rng;

@@ -1,6 +1,6 @@
 //! A backup: it copies the primary's store, serves reads, and takes over if the primary is silent.
 
-use seedbed_common::services::kv::KvOp;
+use seedbed_services::kv::KvOp;
 use seedbed_sim::{NodeId, OpId};
 
 use super::message::{BackupMessage, Epoch};

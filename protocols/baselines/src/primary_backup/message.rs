@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::fmt;
 
-use seedbed_common::services::kv::KvOp;
 use seedbed_common::words;
+use seedbed_services::kv::KvOp;
 use seedbed_sim::{NodeId, OpId};
 use serde::{Deserialize, Serialize};
 

@@ -23,11 +23,11 @@ use std::time::Duration;
 
 use seedbed_common::draw::{Json, json};
 use seedbed_common::parts::heartbeat::check_interval;
-use seedbed_common::services::kv::drawn_load;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     FaultClass, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance, options,
 };
+use seedbed_services::kv::drawn_load;
 use seedbed_sim::{Milestone, View};
 
 pub use node::PrimaryBackup;

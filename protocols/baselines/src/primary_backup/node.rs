@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use seedbed_common::services::kv::{Kv, KvOp, KvRet};
+use seedbed_services::kv::{Kv, KvOp, KvRet};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 

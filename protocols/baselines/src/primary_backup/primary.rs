@@ -1,6 +1,6 @@
 //! The primary: it orders the writes, and replies once all live backups have them.
 
-use seedbed_common::services::kv::{KvOp, KvRet};
+use seedbed_services::kv::{KvOp, KvRet};
 use seedbed_sim::{Answer, NodeId, OpId};
 use serde::Serialize;
 

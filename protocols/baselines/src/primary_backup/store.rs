@@ -1,6 +1,6 @@
 //! The replicated state of [`super::PrimaryBackup`].
 
-use seedbed_common::services::kv::{Keys, KvOp, KvRet, Sessions};
+use seedbed_services::kv::{Keys, KvOp, KvRet, Sessions};
 use seedbed_sim::OpId;
 use serde::{Deserialize, Serialize};
 

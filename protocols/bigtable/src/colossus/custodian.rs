@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::services::kv::{KvOp, KvRet, Text};
+use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{NodeId, VecMap};
 use serde::Serialize;
 

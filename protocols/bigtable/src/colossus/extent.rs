@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{NodeId, OpId};
 use serde::Serialize;
 

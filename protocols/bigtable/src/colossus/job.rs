@@ -12,8 +12,8 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::{KvOp, KvRet, Text};
 use seedbed_raft::multi::REQUEST_TIMEOUT;
+use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{Answer, NodeId, OpId, VecMap};
 use serde::Serialize;
 

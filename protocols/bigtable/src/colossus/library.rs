@@ -6,8 +6,8 @@
 use std::ops::Range;
 
 use seedbed_common::Content;
-use seedbed_common::services::files::{FileOp, FileRet, ListedFile};
-use seedbed_common::services::kv::{KvOp, KvRet, Text};
+use seedbed_services::files::{FileOp, FileRet, ListedFile};
+use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{Answer, OpId, VecSet};
 
 use super::extent::{self, EMPTY_FILE, FileExtent, key_of, name_of};

@@ -55,11 +55,11 @@ use std::time::Duration;
 use seedbed_common::draw::{Json, between, json};
 use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::require_hosts;
-use seedbed_common::services::files::{StorageCosts, StoredPiece, cost_measures};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
 };
+use seedbed_services::files::{StorageCosts, StoredPiece, cost_measures};
 use seedbed_sim::{
     Context, Invariant, InvariantError, Milestone, NodeId, View, ensure, lift, state_invariant,
 };

@@ -2,7 +2,7 @@
 
 use seedbed_common::parts::numbering::first_number;
 use seedbed_common::parts::roles::hosts_for;
-use seedbed_common::services::files::{FileOp, Files};
+use seedbed_services::files::{FileOp, Files};
 use seedbed_sim::{Answer, Context, Embedded, EmbeddedOutput, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 

@@ -13,8 +13,8 @@
 use seedbed_chubby::locks::{LocksOp, LocksRet};
 use seedbed_common::parts::journal;
 use seedbed_common::planted;
-use seedbed_common::services::files::{FileOp, FileRet};
-use seedbed_common::services::kv::Sessions;
+use seedbed_services::files::{FileOp, FileRet};
+use seedbed_services::kv::Sessions;
 use seedbed_sim::VecMap;
 
 use super::{MISSES_MAX, ServerState};

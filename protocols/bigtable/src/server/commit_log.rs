@@ -8,7 +8,7 @@
 //! appends to different files. The price is that recovery must first sort the log by key.
 
 use seedbed_common::parts::journal;
-use seedbed_common::services::files::{FileOp, FileRet};
+use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{NodeId, codec};
 use serde::Serialize;
 

@@ -14,8 +14,8 @@
 use std::rc::Rc;
 
 use seedbed_common::planted;
-use seedbed_common::services::files::FileOp;
-use seedbed_common::services::kv::Sessions;
+use seedbed_services::files::FileOp;
+use seedbed_services::kv::Sessions;
 
 use super::{Tablet, TabletState};
 use crate::calls::ignore_result;

@@ -4,7 +4,7 @@
 //! then executes it in a single step. That makes each operation on a row atomic.
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::{Keys, KvOp, KvRet, VersionedValue};
+use seedbed_services::kv::{Keys, KvOp, KvRet, VersionedValue};
 use seedbed_sim::{NodeId, OpId, codec};
 
 use super::Tablet;

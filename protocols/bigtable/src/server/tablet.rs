@@ -9,7 +9,7 @@
 
 use std::rc::Rc;
 
-use seedbed_common::services::kv::Sessions;
+use seedbed_services::kv::Sessions;
 use serde::Serialize;
 
 use crate::cell::{Cells, Change, ClientResult, StoredCell};

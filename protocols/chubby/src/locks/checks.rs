@@ -1,6 +1,6 @@
 //! The history checks of the `locks` service.
 
-use seedbed_checkers::{Budget, KvOp, KvRet, Value, Verdict, judge};
+use seedbed_checkers::{Budget, KvOp, KvRet, Value, Verdict, stores};
 use seedbed_common::{Call, CheckKind, Content, HistoryRecord, calls, translate_history};
 use seedbed_sim::{InvariantError, InvariantResult, OpId, violation};
 
@@ -102,7 +102,7 @@ fn linearizable(records: &[HistoryRecord<Locks>]) -> Verdict {
         );
     }
     let history = translate_history(records, |_, op: &LocksOp| as_kv_op(op), as_kv_ret);
-    judge::linearizable_kv(&history, Budget::default())
+    stores::linearizable_kv(&history, Budget::default())
 }
 
 /// The model of a key/value store has no sessions and no locks.

@@ -47,7 +47,7 @@ impl<S: Service> Call<S> {
 
 /// The latency of the operations that `select` picks, at a quantile in thousandths. Operations that
 /// timed out count as the slowest.
-pub(crate) fn latency_quantile<S: Service>(
+pub fn latency_quantile<S: Service>(
     records: &[HistoryRecord<S>],
     thousandths: usize,
     select: &dyn Fn(&S::Op) -> bool,
@@ -98,7 +98,7 @@ impl<S: Service> CheckKind<S> {
     /// then starts from those operations.
     ///
     /// ```
-    /// # use seedbed_common::services::counter::{Counter, CounterRet};
+    /// # use seedbed_services_extra::counter::{Counter, CounterRet};
     /// # use seedbed_common::CheckKind;
     /// # use seedbed_sim::{InvariantError, ensure};
     /// CheckKind::<Counter>::from_calls("never-negative", "no read is below 0", |calls| {
@@ -132,7 +132,7 @@ impl<S: Service> CheckKind<S> {
     /// writes that timed out make the search expensive.
     ///
     /// ```
-    /// # use seedbed_common::services::counter::{Counter, CounterOp, CounterRet};
+    /// # use seedbed_services_extra::counter::{Counter, CounterOp, CounterRet};
     /// # use seedbed_common::CheckKind;
     /// CheckKind::<Counter>::linearizable(0, |sum, op| match op {
     ///     CounterOp::Read => CounterRet::Value(*sum),

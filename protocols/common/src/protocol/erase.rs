@@ -31,24 +31,24 @@ pub fn entry<P: Protocol>() -> &'static dyn AnyProtocol {
 }
 
 /// Returns the type-erased form of a service.
-pub(crate) fn service<S: TestableService>() -> &'static dyn AnyService {
+pub fn erased_service<S: TestableService>() -> &'static dyn AnyService {
     const { &Typed::<S>(PhantomData) }
 }
 
-/// Compiles a service's workloads and checkers in this package. Put it into the service's
+/// Compiles a service's workloads and checkers in its own package. Put it into the service's
 /// implementation of [`TestableService`].
 ///
 /// The default of `erased` is generic, so each package that offers the service would compile them
 /// again. The same happens if the compiler inlines this override.
+#[macro_export]
 macro_rules! compile_once {
     () => {
         #[inline(never)]
-        fn erased() -> &'static dyn seedbed_interface::AnyService {
-            $crate::protocol::erase::service::<Self>()
+        fn erased() -> &'static dyn $crate::AnyService {
+            $crate::erased_service::<Self>()
         }
     };
 }
-pub(crate) use compile_once;
 
 /// A zero-sized handle for a protocol or a service.
 struct Typed<T>(PhantomData<fn() -> T>);

@@ -14,12 +14,12 @@ pub fn checker_history<S: Service>(records: &[HistoryRecord<S>]) -> History<S::O
 
 /// The history with its operations and results as JSON. Unlike `serde_json`, this accepts maps with
 /// any type of key, such as a version vector.
-pub(crate) fn encoded_history<S: Service>(records: &[HistoryRecord<S>]) -> History<Json, Json> {
+pub fn encoded_history<S: Service>(records: &[HistoryRecord<S>]) -> History<Json, Json> {
     translate_history(records, |_, op| Some(encode(op)), encode)
 }
 
 /// Whether some result of the history is an [observation](TestableService::is_observation).
-pub(crate) fn has_observation<S: TestableService>(records: &[HistoryRecord<S>]) -> bool {
+pub fn has_observation<S: TestableService>(records: &[HistoryRecord<S>]) -> bool {
     // The final reads are last, so a search from the end is short.
     records.iter().enumerate().rev().any(|(index, completion)| {
         let HistoryEvent::Ok(ret) = &completion.event else { return false };
@@ -69,7 +69,7 @@ pub fn translate_history<Asked, Answered, O, R>(
 
 /// Maps the client of a record to the checkers' `Process`. Clients and generations are numbered
 /// from 1. All operators share `Process::OPERATOR` and differ only in their generation.
-pub(crate) fn process_of<O, R>(record: &ClientRecord<O, R>) -> Process {
+pub fn process_of<O, R>(record: &ClientRecord<O, R>) -> Process {
     if record.op.client.is_operator() {
         let generation = record.op.client.index() as u32 + 1;
         return Process { generation, ..Process::OPERATOR };

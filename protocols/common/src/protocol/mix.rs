@@ -11,7 +11,7 @@ use crate::units::{Nanos, Probability, Rate};
 /// with its given probability. It invokes the first one that it picks.
 ///
 /// ```
-/// # use seedbed_common::services::set::{Set, SetOp};
+/// # use seedbed_services_extra::set::{Set, SetOp};
 /// # use seedbed_common::{OperationMix, units::Probability};
 /// # use seedbed_sim::Target;
 /// fn mix(reads: Probability, removals: Probability) -> OperationMix<Set> {
@@ -213,6 +213,6 @@ pub fn client_config(clients: u32, rate: Option<Rate>, timeout: Nanos) -> Client
 }
 
 /// Sets the attempt timeout to one eighth of the operation timeout.
-pub(crate) fn eight_attempts(config: ClientConfig) -> ClientConfig {
+pub fn eight_attempts(config: ClientConfig) -> ClientConfig {
     ClientConfig { attempt_timeout: config.timeout / 8, ..config }
 }

@@ -205,7 +205,7 @@ pub trait Protocol:
     ///
     /// The list may also have [`STABLE_LEADER`](crate::STABLE_LEADER),
     /// [`STEADY_TRAFFIC`](crate::STEADY_TRAFFIC) and
-    /// [`DURABLE_TERM`](crate::services::log::DURABLE_TERM). Drawn scenarios check those only for a
+    /// `DURABLE_TERM` of the service `log`. Drawn scenarios check those only for a
     /// protocol that lists them.
     fn guarantees(_params: &Self::Params) -> Vec<&'static str> {
         Self::Service::guarantees()

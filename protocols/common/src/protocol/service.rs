@@ -100,7 +100,7 @@ pub trait TestableService: Service + Sized {
     /// The type-erased service, for the registry. Only `compile_once!` overrides it.
     #[doc(hidden)]
     fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
+        crate::protocol::erase::erased_service::<Self>()
     }
 
     /// The workloads that scenario files can name.
@@ -226,7 +226,7 @@ impl<S: TestableService> WorkloadKind<S> {
     /// defaults are `clients` (3), `rate` (`"10/s"` in total) and `timeout` (`"1s"`).
     ///
     /// ```
-    /// # use seedbed_common::services::counter::{Counter, CounterOp};
+    /// # use seedbed_services_extra::counter::{Counter, CounterOp};
     /// # use seedbed_common::WorkloadKind;
     /// # use seedbed_sim::Target;
     /// WorkloadKind::<Counter>::from_fn("mixed", "reads and additions", Target::Any, |client| {
@@ -247,7 +247,7 @@ impl<S: TestableService> WorkloadKind<S> {
     /// A workload with options of its own.
     ///
     /// ```
-    /// # use seedbed_common::services::counter::{Counter, CounterOp};
+    /// # use seedbed_services_extra::counter::{Counter, CounterOp};
     /// # use seedbed_common::{OperationMix, WorkloadKind, workload_options};
     /// # use seedbed_sim::Target;
     /// workload_options! {

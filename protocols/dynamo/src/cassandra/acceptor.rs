@@ -5,8 +5,8 @@
 
 use std::fmt;
 
-use seedbed_common::services::kv::Text;
 use seedbed_paxos::{Acceptor, Ballot};
+use seedbed_services::kv::Text;
 use seedbed_sim::{DiskResult, NodeId};
 use serde::{Deserialize, Serialize};
 

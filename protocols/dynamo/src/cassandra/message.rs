@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use seedbed_common::services::kv::Text;
 use seedbed_paxos::Ballot;
+use seedbed_services::kv::Text;
 use seedbed_sim::Message;
 use serde::{Deserialize, Serialize};
 

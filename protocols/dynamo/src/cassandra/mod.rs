@@ -60,11 +60,11 @@ mod write;
 use std::time::Duration;
 
 use seedbed_common::draw::{Json, between, json, one_of};
-use seedbed_common::services::FINAL_READ_TIME;
-use seedbed_common::services::kv::Consistency;
-use seedbed_common::services::kv::drawn_load;
 use seedbed_common::units::Nanos;
 use seedbed_common::{Measure, OptionsError, Protocol, Schema, Tolerance};
+use seedbed_services::FINAL_READ_TIME;
+use seedbed_services::kv::Consistency;
+use seedbed_services::kv::drawn_load;
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;

@@ -4,7 +4,7 @@
 use seedbed_common::parts::detector::{Detector, Phi};
 use seedbed_common::parts::lsm::LsmTree;
 use seedbed_common::planted;
-use seedbed_common::services::kv::{Consistency, Keys, Kv, KvOp, KvRet, Text};
+use seedbed_services::kv::{Consistency, Keys, Kv, KvOp, KvRet, Text};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

@@ -1,8 +1,8 @@
 //! The options of Cassandra.
 
 use seedbed_common::options;
-use seedbed_common::services::kv::Consistency;
 use seedbed_common::units::Nanos;
+use seedbed_services::kv::Consistency;
 
 use super::Bug;
 use crate::replica::RingParams;

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::{KvOp, KvRet, Text};
 use seedbed_paxos::Ballot;
+use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{Answer, NodeId, VecSet};
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! The coordinator of plain reads: digest reads and blocking read repair.
 
-use seedbed_common::services::kv::Text;
 use seedbed_common::words;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Answer, NodeId, VecMap, VecSet};
 use serde::Serialize;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_common::services::kv::{KvOp, KvRet, Text};
 use seedbed_common::{planted, words};
+use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::OpId;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! The coordinator of plain writes (Lakshman and Malik, section 5.2, and hinted handoff).
 
-use seedbed_common::services::kv::KvRet;
+use seedbed_services::kv::KvRet;
 use seedbed_sim::{Answer, DiskResult, NodeId, OpId, VecSet};
 use serde::Serialize;
 

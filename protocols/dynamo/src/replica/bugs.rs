@@ -1,6 +1,6 @@
 //! The code of Dynamo's planted bugs that concern the ring and handoff.
 
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Context, DiskResult, NodeId, VecSet};
 
 use super::{HintKey, RingStore, Storage};

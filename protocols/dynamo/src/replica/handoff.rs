@@ -8,7 +8,7 @@
 //! *digest*, a hash of the row, so that the holder knows which state of the row has arrived.
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Context, DiskResult, NodeId, VecMap};
 
 use super::{HintKey, RingMessage, RingStore, Storage, bugs, digest, send};

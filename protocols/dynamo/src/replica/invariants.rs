@@ -1,7 +1,7 @@
 //! The invariants of both stores.
 
-use seedbed_common::services::kv::Text;
 use seedbed_common::words;
+use seedbed_services::kv::Text;
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, VecSet, Watch, ensure,
     invariant,

@@ -1,7 +1,7 @@
 //! The measures of both stores.
 
-use seedbed_common::services::kv::Text;
 use seedbed_common::{Measure, RunTotals};
+use seedbed_services::kv::Text;
 use seedbed_sim::{Message, NodeId, Observation, SimTime, VecMap, VecSet, View, Watch, codec};
 
 use super::{RingMessage, RingStore};

@@ -3,8 +3,8 @@
 use std::fmt::{self, Debug, Display};
 
 use seedbed_common::parts::lsm::ObsoleteFiles;
-use seedbed_common::services::kv::Text;
 use seedbed_common::words;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Message, NodeId, OpId, VecMap, VecSet};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

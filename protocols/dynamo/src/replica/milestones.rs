@@ -1,6 +1,6 @@
 //! The milestones of both stores.
 
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Milestone, NodeId, View};
 
 use super::{RingStore, Storage};

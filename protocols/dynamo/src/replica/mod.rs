@@ -42,7 +42,7 @@ mod storage;
 use std::fmt::{Debug, Display};
 
 use seedbed_common::parts::journal;
-use seedbed_common::services::kv::{Kv, KvOp, KvRet, Text};
+use seedbed_services::kv::{Kv, KvOp, KvRet, Text};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap, codec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -7,7 +7,7 @@
 //! compare their trees from the root down, and send only the rows in leaves that differ. The
 //! traffic therefore depends on the number of differences rather than the number of rows.
 
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Context, DiskResult, NodeId, VecSet};
 
 use super::merkle::{LEAF_DEPTH, MerkleTree, TreeLevel, leaf_of};

@@ -3,7 +3,7 @@
 //! It takes each key from one home host, and from the coordinator itself if possible. It does not
 //! merge replicas, so the final reads at all hosts reveal replicas that have not converged.
 
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Context, NodeId, OpId, VecMap, VecSet};
 
 use super::{RingMessage, RingStore, Storage, send};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use seedbed_common::parts::detector::Detector;
 use seedbed_common::parts::lsm::LsmTree;
 use seedbed_common::planted;
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{Context, DiskResult, NodeId, OpId, VecMap, VecSet};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

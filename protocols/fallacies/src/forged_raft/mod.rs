@@ -5,8 +5,8 @@
 
 mod checks;
 
-use seedbed_common::services::log::{Log, LogOp};
 use seedbed_raft::{self as raft, Append, Raft, RaftParams};
+use seedbed_services::log::{Log, LogOp};
 use seedbed_sim::{Embedded, EmbeddedOutput, Embeds, OpId};
 
 use crate::prelude::*;

@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
+use seedbed_directory::extents::{Extents, LOWEST_SERIAL};
 use seedbed_sim::{DiskResult, NodeId};
 use serde::Serialize;
 
 use super::{Chunkserver, Replica, path_of};
-use crate::extents::{Extents, LOWEST_SERIAL};
 use crate::message::{ChunkData, GfsMessage};
 use crate::namespace::{ChunkId, NO_VERSION, Version};
 use crate::node::{Ctx, GfsTimer};

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use seedbed_common::{planted, words};
+use seedbed_directory::extents::{Extents, Integrity, LOWEST_SERIAL};
 use seedbed_sim::{DiskResult, NodeId};
 use serde::Serialize;
 
 use super::{Chunkserver, Replica, path_of};
 use crate::bugs::Bug;
-use crate::extents::{Extents, Integrity, LOWEST_SERIAL};
 use crate::message::{ChunkVersion, GfsMessage, Origin};
 use crate::namespace::{ChunkId, Version};
 use crate::node::Ctx;

@@ -15,6 +15,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use seedbed_common::planted;
+use seedbed_directory::extents::{ChecksumError, Extents, Integrity};
 use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -22,7 +23,6 @@ use self::cloning::IncomingClone;
 use self::leases::Lease;
 use self::mutations::{PendingMutation, PushBuffer, RecentCalls};
 use crate::bugs::{self, Bug};
-use crate::extents::{ChecksumError, Extents, Integrity};
 use crate::message::HeartbeatId;
 use crate::message::{CallId, ChunkData, ChunkVersion, GfsMessage, Heartbeat, Outcome};
 use crate::namespace::{ChunkId, NO_VERSION, Version};

@@ -5,12 +5,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_common::{Content, planted};
+use seedbed_directory::extents::LOWEST_SERIAL;
 use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
 use serde::Serialize;
 
 use super::{Chunkserver, path_of};
 use crate::bugs::Bug;
-use crate::extents::LOWEST_SERIAL;
 use crate::message::{CallId, GfsMessage, Mutation, Outcome, Piece};
 use crate::namespace::{ChunkId, Version};
 use crate::node::{Ctx, GfsTimer};

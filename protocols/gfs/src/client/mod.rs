@@ -11,7 +11,7 @@ mod write;
 use std::time::Duration;
 
 use seedbed_common::Content;
-use seedbed_common::services::files::{FileOp, FileRet};
+use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;

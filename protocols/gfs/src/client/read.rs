@@ -1,7 +1,7 @@
 //! Reading: the client fetches each chunk's data from one replica (section 2.4).
 
 use seedbed_common::Content;
-use seedbed_common::services::files::{FileOp, FileRet};
+use seedbed_services::files::{FileOp, FileRet};
 
 use super::{Client, Stage, nearest, operation_awaiting};
 use crate::message::{CallId, ChunkData, ChunkLocation, GfsMessage};

@@ -2,7 +2,7 @@
 //! request to the primary (sections 3.1 to 3.3).
 
 use seedbed_common::Content;
-use seedbed_common::services::files::{FileOp, FileRet};
+use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::NodeId;
 
 use super::{Client, Operation, Stage, nearest, operation_awaiting};

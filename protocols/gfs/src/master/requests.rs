@@ -5,7 +5,7 @@
 //! the request could otherwise undo a later change.
 
 use seedbed_common::planted;
-use seedbed_common::services::files::{FileOp, FileRet, ListedFile};
+use seedbed_services::files::{FileOp, FileRet, ListedFile};
 use seedbed_sim::DiskResult;
 
 use super::Master;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use seedbed_common::Content;
-use seedbed_common::services::files::{FileOp, FileRet};
+use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{NodeId, codec};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! The client library.
 
-use seedbed_common::services::files::FileOp;
+use seedbed_services::files::FileOp;
 use seedbed_sim::OpId;
 
 use super::*;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use seedbed_common::Protocol;
 use seedbed_common::parts::journal;
-use seedbed_common::services::files::{FileOp, FileRet};
+use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::CrashModel;
 
 use super::*;

@@ -58,9 +58,9 @@ use std::time::Duration;
 use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::draw::{Json, json, one_of};
 use seedbed_common::parts::logarithm;
-use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::units::Nanos;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
+use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::{Invariant, InvariantError, Milestone, Observation, Watch, ensure, invariant};
 
 pub use bugs::Bug;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
+use seedbed_services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, codec};
 use serde::Serialize;
 

@@ -48,8 +48,8 @@ use std::time::Duration;
 use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::draw::{Json, between, json, one_of};
 use seedbed_common::parts::logarithm;
-use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
+use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::Milestone;
 
 pub use bugs::Bug;

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
+use seedbed_services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, VecSet, codec};
 use serde::Serialize;
 

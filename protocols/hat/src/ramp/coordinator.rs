@@ -4,8 +4,8 @@
 //! no messages is skipped.
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::Text;
-use seedbed_common::services::transactions::{Access, ReadValues};
+use seedbed_services::kv::Text;
+use seedbed_services_transactions::{Access, ReadValues};
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

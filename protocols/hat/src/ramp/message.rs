@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use seedbed_common::services::kv::Text;
 use seedbed_common::words::{bracketed, list};
+use seedbed_services::kv::Text;
 use seedbed_sim::{Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

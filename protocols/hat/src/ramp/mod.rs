@@ -42,9 +42,9 @@ mod node;
 mod partition;
 
 use seedbed_common::draw::{Json, between, json, one_of};
-use seedbed_common::services::kv::Text;
 use seedbed_common::units::Nanos;
 use seedbed_common::{Measure, Protocol, Schema, Tolerance, options};
+use seedbed_services::kv::Text;
 use seedbed_sim::{Context, Invariant, Milestone};
 use serde::{Deserialize, Serialize};
 

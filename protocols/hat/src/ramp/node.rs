@@ -1,7 +1,7 @@
 //! A host. It passes each event to its coordinator or to its partition.
 
 use seedbed_common::planted;
-use seedbed_common::services::transactions::{TransactionRequest, Transactions};
+use seedbed_services_transactions::{TransactionRequest, Transactions};
 use seedbed_sim::{DiskResult, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 

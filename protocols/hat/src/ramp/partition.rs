@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use seedbed_common::parts::journal;
 use seedbed_common::planted;
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use seedbed_checkers::scans::{MessageOp, MessageRet, message_log};
 use seedbed_checkers::{History, Process, Verdict};
+use seedbed_checkers_extra::{MessageOp, MessageRet, message_log};
 use seedbed_common::{Call, CheckKind, calls};
 use seedbed_sim::{InvariantError, InvariantResult, OpId, Outcome, VecMap, violation};
 

@@ -2,8 +2,8 @@
 //! (section 3.3, "Semantics in the Presence of Failures").
 
 use seedbed_common::planted;
-use seedbed_common::services::files::{FileOp, FileRet};
-use seedbed_common::services::jobs::{AttemptId, JobEvent, Task, TaskKind};
+use seedbed_services::files::{FileOp, FileRet};
+use seedbed_services::jobs::{AttemptId, JobEvent, Task, TaskKind};
 use seedbed_sim::{DiskResult, NodeId};
 
 use super::Coordinator;

@@ -1,7 +1,7 @@
 //! The state of a submitted job.
 
-use seedbed_common::services::files::ListedFile;
-use seedbed_common::services::jobs::{JobSpec, TaskKind};
+use seedbed_services::files::ListedFile;
+use seedbed_services::jobs::{JobSpec, TaskKind};
 use seedbed_sim::{NodeId, OpId, VecMap};
 use serde::Serialize;
 

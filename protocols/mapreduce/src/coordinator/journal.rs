@@ -5,7 +5,7 @@
 
 use seedbed_common::parts::journal;
 use seedbed_common::planted;
-use seedbed_common::services::jobs::JobSpec;
+use seedbed_services::jobs::JobSpec;
 use seedbed_sim::{DiskResult, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 

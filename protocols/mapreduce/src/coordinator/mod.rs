@@ -17,9 +17,9 @@ mod scheduling;
 pub(crate) mod tasks;
 mod workers;
 
-use seedbed_common::services::files::{FileOp, FileRet, INPUT, ListedFile};
-use seedbed_common::services::jobs::{JobOp, JobRet, JobSpec};
 use seedbed_common::words;
+use seedbed_services::files::{FileOp, FileRet, INPUT, ListedFile};
+use seedbed_services::jobs::{JobOp, JobRet, JobSpec};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
 use serde::Serialize;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_common::services::jobs::{AttemptId, Task, TaskKind};
 use seedbed_common::units::Probability;
+use seedbed_services::jobs::{AttemptId, Task, TaskKind};
 use seedbed_sim::NodeId;
 
 use super::Coordinator;

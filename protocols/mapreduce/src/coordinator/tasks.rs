@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::services::jobs::AttemptId;
+use seedbed_services::jobs::AttemptId;
 use seedbed_sim::{NodeId, VecMap, VecSet};
 use serde::Serialize;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::jobs::{AttemptId, Task, TaskKind};
+use seedbed_services::jobs::{AttemptId, Task, TaskKind};
 use seedbed_sim::{NodeId, VecMap};
 use serde::Serialize;
 

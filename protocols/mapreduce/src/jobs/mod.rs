@@ -3,7 +3,7 @@
 //! To add one, implement [`Job`], put it into a [`JobSet`] and register the protocol with it:
 //!
 //! ```
-//! use seedbed_gfs::directory::Directory;
+//! use seedbed_directory::Directory;
 //! use seedbed_mapreduce::{
 //!     Job, JobSet, MapEmitter, MapReduce, Record, ReduceEmitter, Standard,
 //! };
@@ -53,7 +53,7 @@ use std::fmt::{self, Display, Write as _};
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use seedbed_common::services::jobs::Programs;
+use seedbed_services::jobs::Programs;
 use seedbed_sim::digest::Digest;
 use seedbed_sim::rng::mix;
 use serde::{Deserialize, Serialize};

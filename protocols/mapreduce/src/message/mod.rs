@@ -3,7 +3,7 @@
 mod display;
 
 use seedbed_common::Content;
-use seedbed_common::services::jobs::{AttemptId, JobSpec, Task};
+use seedbed_services::jobs::{AttemptId, JobSpec, Task};
 use seedbed_sim::{Message, NodeId, VecMap, codec};
 use serde::{Deserialize, Serialize};
 

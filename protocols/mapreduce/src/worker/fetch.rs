@@ -2,7 +2,7 @@
 //! and reads its partition directly from the map workers.
 
 use seedbed_common::Content;
-use seedbed_common::services::jobs::{AttemptId, Task, TaskKind};
+use seedbed_services::jobs::{AttemptId, Task, TaskKind};
 use seedbed_sim::NodeId;
 
 use super::locations::KnownLocations;

@@ -1,8 +1,8 @@
 //! Map tasks: read a split, call the map function, and keep the output for the reduce tasks.
 
 use seedbed_common::Content;
-use seedbed_common::services::files::FileOp;
-use seedbed_common::services::jobs::AttemptId;
+use seedbed_services::files::FileOp;
+use seedbed_services::jobs::AttemptId;
 use seedbed_sim::NodeId;
 
 use super::{Attempt, AttemptStage, Worker, draw_seed};

@@ -16,9 +16,9 @@ mod map;
 mod reduce;
 mod shuffle;
 
-use seedbed_common::services::files::FileRet;
-use seedbed_common::services::jobs::{AttemptId, JobEvent, Task};
 use seedbed_common::{Content, planted};
+use seedbed_services::files::FileRet;
+use seedbed_services::jobs::{AttemptId, JobEvent, Task};
 use seedbed_sim::{NodeId, VecMap, codec};
 use serde::Serialize;
 

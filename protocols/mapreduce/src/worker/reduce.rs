@@ -1,9 +1,9 @@
 //! Section 3.1, step 6: a reduce task calls the reduce function, and writes the output to the
 //! shared file system.
 
-use seedbed_common::services::files::FileOp;
-use seedbed_common::services::jobs::AttemptId;
 use seedbed_common::{Content, planted, words};
+use seedbed_services::files::FileOp;
+use seedbed_services::jobs::AttemptId;
 
 use super::{Attempt, AttemptStage, Worker, draw_seed};
 use crate::bugs::Bug;

@@ -5,8 +5,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use seedbed_common::services::jobs::AttemptId;
 use seedbed_common::{Content, planted};
+use seedbed_services::jobs::AttemptId;
 use seedbed_sim::{NodeId, VecMap, VecSet};
 
 use super::locations::{KnownLocations, entry_at};

@@ -39,8 +39,8 @@ use seedbed_common::draw::Json;
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::logarithm;
-use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::{FaultClass, OptionsError, Protocol, Schema, Tolerance};
+use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::Milestone;
 
 pub use bugs::Bug;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use seedbed_common::parts::detector::ArrivalWindow;
 use seedbed_common::planted;
-use seedbed_common::services::membership::{
+use seedbed_services_extra::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, member_digest,
 };
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap};

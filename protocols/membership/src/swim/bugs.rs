@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::bugs;
-use seedbed_common::services::membership::MemberStatus::{Alive, Dead, Left, Suspect};
+use seedbed_services_extra::membership::MemberStatus::{Alive, Dead, Left, Suspect};
 use seedbed_sim::NodeId;
 
 use super::suspicion::{Suspicions, TimeoutBounds};

@@ -1,7 +1,7 @@
 //! How a member changes its list: it adopts, refutes and expires claims (section 4.2).
 
-use seedbed_common::services::membership::{MemberStatus, MemberUpdate};
 use seedbed_common::{planted, words};
+use seedbed_services_extra::membership::{MemberStatus, MemberUpdate};
 use seedbed_sim::NodeId;
 
 use super::bugs::{self, Bug};

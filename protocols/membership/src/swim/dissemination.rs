@@ -2,7 +2,7 @@
 
 use seedbed_common::parts::logarithm;
 use seedbed_common::planted;
-use seedbed_common::services::membership::MemberStatus;
+use seedbed_services_extra::membership::MemberStatus;
 use seedbed_sim::NodeId;
 
 use super::bugs::{self, Bug};

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use seedbed_common::parts::host_map::HostMap;
-use seedbed_common::services::membership::{MemberStatus, member_digest};
+use seedbed_services_extra::membership::{MemberStatus, member_digest};
 use seedbed_sim::{NodeId, Rng};
 use serde::{Deserialize, Serialize};
 

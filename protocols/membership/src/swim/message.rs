@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use seedbed_common::services::membership::MemberStatus;
 use seedbed_common::words;
+use seedbed_services_extra::membership::MemberStatus;
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 

@@ -77,9 +77,9 @@ use std::time::Duration;
 use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::draw::{Json, between, json};
 use seedbed_common::parts::logarithm;
-use seedbed_common::services::FINAL_READ_TIME;
-use seedbed_common::services::membership::MemberStatus;
 use seedbed_common::{FaultClass, Measure, OptionsError, Protocol, Schema, Tolerance};
+use seedbed_services::FINAL_READ_TIME;
+use seedbed_services_extra::membership::MemberStatus;
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::services::membership::{MemberList, MemberStatus, Membership, MembershipOp};
+use seedbed_services_extra::membership::{MemberList, MemberStatus, Membership, MembershipOp};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::membership::MemberStatus;
+use seedbed_services_extra::membership::MemberStatus;
 use seedbed_sim::NodeId;
 use serde::Serialize;
 

@@ -6,7 +6,7 @@
 mod read;
 mod write;
 
-use seedbed_common::services::kv::{KvOp, Text};
+use seedbed_services::kv::{KvOp, Text};
 use seedbed_sim::{NodeId, OpId};
 use serde::Serialize;
 

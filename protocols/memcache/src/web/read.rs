@@ -3,7 +3,7 @@
 //! The functions are in the order of these steps.
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::KvRet;
+use seedbed_services::kv::KvRet;
 use seedbed_sim::NodeId;
 
 use super::{Stage, WebCall};

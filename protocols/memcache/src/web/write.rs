@@ -4,7 +4,7 @@
 //! change no keys, so they only visit the master.
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::{KvRet, Text, VersionedValue};
+use seedbed_services::kv::{KvRet, Text, VersionedValue};
 use seedbed_sim::NodeId;
 use serde::Serialize;
 

@@ -2,8 +2,8 @@
 
 use seedbed_common::BugInfo;
 use seedbed_common::draw::Json;
-use seedbed_common::services::log::drawn_with_operator;
-use seedbed_common::services::log::{self, Committed, Log, LogOp, LogRet};
+use seedbed_services::log::drawn_with_operator;
+use seedbed_services::log::{self, Committed, Log, LogOp, LogRet};
 use seedbed_sim::{OpId, codec};
 use serde::{Deserialize, Serialize};
 

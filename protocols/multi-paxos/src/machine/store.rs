@@ -1,7 +1,7 @@
 //! The key/value store, which executes each request at most once.
 
-use seedbed_common::services::kv::{Applied, Keys, Kv, KvOp, KvRet, Sessions};
 use seedbed_common::{BugInfo, planted};
+use seedbed_services::kv::{Applied, Keys, Kv, KvOp, KvRet, Sessions};
 use seedbed_sim::{OpId, codec};
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use seedbed_common::services::log::{Command, LogRet};
+use seedbed_services::log::{Command, LogRet};
 use seedbed_sim::{Context, Node, NodeId};
 use serde::Serialize;
 

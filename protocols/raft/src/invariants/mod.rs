@@ -64,7 +64,7 @@ mod logs;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_common::services::log::{election_safety, state_machine_safety};
+use seedbed_services::log::{election_safety, state_machine_safety};
 use seedbed_sim::{Invariant, NodeId};
 
 use crate::log::{Index, Term};

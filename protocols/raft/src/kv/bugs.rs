@@ -1,7 +1,7 @@
 //! Published bugs that `params.bug` plants, one at a time. `params.raft.bug` plants Raft's bugs.
 
 use seedbed_common::bugs;
-use seedbed_common::services::kv::{KvOp, Sessions};
+use seedbed_services::kv::{KvOp, Sessions};
 use seedbed_sim::{Context, OpId};
 
 use super::machine::{Machine, Request};

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use seedbed_common::services::kv::{KvRet, Text};
+use seedbed_services::kv::{KvRet, Text};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, OpId, Watch, codec,
     ensure, invariant, lift, violation,

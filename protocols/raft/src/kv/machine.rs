@@ -1,8 +1,8 @@
 //! The deterministic state machine. Hosts that apply the same entries reach the same state.
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::{Keys, KvOp, KvRet, Sessions};
-use seedbed_common::services::log::Command;
+use seedbed_services::kv::{Keys, KvOp, KvRet, Sessions};
+use seedbed_services::log::Command;
 use seedbed_sim::OpId;
 use seedbed_sim::codec::{self, DecodeError};
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use seedbed_common::services::log::Command;
+use seedbed_services::log::Command;
 use serde::{Deserialize, Serialize};
 
 use super::machine::Request;

@@ -20,12 +20,12 @@
 //! thesis, section 6.3). The server skips a duplicate entry and returns the stored reply. Replicas
 //! must agree on the sessions, so sessions are part of the state machine and its snapshots.
 //!
-//! [`Sessions`]: seedbed_common::services::kv::Sessions
+//! [`Sessions`]: seedbed_services::kv::Sessions
 //!
 //! # Reads
 //!
 //! A server answers a read from local state. It must first apply all entries committed before the
-//! read arrived. Raft's barrier ([`seedbed_common::services::log::LogOp::Barrier`]) ensures this
+//! read arrived. Raft's barrier ([`seedbed_services::log::LogOp::Barrier`]) ensures this
 //! with a heartbeat round or a lease. With `reads: log`, reads go through the log like writes.
 //!
 //! # Snapshots

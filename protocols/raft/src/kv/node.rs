@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use seedbed_common::services::kv::{Applied, Kv as KvService, KvOp, KvRet};
-use seedbed_common::services::log::{Committed, LogOp, LogRet};
 use seedbed_common::{planted, words};
+use seedbed_services::kv::{Applied, Kv as KvService, KvOp, KvRet};
+use seedbed_services::log::{Committed, LogOp, LogRet};
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{
     Answer, Context, DiskError, Embedded, EmbeddedOutput, Embeds, Node, NodeId, OpId, VecMap,

@@ -3,7 +3,7 @@
 //! Raft decides when a snapshot is due, persists it, and sends it to servers that lag too far.
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::Applied;
+use seedbed_services::kv::Applied;
 use seedbed_sim::Context;
 
 use super::bugs::{self, Bug};

@@ -2,8 +2,8 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use seedbed_common::services::log::Command;
 use seedbed_common::words;
+use seedbed_services::log::Command;
 
 use super::{Append, AppendOutcome, Message, ReadId, SnapshotChunk};
 use crate::log::{Entry, EntryId, Term};

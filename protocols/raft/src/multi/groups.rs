@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use seedbed_common::services::log::{Command, Committed, LogOp};
+use seedbed_services::log::{Command, Committed, LogOp};
 use seedbed_sim::{
     Context, Embedded, EmbeddedOutput, Embeds, Node, NodeId, OpId, VecMap, VecSet, codec,
 };

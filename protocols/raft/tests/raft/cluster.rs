@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_common::Protocol;
-use seedbed_common::services::log::{Command, LogOp};
 use seedbed_raft::{Entry, Members, Payload, Raft, RaftParams, Role};
+use seedbed_services::log::{Command, LogOp};
 use seedbed_sim::{
     Condition, Config, CrashModel, DiskFault, Distribution, FailureMode, Fault, HoldId,
     MessageAction, MessageRule, NodeId, Sim, Stop,

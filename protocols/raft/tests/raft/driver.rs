@@ -3,10 +3,10 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use seedbed_common::services::log::{Log, LogOptions, log_violations};
 use seedbed_common::units::{Nanos, Probability, Size};
 use seedbed_common::{CLIENTS_FINISHED, CleanupOps, Protocol, TestableService};
 use seedbed_raft::{Bug, Raft, RaftParams};
+use seedbed_services::log::{Log, LogOptions, log_violations};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{Config, CrashModel, Fault, HoldId, Invariant, NodeId, Rng, Sim, SimTime, Stop};
 use serde_json::json;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_common::Protocol;
-use seedbed_common::services::log::{Command, Log, LogOp, LogRet};
 use seedbed_raft::{Bug, Message, Raft, RaftParams, Timer};
+use seedbed_services::log::{Command, Log, LogOp, LogRet};
 use seedbed_sim::{
     Answer, Config, Context, CrashModel, Embedded, EmbeddedOutput, Embeds, Fault, Node, NodeId, Op,
     OpId, Sim, lift,

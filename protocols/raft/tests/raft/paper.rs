@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_common::services::log::{Command, Committed, LogOp, LogRet};
 use seedbed_raft::{AppendOutcome, Index, Message, Raft, RaftParams, Role, Term, Timer};
+use seedbed_services::log::{Command, Committed, LogOp, LogRet};
 use seedbed_sim::testing::{Effect, NodeHarness};
 use seedbed_sim::{Answer, CrashModel, NodeId};
 

@@ -1,7 +1,7 @@
 //! Helpers for single-node tests: they set up a state and inspect the effects.
 
-use seedbed_common::services::log::{Command, Committed, LogOp, LogRet};
 use seedbed_raft::{Append, AppendOutcome, Entry, Index, Message, Raft, RaftParams, Term, Timer};
+use seedbed_services::log::{Command, Committed, LogOp, LogRet};
 use seedbed_sim::testing::{Effect, EffectOf, NodeHarness};
 use seedbed_sim::{Answer, NodeId, OpId};
 

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use seedbed_common::Protocol;
-use seedbed_common::services::log::{Command, LogOp};
 use seedbed_raft::{Append, Entry, Message, Payload, Raft, RaftParams, Term};
+use seedbed_services::log::{Command, LogOp};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::testing::{Effect, EffectOf, NodeHarness};
 use seedbed_sim::{Config, CrashModel, NodeId, Rng, Sim, SimTime};

@@ -4,11 +4,11 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use seedbed_common::services::log::{Command, LogOp, LogRet};
 use seedbed_raft::{
     AppendOutcome, Entry, Index, Members, Membership, Message, Payload, Raft, RaftParams, Reads,
     Role, SnapshotChunk, Timer,
 };
+use seedbed_services::log::{Command, LogOp, LogRet};
 use seedbed_sim::testing::{Effect, NodeHarness};
 use seedbed_sim::{Answer, NodeId};
 

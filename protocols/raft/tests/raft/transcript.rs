@@ -3,8 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_common::services::log::{Command, LogRet};
 use seedbed_raft::{Message, Raft};
+use seedbed_services::log::{Command, LogRet};
 use seedbed_sim::{
     Answer, Invariant, InvariantResult, Message as _, NodeId, Observation, OpId, TraceEntry,
     TraceEvent, Tracer, View, Watch,

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::Text;
 use seedbed_raft::multi::{GroupId, GroupMachine};
+use seedbed_services::kv::Text;
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 

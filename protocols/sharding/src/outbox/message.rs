@@ -14,10 +14,10 @@
 
 use std::fmt;
 
-use seedbed_common::services::kv::Text;
 use seedbed_common::words::bracketed;
 use seedbed_raft as raft;
 use seedbed_raft::multi::{Envelope, GroupId};
+use seedbed_services::kv::Text;
 use seedbed_sim::{Message, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

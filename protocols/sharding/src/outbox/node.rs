@@ -3,9 +3,9 @@
 
 use std::mem;
 
-use seedbed_common::services::kv::Text;
-use seedbed_common::services::transactions::{TransactionRequest, Transactions};
 use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, group_host};
+use seedbed_services::kv::Text;
+use seedbed_services_transactions::{TransactionRequest, Transactions};
 use seedbed_sim::{Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

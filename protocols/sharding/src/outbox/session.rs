@@ -3,8 +3,8 @@
 
 use std::mem;
 
-use seedbed_common::services::transactions::{Access, ReadValues, TransactionRequest};
 use seedbed_raft::multi::RetryClock;
+use seedbed_services_transactions::{Access, ReadValues, TransactionRequest};
 use seedbed_sim::{NodeId, OpId};
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! Bugs that `params.bug` plants, one at a time. The code without its `planted!` lines is the
 //! correct algorithm.
 
-use seedbed_common::services::kv::Sessions;
+use seedbed_services::kv::Sessions;
 
 use super::machine::{CallResult, Shard, ShardCall, ShardEffect, ShardMove, ShardStore};
 

@@ -5,8 +5,8 @@
 use std::cmp::Reverse;
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::{KvRet, ShardConfig, ShardOp};
 use seedbed_raft::multi::GroupId;
+use seedbed_services::kv::{KvRet, ShardConfig, ShardOp};
 use seedbed_sim::VecSet;
 
 use super::machine::ShardId;

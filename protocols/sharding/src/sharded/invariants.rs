@@ -1,8 +1,8 @@
 //! The invariants of the sharded store. They read applied log entries.
 
-use seedbed_common::services::kv::{KvOp, ShardConfig, ShardOp};
 use seedbed_common::words::bracketed;
 use seedbed_raft::multi::GroupId;
+use seedbed_services::kv::{KvOp, ShardConfig, ShardOp};
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, VecSet, View, ensure, state_invariant,
 };

@@ -4,8 +4,8 @@
 //! (`machine.rs`). A new leader finds the open moves in its state machine, and continues them.
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::{KvRet, ShardConfig};
 use seedbed_raft::multi::GroupId;
+use seedbed_services::kv::{KvRet, ShardConfig};
 
 use super::config::CONFIG_SERVICE;
 use super::machine::{CallResult, Shard, ShardCall, ShardCommand, ShardEffect, ShardMove};

@@ -4,8 +4,8 @@
 //! of a group therefore agree on whether an operation came before or after a shard left.
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::{Keys, KvOp, KvRet, Sessions, ShardConfig, ShardOp};
 use seedbed_raft::multi::{GroupId, GroupMachine};
+use seedbed_services::kv::{Keys, KvOp, KvRet, Sessions, ShardConfig, ShardOp};
 use seedbed_sim::{NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

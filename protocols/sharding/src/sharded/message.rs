@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use seedbed_common::services::kv::ShardConfig;
 use seedbed_common::words::{bracketed, count};
 use seedbed_raft as raft;
 use seedbed_raft::multi::{Envelope, GroupId};
+use seedbed_services::kv::ShardConfig;
 use seedbed_sim::{Message, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 

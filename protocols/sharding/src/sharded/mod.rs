@@ -53,11 +53,11 @@ mod router;
 use std::time::Duration;
 
 use seedbed_common::draw::{Json, between, json};
-use seedbed_common::services::kv::drawn_load;
 use seedbed_common::units::Nanos;
 use seedbed_common::{OptionsError, Protocol, Schema, Selector, Status, Tolerance, options};
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
+use seedbed_services::kv::drawn_load;
 use seedbed_sim::{Context, Invariant, Milestone};
 
 pub use bugs::{BUGS, Bug};

@@ -1,7 +1,7 @@
 //! A host. It passes each event to its router, or to one of its replicas.
 
-use seedbed_common::services::kv::{Kv, KvOp, ShardConfig};
 use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, group_host};
+use seedbed_services::kv::{Kv, KvOp, ShardConfig};
 use seedbed_sim::{Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 

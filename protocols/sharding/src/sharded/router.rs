@@ -3,8 +3,8 @@
 //! The router's configuration is only a hint. If it is out of date, the group answers that it does
 //! not serve the shard. The router then fetches the latest configuration, and tries again.
 
-use seedbed_common::services::kv::{Keys, KvOp, KvRet, ShardConfig, ShardOp};
 use seedbed_raft::multi::{RetryClock, place_of};
+use seedbed_services::kv::{Keys, KvOp, KvRet, ShardConfig, ShardOp};
 use seedbed_sim::{OpId, VecSet};
 use serde::Serialize;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use seedbed_common::services::kv::Text;
 use seedbed_common::units::Nanos;
 use seedbed_raft::multi::GroupId;
+use seedbed_services::kv::Text;
 use seedbed_sim::Observation::{Handled, Received, Sent};
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, VecMap, VecSet, View, Watch, ensure,

@@ -15,9 +15,9 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::Text;
 use seedbed_raft::Term;
 use seedbed_raft::multi::GroupId;
+use seedbed_services::kv::Text;
 use seedbed_sim::{VecMap, VecSet};
 use serde::Serialize;
 

@@ -13,7 +13,7 @@
 //! coordinator either aborts, or has already logged a commit, which needs no further locks. In both
 //! cases the wait of the older transaction ends.
 
-use seedbed_common::services::kv::Text;
+use seedbed_services::kv::Text;
 use seedbed_sim::VecSet;
 use serde::Serialize;
 

@@ -1,8 +1,8 @@
 //! A host. It passes each event to one of its parts: a session, a replica or a leader.
 
-use seedbed_common::services::transactions::{TransactionRequest, Transactions};
 use seedbed_raft as raft;
 use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, group_host};
+use seedbed_services_transactions::{TransactionRequest, Transactions};
 use seedbed_sim::{Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 

@@ -11,8 +11,8 @@
 use std::mem;
 
 use seedbed_common::planted;
-use seedbed_common::services::transactions::{Access, ReadValues, TransactionRequest};
 use seedbed_raft::multi::{GroupId, REQUEST_TIMEOUT, RetryClock};
+use seedbed_services_transactions::{Access, ReadValues, TransactionRequest};
 use seedbed_sim::{Answer, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

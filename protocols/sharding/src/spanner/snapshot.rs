@@ -15,8 +15,8 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_common::services::kv::Text;
 use seedbed_raft::multi::GroupId;
+use seedbed_services::kv::Text;
 use seedbed_sim::VecSet;
 use serde::Serialize;
 

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_common::services::kv::Text;
 use seedbed_raft::multi::GroupMachine;
+use seedbed_services::kv::Text;
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 

@@ -6,8 +6,8 @@ mod tests;
 mod translated;
 
 use seedbed_checkers::scans::SetReport;
-use seedbed_checkers::transactions::IsolationLevel;
 use seedbed_checkers::{UnknownReason, Verdict};
+use seedbed_checkers_transactions::IsolationLevel;
 use seedbed_common::{CheckKind, HistoryMeasure, HistoryRecord};
 
 use crate::params::WorkloadName;

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_checkers::scans::kafka::{Batch, KafkaOp, KafkaRet, KafkaStep, PolledMessage};
-use seedbed_checkers::transactions::{Completed, IsolationLevel, Options, TransactionOp};
 use seedbed_checkers::{
     Budget, CounterOp, CounterRet, History, Keyed, KeyedOp, Register, RegisterOp, RegisterRet,
-    SetOp, SetRet, Value, Verdict, linearizable, scans, transactions,
+    SetOp, SetRet, Value, Verdict, linearizable,
 };
-use seedbed_common::services::final_reads::FinalReads;
+use seedbed_checkers_extra::kafka::{Batch, KafkaOp, KafkaRet, KafkaStep, PolledMessage};
+use seedbed_checkers_transactions as transactions;
+use seedbed_checkers_transactions::{Completed, IsolationLevel, Options, TransactionOp};
 use seedbed_common::{Call, calls, translate_history};
+use seedbed_services::final_reads::FinalReads;
 use seedbed_sim::{ClientRecord, HistoryEvent, OpId, Outcome};
 
 use super::Records;
@@ -57,7 +58,7 @@ pub(super) fn unique_ids(records: &Records) -> Verdict {
         let id = |reply: &Reply| if let Reply::Id(id) = reply { Some(id.clone()) } else { None };
         (call.op == Request::Generate).then(|| ("generate", outcome_of(call, id)))
     });
-    scans::unique_ids(&history).verdict
+    seedbed_checkers_extra::unique_ids(&history).verdict
 }
 
 pub(super) fn final_reads(records: &Records) -> FinalReads {
@@ -69,7 +70,7 @@ pub(super) fn final_reads(records: &Records) -> FinalReads {
         Reply::Members(members) => SetRet::Members(members.clone()),
         _ => SetRet::Done,
     };
-    FinalReads::of::<Maelstrom>(records, op, ret)
+    FinalReads::of(records, op, ret)
 }
 
 pub(super) fn count(records: &Records) -> Verdict {
@@ -87,7 +88,7 @@ pub(super) fn count(records: &Records) -> Verdict {
     });
     let reads = history.iter().filter(|(_, operation)| operation.op == CounterOp::Read);
     let reads = reads.map(|(id, _)| id).collect();
-    scans::final_reads(&history, 0, reads, 0, Budget::default()).verdict
+    seedbed_checkers_extra::final_reads(&history, 0, reads, 0, Budget::default()).verdict
 }
 
 /// Unlike Maelstrom, this also checks the errors that say something about a key.
@@ -138,7 +139,7 @@ pub(super) fn logs(records: &Records) -> Verdict {
         let has_polled = matches!(call.op, Request::Poll(_));
         Some((kafka_op(call)?, outcome_of(call, |_| Some(KafkaRet { has_polled }))))
     });
-    match scans::kafka::check(&history, true).verdict {
+    match seedbed_checkers_extra::kafka::check(&history, true).verdict {
         // Maelstrom lets two producers get their offsets in any order. Only cycles between
         // transactions are checked after this clause, and this workload has none.
         Verdict::Fail(explanation) if explanation.clause == "send-order" => Verdict::Pass,

@@ -11,9 +11,10 @@ use crate::guest::guest;
 use crate::host::say;
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_spinning_thread_lets_the_others_run() {
     static IS_SET: AtomicBool = AtomicBool::new(false);
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let start = Instant::now();
         thread::spawn(|| {
             thread::sleep(Duration::from_millis(5));
@@ -23,9 +24,7 @@ fn a_spinning_thread_lets_the_others_run() {
             spin_loop();
         }
         say(start.elapsed().as_nanos());
-    }) else {
-        return;
-    };
+    });
     let [first, again] = [0, 0].map(|seed| cluster.run(seed));
     assert!(first.lines()[0].parse::<u64>().unwrap() >= 5_000_000);
     assert_eq!(first.lines(), again.lines());
@@ -33,25 +32,23 @@ fn a_spinning_thread_lets_the_others_run() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_loop_that_watches_the_clock_sees_time_pass() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let start = Instant::now();
         while start.elapsed() < Duration::from_secs(2) {}
         say(start.elapsed().as_secs());
-    }) else {
-        return;
-    };
+    });
     assert_eq!(cluster.run(0).lines(), ["2"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn an_endless_computation_is_unknown_and_names_its_thread() {
-    let Some(mut cluster) = guest(|| {
+    let mut cluster = guest(|| {
         let count = || (0..u64::MAX).map(black_box).max();
         thread::Builder::new().name("counter".to_owned()).spawn(count).unwrap().join().unwrap();
-    }) else {
-        return;
-    };
+    });
     cluster.spec.options.cpu_limit = Nanos(100_000_000);
     let run = cluster.run(0);
     let obstacle = run.sim.obstacle().unwrap();

@@ -29,6 +29,7 @@ fn map(file: &File) -> MmapMut {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn positions_appends_and_holes() {
     assert_as_on_linux(|| {
         let mut file = open_for_both("file");
@@ -49,6 +50,7 @@ fn positions_appends_and_holes() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn readahead_succeeds() {
     assert_as_on_linux(|| {
         fs::write("file", "text").unwrap();
@@ -61,20 +63,20 @@ fn readahead_succeeds() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_copy_needs_no_refused_call() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         fs::write("file", "text").unwrap();
         fs::copy("file", "copy").unwrap();
         say(fs::read_to_string("copy").unwrap());
-    }) else {
-        return;
-    };
+    });
     let run = cluster.run(0);
     assert_eq!(run.lines(), ["text"]);
     assert!(run.sim.footprint().refused_calls.is_empty());
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn names_change_while_files_are_open() {
     assert_as_on_linux(|| {
         fs::create_dir_all("a/b").unwrap();
@@ -93,6 +95,7 @@ fn names_change_while_files_are_open() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_path_through_proc_changes_the_same_file() {
     assert_as_on_linux(|| {
         fs::write("file", "old text").unwrap();
@@ -103,15 +106,17 @@ fn a_path_through_proc_changes_the_same_file() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_disk_is_another_device_than_the_shared_memory() {
     fn device(path: &str) -> u64 {
         fs::metadata(path).unwrap().dev()
     }
-    let Some(cluster) = guest(|| say(device(".") == device("/dev/shm"))) else { return };
+    let cluster = guest(|| say(device(".") == device("/dev/shm")));
     assert_eq!(cluster.run(0).lines(), ["false"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_lock_waits_for_its_holder() {
     assert_as_on_linux(|| {
         let [holder, waiter] = [(); 2].map(|()| open_for_both("lock"));
@@ -126,6 +131,7 @@ fn a_lock_waits_for_its_holder() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_mapping_and_the_calls_see_each_other() {
     assert_as_on_linux(|| {
         fs::write("file", "abcd").unwrap();
@@ -163,8 +169,9 @@ fn write_or_report() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_power_failure_loses_the_unsynced_writes_and_a_kill_does_not() {
-    let Some(cluster) = guest(write_or_report) else { return };
+    let cluster = guest(write_or_report);
     let cases =
         [(CrashModel::Strict, "new new new old old"), (CrashModel::Process, "new new new new new")];
     for (model, expected) in cases {
@@ -187,8 +194,9 @@ fn write_or_report_pages() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn reorder_can_lose_a_page_inside_one_write() {
-    let Some(cluster) = guest(write_or_report_pages) else { return };
+    let cluster = guest(write_or_report_pages);
     assert!((0..40).any(|seed| {
         let mut run = cluster.start(seed);
         run.crash_at_ms(1_000, CrashModel::Reorder);
@@ -224,8 +232,9 @@ fn run_with(cluster: &Cluster, trouble: FailureMode) -> Run {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn each_fault_reaches_its_call() {
-    let Some(cluster) = guest(use_the_disk) else { return };
+    let cluster = guest(use_the_disk);
     for (trouble, expected) in [
         (FailureMode::WriteErrors(Rate::ALWAYS), ["[5, 0, 0]", "0"]),
         (FailureMode::Full(SpaceLimit::Capacity(100)), ["[28, 0, 0]", "0"]),
@@ -238,38 +247,35 @@ fn each_fault_reaches_its_call() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn an_exit_after_a_disk_error_restarts_the_host() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         thread::sleep(Duration::from_secs(1));
         fs::write("file", "text").unwrap();
         say("written");
-    }) else {
-        return;
-    };
+    });
     assert_eq!(run_with(&cluster, FailureMode::WriteErrors(Rate::ALWAYS)).lines(), ["written"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_mapped_write_to_a_failing_disk_makes_the_run_unknown() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         fs::write("table", "old").unwrap();
         let mut mapping = map(&open_for_both("table"));
         thread::sleep(Duration::from_secs(1));
         mapping.copy_from_slice(b"new");
         thread::park();
-    }) else {
-        return;
-    };
+    });
     let run = run_with(&cluster, FailureMode::WriteErrors(Rate::ALWAYS));
     let message = &run.sim.obstacle().unwrap().message;
     assert!(message.contains("`mmap` of `table` while its disk refuses writes"), "{message}");
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_link_makes_the_run_unknown() {
-    let Some(cluster) = guest(|| std::os::unix::fs::symlink("/etc", "link").unwrap()) else {
-        return;
-    };
+    let cluster = guest(|| std::os::unix::fs::symlink("/etc", "link").unwrap());
     let run = cluster.run(0);
     assert!(run.sim.obstacle().unwrap().message.contains("creates the link /seedbed/data/link"));
 }

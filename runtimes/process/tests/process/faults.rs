@@ -31,42 +31,45 @@ fn run_with(cluster: &Cluster, fault: Fault) -> Run {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_pause_delays_a_sleep() {
-    let Some(cluster) = guest(tick) else { return };
+    let cluster = guest(tick);
     assert_eq!(run_with(&cluster, Fault::Pause(HOST)).lines(), ["1 1", "4 4", "5 5", "6 6"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_crash_starts_a_new_process() {
-    let Some(cluster) = guest(tick) else { return };
+    let cluster = guest(tick);
     assert_eq!(run_with(&cluster, Fault::Crash(HOST, None)).lines(), ["1 1", "2 2"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_step_moves_only_the_wall_clock() {
-    let Some(cluster) = guest(tick) else { return };
+    let cluster = guest(tick);
     let run = run_with(&cluster, Fault::Clock(HOST, ClockFault::Step(100_000_000_000)));
     assert_eq!(run.lines()[..3], ["1 1", "2 102", "3 103"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_fast_clock_shortens_sleeps() {
-    let Some(cluster) = guest(tick) else { return };
+    let cluster = guest(tick);
     let run = run_with(&cluster, Fault::Clock(HOST, ClockFault::Drift(1_000_000_000)));
     assert_eq!(run.lines().last().unwrap(), "9 9");
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_slow_host_needs_longer_for_its_calls() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let start = Instant::now();
         for _ in 0..2_000 {
             fs::metadata("/").unwrap();
         }
         say(start.elapsed().as_micros());
-    }) else {
-        return;
-    };
+    });
     let mut slow = cluster.start(0);
     slow.sim.inject(Fault::Slow(HOST, Cpu { speed_ppm: 10_000, ..Cpu::PLAIN }));
     slow.until_ms(10_000);

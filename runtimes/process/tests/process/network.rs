@@ -32,6 +32,7 @@ fn connection() -> [TcpStream; 2] {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_half_closed_connection_still_carries_the_reply() {
     assert_as_on_linux(|| {
         let [mut client, mut server] = connection();
@@ -47,6 +48,7 @@ fn a_half_closed_connection_still_carries_the_reply() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn errors_of_connections() {
     assert_as_on_linux(|| {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -84,6 +86,7 @@ fn sharing_listener(port: u16) -> TcpListener {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn listeners_share_a_port_until_the_last_one_closes() {
     assert_as_on_linux(|| {
         let first = sharing_listener(0);
@@ -110,6 +113,7 @@ fn count_datagrams(socket: &UdpSocket) -> usize {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn udp_sockets_on_one_port_share_the_datagrams() {
     assert_as_on_linux(|| {
         let first = UdpSocket::from(sharing_socket(SockType::Datagram, 0));
@@ -129,6 +133,7 @@ fn udp_sockets_on_one_port_share_the_datagrams() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_connected_socket_on_a_shared_port_gets_only_the_datagrams_of_its_peer() {
     assert_as_on_linux(|| {
         let unconnected = UdpSocket::from(sharing_socket(SockType::Datagram, 0));
@@ -145,6 +150,7 @@ fn a_connected_socket_on_a_shared_port_gets_only_the_datagrams_of_its_peer() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_slow_reader_blocks_the_writer() {
     assert_as_on_linux(|| {
         let [mut client, server] = connection();
@@ -157,6 +163,7 @@ fn a_slow_reader_blocks_the_writer() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn an_edge_triggered_epoll_reports_each_event_once() {
     assert_as_on_linux(|| {
         let [mut client, mut server] = connection();
@@ -180,6 +187,7 @@ fn an_edge_triggered_epoll_reports_each_event_once() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_connection_lives_until_its_last_descriptor_closes() {
     assert_as_on_linux(|| {
         let [client, server] = connection();
@@ -192,6 +200,7 @@ fn a_connection_lives_until_its_last_descriptor_closes() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn datagrams_keep_their_bounds_and_their_sender() {
     assert_as_on_linux(|| {
         let [one, other] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
@@ -207,6 +216,7 @@ fn datagrams_keep_their_bounds_and_their_sender() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn processes_of_one_host_can_use_unix_sockets() {
     assert_as_on_linux(|| {
         let listener = UnixListener::bind("socket").unwrap();
@@ -240,8 +250,9 @@ fn send_ticks() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_partition_delays_a_stream_without_loss() {
-    let Some(mut cluster) = guest(send_ticks) else { return };
+    let mut cluster = guest(send_ticks);
     cluster.hosts = 2;
     let mut run = cluster.start(0);
     run.until_ms(1_500);
@@ -254,8 +265,9 @@ fn a_partition_delays_a_stream_without_loss() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_peer_notices_a_kill_but_not_a_power_failure() {
-    let Some(mut cluster) = guest(send_ticks) else { return };
+    let mut cluster = guest(send_ticks);
     cluster.hosts = 2;
     for (model, expected) in
         [(CrashModel::Process, &["1", "Ok(0)"][..]), (CrashModel::Strict, &["1"])]
@@ -269,27 +281,25 @@ fn a_peer_notices_a_kill_but_not_a_power_failure() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_list_of_interfaces_has_the_address_of_the_host() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         for interface in nix::ifaddrs::getifaddrs().unwrap() {
             if let Some(address) = interface.address.as_ref().and_then(|any| any.as_sockaddr_in()) {
                 say(address.ip());
             }
         }
-    }) else {
-        return;
-    };
+    });
     assert_eq!(cluster.run(0).lines(), ["127.0.0.1", "10.0.0.1"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn only_the_names_of_hosts_resolve() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         for name in ["n1:1", "localhost:1", "example.com:1"] {
             say(format!("{:?}", name.to_socket_addrs().ok().map(Vec::from_iter)));
         }
-    }) else {
-        return;
-    };
+    });
     assert_eq!(cluster.run(0).lines(), ["Some([10.0.0.1:1])", "Some([127.0.0.1:1])", "None"]);
 }

@@ -10,42 +10,39 @@ use crate::guest::guest;
 use crate::host::say;
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_system_is_read_only() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let beside_program = env::current_exe().unwrap().with_extension("written");
         say(fs::write(beside_program, "").unwrap_err().kind());
-    }) else {
-        return;
-    };
+    });
     assert_eq!(cluster.run(0).lines(), ["read-only filesystem or storage medium"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn access_stat_and_open_agree_about_the_files_in_proc() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         for path in ["/proc/self/cgroup", "/proc/meminfo"] {
             let is_readable = nix::unistd::access(path, AccessFlags::R_OK).is_ok();
             let (exists, opens) = (fs::metadata(path).is_ok(), fs::File::open(path).is_ok());
             say(format!("{is_readable} {exists} {opens}"));
         }
-    }) else {
-        return;
-    };
+    });
     assert_eq!(cluster.run(0).lines(), ["false false false", "true true true"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn each_run_has_fresh_scratch_folders() {
     const FILES: [&str; 2] = ["file", "/tmp/file-of-a-seedbed-test"];
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         for file in FILES {
             say(fs::exists(file).unwrap());
             fs::write(file, "text").unwrap();
             say(fs::read_to_string(file).unwrap());
         }
-    }) else {
-        return;
-    };
+    });
     for _ in 0..2 {
         assert_eq!(cluster.run(0).lines(), ["false", "text", "false", "text"]);
     }
@@ -53,10 +50,9 @@ fn each_run_has_fresh_scratch_folders() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn without_a_network_sockets_are_refused_and_listed() {
-    let Some(mut cluster) = guest(|| say(TcpStream::connect("127.0.0.1:9").is_err())) else {
-        return;
-    };
+    let mut cluster = guest(|| say(TcpStream::connect("127.0.0.1:9").is_err()));
     cluster.has_network = false;
     let run = cluster.run(0);
     assert_eq!(run.lines(), ["true"]);
@@ -65,13 +61,12 @@ fn without_a_network_sockets_are_refused_and_listed() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn no_connection_reaches_the_real_machine() {
-    let Some(mut cluster) = guest(|| {
+    let mut cluster = guest(|| {
         say(TcpStream::connect(env::var("PORT").unwrap()).unwrap_err().kind());
         say(UnixStream::connect(env::var("SOCKET").unwrap()).unwrap_err().kind());
-    }) else {
-        return;
-    };
+    });
     // The program sees this folder, unlike one in `/tmp`.
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let path = folder.path().join("s").display().to_string();
@@ -83,9 +78,10 @@ fn no_connection_reaches_the_real_machine() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_footprint_has_the_program_and_the_files_that_it_reads() {
     const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
-    let Some(cluster) = guest(|| say(fs::read(FILE).unwrap().len())) else { return };
+    let cluster = guest(|| say(fs::read(FILE).unwrap().len()));
     let footprint = cluster.run(0).sim.footprint();
     assert!(footprint.files.contains(FILE), "{footprint:?}");
     assert!(footprint.files.contains(env::current_exe().unwrap().to_str().unwrap()));

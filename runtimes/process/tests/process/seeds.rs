@@ -11,17 +11,16 @@ use crate::guest::guest;
 use crate::host::say;
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn one_seed_repeats_clocks_random_numbers_and_addresses() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let mut bytes = [0; 8];
         File::open("/dev/urandom").unwrap().read_exact(&mut bytes).unwrap();
         say(u64::from_le_bytes(bytes));
         say(format!("{:?}", HashSet::<u8>::from_iter(0..20)));
         say(format!("{:?} {:?}", Instant::now(), SystemTime::now()));
         say(format!("{} {:p} {:p}", process::id(), &bytes, Box::new(1)));
-    }) else {
-        return;
-    };
+    });
     let [first, again, other] = [1, 1, 2].map(|seed| cluster.run(seed));
     assert_eq!(first.lines().len(), 4);
     assert_eq!(first.lines(), again.lines());
@@ -31,8 +30,9 @@ fn one_seed_repeats_clocks_random_numbers_and_addresses() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_seed_orders_the_threads() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let order = &Mutex::new(String::new());
         thread::scope(|scope| {
             for name in ['a', 'b', 'c'] {
@@ -45,9 +45,7 @@ fn the_seed_orders_the_threads() {
             }
         });
         say(order.lock().unwrap());
-    }) else {
-        return;
-    };
+    });
     let order = |seed| cluster.run(seed).lines()[0].clone();
     let orders = Vec::from_iter((0..6).map(order));
     assert!(BTreeSet::from_iter(&orders).len() >= 3, "{orders:?}");
@@ -55,10 +53,9 @@ fn the_seed_orders_the_threads() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_program_sees_the_configured_cores() {
-    let Some(mut cluster) = guest(|| say(thread::available_parallelism().unwrap())) else {
-        return;
-    };
+    let mut cluster = guest(|| say(thread::available_parallelism().unwrap()));
     cluster.spec.options.cpus = 7;
     assert_eq!(cluster.run(0).lines(), ["7"]);
 }

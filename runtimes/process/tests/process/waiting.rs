@@ -17,8 +17,9 @@ use crate::host::say;
 const HOUR: Duration = Duration::from_secs(3600);
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn sleeps_and_timeouts_end_in_order() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let start = Instant::now();
         let (sender, receiver) = mpsc::channel();
         thread::spawn(move || {
@@ -28,15 +29,14 @@ fn sleeps_and_timeouts_end_in_order() {
         for _ in 0..2 {
             say(format!("{:?} {}", receiver.recv_timeout(2 * HOUR), start.elapsed().as_secs()));
         }
-    }) else {
-        return;
-    };
+    });
     assert_eq!(cluster.run(0).lines(), ["Err(Timeout) 7200", "Ok(\"news\") 10800"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_full_pipe_blocks_its_writer_until_the_reader_wakes() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let start = Instant::now();
         let (mut reader, mut writer) = io::pipe().unwrap();
         thread::spawn(move || {
@@ -45,15 +45,14 @@ fn a_full_pipe_blocks_its_writer_until_the_reader_wakes() {
         });
         thread::sleep(HOUR);
         say(reader.read_to_end(&mut Vec::new()).unwrap());
-    }) else {
-        return;
-    };
+    });
     assert_eq!(cluster.run(0).lines(), ["written after 3600 s", "1000000"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn children_share_the_clock_and_receive_signals() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let start = Instant::now();
         let output = Command::new("sh").args(["-c", "sleep 60; echo done"]).output().unwrap();
         say(format!("{} {}", output.stdout.trim_ascii().escape_ascii(), start.elapsed().as_secs()));
@@ -62,15 +61,14 @@ fn children_share_the_clock_and_receive_signals() {
         thread::sleep(Duration::from_secs(5));
         child.kill().unwrap();
         say(format!("{:?} {}", child.wait().unwrap().signal(), start.elapsed().as_secs()));
-    }) else {
-        return;
-    };
+    });
     assert_eq!(cluster.run(0).lines(), ["done 60", "Some(9) 65"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_wait_for_a_group_ignores_other_children() {
-    let Some(cluster) = guest(|| {
+    let cluster = guest(|| {
         let start = Instant::now();
         let mut outsider = Command::new("true").process_group(0).spawn().unwrap();
         let mut member = Command::new("sleep").arg("60").spawn().unwrap();
@@ -78,20 +76,20 @@ fn a_wait_for_a_group_ignores_other_children() {
         waitid(Id::PGid(getpgrp()), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT).unwrap();
         say(start.elapsed().as_secs());
         outsider.wait().and(member.wait()).unwrap();
-    }) else {
-        return;
-    };
+    });
     assert_eq!(cluster.run(0).lines(), ["60"]);
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_node_learns_the_exit_code() {
-    let Some(cluster) = guest(|| process::exit(3)) else { return };
+    let cluster = guest(|| process::exit(3));
     assert_eq!(cluster.run(0).host().exit, Some(ExitReason::Code(3)));
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_node_learns_the_fatal_signal() {
-    let Some(cluster) = guest(|| process::abort()) else { return };
+    let cluster = guest(|| process::abort());
     assert_eq!(cluster.run(0).host().exit, Some(ExitReason::Signal("SIGABRT".to_owned())));
 }

@@ -38,21 +38,28 @@ const CONSTANT: [&str; 3] = ["task_ids", "machine", "addresses"];
 
 #[test]
 fn every_source_repeats_and_depends_on_the_seed() {
+    for (case, _) in CASES.iter().filter(|(case, _)| *case != "addresses") {
+        assert_repeats(case);
+    }
+}
+
+#[test]
+#[ignore = "needs fixed addresses, which most containers forbid"]
+fn addresses_repeat() {
+    assert!(can_fix_addresses(), "this container forbids fixed addresses");
+    assert_repeats("addresses");
+}
+
+fn assert_repeats(case: &'static str) {
     // This changes the statics of the test's own process, which must not reach any run.
     tokio::runtime::Runtime::new().unwrap().block_on(flip_coins());
 
-    for (case, _) in CASES {
-        if *case == "addresses" && !can_fix_addresses() {
-            eprintln!("SKIPPED: this container forbids fixed addresses");
-            continue;
-        }
-        let forward = [1, 2, 3].map(|seed| Trial::of(case).seed(seed).result());
-        let mut backward = [3, 2, 1].map(|seed| Trial::of(case).seed(seed).traced().result());
-        backward.reverse();
-        assert_eq!(forward, backward, "{case}");
-        let distinct = HashSet::from(forward.clone()).len();
-        assert!(distinct > 1 || CONSTANT.contains(case), "{case} ignores the seed: {forward:?}");
-    }
+    let forward = [1, 2, 3].map(|seed| Trial::of(case).seed(seed).result());
+    let mut backward = [3, 2, 1].map(|seed| Trial::of(case).seed(seed).traced().result());
+    backward.reverse();
+    assert_eq!(forward, backward, "{case}");
+    let distinct = HashSet::from(forward.clone()).len();
+    assert!(distinct > 1 || CONSTANT.contains(&case), "{case} ignores the seed: {forward:?}");
 }
 
 /// The setting belongs to the calling thread, which starts no process.

@@ -18,8 +18,7 @@ mod probe;
 
 #[cfg(not(has_runtime))]
 #[test]
-fn the_runtime_is_missing() {
-    eprintln!(
-        "SKIPPED: seedbed-tokio needs Linux with glibc; use a container such as rust:bookworm"
-    );
+#[ignore = "needs Linux with glibc: use a container such as rust:bookworm"]
+fn the_runtime_exists() {
+    panic!("seedbed-tokio needs Linux with glibc");
 }

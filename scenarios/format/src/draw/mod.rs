@@ -21,7 +21,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::extends::{Files, MemoryFiles};
-use crate::names::suggest;
 use crate::notation::{Notations, deserialize_by_notations, read_list};
 use crate::{Catalog, Document, Errors, LoadedScenario, Path, RandomKind, Scenario, inputs};
 pub use choices::resolve_choices;
@@ -232,7 +231,7 @@ fn complete(
     };
     let Some(completion) = catalog.protocols.get(name).and_then(|entry| entry.completion.as_ref())
     else {
-        let help = suggest(name, catalog.protocols.keys().map(String::as_str));
+        let help = Some(catalog.unknown_protocol_help(name));
         return Err(document.error(&place, format!("unknown protocol `{name}`"), help).into());
     };
     let request = DrawRequest { fields, without, streams };

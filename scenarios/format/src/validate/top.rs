@@ -89,8 +89,7 @@ fn check_protocols(at: &Cursor<'_>) {
             at.error(format!("protocol `{name}` is listed twice"));
         }
         if !known.contains_key(name) {
-            let help = suggest(name, known.keys().map(String::as_str));
-            let help = help.unwrap_or_else(|| "this program has no protocols".to_owned());
+            let help = at.catalog.unknown_protocol_help(name);
             at.error_with_help(format!("unknown protocol `{name}`"), help);
         }
     }

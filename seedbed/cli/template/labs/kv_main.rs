@@ -1,4 +1,4 @@
-//! Runs your solution with all commands of seedbed. You need not change this file.
+//! Runs your solution with the commands of seedbed. You need not change this file.
 
 mod raft;
 mod store;
@@ -12,5 +12,5 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
     let registry = Registry::new().with::<RaftLab<raft::Server>>();
-    seedbed::main(registry.with::<KvLab<raft::Server, store::KvStore>>())
+    seedbed_grader::main(registry.with::<KvLab<raft::Server, store::KvStore>>())
 }

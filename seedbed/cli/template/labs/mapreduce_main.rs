@@ -1,4 +1,4 @@
-//! Runs your solution with all commands of seedbed. You need not change this file.
+//! Runs your solution with the commands of seedbed. You need not change this file.
 
 mod mapreduce;
 
@@ -10,5 +10,5 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
     use mapreduce::{Coordinator, Worker};
-    seedbed::main(Registry::new().with::<MapReduceLab<Coordinator, Worker>>())
+    seedbed_grader::main(Registry::new().with::<MapReduceLab<Coordinator, Worker>>())
 }

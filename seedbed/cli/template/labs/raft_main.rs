@@ -1,4 +1,4 @@
-//! Runs your solution with all commands of seedbed. You need not change this file.
+//! Runs your solution with the commands of seedbed. You need not change this file.
 
 mod raft;
 
@@ -9,5 +9,5 @@ use seedbed_labs::raft::RaftLab;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    seedbed::main(Registry::new().with::<RaftLab<raft::Server>>())
+    seedbed_grader::main(Registry::new().with::<RaftLab<raft::Server>>())
 }

@@ -2,7 +2,7 @@
 
 use seedbed_common::parts::host_map::HostMap;
 use seedbed_common::parts::logarithm;
-use seedbed_common::services::membership::MemberStatus;
+use seedbed_services_extra::membership::MemberStatus;
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, Observation, Watch, ensure, invariant,
 };

@@ -3,7 +3,7 @@
 mod claims;
 mod suspicions;
 
-use seedbed_common::services::membership::{MemberStatus, MemberUpdate, no_resurrection};
+use seedbed_services_extra::membership::{MemberStatus, MemberUpdate, no_resurrection};
 use seedbed_sim::{Invariant, NodeId};
 
 use super::{Swim, SwimParams};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::parts::host_map::HostMap;
-use seedbed_common::services::membership::{MemberStatus, MemberUpdate};
+use seedbed_services_extra::membership::{MemberStatus, MemberUpdate};
 use seedbed_sim::{
     Invariant, InvariantError, NodeId, Observation, VecMap, VecSet, View, Watch, ensure, invariant,
     violation,

@@ -1,0 +1,160 @@
+//! Reads and checks histories of shared objects.
+
+use seedbed_checkers::history::{HistoryError, Kind};
+use seedbed_checkers::linearizable::{Report, SplitHistory, check_split};
+use seedbed_checkers::models::{
+    Counter, Keyed, KeyedOp, Kv, Lock, LockOp, Model, Queue, Register, Set, Stack, VersionedKv,
+};
+use seedbed_checkers::value::Value;
+use seedbed_checkers::verdict::Verdict;
+use seedbed_checkers::weak::{self, Registers};
+use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
+
+use super::levels::Level;
+use super::{FileFacts, Judgement, Question, scanned};
+use crate::formats::typed::{Operations, Translate, Typed, is_keyed, typed};
+use crate::formats::untyped::Untyped;
+use crate::formats::{Content, Source};
+
+pub(super) fn register(source: &Source, question: &Question) -> Result<Judgement, HistoryError> {
+    let model = Register::new(question.initial.clone().unwrap_or_default());
+    registers(&one_or_many(source)?, question, &Keyed::new(model))
+}
+
+pub(super) fn kv(source: &Source, question: &Question) -> Result<Judgement, HistoryError> {
+    let missing = question.initial.clone().unwrap_or_else(|| missing_value(source));
+    registers(&typed(source)?, question, &Kv::<Value, Value>::new(missing))
+}
+
+pub(super) fn versioned_kv(
+    source: &Source,
+    question: &Question,
+) -> Result<Judgement, HistoryError> {
+    // In these histories, writes are not conditional on a version.
+    if matches!(&source.content, Content::Calls(untyped) if untyped.had_versions) {
+        return register(source, question);
+    }
+    Ok(object(&typed(source)?, question, &VersionedKv::<Value, Value>::new()))
+}
+
+pub(super) fn counter(source: &Source, question: &Question) -> Result<Judgement, HistoryError> {
+    if matches!(question.level, Level::Rules | Level::EventualConvergence) {
+        return scanned::of_counter(source, question);
+    }
+    let initial = question.initial.as_ref().and_then(Value::as_int).unwrap_or(0);
+    Ok(object(&one_or_many(source)?, question, &Keyed::new(Counter::new(initial))))
+}
+
+pub(super) fn set(source: &Source, question: &Question) -> Result<Judgement, HistoryError> {
+    if question.level == Level::Rules {
+        return scanned::of_set(source);
+    }
+    // The checker splits a single set by element. Wrapping the set in `Keyed` would prevent the
+    // split.
+    if !is_keyed(source) {
+        return Ok(object(&typed(source)?, question, &Set::<Value>::new()));
+    }
+    Ok(object(&one_or_many(source)?, question, &Keyed::new(Set::<Value>::new())))
+}
+
+pub(super) fn queue(source: &Source, question: &Question) -> Result<Judgement, HistoryError> {
+    if matches!(question.level, Level::Rules | Level::Unordered) {
+        return scanned::of_queue(source, question.level);
+    }
+    Ok(object(&one_or_many(source)?, question, &Keyed::new(Queue::<Value>::new())))
+}
+
+pub(super) fn stack(source: &Source, question: &Question) -> Result<Judgement, HistoryError> {
+    Ok(object(&one_or_many(source)?, question, &Keyed::new(Stack::<Value>::new())))
+}
+
+pub(super) fn lock(source: &Source, question: &Question) -> Result<Judgement, HistoryError> {
+    if matches!(question.level, Level::Rules | Level::Leases) {
+        return scanned::of_lock(source, question.level);
+    }
+    let typed = one_or_many::<LockOp>(source)?;
+    let mut judgement = object(&typed, question, &Keyed::new(Lock));
+    if let Verdict::Fail(explanation) = &mut judgement.verdict
+        && let [holder, other] = explanation.operations.as_slice()
+    {
+        let [holder, other] = [holder, other].map(|cited| typed.history.operation(cited.id));
+        if [holder, other].iter().all(|call| matches!(call.op.op, LockOp::Acquire(_))) {
+            let (holder, other) = (holder.process, other.process);
+            explanation.summary = format!("{other} acquired the lock while {holder} held it");
+        }
+    }
+    Ok(judgement)
+}
+
+/// Reads any history as a keyed history, so that the search is compiled only once per model. A
+/// history of a single object gets one key.
+fn one_or_many<O>(source: &Source) -> Result<Typed<KeyedOp<Value, O>, O::Ret>, HistoryError>
+where
+    O: Translate + DeserializeOwned,
+    O::Ret: DeserializeOwned,
+{
+    Operations::of(source, is_keyed(source))?.keyed()
+}
+
+pub(super) fn object<M: Model>(
+    typed: &Typed<M::Op, M::Ret>,
+    question: &Question,
+    model: &M,
+) -> Judgement {
+    let parts = SplitHistory::of(model, &typed.history);
+    judge_parts(&parts, FileFacts::of(typed), question)
+}
+
+/// Not generic, so that it is compiled only once.
+fn judge_parts(parts: &SplitHistory<'_>, file: FileFacts<'_>, question: &Question) -> Judgement {
+    let history = parts.history;
+    if matches!(question.level, Level::Weak(_)) {
+        let verdict = weak::judge_parts(parts, question.budget);
+        return Judgement::of(history, file, verdict, None);
+    }
+    let Report { verdict, spent, violation } = check_split(parts, question.budget);
+    let timeline = violation.map(|violation| violation.timeline_of(history, file.is_timed));
+    Judgement { timeline, ..Judgement::of(history, file, verdict, Some(spent)) }
+}
+
+/// Judges registers, for which there are more levels than for other objects.
+fn registers<M: Registers>(
+    typed: &Typed<M::Op, M::Ret>,
+    question: &Question,
+    model: &M,
+) -> Result<Judgement, HistoryError> {
+    let verdict = match question.level {
+        Level::Weak(level) => weak::consistent(level, model, &typed.history, question.budget),
+        Level::EventualConvergence => {
+            weak::eventually_converges(model, &typed.history, question.quiet_ns)
+        }
+        Level::Linearizable
+        | Level::Isolation(_)
+        | Level::Rules
+        | Level::Unordered
+        | Level::Leases
+        | Level::Debts => return Ok(object(typed, question, model)),
+    };
+    Ok(Judgement::about(typed, verdict, None))
+}
+
+/// Infers the value of a missing key. The default is nil. If reads return the empty string but
+/// never nil, the value is the empty string.
+fn missing_value(source: &Source) -> Value {
+    let Content::Calls(Untyped { calls, .. }) = &source.content else { return Value::Nil };
+    let mut answers = calls
+        .iter()
+        .filter(|call| call.f == "get" || call.f == "read")
+        .filter_map(|call| Some((call, call.end.as_ref().filter(|end| end.kind == Kind::Ok)?)))
+        .map(|(call, end)| match &end.value {
+            Json::Array(pair) if call.key.is_none() && pair.len() == 2 => &pair[1],
+            other => other,
+        });
+    let is_nil = answers.clone().any(Json::is_null);
+    if !is_nil && answers.any(|answer| *answer == "") {
+        Value::Text(String::new())
+    } else {
+        Value::Nil
+    }
+}

@@ -1,0 +1,232 @@
+//! A shared directory that the first host serves from its disk.
+//!
+//! This matches the MapReduce lab of MIT 6.5840, where all processes share one file system. There
+//! is no replication, so the directory is unavailable while the first host is down. Each operation
+//! is atomic and is synced before it is acknowledged.
+//!
+//! Hosts retry until they get a reply, and a late duplicate must not undo newer writes. The server
+//! therefore keeps a persistent duplicate request cache, like an NFS server (Juszczak, USENIX
+//! 1989). It records a request only after the operation is durable, because a crash could otherwise
+//! keep the cache entry but lose the operation.
+//!
+//! # Not implemented
+//!
+//! Subdirectories, permissions and file handles.
+
+pub mod extents;
+mod server;
+
+use std::fmt;
+use std::time::Duration;
+
+use seedbed_common::draw::{Json, json};
+use seedbed_common::units::Nanos;
+use seedbed_common::{
+    AnyProtocol, Content, HostInfo, InitialFile, InputFile, Protocol, Schema, entry, options,
+};
+use seedbed_services::files::{self, FileOp, FileRet, FileSystem, Files, INPUT};
+use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, View, codec};
+use serde::{Deserialize, Serialize};
+
+use self::server::{FILE_PREFIX, FileServer, path_of};
+use crate::extents::{Extents, NO_VERSION};
+
+/// The protocols of this package, for the registry.
+#[must_use]
+pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
+    vec![entry::<Directory>()]
+}
+
+options! {
+    /// The options of the protocol.
+    pub struct DirectoryParams {
+        /// How long a host waits for a reply before it resends a request.
+        #[range("1ns..1000h", usual = "10ms..1min")]
+        pub retry: Nanos = Nanos::from_millis(200),
+    }
+}
+
+/// Messages between hosts and the server.
+#[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
+#[message(display, size = DirectoryMessage::wire_size)]
+pub enum DirectoryMessage {
+    /// A request to the server.
+    Ask {
+        /// Stays the same when the request is resent.
+        id: OpId,
+        /// The operation.
+        op: FileOp,
+    },
+    /// The server's reply.
+    Told {
+        /// The request that this answers.
+        id: OpId,
+        /// The result.
+        ret: FileRet,
+    },
+    /// The server sends this to itself after a sync, to learn when an operation is durable.
+    Durable {
+        /// The host that waits for the reply.
+        caller: NodeId,
+        /// Its request.
+        id: OpId,
+        /// The result.
+        ret: FileRet,
+    },
+}
+
+impl DirectoryMessage {
+    /// The encoded size, plus the size of any blank content.
+    fn wire_size(&self) -> u64 {
+        let blank_bytes = match self {
+            Self::Ask { op, .. } => op.weight(),
+            Self::Told { ret, .. } | Self::Durable { ret, .. } => ret.weight(),
+        };
+        codec::size_of(self) + blank_bytes
+    }
+}
+
+impl fmt::Display for DirectoryMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ask { id, op } => write!(f, "{op}, request {id}"),
+            Self::Told { id, ret } => write!(f, "{ret}, request {id}"),
+            Self::Durable { id, .. } => write!(f, "request {id}"),
+        }
+    }
+}
+
+/// The timer for resending a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Retry(OpId);
+
+/// A node that forwards file operations to the server on the first host.
+#[derive(Debug, Serialize)]
+pub struct Directory {
+    #[serde(skip)]
+    params: DirectoryParams,
+    /// The forwarded requests that await a reply.
+    pending: VecMap<OpId, FileOp>,
+    /// Only the first host runs the server.
+    server: Option<FileServer>,
+}
+
+impl Node for Directory {
+    type Service = Files;
+    type Message = DirectoryMessage;
+    type Timer = Retry;
+    type Params = DirectoryParams;
+
+    fn boot(ctx: &mut Context<'_, Self>, params: &DirectoryParams) -> Self {
+        let mut node = Directory { params: params.clone(), pending: VecMap::new(), server: None };
+        if ctx.me() == ctx.members()[0] {
+            match FileServer::open(ctx) {
+                Ok(server) => node.server = Some(server),
+                Err(error) => {
+                    // The disk may work again after a restart.
+                    ctx.note(|| format!("cannot open the directory: {error}"));
+                    ctx.crash();
+                }
+            }
+        }
+        node
+    }
+
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: DirectoryMessage) {
+        // After a disk error the server sends no reply, so the caller retries.
+        match message {
+            DirectoryMessage::Ask { id, op } => {
+                let Some(server) = &mut self.server else { return };
+                if let Err(error) = server.on_request(ctx, from, id, &op) {
+                    ctx.note(|| format!("{op} failed: {error}"));
+                }
+            }
+            DirectoryMessage::Durable { caller, id, ret } => {
+                let Some(server) = &mut self.server else { return };
+                if let Err(error) = server.on_durable(ctx, caller, id, ret) {
+                    ctx.note(|| format!("cannot record the completed request: {error}"));
+                    // The journal may now end in a partial record, which only recovery removes.
+                    ctx.crash();
+                }
+            }
+            DirectoryMessage::Told { id, ret } => {
+                if self.pending.remove(&id).is_some() {
+                    ctx.cancel_timer(Retry(id));
+                    ctx.reply(id, ret);
+                }
+            }
+        }
+    }
+
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, Retry(id): Retry) {
+        self.send_request(ctx, id);
+    }
+
+    fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: FileOp) {
+        if let FileOp::Seal(_) = op {
+            return ctx.reject(id);
+        }
+        self.pending.insert(id, op);
+        self.send_request(ctx, id);
+    }
+
+    fn describe_timer(Retry(id): Retry) -> String {
+        format!("retry of request {id}")
+    }
+}
+
+impl Directory {
+    fn send_request(&self, ctx: &mut Context<'_, Self>, id: OpId) {
+        if let Some(op) = self.pending.get(&id) {
+            ctx.send(ctx.members()[0], DirectoryMessage::Ask { id, op: op.clone() });
+            ctx.set_timer(Retry(id), self.params.retry.duration());
+        }
+    }
+}
+
+impl Protocol for Directory {
+    const NAME: &'static str = "directory";
+    const ABOUT: &'static str = "a shared directory served by the first host";
+    const OPTIONS: fn() -> Schema = DirectoryParams::schema;
+    const TAKES_INPUTS: bool = true;
+
+    fn place_inputs(
+        _: &DirectoryParams,
+        inputs: &[InputFile],
+        hosts: &[HostInfo<'_>],
+    ) -> Vec<InitialFile> {
+        let place = |file: &InputFile| {
+            let path = path_of(&[INPUT, &file.name].concat());
+            (hosts[0].host, path, extents::encode_file(&file.content, NO_VERSION).into())
+        };
+        inputs.iter().map(place).collect()
+    }
+
+    fn outputs(world: &View<'_, Self>) -> Vec<(String, Vec<u8>)> {
+        files::outputs(world)
+    }
+
+    fn liveness_bound(params: &DirectoryParams, _: usize) -> Duration {
+        Duration::from_secs(2) + 20 * params.retry.duration()
+    }
+
+    /// The server executes each retry again, so a slow disk gets a backlog that outlasts the heal.
+    fn drawn_fields(_: &DirectoryParams) -> Json {
+        json!({ "draw_without": ["disk_slow"] })
+    }
+}
+
+impl FileSystem for Directory {
+    const MAPREDUCE: (&'static str, &'static str) =
+        ("mapreduce", "MapReduce over a plain directory that all hosts share");
+
+    fn collect_files(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>> {
+        let disk = world.disk(world.members()[0]);
+        let read = |path: &str| {
+            let (extents, _) = Extents::inspect(&disk, path)?;
+            let content = extents.peek(&disk, path, 0..u64::MAX).ok()?;
+            Some((path[FILE_PREFIX.len()..].to_owned(), content))
+        };
+        disk.list(&path_of(prefix)).map(read).collect()
+    }
+}

@@ -1,0 +1,9 @@
+//! The services for agreement, group membership and replicated data types.
+//!
+//! The module `seedbed::services` lists all standard services, and states their common rules.
+
+pub mod atomic_commit;
+pub mod consensus;
+pub mod counter;
+pub mod membership;
+pub mod set;

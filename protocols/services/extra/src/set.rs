@@ -1,0 +1,155 @@
+//! The `set` service: an eventually consistent set of numbers.
+//!
+//! Hosts may reply from local state, but acknowledged updates are never lost.
+//!
+//! # Operations
+//!
+//! | [`SetOp`] | [`SetRet`] | in scripts |
+//! |---|---|---|
+//! | `Add` | `Done` | `{"add": 1}` |
+//! | `Remove` | `Answer`: whether this host had the value | `{"remove": 1}` |
+//! | `Contains` | `Answer`: whether this host has the value | `{"contains": 1}` |
+//! | `Read` | `Members`, in any order | `"read"` |
+//!
+//! A removal takes effect only if the contacted host has the value. A grow-only set rejects
+//! `Remove`.
+//!
+//! # Delivered items
+//!
+//! A host delivers the new size of its set after each change. Traces show these items, but no
+//! check needs them.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `elements` | `Add` of unique values at random hosts; optionally `Remove` of the client's own |
+//!
+//! # Final operations
+//!
+//! Every client sends `Read` to every host. Set the protocol's
+//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that every host needs
+//! to learn all updates.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `nothing-lost` | Every host ends up with all values that were added and not removed. |
+//! | `nothing-revived` | No host ends up with a removed value. |
+//! | `replicas-equal` | All hosts end up with the same values. |
+//! | `reads-sound` | Reads return only values that were added. |
+//!
+//! # Offered by
+//!
+//! `g-set` and `or-set`.
+
+#[doc(inline)]
+pub use seedbed_checkers::{SetOp, SetRet};
+use seedbed_common::draw::{between, json, one_of};
+use seedbed_common::units::Probability;
+use seedbed_common::{
+    CheckKind, HistoryMeasure, HistoryRecord, OperationMix, OptionsError, TestableService,
+    WorkloadKind, WorkloadPlan, compile_once, workload_options,
+};
+use seedbed_services::final_reads::{FinalReads, latency_measures};
+use seedbed_sim::{NodeId, Target};
+use serde_json::Value;
+
+seedbed_common::service! {
+    /// The `set` service. A host delivers the new size of its set after each change.
+    pub Set = "set": SetOp<u64> => SetRet<u64>, item = u64, display
+}
+
+impl TestableService for Set {
+    const ABOUT: &'static str = "an eventually consistent set of numbers";
+
+    compile_once!();
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        vec![WorkloadKind::new(
+            "elements",
+            "each client adds unique values at random hosts and may remove some",
+            plan,
+        )]
+    }
+
+    fn final_operations(members: &[NodeId]) -> Vec<(SetOp<u64>, Target)> {
+        members.iter().map(|host| (SetOp::Read, Target::Host(*host))).collect()
+    }
+
+    fn is_observation(_: &SetOp<u64>, ret: &SetRet<u64>) -> bool {
+        *ret != SetRet::Done
+    }
+
+    fn checks() -> Vec<CheckKind<Self>> {
+        vec![
+            CheckKind::new(
+                "nothing-lost",
+                "every host ends up with all values that were added and not removed",
+                |records| final_reads(records).nothing_lost(),
+            )
+            .eventual(),
+            CheckKind::new("nothing-revived", "no host ends up with a removed value", |records| {
+                final_reads(records).nothing_revived()
+            })
+            .eventual(),
+            CheckKind::new("replicas-equal", "all hosts end up with the same values", |records| {
+                final_reads(records).replicas_equal()
+            })
+            .eventual(),
+            CheckKind::new("reads-sound", "reads return only values that were added", |records| {
+                final_reads(records).nothing_invented()
+            }),
+        ]
+    }
+
+    fn history_measures() -> Vec<HistoryMeasure<Self>> {
+        latency_measures(final_reads)
+    }
+
+    fn parse_op(value: &Value) -> Result<SetOp<u64>, OptionsError> {
+        serde_json::from_value(value.clone()).map_err(|_| {
+            let expected = "expected {\"add\": 1}, {\"remove\": 1}, {\"contains\": 1} or \"read\"";
+            OptionsError::new("", format!("{expected}, not {value}"))
+        })
+    }
+
+    fn drawn_fields(guarantees: &[&str]) -> Value {
+        // Without a removal, this check is unknown.
+        let mut checks = guarantees.to_vec();
+        checks.retain(|name| *name != "nothing-revived");
+        let additions = json!({ "workloads": [{ "elements": {} }], "checks": checks });
+        if checks == guarantees {
+            return additions;
+        }
+        let elements = json!({ "elements": { "removals": between("30%", "45%") } });
+        one_of([additions, json!({ "workloads": [elements], "checks": ["promised"] })])
+    }
+}
+
+fn final_reads(records: &[HistoryRecord<Set>]) -> FinalReads {
+    FinalReads::of(records, SetOp::clone, SetRet::clone)
+}
+
+workload_options! {
+    /// The options of the workload `elements`.
+    struct SetOptions(clients = 3, timeout_secs = 1) {
+        /// The share of operations that remove one of the client's own values. A grow-only set
+        /// rejects them.
+        #[range("0%..100%", usual = "0%..100%")]
+        removals: Probability = Probability::NEVER,
+    }
+}
+
+fn plan(options: SetOptions) -> Result<WorkloadPlan<Set>, OptionsError> {
+    let mix = OperationMix::new()
+        .share_of_kept(options.removals, Target::Any, SetOp::Remove)
+        .rest(Target::Any, |client| SetOp::Add(client.unique()))
+        .keep(|op, _| if let SetOp::Add(value) = op { Some(*value) } else { None });
+    Ok(options.plan(mix))
+}

@@ -1,0 +1,248 @@
+//! The `broadcast` service: a value published at one host eventually reaches every host.
+//!
+//! Maelstrom's broadcast workload checks the same.
+//!
+//! # Operations
+//!
+//! | [`BroadcastOp`] | [`BroadcastRet`] | in scripts |
+//! |---|---|---|
+//! | `Publish` | `Published`: the value will reach every host | `7` |
+//! | `Withdraw` | `Withdrawn`: the value will disappear from every host | `{"withdraw": 7}` |
+//! | `Read` | `Values`: all that this host has now | `"read"` |
+//!
+//! Every host must accept operations. A protocol that cannot withdraw values rejects `Withdraw`.
+//!
+//! # Delivered items
+//!
+//! A host delivers each value when it first learns it, also if a client has published it there.
+//! The service's measures, such as `reliability`, read these items. The invariant
+//! [`delivered_once`] forbids duplicates.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `broadcast` | `Publish` of unique values at random hosts; optionally `Read` and `Withdraw` |
+//!
+//! # Final operations
+//!
+//! Every client sends `Read` to every host. Set the protocol's
+//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that values need to
+//! reach all hosts.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `nothing-lost` | Every host ends up with all values that were published and not withdrawn. |
+//! | `nothing-revived` | No host ends up with a withdrawn value. |
+//! | `reads-sound` | Reads return only published values. |
+//!
+//! # Offered by
+//!
+//! `epidemic` and `plumtree`.
+
+mod invariants;
+mod measures;
+
+use std::fmt;
+
+use seedbed_checkers::{SetOp, SetRet};
+use seedbed_sim::{Node, NodeId, Service, Target, VecSet};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+pub use invariants::delivered_once;
+
+use super::final_reads::{FinalReads, latency_measures};
+use seedbed_common::compile_once;
+use seedbed_common::units::Probability;
+use seedbed_common::{
+    CheckKind, HistoryMeasure, HistoryRecord, Measure, OperationMix, OptionsError, Properties,
+    Protocol, TestableService, WorkloadKind, WorkloadPlan, workload_options,
+};
+
+/// The `broadcast` service.
+#[derive(Debug)]
+pub enum Broadcast {}
+
+/// A client operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BroadcastOp {
+    /// Broadcast this value.
+    Publish(u64),
+    /// Remove this published value from all hosts.
+    Withdraw(u64),
+    /// Return the values that the host has.
+    Read,
+}
+
+/// The result of a completed operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BroadcastRet {
+    /// The value will reach every host.
+    Published,
+    /// The value will be removed from every host.
+    Withdrawn,
+    /// The values that the host knows.
+    Values(VecSet<u64>),
+}
+
+impl Service for Broadcast {
+    const NAME: &'static str = "broadcast";
+    type Op = BroadcastOp;
+    type Ret = BroadcastRet;
+    /// A newly delivered value.
+    type Item = u64;
+
+    fn describe_op(op: &BroadcastOp) -> String {
+        op.to_string()
+    }
+
+    fn describe_ret(ret: &BroadcastRet) -> String {
+        ret.to_string()
+    }
+
+    fn describe_item(value: &u64) -> String {
+        format!("value {value} as delivered")
+    }
+}
+
+impl TestableService for Broadcast {
+    const ABOUT: &'static str = "a value published at one host eventually reaches every host";
+
+    compile_once!();
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        vec![WorkloadKind::new(
+            "broadcast",
+            "each client publishes unique values at random hosts",
+            plan,
+        )]
+    }
+
+    fn final_operations(members: &[NodeId]) -> Vec<(BroadcastOp, Target)> {
+        members.iter().map(|host| (BroadcastOp::Read, Target::Host(*host))).collect()
+    }
+
+    fn is_observation(_: &BroadcastOp, ret: &BroadcastRet) -> bool {
+        matches!(ret, BroadcastRet::Values(_))
+    }
+
+    fn checks() -> Vec<CheckKind<Self>> {
+        vec![
+            CheckKind::new("reads-sound", "reads return only published values", |records| {
+                final_reads(records).nothing_invented()
+            }),
+            CheckKind::new(
+                "nothing-lost",
+                "every host ends up with all values that were published and not withdrawn",
+                |records| final_reads(records).nothing_lost(),
+            )
+            .eventual(),
+            CheckKind::new(
+                "nothing-revived",
+                "no host ends up with a withdrawn value",
+                |records| final_reads(records).nothing_revived(),
+            )
+            .eventual(),
+        ]
+    }
+
+    fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {
+        measures::all()
+    }
+
+    fn history_measures() -> Vec<HistoryMeasure<Self>> {
+        latency_measures(final_reads)
+    }
+
+    fn parse_op(value: &Value) -> Result<BroadcastOp, OptionsError> {
+        match value {
+            Value::String(text) if text == "read" => Ok(BroadcastOp::Read),
+            Value::Object(fields) if fields.len() == 1 && fields.contains_key("withdraw") => {
+                fields["withdraw"].as_u64().map(BroadcastOp::Withdraw).ok_or_else(|| {
+                    OptionsError::new("withdraw", "expected the number that was published")
+                })
+            }
+            Value::Number(number) => number.as_u64().map(BroadcastOp::Publish).ok_or_else(|| {
+                OptionsError::new(
+                    "",
+                    format!("invalid value {number}: use an integer of 0 or more"),
+                )
+            }),
+            other => Err(OptionsError::new(
+                "",
+                format!(
+                    "expected a number to publish, {{\"withdraw\": 1}} or \"read\", not {other}"
+                ),
+            )),
+        }
+    }
+
+    fn properties<P: Protocol<Service = Self>>(_: &[&str]) -> Properties<P> {
+        Properties { invariants: vec![delivered_once()], ..Properties::default() }
+    }
+}
+
+workload_options! {
+    /// The options of the workload `broadcast`.
+    pub struct BroadcastOptions(clients = 4, timeout_secs = 1) {
+        /// The share of operations that read a host's values.
+        #[range("0%..100%", usual = "0%..100%")]
+        pub reads: Probability = Probability::NEVER,
+        /// The share of the remaining operations that withdraw one of the client's own values.
+        #[range("0%..100%", usual = "0%..100%")]
+        pub withdrawals: Probability = Probability::NEVER,
+    }
+}
+
+fn plan(options: BroadcastOptions) -> Result<WorkloadPlan<Broadcast>, OptionsError> {
+    let mix = OperationMix::new()
+        .share(options.reads, Target::Any, |_| BroadcastOp::Read)
+        .share_of_kept(options.withdrawals, Target::Any, BroadcastOp::Withdraw)
+        .rest(Target::Any, |client| BroadcastOp::Publish(client.unique()))
+        .keep(|op, _| if let BroadcastOp::Publish(value) = op { Some(*value) } else { None });
+    Ok(options.plan(mix))
+}
+
+impl fmt::Display for BroadcastOp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            BroadcastOp::Publish(value) => write!(f, "publish {value}"),
+            BroadcastOp::Withdraw(value) => write!(f, "withdraw {value}"),
+            BroadcastOp::Read => f.write_str("read"),
+        }
+    }
+}
+
+impl fmt::Display for BroadcastRet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            BroadcastRet::Published => f.write_str("published"),
+            BroadcastRet::Withdrawn => f.write_str("withdrawn"),
+            BroadcastRet::Values(values) => {
+                f.write_str(&seedbed_common::words::bracketed(values.iter()))
+            }
+        }
+    }
+}
+
+/// Translates the history to set operations: publish is add, and withdraw is remove.
+fn final_reads(records: &[HistoryRecord<Broadcast>]) -> FinalReads {
+    let ask = |op: &BroadcastOp| match op {
+        BroadcastOp::Publish(value) => SetOp::Add(*value),
+        BroadcastOp::Withdraw(value) => SetOp::Remove(*value),
+        BroadcastOp::Read => SetOp::Read,
+    };
+    let answer = |ret: &BroadcastRet| match ret {
+        BroadcastRet::Published => SetRet::Done,
+        BroadcastRet::Withdrawn => SetRet::Answer(true),
+        BroadcastRet::Values(values) => SetRet::Members(values.iter().copied().collect()),
+    };
+    FinalReads::of(records, ask, answer)
+}

@@ -1,0 +1,208 @@
+//! Checks on the final reads of eventually consistent sets.
+
+use std::collections::BTreeSet;
+
+use seedbed_checkers::scans::{SetReport, StaleReads, set_full};
+use seedbed_checkers::{Explanation, History, OperationId, Outcome, SetOp, SetRet, Verdict};
+use seedbed_common::{HistoryMeasure, HistoryRecord, TestableService, translate_history};
+use seedbed_sim::{ClientRecord, OpId};
+
+/// Measures how long values take to appear in all reads (the stable latencies of Gossip Glomers).
+pub fn latency_measures<S: TestableService>(
+    final_reads: fn(&[HistoryRecord<S>]) -> FinalReads,
+) -> Vec<HistoryMeasure<S>> {
+    let measure = |name, about, number: fn(&SetReport) -> u64| HistoryMeasure {
+        name,
+        about,
+        of: Box::new(move |records| {
+            let report = final_reads(records).report();
+            (report.stable > 0).then(|| number(&report) as f64)
+        }),
+    };
+    vec![
+        measure(
+            "stale_values",
+            "the number of values that a read missed after they were known to exist",
+            |report| report.stale,
+        ),
+        measure(
+            "stable_p50_ns",
+            "the median time until a known value appears in all reads",
+            |report| report.stable_latency.p50_ns,
+        ),
+        measure(
+            "stable_max_ns",
+            "the longest time until a known value appears in all reads",
+            |report| report.stable_latency.greatest_ns,
+        ),
+    ]
+}
+
+/// A history of set operations, with the ids of its final operations.
+#[derive(Debug)]
+pub struct FinalReads {
+    history: History<SetOp<u64>, SetRet<u64>>,
+    /// The final reads in `history`.
+    ids: Vec<OperationId>,
+}
+
+impl FinalReads {
+    /// Translates a client history. The result of a removal must say whether the value was present.
+    pub fn of<Op, Ret>(
+        records: &[ClientRecord<Op, Ret>],
+        ask: impl Fn(&Op) -> SetOp<u64>,
+        answer: impl Fn(&Ret) -> SetRet<u64>,
+    ) -> FinalReads {
+        let last: BTreeSet<OpId> =
+            records.iter().filter(|record| record.last).map(|record| record.op).collect();
+        // The new history has ids of its own. This list has the client's id of each operation.
+        let asked = std::cell::RefCell::new(Vec::new());
+        let ask = |id, op: &Op| {
+            asked.borrow_mut().push(id);
+            Some(ask(op))
+        };
+        let history = translate_history(records, ask, answer);
+        let asked = asked.into_inner();
+        let selected = history.iter().zip(asked).filter(|(_, id)| last.contains(id));
+        let ids = selected.map(|((id, _), _)| id).collect();
+        FinalReads { history, ids }
+    }
+
+    /// The statistics of Jepsen's checker `set-full`.
+    pub fn report(&self) -> SetReport {
+        set_full(&self.history, StaleReads::Allowed).report
+    }
+
+    /// The successful final reads and their results.
+    fn reads(&self) -> impl Iterator<Item = (OperationId, BTreeSet<u64>)> + '_ {
+        self.ids.iter().filter_map(|id| match &self.history.operation(*id).outcome {
+            Outcome::Ok(SetRet::Members(members)) => Some((*id, members.iter().copied().collect())),
+            _ => None,
+        })
+    }
+
+    /// Calls the closure on each final read. For a wrong read, the closure returns a summary and
+    /// evidence.
+    fn judge(
+        &self,
+        clause: &str,
+        wrong: impl Fn(OperationId, &BTreeSet<u64>) -> Option<(String, Vec<OperationId>)>,
+    ) -> Verdict {
+        let mut is_judged = false;
+        for (id, members) in self.reads() {
+            is_judged = true;
+            if let Some((summary, evidence)) = wrong(id, &members) {
+                let evidence = evidence.into_iter().chain([id]);
+                return Verdict::Fail(Explanation::new(clause, summary, &self.history, evidence));
+            }
+        }
+        if is_judged {
+            Verdict::Pass
+        } else {
+            Verdict::unknown(format!("{clause}: no final read completed"))
+        }
+    }
+
+    /// Whether `update` was acknowledged only after `read` had begun. One client may start its
+    /// final read while another still waits for its last update. The read need not show it.
+    fn is_too_late_for(&self, update: OperationId, read: OperationId) -> bool {
+        let (update, read) = (self.history.operation(update), self.history.operation(read));
+        matches!(update.outcome, Outcome::Ok(_)) && update.ended_ns > Some(read.invoked_ns)
+    }
+
+    /// The acknowledged additions of values that no client tried to remove.
+    fn kept(&self) -> Vec<(u64, OperationId)> {
+        let mut added: Vec<(u64, OperationId)> = Vec::new();
+        let mut removed = BTreeSet::new();
+        for (id, operation) in self.history.iter() {
+            match (&operation.op, &operation.outcome) {
+                (SetOp::Add(value), Outcome::Ok(_)) => added.push((*value, id)),
+                (SetOp::Remove(value), _) => {
+                    removed.insert(*value);
+                }
+                _ => {}
+            }
+        }
+        added.retain(|(value, _)| !removed.contains(value));
+        added
+    }
+
+    /// The share of [`Self::kept`] that the last final read lacks.
+    pub(super) fn lost_share(&self) -> Option<f64> {
+        let (read, members) = self.reads().last()?;
+        let mut added = self.kept();
+        added.retain(|(_, id)| !self.is_too_late_for(*id, read));
+        let lost = added.iter().filter(|(value, _)| !members.contains(value)).count();
+        (!added.is_empty()).then(|| lost as f64 / added.len() as f64)
+    }
+
+    /// Final reads contain every acknowledged value, unless a client tried to remove it.
+    pub fn nothing_lost(&self) -> Verdict {
+        let added = self.kept();
+        if added.is_empty() {
+            return Verdict::unknown("nothing-lost: no value was added and kept".to_owned());
+        }
+        self.judge("nothing-lost", |read, members| {
+            let mut missing = added.iter().filter(|(value, _)| !members.contains(value));
+            let (value, id) = missing.find(|(_, id)| !self.is_too_late_for(*id, read))?;
+            Some((format!("{value} was added, but is missing from a final read"), vec![*id]))
+        })
+    }
+
+    /// Final reads contain no removed value. Assumes that each value is added only once.
+    pub fn nothing_revived(&self) -> Verdict {
+        let removed = self.history.iter().filter_map(|(id, operation)| {
+            match (&operation.op, &operation.outcome) {
+                (SetOp::Remove(value), Outcome::Ok(SetRet::Answer(true))) => Some((*value, id)),
+                _ => None,
+            }
+        });
+        let removed: Vec<(u64, OperationId)> = removed.collect();
+        if removed.is_empty() {
+            return Verdict::unknown("nothing-revived: no value was removed".to_owned());
+        }
+        self.judge("nothing-revived", |read, members| {
+            let mut present = removed.iter().filter(|(value, _)| members.contains(value));
+            let (value, id) = present.find(|(_, id)| !self.is_too_late_for(*id, read))?;
+            Some((format!("{value} was removed, but appears in a final read"), vec![*id]))
+        })
+    }
+
+    /// All final reads return the same values, except for those that changed during the reads.
+    pub fn replicas_equal(&self) -> Verdict {
+        let Some((first, expected)) = self.reads().next() else {
+            return Verdict::unknown("replicas-equal: no final read completed".into());
+        };
+        let mut changing = BTreeSet::new();
+        for (id, operation) in self.history.iter() {
+            if let SetOp::Add(value) | SetOp::Remove(value) = operation.op
+                && self.is_too_late_for(id, first)
+            {
+                changing.insert(value);
+            }
+        }
+        self.judge("replicas-equal", |_, members| {
+            let mut differing = members.symmetric_difference(&expected);
+            let value = differing.find(|value| !changing.contains(value))?;
+            Some((format!("final reads disagree: only some contain {value}"), vec![first]))
+        })
+    }
+
+    /// All reads return only values that a client added.
+    pub fn nothing_invented(&self) -> Verdict {
+        let added = self.history.operations().iter().filter_map(|operation| match operation.op {
+            SetOp::Add(value) if !matches!(operation.outcome, Outcome::Fail) => Some(value),
+            _ => None,
+        });
+        let added: BTreeSet<u64> = added.collect();
+        for (id, operation) in self.history.iter() {
+            let Outcome::Ok(SetRet::Members(members)) = &operation.outcome else { continue };
+            if let Some(value) = members.iter().find(|value| !added.contains(value)) {
+                let summary = format!("a read returned {value}, which no client added");
+                let verdict = Explanation::new("only-added", summary, &self.history, [id]);
+                return Verdict::Fail(verdict);
+            }
+        }
+        Verdict::Pass
+    }
+}

@@ -1,0 +1,110 @@
+//! Writes the logs of one seed, which Maelstrom keeps for every test.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::Path;
+
+use clap::Args;
+use seedbed_commands::files::write_file;
+use seedbed_commands::{CommandError, Console, Laboratory};
+use seedbed_reports::align_columns;
+use seedbed_scenarios::run::{RunOptions, TraceLevel, TraceLine};
+use seedbed_scenarios::sweep::{Runner, Unit};
+
+/// The options that also print parts of the logs.
+#[derive(Debug, Args)]
+pub(super) struct LogOptions {
+    /// Prints the standard error of the nodes.
+    #[arg(long)]
+    log_stderr: bool,
+    /// Prints each message when it is sent.
+    #[arg(long)]
+    log_net_send: bool,
+    /// Prints each message when it is received.
+    #[arg(long)]
+    log_net_recv: bool,
+}
+
+impl LogOptions {
+    /// Repeats a run with a trace, and writes `node-logs/`, `messages.log` and `history.jsonl`.
+    /// Returns a table of the outcomes of each type of request.
+    pub(super) fn write(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+        unit: &Unit,
+        seed: u64,
+        folder: &Path,
+    ) -> Result<String, CommandError> {
+        let options =
+            RunOptions { trace: TraceLevel::Full, history: true, ..RunOptions::default() };
+        let output = laboratory.run(unit, seed, &options);
+        let lines = output.recording.map(|recording| recording.lines).unwrap_or_default();
+        let mut node_logs: BTreeMap<String, String> = BTreeMap::new();
+        let mut messages = String::new();
+        for line in &lines {
+            let host = node_id(unit, line.host.as_deref().unwrap_or_default());
+            let peer = node_id(unit, line.peer.as_deref().unwrap_or_default());
+            let (time, text) = (format!("{:.6}s", line.time_ns as f64 / 1e9), &line.text);
+            let (is_printed, entry) = match line.what.as_str() {
+                "log" => {
+                    let _ = writeln!(node_logs.entry(host.clone()).or_default(), "{time} {text}");
+                    (self.log_stderr, format!("{time} {host} {text}\n"))
+                }
+                "sent" => (self.log_net_send, format!("{time} {host} sends to {peer}: {text}\n")),
+                "handled" => {
+                    (self.log_net_recv, format!("{time} {host} gets from {peer}: {text}\n"))
+                }
+                "dropped" => (false, format!("{time} lost between {peer} and {host}: {text}\n")),
+                _ => continue,
+            };
+            if is_printed {
+                console.print_stderr(&entry);
+            }
+            if line.what != "log" {
+                messages += &entry;
+            }
+        }
+        for (node, log) in node_logs {
+            write_file(&folder.join(format!("node-logs/{node}.log")), log.as_bytes())?;
+        }
+        write_file(&folder.join("messages.log"), messages.as_bytes())?;
+        write_file(&folder.join("history.jsonl"), output.history.unwrap_or_default().as_bytes())?;
+        Ok(count_requests(&lines))
+    }
+}
+
+/// The name by which the programs know a host.
+fn node_id(unit: &Unit, host: &str) -> String {
+    let nodes = unit.json["nodes"]["node"].as_u64().unwrap_or_default();
+    match host.strip_prefix('n').and_then(|number| number.parse::<u64>().ok()) {
+        Some(number) if number > nodes => "services".to_owned(),
+        Some(number) if number == nodes && unit.json["params"]["first_id"] != 1 => "n0".to_owned(),
+        _ => host.to_owned(),
+    }
+}
+
+fn count_requests(lines: &[TraceLine]) -> String {
+    const OUTCOMES: [&str; 3] = ["ok", "fail", "info"];
+    let mut types: BTreeMap<&str, &str> = BTreeMap::new();
+    let mut counts: BTreeMap<&str, [u64; 3]> = BTreeMap::new();
+    for line in lines {
+        let Some(operation) = &line.operation else { continue };
+        if line.what == "invoke" {
+            // The text is the operation's id, the type, and the arguments.
+            types.insert(operation, line.text.split(' ').nth(1).unwrap_or_default());
+        } else if line.what == "ended" {
+            let is_outcome = |outcome: &&str| line.kind.as_deref() == Some(outcome);
+            let Some(index) = OUTCOMES.iter().position(is_outcome) else { continue };
+            let kind = types.remove(operation.as_str()).unwrap_or_default();
+            counts.entry(kind).or_default()[index] += 1;
+        }
+    }
+    let row = |(kind, counts): (&str, [u64; 3])| {
+        let cells =
+            counts.iter().zip(OUTCOMES).map(|(count, outcome)| format!("{count} {outcome}"));
+        [kind.to_owned()].into_iter().chain(cells).collect()
+    };
+    let rows: Vec<Vec<String>> = counts.into_iter().map(row).collect();
+    align_columns(&rows).into_iter().map(|line| format!("    {line}\n")).collect()
+}

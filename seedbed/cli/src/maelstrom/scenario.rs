@@ -1,0 +1,328 @@
+//! Maelstrom's options, and the scenario that they stand for.
+
+use std::collections::BTreeSet;
+use std::num::{NonZeroU32, NonZeroU64};
+
+use clap::{Args, ValueEnum};
+use seedbed_checkers_transactions::IsolationLevel;
+use seedbed_commands::{CommandError, Exit};
+use seedbed_scenarios::format::{Nanos, RandomKind};
+use serde_json::{Value, json};
+
+const WORKLOADS: [&str; 10] = [
+    "echo",
+    "unique-ids",
+    "broadcast",
+    "g-set",
+    "g-counter",
+    "pn-counter",
+    "lin-kv",
+    "kafka",
+    "txn-list-append",
+    "txn-rw-register",
+];
+const TOPOLOGIES: [&str; 7] = ["grid", "line", "total", "tree", "tree2", "tree3", "tree4"];
+
+const MILLISECOND: u64 = 1_000_000;
+const SECOND: u64 = 1_000 * MILLISECOND;
+/// The latency that stands for Maelstrom's 0, which is the time that its threads need.
+const LEAST_LATENCY: Nanos = Nanos(100_000);
+/// The time between two messages on one link. Without it, the messages of one handler would arrive
+/// at the same instant, and a request could never fall between them.
+const MESSAGE_COST: Nanos = Nanos(50_000);
+/// A program need not send each kind of message.
+const MESSAGE_KINDS: [&str; 4] = ["message", "reply", "service-request", "service-reply"];
+const DEFAULT_SEEDS: u64 = 3;
+/// A run with more events is unknown. A storm of messages then ends within minutes.
+const EVENTS_MAX: u64 = 2_000_000;
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum LatencyDistribution {
+    Constant,
+    Uniform,
+    Exponential,
+}
+
+/// A number of clients, either in all or for each node.
+#[derive(Clone, Copy, Debug)]
+struct Concurrency {
+    count: u32,
+    is_per_node: bool,
+}
+
+/// The options of `maelstrom test` that define the test.
+#[derive(Debug, Args)]
+pub(super) struct TestOptions {
+    /// The workload.
+    #[arg(short, long, default_value = "lin-kv", value_parser = WORKLOADS, value_name = "NAME")]
+    pub(super) workload: String,
+    /// The ids of the nodes, separated by commas. They count from n0 or from n1.
+    #[arg(
+        short,
+        long,
+        alias = "node",
+        value_delimiter = ',',
+        default_value = "n1,n2,n3,n4,n5",
+        value_name = "IDS"
+    )]
+    nodes: Vec<String>,
+    /// The number of nodes, which are then called n0, n1 and so on. This overrides `--nodes`.
+    #[arg(long, value_name = "N")]
+    node_count: Option<NonZeroU32>,
+    /// The virtual time during which clients send requests.
+    #[arg(long, default_value = "60", value_parser = read_seconds, value_name = "SECONDS")]
+    time_limit: Nanos,
+    /// The requests per second, summed over all clients.
+    #[arg(long, default_value = "5", value_parser = read_rate, value_name = "RATE")]
+    rate: f64,
+    /// The number of clients. `2n` means two for each node.
+    #[arg(long, default_value = "1n", value_parser = read_concurrency, value_name = "N")]
+    concurrency: Concurrency,
+    /// The mean latency between nodes. Messages of clients have none.
+    #[arg(long, default_value_t = 0, value_name = "MILLIS")]
+    latency: u32,
+    /// The distribution of that latency.
+    #[arg(long, value_enum, default_value = "constant", value_name = "NAME")]
+    latency_dist: LatencyDistribution,
+    /// The faults, separated by commas: `partition`, or any kind that `list faults --about random`
+    /// shows, such as `pause`, `loss`, `crash` or `clock_step`.
+    #[arg(long, value_delimiter = ',', value_parser = read_nemesis, value_name = "FAULTS")]
+    nemesis: Vec<RandomKind>,
+    /// The mean duration of a fault, and the mean time between faults.
+    #[arg(long, default_value = "10", value_parser = read_seconds, value_name = "SECONDS")]
+    nemesis_interval: Nanos,
+    /// The neighbours that `broadcast` suggests to each node.
+    #[arg(long, default_value = "grid", value_parser = TOPOLOGIES, value_name = "NAME")]
+    topology: String,
+    /// The share of requests that must succeed: `total`, or a number from 0 to 1.
+    #[arg(long, value_parser = read_availability, value_name = "SHARE")]
+    availability: Option<f64>,
+    /// The isolation levels that transactions must meet, separated by commas.
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "strict-serializable",
+        value_name = "MODELS"
+    )]
+    consistency_models: Vec<IsolationLevel>,
+    /// The number of keys that transactions and `kafka` use at one time. Defaults to 10.
+    #[arg(long, value_name = "N")]
+    key_count: Option<NonZeroU32>,
+    /// The maximum number of operations in a transaction. Defaults to 4.
+    #[arg(long, value_name = "N")]
+    max_txn_length: Option<NonZeroU64>,
+    /// A new key replaces one that had this many writes. Defaults to 16.
+    #[arg(long, value_name = "N")]
+    max_writes_per_key: Option<NonZeroU64>,
+}
+
+fn read_seconds(text: &str) -> Result<Nanos, String> {
+    match text.parse::<f64>() {
+        Ok(seconds) if (0.001..=1e6).contains(&seconds) => Ok(Nanos((seconds * 1e9) as u64)),
+        _ => Err("expected a number of seconds, from 0.001 to 1000000".to_owned()),
+    }
+}
+
+fn read_rate(text: &str) -> Result<f64, String> {
+    match text.parse::<f64>() {
+        Ok(rate) if rate == 0.0 || (0.001..=1e6).contains(&rate) => Ok(rate),
+        _ => Err("expected 0, or a number from 0.001 to 1000000".to_owned()),
+    }
+}
+
+fn read_concurrency(text: &str) -> Result<Concurrency, String> {
+    let count = text.strip_suffix('n').unwrap_or(text).parse::<NonZeroU32>();
+    let count = count.map_err(|_| "expected a number of clients, such as `10` or `2n`")?;
+    Ok(Concurrency { count: count.get(), is_per_node: text.ends_with('n') })
+}
+
+fn read_availability(text: &str) -> Result<f64, String> {
+    match text.parse::<f64>() {
+        _ if text == "total" => Ok(1.0),
+        Ok(share) if (0.0..=1.0).contains(&share) => Ok(share),
+        _ => Err("expected `total`, or a number from 0 to 1".to_owned()),
+    }
+}
+
+fn read_nemesis(text: &str) -> Result<RandomKind, String> {
+    let name = text.trim().replace('-', "_");
+    serde_json::from_value(json!(name)).map_err(|error| error.to_string())
+}
+
+impl TestOptions {
+    /// The scenario in which each node runs `command`.
+    pub(super) fn scenario(&self, name: &str, command: &[String]) -> Result<Value, CommandError> {
+        let nodes = self.node_count.map_or(self.nodes.len() as u32, NonZeroU32::get);
+        let mut scenario = json!({
+            "format_version": 1,
+            "name": name,
+            "protocol": "maelstrom",
+            "params": self.params(command)?,
+            "nodes": { "node": nodes, "services": 1 },
+            "boot_spread": "0s",
+            "network": self.network(),
+            "workloads": [{ &self.workload: self.load(nodes) }],
+            "end": { "heal_at": self.time_limit, "settle": self.settle() },
+            "checks": self.checks(),
+            "measures": self.measures(),
+            "limits": { "events": EVENTS_MAX },
+            "unreachable": MESSAGE_KINDS,
+            "seeds": DEFAULT_SEEDS,
+        });
+        if !self.nemesis.is_empty() {
+            let kinds: BTreeSet<RandomKind> = self.nemesis.iter().copied().collect();
+            let faults = kinds.iter().map(|kind| self.fault(*kind, nodes));
+            scenario["faults"] = faults.collect::<Result<Value, CommandError>>()?;
+        }
+        Ok(scenario)
+    }
+
+    /// The number in the lowest node id.
+    fn first_id(&self) -> Result<u32, CommandError> {
+        if self.node_count.is_some() {
+            return Ok(0);
+        }
+        let counts_from = |first: &u32| {
+            self.nodes.iter().zip(*first..).all(|(id, number)| *id == format!("n{number}"))
+        };
+        let message = "--nodes must count from n0 or from n1, as in `n1,n2,n3`";
+        (0..=1).find(counts_from).ok_or(CommandError::new(Exit::CommandLine, message))
+    }
+
+    fn params(&self, command: &[String]) -> Result<Value, CommandError> {
+        let mut params = json!({ "command": command, "workload": self.workload });
+        if self.first_id()? == 1 {
+            params["first_id"] = json!(1);
+        }
+        if self.workload == "broadcast" {
+            params["topology"] =
+                json!(if self.topology == "tree" { "tree2" } else { &self.topology });
+        }
+        if self.workload.starts_with("txn") {
+            params["consistency_models"] = json!(self.consistency_models);
+        }
+        // A user who asks for such a fault expects the program to survive it.
+        let class_of = |kind: &RandomKind| match kind {
+            RandomKind::Crash => Some("crashes"),
+            RandomKind::Duplicate => Some("duplicates"),
+            _ => kind.key().starts_with("clock").then_some("clocks"),
+        };
+        let tolerated: BTreeSet<&str> = self.nemesis.iter().filter_map(class_of).collect();
+        if !tolerated.is_empty() {
+            params["tolerates"] = json!(tolerated);
+        }
+        Ok(params)
+    }
+
+    fn network(&self) -> Value {
+        let mean = u64::from(self.latency) * MILLISECOND;
+        let latency = match self.latency_dist {
+            _ if mean == 0 => json!(LEAST_LATENCY),
+            LatencyDistribution::Constant => json!(Nanos(mean)),
+            LatencyDistribution::Uniform => json!({ "uniform": ["0s", Nanos(2 * mean)] }),
+            LatencyDistribution::Exponential => json!({ "exponential": { "mean": Nanos(mean) } }),
+        };
+        // Maelstrom's queues have no limit.
+        let mut network = json!({ "latency": latency, "cost": MESSAGE_COST, "queue": "1GiB" });
+        if mean > 0 && self.rate > 0.0 {
+            network["links"] = json!([
+                { "from": "clients", "to": "node", "latency": LEAST_LATENCY },
+                { "from": "node", "to": "clients", "latency": LEAST_LATENCY },
+            ]);
+        }
+        network
+    }
+
+    /// The time after which a client gives up, as in Maelstrom.
+    fn client_timeout(&self) -> Nanos {
+        match self.workload.as_str() {
+            "lin-kv" => Nanos(SECOND.max(10 * u64::from(self.latency) * MILLISECOND)),
+            _ => Nanos(5 * SECOND),
+        }
+    }
+
+    fn load(&self, nodes: u32) -> Value {
+        let Concurrency { count, is_per_node } = self.concurrency;
+        let rate = match self.rate {
+            // Clients then send only their final reads.
+            0.0 => "1/1000h".to_owned(),
+            whole if whole.fract() == 0.0 => format!("{whole}/s"),
+            rate => format!("{}/1000s", (rate * 1000.0).round()),
+        };
+        let mut load = json!({
+            "clients": if is_per_node { count.saturating_mul(nodes) } else { count },
+            "rate": rate,
+            "timeout": self.client_timeout(),
+            "final_reads": self.has_final_reads(),
+            "key_count": self.key_count,
+            "max_txn_length": self.max_txn_length,
+            "max_writes_per_key": self.max_writes_per_key,
+        });
+        load.as_object_mut().expect("an object").retain(|_, value| !value.is_null());
+        load
+    }
+
+    fn has_final_reads(&self) -> bool {
+        ["broadcast", "g-set", "g-counter", "pn-counter", "kafka"].contains(&self.workload.as_str())
+    }
+
+    /// The time after the heal. Clients that need longer extend the run.
+    fn settle(&self) -> Nanos {
+        if self.has_final_reads() {
+            return Nanos(16 * SECOND);
+        }
+        // Even a short run must outlast the 10 s in which a node has to answer `init`.
+        Nanos((11 * SECOND).saturating_sub(self.time_limit.0).max(6 * SECOND))
+    }
+
+    fn checks(&self) -> Value {
+        // Maelstrom's guide uses this rate to watch elections. The history is then empty.
+        if self.rate == 0.0 && !self.has_final_reads() {
+            return json!([]);
+        }
+        let mut checks = vec![json!("promised"), json!("each-type-succeeds")];
+        match self.availability {
+            Some(1.0) => checks.push(json!("totally-available")),
+            Some(share) => checks.push(json!({ "success_share": { "at_least": share } })),
+            None => {}
+        }
+        json!(checks)
+    }
+
+    fn measures(&self) -> Value {
+        let mut names =
+            vec!["server_messages_per_request", "service_time_p50_ns", "service_time_p99_ns"];
+        if ["broadcast", "g-set"].contains(&self.workload.as_str()) {
+            let stable = ["stable_p50_ns", "stable_p95_ns", "stable_p99_ns", "stable_max_ns"];
+            names.push("stale_values");
+            names.extend(stable);
+        }
+        names.into_iter().map(|name| json!({ "name": name })).collect()
+    }
+
+    /// Faults of one kind that take turns with calm periods, as under Jepsen's nemesis.
+    fn fault(&self, kind: RandomKind, nodes: u32) -> Result<Value, CommandError> {
+        let mut kinds = vec![kind];
+        if kind == RandomKind::Partition {
+            if nodes == 1 {
+                let message = "--nemesis partition needs at least 2 nodes";
+                return Err(CommandError::new(Exit::CommandLine, message));
+            }
+            if nodes >= 4 {
+                // One of Maelstrom's partitions is a ring of overlapping majorities.
+                kinds.push(RandomKind::PartialPartition);
+            }
+        }
+        let (limit, interval) = (self.time_limit.0, self.nemesis_interval.0);
+        let cycles = (limit / (2 * interval)).clamp(1, 5_000);
+        Ok(json!({ "random": {
+            "name": kind.key(),
+            "kinds": kinds,
+            "from": Nanos(limit / 20),
+            "until": Nanos(limit * 9 / 10),
+            "times": [cycles, 2 * cycles],
+            "for": [Nanos(interval / 5), Nanos(interval * 9 / 5)],
+            "stable": Nanos(interval / 2),
+        }}))
+    }
+}

@@ -1,0 +1,48 @@
+//! The folder `store`, in which each test gets a new folder for its results.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use seedbed_commands::{CommandError, Exit};
+use seedbed_scenarios::sweep::holds_results;
+
+const STORE: &str = "store";
+
+/// Returns `chosen` if it has no results. Without it, creates `store/NAME/N` with the next free
+/// number, and points the link `store/latest` there.
+pub(super) fn new_folder(chosen: Option<&Path>, name: &str) -> Result<PathBuf, CommandError> {
+    if let Some(folder) = chosen {
+        if holds_results(folder) {
+            let message = format!("`{}` has results: choose another folder", folder.display());
+            return Err(CommandError::new(Exit::CommandLine, message));
+        }
+        return Ok(folder.to_owned());
+    }
+    let parent = Path::new(STORE).join(name);
+    fs::create_dir_all(&parent).map_err(CommandError::disk(&parent))?;
+    let mut number = 1;
+    loop {
+        let folder = parent.join(number.to_string());
+        match fs::create_dir(&folder) {
+            Ok(()) => {
+                point_latest_to(&Path::new(name).join(number.to_string()));
+                return Ok(folder);
+            }
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
+            Err(error) => return Err(CommandError::disk(&folder)(error)),
+        }
+    }
+}
+
+/// The link is only a convenience, so errors are ignored.
+fn point_latest_to(target: &Path) {
+    let link = Path::new(STORE).join("latest");
+    if link.is_symlink() {
+        let _ = fs::remove_file(&link);
+    }
+    #[cfg(unix)]
+    let _ = std::os::unix::fs::symlink(target, link);
+    #[cfg(not(unix))]
+    let _ = target;
+}

@@ -1,0 +1,159 @@
+//! Tests `seedbed new` and the API for running sweeps in tests. `tests/docs.rs` checks that a new
+//! package builds.
+
+use std::fs;
+use std::panic::catch_unwind;
+use std::path::Path;
+use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use seedbed::prelude::*;
+use seedbed::sim::panic_message;
+
+/// The smallest protocol: each host greets the others, and assumes that no greeting arrives twice.
+#[derive(Serialize)]
+struct Greeter(BTreeSet<NodeId>);
+
+#[derive(Clone, Debug, Serialize, Deserialize, Message)]
+enum Greeting {
+    Hello,
+    Goodbye,
+}
+
+impl Node for Greeter {
+    type Service = ();
+    type Message = Greeting;
+    type Timer = Never;
+    type Params = ();
+
+    fn boot(ctx: &mut Context<'_, Self>, (): &()) -> Self {
+        ctx.broadcast(Greeting::Hello);
+        Greeter(BTreeSet::new())
+    }
+
+    fn on_message(&mut self, _: &mut Context<'_, Self>, from: NodeId, _: Greeting) {
+        assert!(self.0.insert(from), "greeted twice");
+    }
+}
+
+impl Protocol for Greeter {
+    const NAME: &'static str = "greeter";
+}
+
+fn scenario() -> serde_json::Value {
+    json!({ "nodes": 3, "end": { "heal_at": "1s", "settle": "5s" } })
+}
+
+fn greetings() -> seedbed::Sweep {
+    sweep::<Greeter>(scenario()).seeds(10)
+}
+
+fn message_of(test: fn()) -> String {
+    panic_message(&*catch_unwind(test).expect_err("the test must fail")).to_owned()
+}
+
+#[test]
+fn a_violation_panics_with_its_story_its_page_and_a_command() {
+    greetings().assert_passes();
+    greetings().set("network.duplicate", "50%").assert_violates("node-panicked");
+    let message = message_of(|| greetings().set("network.duplicate", "50%").assert_passes());
+    let story = message.lines().next().unwrap();
+    assert!(story.contains("greeted twice") && story.contains("hello"), "{message}");
+    let field =
+        |name| message.lines().find_map(|line| line.trim().strip_prefix(name)).unwrap().trim();
+    let page = Path::new(field("page").trim_matches('\''));
+    assert!(fs::read_to_string(page).unwrap().contains("greeted twice"));
+    let failure = page.with_extension("json");
+    assert!(failure.exists() && field("replay").contains(failure.to_str().unwrap()), "{message}");
+    assert!(field("replay").starts_with("cargo run -p seedbed "), "{message}");
+    fs::remove_dir_all(page.parent().unwrap()).unwrap();
+}
+
+#[test]
+fn a_sweep_that_proves_nothing_fails() {
+    let cases: [(fn(), &str); 6] = [
+        (|| greetings().assert_violates("node-panicked"), "none of 10 seeds"),
+        (|| greetings().require_reached().assert_passes(), "goodbye"),
+        (|| greetings().seeds(0).assert_passes(), "at least 1"),
+        (|| greetings().set("limits.events", 2).assert_passes(), "unknown"),
+        (|| sweep::<Greeter>(json!({ "nodse": 3 })).assert_passes(), "`nodes`"),
+        (|| sweep::<Greeter>("raft/calm").assert_passes(), "`greeter`"),
+    ];
+    for (test, expected) in cases {
+        let message = message_of(test);
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
+/// A non-deterministic protocol. Its timer depends on a static variable that outlives a run.
+#[derive(Serialize)]
+struct Cheat;
+
+impl Node for Cheat {
+    type Service = ();
+    type Message = Greeting;
+    type Timer = ();
+    type Params = ();
+
+    fn boot(ctx: &mut Context<'_, Self>, (): &()) -> Self {
+        static SECONDS: AtomicU64 = AtomicU64::new(100);
+        ctx.set_timer((), Duration::from_secs(SECONDS.fetch_add(1, Ordering::Relaxed)));
+        Cheat
+    }
+
+    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Greeting) {}
+}
+
+impl Protocol for Cheat {
+    const NAME: &'static str = "cheat";
+}
+
+#[test]
+fn a_passing_protocol_must_be_deterministic() {
+    let message = message_of(|| sweep::<Cheat>(scenario()).assert_passes());
+    assert!(message.starts_with("non-deterministic"), "{message}");
+}
+
+#[test]
+fn new_writes_a_package_and_overwrites_nothing() {
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = scratch.path();
+    let new = |arguments: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
+        let output = command.current_dir(folder).arg("new").args(arguments).output().unwrap();
+        (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
+    };
+    let has =
+        |path: &str, text: &str| fs::read_to_string(folder.join(path)).unwrap().contains(text);
+    assert_eq!(new(&["mine"]).0, 0);
+    assert!(has("mine/Cargo.toml", env!("CARGO_MANIFEST_DIR").trim_end_matches("/cli")));
+    assert!(has("mine/Cargo.toml", "default-features = false"));
+    assert!(has("mine/src/node.rs", r#""mine""#) && has("mine/scenarios/faults.json", r#""mine""#));
+    assert_eq!(new(&["a/b", "--with", "raft", "--git", "https://example.org/starter"]).0, 0);
+    assert!(has("a/b/Cargo.toml", r#"git = "https://example.org/starter""#));
+    assert!(
+        has("a/b/Cargo.toml", "seedbed-raft = { git") && has("a/b/src/main.rs", "seedbed_raft")
+    );
+    let (code, error) = new(&["other", "--with", "multipaxos"]);
+    assert!(code == 2 && error.contains("did you mean `multi-paxos`?"), "{error}");
+    let (code, error) = new(&["other", "--git", ""]);
+    assert!(code == 2 && error.contains("expected a URL"), "{error}");
+    let reserved = ["serde", "fn", "crate"].map(|name| (name, "reserved"));
+    for (name, help) in [("mine", "exists"), ("My_Paxos", "`my-paxos`")].into_iter().chain(reserved)
+    {
+        let (code, error) = new(&[name]);
+        assert!(code == 2 && error.contains(help), "{error}");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn new_leaves_nothing_behind_if_the_disk_is_full() {
+    let scratch = tempfile::tempdir().unwrap();
+    // With this limit and without the signal, every write to a file fails.
+    let script = r#"trap '' XFSZ; ulimit -f 0; exec "$0" new mine"#;
+    let mut command = Command::new("sh");
+    command.args(["-c", script, env!("CARGO_BIN_EXE_seedbed")]).current_dir(&scratch);
+    assert_eq!(command.output().unwrap().status.code(), Some(1));
+    assert!(!scratch.path().join("mine").exists());
+}

@@ -1,0 +1,108 @@
+//! Pages of constructed runs: hostile texts, hundreds of hosts, simultaneous steps, no events.
+
+use seedbed_reports::failure::{PageRun, page, picture};
+use seedbed_scenarios::explain::{
+    Event, EventGraph, Explanation, Fate, FaultSpan, Lane, Message, Operation, Step, Story, Wait,
+};
+use seedbed_scenarios::run::{Change, RunOutput, Status};
+
+use crate::chromium::Browser;
+use crate::failure::{assert_shows, open};
+
+const HOSTILE: &str = "<q>\"'</script>]]><img src=x>&lt;<!--";
+
+fn empty() -> Explanation {
+    Explanation {
+        output: RunOutput::default(),
+        graph: EventGraph::default(),
+        states: 2..100,
+        story: Story::default(),
+        without: Vec::new(),
+    }
+}
+
+/// Two of 300 hosts take twelve steps at one instant. Every text is hostile.
+fn crowded() -> Explanation {
+    let (mut explanation, text) = (empty(), || HOSTILE.to_owned());
+    let Explanation { graph, story, output, .. } = &mut explanation;
+    graph.end_ns = 1_000_000;
+    graph.lanes =
+        (0..300).map(|number| Lane { name: format!("<q>{number}"), ..Lane::default() }).collect();
+    for index in 0..12_usize {
+        let (lane, cause) = (index % 2, index.checked_sub(1));
+        graph.lanes[lane].events.push(index);
+        graph.events.push(Event {
+            number: index as u64 + 1,
+            time_ns: graph.end_ns,
+            lane,
+            cause,
+            received: cause,
+            notes: vec![text().repeat(4)],
+            status: Some(Box::new(Status { name: HOSTILE.into(), ..Status::default() })),
+            changes: vec![Change { path: text(), before: None, after: Some(text()) }],
+            ..Event::default()
+        });
+        graph.messages.extend(cause.map(|sent| Message {
+            from: 1 - lane,
+            to: lane,
+            kind: "<q>".to_owned(),
+            text: text(),
+            producer: sent,
+            sent,
+            handled: Some(index),
+            arrived_ns: Some(graph.end_ns),
+            fate: Fate::Delivered,
+            ..Message::default()
+        }));
+        story.messages.extend(cause);
+        story.steps.push(Step {
+            event: index,
+            text: text(),
+            details: vec![text()],
+            is_decisive: false,
+        });
+    }
+    graph.operations.push(Operation { request: text(), ..Operation::default() });
+    graph.faults.push(FaultSpan { kind: text(), text: text(), ..FaultSpan::default() });
+    (story.title, story.how, story.faults) = (text() + &"w".repeat(200), text(), vec![text()]);
+    (story.lanes, story.operations, story.past) = ((0..300).collect(), vec![0], vec![true; 12]);
+    (story.time_ns, story.stretch_ns) = (graph.end_ns, (graph.end_ns, graph.end_ns));
+    story.waits.push(Wait { from: 0, to: (1..300).collect(), text: text() });
+    let record = &mut output.record;
+    (record.scenario, record.property, record.message) = (text(), Some(text()), Some(text()));
+    explanation
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn extreme_runs_stay_readable_and_their_texts_stay_text() {
+    let folder = crate::scratch("extremes");
+    let mut browser = Browser::start(&folder);
+    for (name, explanation) in [("empty", empty()), ("crowded", crowded())] {
+        let (svg, html) = (folder.join(format!("{name}.svg")), folder.join(format!("{name}.html")));
+        std::fs::write(&svg, picture(&explanation)).unwrap();
+        browser.open(&svg, "");
+        assert_eq!(browser.eval("$$('q, img, parsererror').length"), 0);
+        browser.assert_no_overlaps(&[800]);
+
+        let commands = vec![("Replay", HOSTILE.to_owned())];
+        std::fs::write(&html, page(&[PageRun { label: "Original run", explanation, commands }]))
+            .unwrap();
+        open(&mut browser, &html, "#event=<q>");
+        browser.assert_no_overlaps(&[400, 1280]);
+        for key in ["ArrowLeft", "ArrowUp", "c", "+", "9", "0"] {
+            browser.press(key);
+            assert_eq!(browser.eval("$$('q, img').length"), 0);
+        }
+    }
+    for part in ["h1", ".command", ".steps", ".waits", "#diagram", "#event", "#changes", "#state"] {
+        assert_shows(&mut browser, part, HOSTILE);
+    }
+    assert_eq!(browser.texts("#diagram .number").len(), 12);
+    assert_shows(&mut browser, "#omitted", "286 of 300 lanes");
+    browser.click("#lanes");
+    assert_eq!(browser.texts("#diagram .name").len(), 300);
+    browser.click(".steps button");
+    assert_shows(&mut browser, "#state", "--until 1000000ns --show <q>0");
+    browser.assert_no_requests();
+}

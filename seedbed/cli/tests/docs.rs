@@ -1,0 +1,374 @@
+//! Runs the commands that the documents show, and compares their output.
+//!
+//! - A block that names a file (```` ```edn stale.edn ````) creates that file.
+//! - A `diff` block that names a file edits that file.
+//! - In a `console` block, the lines after a command are its output. `...` matches any text.
+//! - A command that is shown without output must succeed.
+//! - A picture in `pictures/runs` shows the failure of the last `seedbed run` above it.
+//!
+//! `cargo xtask bless` replaces outputs that no longer match.
+#![cfg(unix)]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tempfile::TempDir;
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
+fn read(path: &str) -> String {
+    fs::read_to_string(Path::new(ROOT).join(path)).expect(path)
+}
+
+/// A shell with `seedbed` on its path. It runs in a temporary folder that has the scenario
+/// library and the program where a clone has them.
+struct Shell {
+    _folder: TempDir,
+    /// The working directory, below `_folder`.
+    current: PathBuf,
+    /// The exit code of the last command.
+    code: i32,
+    /// The failure file of the last `seedbed run`.
+    failure: Option<String>,
+}
+
+impl Shell {
+    fn new() -> Shell {
+        let folder = TempDir::new().expect("a temporary folder");
+        let mut shell =
+            Shell { current: folder.path().to_owned(), _folder: folder, code: 0, failure: None };
+        let program = env!("CARGO_BIN_EXE_seedbed");
+        shell.succeed(&format!("mkdir -p target/release && ln -s '{program}' target/release"));
+        shell.succeed(&format!("mkdir scenarios && cp -R '{ROOT}/scenarios/library' scenarios"));
+        shell
+    }
+
+    fn run(&mut self, command: &str) -> String {
+        let binaries = Path::new(env!("CARGO_BIN_EXE_seedbed")).parent().expect("a folder");
+        let path = format!("{}:{}", binaries.display(), std::env::var("PATH").expect("PATH"));
+        let output = Command::new("sh")
+            .args(["-c", &format!("exec 2>&1; (exit {}); {command}", self.code)])
+            .env_clear()
+            .envs(std::env::vars().filter(|(name, _)| name.ends_with("HOME")))
+            .env("PATH", path)
+            .current_dir(&self.current)
+            .output()
+            .expect("a shell");
+        self.code = output.status.code().expect("an exit code");
+        let text = String::from_utf8(output.stdout).expect("UTF-8");
+        if command.starts_with("seedbed run ") {
+            let page = text.lines().find_map(|line| line.strip_prefix("page "));
+            self.failure = page.map(|page| page.replace(".html", ".json"));
+        }
+        text
+    }
+
+    /// Compares each picture of a run in `prose` with the last failure.
+    fn check_pictures(&mut self, prose: &str) {
+        for rest in prose.split("](pictures/runs/").skip(1) {
+            let name = rest.split(')').next().unwrap_or_default();
+            let failure = self.failure.clone().expect("a failing run above the picture");
+            self.succeed(&format!("seedbed report '{failure}' --svg '{name}'"));
+            let actual = fs::read_to_string(self.current.join(name)).expect("a picture");
+            let path = Path::new(ROOT).join("docs/pictures/runs").join(name);
+            snapbox::assert_data_eq!(actual, snapbox::Data::read_from(&path, None).raw());
+        }
+    }
+
+    fn succeed(&mut self, command: &str) {
+        let output = self.run(command);
+        assert_eq!(self.code, 0, "{command}\n{output}");
+    }
+
+    /// Runs a `console` block. Returns the block with each mismatched output replaced by the actual
+    /// one. `adapt` may change a command, or return an empty text to skip it.
+    fn session(&mut self, block: &str, adapt: fn(&str) -> String) -> String {
+        let mut actual = String::new();
+        for entry in format!("\n{}", block.trim_end()).split("\n$ ").skip(1) {
+            let (command, shown) = entry.split_once('\n').unwrap_or((entry, ""));
+            actual += &format!("$ {command}\n");
+            let command = adapt(command.split(" #").next().unwrap_or_default());
+            if let Some(folder) = command.strip_prefix("cd ") {
+                self.current.push(folder);
+            } else if command.is_empty() {
+                actual.extend(shown.lines().map(|line| format!("{line}\n")));
+            } else if shown.is_empty() {
+                self.succeed(&command);
+            } else {
+                let output = self.run(&command);
+                actual += if matches(shown, output.trim_end()) { shown } else { output.trim_end() };
+                actual.push('\n');
+            }
+        }
+        actual
+    }
+}
+
+fn matches(pattern: &str, text: &str) -> bool {
+    let Some((head, tail)) = pattern.split_once("...") else { return pattern == text };
+    let Some(rest) = text.strip_prefix(head.trim_end()) else { return false };
+    (0..=rest.len()).filter_map(|at| rest.get(at..)).any(|rest| matches(tail.trim_start(), rest))
+}
+
+fn apply_diff(file: &Path, diff: &str) {
+    let mut text = fs::read_to_string(file).expect("a file of the page");
+    for hunk in diff.split("@@\n") {
+        let [old, new] = ['+', '-'].map(|other| {
+            let lines = hunk.lines().filter(|line| !line.starts_with(other));
+            lines.map(|line| format!("{}\n", line.get(1..).unwrap_or(""))).collect::<String>()
+        });
+        assert!(text.contains(&old), "{} lacks\n{old}", file.display());
+        text = text.replacen(&old, &new, 1);
+    }
+    fs::write(file, text).expect("a writable folder");
+}
+
+fn check_page(path: &str, adapt: fn(&str) -> String) {
+    let (page, mut shell) = (read(path), Shell::new());
+    assert!(page.contains("```console\n$ "), "{path} shows no command");
+    let mut parts: Vec<String> = page.split("```").map(str::to_owned).collect();
+    for (index, part) in parts.iter_mut().enumerate() {
+        if index % 2 == 0 {
+            shell.check_pictures(part);
+            continue;
+        }
+        let (info, block) = part.split_once('\n').expect("a code block");
+        if let Some(file) = info.strip_prefix("diff ") {
+            apply_diff(&shell.current.join(file), block);
+        } else if let Some((_, file)) = info.split_once(' ') {
+            fs::write(shell.current.join(file), block).expect("a writable folder");
+        } else if info == "console" {
+            *part = format!("console\n{}", shell.session(block, adapt));
+        }
+    }
+    let golden = snapbox::Data::read_from(&Path::new(ROOT).join(path), None);
+    snapbox::assert_data_eq!(parts.join("```"), golden.raw());
+}
+
+/// Keeps the result of `shrink` independent of the machine's speed.
+fn without_time_limit(command: &str) -> String {
+    command.replace("seedbed shrink", "seedbed shrink --for 1h")
+}
+
+/// Reduces a sweep to two seeds.
+fn shortened(command: &str) -> String {
+    let mut words: Vec<&str> = command.split_whitespace().collect();
+    if let Some(at) = words.iter().position(|word| *word == "--seeds") {
+        words.drain(at..at + 2);
+    }
+    if words.contains(&"sweep") {
+        words.push("--seeds 2");
+    }
+    words.join(" ")
+}
+
+#[test]
+fn an_ellipsis_matches_any_text_but_nothing_else_does() {
+    assert!(matches("a\n...\nin ... s", "a\nb\nin 3 s"));
+    assert!(!matches("a\n...\nc", "a\nb\nc\nd") && !matches("b ...", "a b c"));
+}
+
+/// `.ci/run` runs the cargo commands, and also the sweeps that take more than a few seconds.
+#[test]
+fn readme() {
+    check_page("README.md", |command| match command.strip_prefix("cargo ") {
+        Some(rest) => match rest.strip_prefix("run --release -- ") {
+            Some(arguments) => format!("target/release/seedbed {arguments}"),
+            None => String::new(),
+        },
+        None if command.contains(" sweep ") => only_with_studies(command),
+        None => without_time_limit(command),
+    });
+    let text = read("README.md");
+    assert!(text.lines().count() <= 100);
+    let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
+    let mut shell = Shell::new();
+    for link in links.filter(|link| !link.starts_with("https:")) {
+        let command = if link.contains(".json") { "seedbed check" } else { "test -e" };
+        shell.succeed(&format!("{command} '{ROOT}/{link}'"));
+    }
+}
+
+#[test]
+fn library() {
+    check_page("docs/library.md", str::to_owned);
+}
+
+#[test]
+fn drawn() {
+    check_page("docs/drawn.md", str::to_owned);
+}
+
+#[test]
+fn tutorial() {
+    check_page("docs/tutorial.md", without_time_limit);
+}
+
+#[test]
+fn failures() {
+    check_page("docs/failures.md", without_time_limit);
+}
+
+/// A new package takes minutes to build, so only `.ci/long` runs the cargo commands.
+#[test]
+fn own_protocol() {
+    check_page("docs/own-protocol.md", |command| {
+        let is_skipped = command.contains("cargo ") && std::env::var_os("DOCS_CARGO").is_none();
+        if is_skipped { String::new() } else { command.to_owned() }
+    });
+}
+
+/// The commands need Python and take a minute, so only `.ci/long` runs them.
+#[test]
+fn maelstrom() {
+    check_page("docs/maelstrom.md", only_with_studies);
+}
+
+/// The commands need Redis, so only `.ci/long` runs them.
+#[test]
+fn servers() {
+    check_page("docs/servers.md", only_with_studies);
+}
+
+#[test]
+fn judge() {
+    check_page("docs/judge.md", str::to_owned);
+}
+
+#[test]
+fn ci() {
+    check_page("docs/ci.md", shortened);
+}
+
+#[test]
+fn automation() {
+    check_page("docs/automation.md", |command| match Command::new("python3").arg("-V").output() {
+        Err(_) if command.contains("python3") => String::new(),
+        _ => without_time_limit(command),
+    });
+}
+
+#[test]
+fn course() {
+    check_page("docs/course.md", str::to_owned);
+}
+
+#[test]
+fn gfs_and_mapreduce() {
+    check_page("docs/gfs-and-mapreduce.md", only_single_runs);
+}
+
+#[test]
+fn gossip() {
+    check_page("docs/gossip.md", only_single_runs);
+}
+
+#[test]
+fn raft() {
+    check_page("docs/raft.md", only_single_runs);
+}
+
+#[test]
+fn consensus() {
+    check_page("docs/consensus.md", only_single_runs);
+}
+
+#[test]
+fn incidents() {
+    check_page("docs/incidents.md", only_single_runs);
+}
+
+fn only_with_studies(command: &str) -> String {
+    if std::env::var_os("DOCS_STUDIES").is_some() { command.to_owned() } else { String::new() }
+}
+
+/// Only `.ci/long` runs the studies.
+fn only_single_runs(command: &str) -> String {
+    let is_skipped = !command.contains(" run ") && std::env::var_os("DOCS_STUDIES").is_none();
+    if is_skipped { String::new() } else { command.to_owned() }
+}
+
+#[test]
+fn availability() {
+    check_page("docs/availability.md", only_single_runs);
+}
+
+#[test]
+fn transactions() {
+    check_page("docs/transactions.md", only_single_runs);
+}
+
+#[test]
+fn storage_stack() {
+    check_page("docs/storage-stack.md", only_single_runs);
+}
+
+#[test]
+fn in_the_wild() {
+    check_page("docs/in-the-wild.md", only_single_runs);
+}
+
+/// `.ci/run` runs the whole page, with its tables.
+#[test]
+fn fallacies() {
+    check_page("docs/fallacies.md", only_single_runs);
+}
+
+#[test]
+fn search() {
+    check_page("docs/search.md", str::to_owned);
+}
+
+/// The studies take minutes even with two seeds, so only `.ci/long` runs them. Otherwise this test
+/// validates their files and command lines.
+#[test]
+fn studies() {
+    check_page("docs/studies.md", |command| {
+        let command = command
+            .replace("cargo run --release -p own-protocol --", "own-protocol")
+            .replace(" examples/", &format!(" '{ROOT}'/examples/"));
+        if std::env::var_os("DOCS_STUDIES").is_some() {
+            return shortened(&command);
+        }
+        let (program, arguments) = command.split_once(' ').expect("arguments");
+        let parse = format!("seedbed {arguments} --help");
+        match arguments.split(' ').collect::<Vec<&str>>()[..] {
+            ["sweep", file, ..] if program == "seedbed" => {
+                format!("{parse} && seedbed check {file}")
+            }
+            _ => parse,
+        }
+    });
+}
+
+/// The commands contain CI variables and cannot run here, so this test only parses their options.
+#[test]
+fn ci_templates_have_valid_commands() {
+    let mut shell = Shell::new();
+    let text = shell.run(&format!("cat '{ROOT}'/docs/ci/* '{ROOT}/docs/ci.md'"));
+    let mut count = 0;
+    for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
+        let Some((_, command)) = line.rsplit_once("seedbed ") else { continue };
+        if ["sweep ", "merge ", "replay "].iter().any(|known| command.starts_with(known)) {
+            let command = command.split([';', '\'', '#']).next().unwrap_or_default();
+            let command = command.replace("${{ matrix.part }}", "1").replace("$part", "1");
+            let command = command.replace("${{ github.sha }}", "abc").replace("auto", "1/2");
+            shell.succeed(&format!("seedbed {} --help", command.replace(['$', '"', '(', ')'], "")));
+            count += 1;
+        }
+    }
+    assert!(count >= 10, "found only {count} commands");
+}
+
+#[test]
+fn the_sweeps_of_the_ci_templates_pass() {
+    let mut shell = Shell::new();
+    shell.succeed(&format!("seedbed check '{ROOT}/scenarios'"));
+    for file in ["github-actions.yml", "gitlab-ci.yml", "slurm.sh"] {
+        for command in read(&format!("docs/ci/{file}")).split("seedbed sweep ").skip(1) {
+            let (paths, _) = command.split_once(" --").expect("options");
+            shell.succeed(&format!("seedbed sweep {paths} --seeds 1"));
+        }
+    }
+}

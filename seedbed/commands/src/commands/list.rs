@@ -1,0 +1,312 @@
+//! `list`: protocols, scenarios, checks, faults and so on, with a line about each.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use clap::{Args, ValueEnum};
+use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::format::{Entry, FileKind};
+use seedbed_scenarios::library::ROOT;
+use seedbed_scenarios::reference::words::option_lines;
+use seedbed_scenarios::reference::{faults, pretty};
+use seedbed_scenarios::study::load_study;
+use serde_json::{Value, json};
+
+use crate::next_steps::command_table;
+use crate::text::indented;
+use crate::{CommandError, Console, Exit, Format, Laboratory};
+
+/// The arguments of `list`.
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// Lists only this category.
+    what: Option<Kind>,
+    /// Lists only the names that begin with this text: `list scenarios raft`. For bugs, give the
+    /// protocol: `list bugs raft`.
+    prefix: Option<String>,
+    /// Shows one item in detail: `list faults --about crash`.
+    #[arg(long, value_name = "NAME", requires = "what")]
+    about: Option<String>,
+}
+
+/// A kind of thing that can be listed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Kind {
+    /// Protocols that scenarios can name.
+    Protocols,
+    /// The built-in scenarios.
+    Scenarios,
+    /// The built-in studies, which vary a scenario and plot the results.
+    Studies,
+    /// Invariants, history checkers, bounds.
+    Checks,
+    /// Faults that scenarios can inject.
+    Faults,
+    /// Published bugs that `params.bug` plants.
+    Bugs,
+}
+
+/// The fields of items, in the order in which `--about` shows them.
+const FIELDS: &str = "path kind of service transport roles selectors milestones message_kinds \
+                      invariants bugs protocol bug property source area details models fields \
+                      example needs evidence drawn params workloads";
+
+impl ListArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
+        let exit = self.print(laboratory, console).unwrap_or_else(|error| error.report(console));
+        if console.format == Format::Human && self.what != Some(Kind::Faults) {
+            console.print_stderr(&laboratory.missing_note());
+        }
+        Ok(exit)
+    }
+
+    fn print(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, CommandError> {
+        if self.what.is_none() && console.format == Format::Human {
+            console.print(&overview(laboratory, console));
+            return Ok(Exit::Success);
+        }
+        let kinds = Kind::value_variants().iter();
+        let mut lists = Vec::new();
+        for kind in kinds.filter(|kind| self.what.is_none_or(|only| only == **kind)) {
+            let mut items = kind.items(laboratory);
+            if let Some(prefix) = &self.prefix {
+                keep_prefix(&mut items, prefix)?;
+            }
+            if let Some(name) = &self.about {
+                keep_one(&mut items, name)?;
+            }
+            let name = kind.to_possible_value().map(|value| value.get_name().to_owned());
+            lists.push((name.unwrap_or_default(), items));
+        }
+        let text = || if self.about.is_some() { all_about(&lists) } else { human(&lists) };
+        console.print_result(|| lists.iter().cloned().collect(), text);
+        Ok(Exit::Success)
+    }
+}
+
+impl Kind {
+    /// Everything of this kind: objects with `name`, `about` and more.
+    fn items(self, laboratory: &Laboratory) -> Vec<Value> {
+        match self {
+            Kind::Protocols => protocols(laboratory),
+            Kind::Scenarios => built_in(laboratory, FileKind::Scenario),
+            Kind::Studies => built_in(laboratory, FileKind::Study),
+            Kind::Checks => checks(laboratory),
+            Kind::Faults => faults().iter().map(|entry| json!(entry)).collect(),
+            Kind::Bugs => bugs(laboratory),
+        }
+    }
+}
+
+/// The text of `list` without arguments. It fits on one screen.
+fn overview(laboratory: &Laboratory, console: &Console) -> String {
+    let protocols = laboratory.bench.catalog.protocols.keys();
+    let protocols = protocols.map(String::as_str).collect::<Vec<&str>>().join(", ");
+    let layout = textwrap::Options::new(80)
+        .initial_indent("  ")
+        .subsequent_indent("  ")
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let mut examples = vec![
+        ("list protocols", "one line about each protocol"),
+        ("list scenarios", "the built-in scenarios"),
+        ("list scenarios raft/bugs", "only names with this prefix"),
+        ("list studies", "experiments that draw a plot"),
+        ("list faults", "the faults that scenarios inject"),
+        ("list faults --about crash", "one item in detail"),
+        ("list checks", "invariants and history checkers"),
+        ("list bugs", "the bugs that `params.bug` plants"),
+    ];
+    if !laboratory.bench.catalog.protocols.contains_key("raft") {
+        examples.retain(|(arguments, _)| !arguments.contains("raft"));
+    }
+    let protocols = textwrap::fill(&protocols, layout);
+    format!("Protocols:\n{protocols}\n\nMore:\n{}", command_table(console, &examples))
+}
+
+/// The built-in files of this kind. Omits those that need a protocol that this program lacks.
+fn built_in(laboratory: &Laboratory, kind: FileKind) -> Vec<Value> {
+    let mut items = Vec::new();
+    for path in laboratory.files.library.files_below(Path::new(ROOT)) {
+        if laboratory.kind_of(&path) != Some(kind) {
+            continue;
+        }
+        let described = if kind == FileKind::Study {
+            let loaded = load_study(&laboratory.files, &path, &laboratory.bench.catalog);
+            loaded.map(|loaded| (loaded.study.name, loaded.study.about))
+        } else {
+            laboratory.load(&path, &[]).map(|loaded| (loaded.scenario.name, loaded.scenario.about))
+        };
+        if let Ok((name, about)) = described {
+            items.push(json!({ "name": name, "about": about, "path": path }));
+        }
+    }
+    items.sort_by(|one, other| text_of(one, "name").cmp(text_of(other, "name")));
+    items
+}
+
+fn text_of<'a>(item: &'a Value, field: &str) -> &'a str {
+    item[field].as_str().unwrap_or_default()
+}
+
+fn protocols(laboratory: &Laboratory) -> Vec<Value> {
+    let names =
+        |entries: &[Entry]| -> Value { entries.iter().map(|entry| entry.name.as_str()).collect() };
+    let protocols = laboratory.bench.catalog.protocols.iter().map(|(name, entry)| {
+        let service = entry.service.iter().map(|name| &laboratory.bench.catalog.services[name]);
+        let workloads = service.flat_map(|service| &service.workloads).flat_map(|kind| {
+            let options = option_lines(&format!("{}.", kind.name), &kind.schema);
+            [format!("{}: {}", kind.name, kind.about)].into_iter().chain(options)
+        });
+        let transport = entry.transport.iter_names().map(|(need, _)| need.to_lowercase());
+        json!({
+            "name": name,
+            "about": entry.about,
+            "service": entry.service,
+            "transport": transport.collect::<Vec<String>>(),
+            "roles": names(&entry.roles),
+            "selectors": names(&entry.selectors),
+            "milestones": names(&entry.milestones),
+            "message_kinds": entry.kinds,
+            "invariants": names(&entry.invariants),
+            "bugs": names(&entry.bugs),
+            "params": option_lines("", &entry.schema),
+            "workloads": workloads.collect::<Vec<String>>(),
+        })
+    });
+    protocols.collect()
+}
+
+fn checks(laboratory: &Laboratory) -> Vec<Value> {
+    let catalog = &laboratory.bench.catalog;
+    let mut items = Vec::new();
+    let mut add = |name: &str, about: &str, kind: &str, of: &str| {
+        let scope = if of == "all" { kind.to_owned() } else { format!("{kind} of {of}") };
+        let about = if about.is_empty() { scope } else { format!("{scope}: {about}") };
+        items.push(json!({ "name": name, "about": about, "kind": kind, "of": of }));
+    };
+    add("milestone", "a milestone is reached in time", "check", "all");
+    add("without", "disables the named invariants", "check", "all");
+    let mut add_all = |entries: &[Entry], kind: &str, of: &str| {
+        for entry in entries.iter() {
+            add(&entry.name, &entry.about, kind, of);
+        }
+    };
+    for entry in &catalog.checks {
+        let kind = if entry.options.is_some() { "bound" } else { "check" };
+        add_all(std::slice::from_ref(entry), kind, "all");
+    }
+    add_all(&catalog.properties, "property", "all");
+    for (name, service) in &catalog.services {
+        add_all(&service.checks, "history checker", name);
+    }
+    for (name, protocol) in &catalog.protocols {
+        add_all(&protocol.invariants, "invariant", name);
+        add_all(&protocol.measures, "measure", name);
+    }
+    items
+}
+
+fn bugs(laboratory: &Laboratory) -> Vec<Value> {
+    let mut items = Vec::new();
+    for protocol in laboratory.bench.catalog.protocols.keys() {
+        for bug in laboratory.bench.registry.bugs(protocol) {
+            items.push(json!({
+                "name": format!("{protocol}: {}", bug.name),
+                "about": format!("{} (violates {}; {})", bug.about, bug.property, bug.source),
+                "protocol": protocol,
+                "bug": bug.name,
+                "property": bug.property,
+                "source": bug.source,
+            }));
+        }
+    }
+    items
+}
+
+/// Keeps only the items whose name begins with `prefix`.
+fn keep_prefix(items: &mut Vec<Value>, prefix: &str) -> Result<(), CommandError> {
+    let names = items.iter().map(|item| text_of(item, "name"));
+    if !names.clone().any(|name| name.starts_with(prefix)) {
+        let first_parts: BTreeSet<&str> =
+            names.filter_map(|name| name.split(['/', ':']).next()).collect();
+        let help = suggest(prefix, first_parts).unwrap_or_else(|| "the list is empty".to_owned());
+        let message = format!("no name begins with `{prefix}`; {help}");
+        return Err(CommandError::new(Exit::CommandLine, message));
+    }
+    items.retain(|item| text_of(item, "name").starts_with(prefix));
+    Ok(())
+}
+
+/// Keeps only the item with this name.
+fn keep_one(items: &mut Vec<Value>, name: &str) -> Result<(), CommandError> {
+    let known: Vec<&str> = items.iter().map(|item| text_of(item, "name")).collect();
+    if !known.contains(&name) {
+        let help = suggest(name, known).unwrap_or_else(|| "the list is empty".to_owned());
+        let message = format!("unknown name `{name}`; {help}");
+        return Err(CommandError::new(Exit::CommandLine, message));
+    }
+    items.retain(|item| text_of(item, "name") == name);
+    Ok(())
+}
+
+fn human(lists: &[(String, Vec<Value>)]) -> String {
+    let mut text = String::new();
+    for (_, items) in lists {
+        let width = items.iter().map(|item| text_of(item, "name").len()).max().unwrap_or(0);
+        for item in items {
+            let (name, about) = (text_of(item, "name"), one_line(text_of(item, "about")));
+            text += &format!("{name:width$}  {about}\n");
+        }
+        if items.is_empty() {
+            text += "(none)\n";
+        }
+    }
+    text
+}
+
+/// Formats all fields of the items, one paragraph per field.
+fn all_about(lists: &[(String, Vec<Value>)]) -> String {
+    let mut text = String::new();
+    for item in lists.iter().flat_map(|(_, items)| items) {
+        let (name, about) = (text_of(item, "name"), one_line(text_of(item, "about")));
+        text += &format!("{name}: {about}\n");
+        for key in FIELDS.split(' ') {
+            text += &match &item[key] {
+                Value::String(value) if key == "example" => {
+                    format!("\n{key}:\n{}", indented(&pretty(&format!("[{value}]")), 2))
+                }
+                Value::String(value) if !value.is_empty() => {
+                    format!("\n{key}: {}\n", one_line(value))
+                }
+                Value::Array(values) if !values.is_empty() => {
+                    let lines: Vec<String> = values.iter().map(describe).collect();
+                    format!("\n{key}:\n{}", indented(&lines.join("\n"), 2))
+                }
+                Value::Null | Value::String(_) | Value::Array(_) => String::new(),
+                other => format!("\n{key}: {other}\n"),
+            };
+        }
+    }
+    text
+}
+
+/// Formats a plain name, or a fault's field with its type, default and description.
+fn describe(value: &Value) -> String {
+    let (Some(name), Some(sort)) = (value["name"].as_str(), value["type"].as_str()) else {
+        return value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    };
+    let note = match (value["required"].as_bool(), value["default"].as_str()) {
+        (Some(true), _) => ", required".to_owned(),
+        (_, Some(default)) => format!(", default {default}"),
+        (_, None) => String::new(),
+    };
+    format!("{name} ({sort}{note}): {}", text_of(value, "about"))
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<&str>>().join(" ")
+}

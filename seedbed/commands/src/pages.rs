@@ -1,0 +1,170 @@
+//! Writes the pages of failures.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::sync::atomic::Ordering;
+
+use seedbed_reports::failure::{PageRun, page};
+use seedbed_scenarios::explain::{Effort, Story, explain, explain_within};
+use seedbed_scenarios::failure::{Failure, FailureReport};
+use seedbed_scenarios::format::read_regular;
+use seedbed_scenarios::run::{RUN_PANICKED, TraceWindow};
+use seedbed_scenarios::shrink::ScenarioLoader;
+use seedbed_scenarios::threads::parallel_for;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::files::replace_file;
+use crate::reruns::Reruns;
+use crate::signals::STOP;
+use crate::text::{allow_inputs, permissions, shell_path};
+use crate::{CommandError, Console, Exit, Laboratory};
+
+/// `run` and `sweep` write no page that would show more events, because its trace would need
+/// gigabytes. `report` can still write the page.
+const EVENTS_MAX: u64 = 500_000;
+
+/// The latest result of `shrink` for a failure. `shrink` resumes from it, and the failure's page
+/// shows it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ShrunkRun {
+    /// The digest of the original failure.
+    pub of: String,
+    pub scenario: Value,
+    pub seed: u64,
+    /// The file to which the scenario was written, if an option named one.
+    pub file: Option<String>,
+}
+
+impl ShrunkRun {
+    /// The path at which the shrunk run is stored, next to the failure file.
+    pub fn beside(failure: &Path) -> PathBuf {
+        failure.with_extension("shrunk.run")
+    }
+
+    /// Reads a saved result. Returns `None` if it belongs to another failure, or if its scenario
+    /// could read files that the original does not.
+    pub fn read(path: &Path, failure: &Failure) -> Option<ShrunkRun> {
+        let run: ShrunkRun = serde_json::from_slice(&read_regular(path).ok()?).ok()?;
+        let is_safe = run.scenario.get("extends").is_none()
+            && allow_inputs(&run.scenario) == allow_inputs(&failure.scenario);
+        (run.of == failure.digest && is_safe).then_some(run)
+    }
+}
+
+/// Explains the failure in the file `path`. The shrunk run comes first, if there is one.
+///
+/// The caller must load the scenario of `failure` first, because loading checks access to input
+/// files.
+pub(crate) fn explain_runs(
+    laboratory: &Laboratory,
+    program: &str,
+    path: &Path,
+    failure: &Failure,
+) -> Result<Vec<PageRun>, CommandError> {
+    explain_runs_within(laboratory, program, path, failure, None)
+}
+
+/// Automatic pages pass the `window` of the original run. They get less effort.
+fn explain_runs_within(
+    loader: &dyn ScenarioLoader,
+    program: &str,
+    path: &Path,
+    failure: &Failure,
+    window: Option<&TraceWindow>,
+) -> Result<Vec<PageRun>, CommandError> {
+    // Write paths as `failures/NAME`, so the page can be moved. The page's script inserts the
+    // current folder.
+    let portable = |file: &Path| match file.file_name() {
+        Some(name) => format!("failures/{}", shell_path(Path::new(name))),
+        None => shell_path(file),
+    };
+    let (file, inputs) = (portable(path), permissions(failure));
+    let explain = |scenario: &Value, seed, window: Option<&TraceWindow>| {
+        let unit = loader.prepare(scenario, &failure.protocol)?;
+        let found = match window {
+            Some(window) => explain_within(loader, &unit, seed, window, Effort::Quick)?,
+            None => explain(loader, &unit, seed)?,
+        };
+        found.output.record.violates(&failure.property).then_some(found)
+    };
+    let replay = format!("{program} replay {file}{inputs}");
+    let Some(explanation) = explain(&failure.scenario, failure.seed, window) else {
+        let problem = match failure.property.as_str() {
+            RUN_PANICKED => "a panic outside a handler leaves no trace".to_owned(),
+            property => format!("the run no longer violates {property}"),
+        };
+        return Err(CommandError::new(
+            Exit::Unproven,
+            format!("cannot draw {}: {problem}; use `replay`", path.display()),
+        ));
+    };
+    let commands = vec![("Replay", replay), ("Shrink", format!("{program} shrink {file}{inputs}"))];
+    let shrunk = ShrunkRun::read(&ShrunkRun::beside(path), failure).and_then(|run| {
+        let file = match &run.file {
+            Some(file) => shell_path(Path::new(file)),
+            None => portable(&path.with_extension("shrunk.json")),
+        };
+        let commands =
+            vec![("Replay", format!("{program} run {file} --seed {}{inputs}", run.seed))];
+        Some(PageRun {
+            label: "Shrunk run",
+            explanation: explain(&run.scenario, run.seed, None)?,
+            commands,
+        })
+    });
+    Ok(shrunk
+        .into_iter()
+        .chain([PageRun { label: "Original run", explanation, commands }])
+        .collect())
+}
+
+/// Writes `X.html` beside the failure file `X.json`, and returns the story of that failure.
+pub fn write_page(
+    laboratory: &Laboratory,
+    program: &str,
+    path: &Path,
+    failure: &Failure,
+) -> Result<Story, CommandError> {
+    let mut runs = explain_runs(laboratory, program, path, failure)?;
+    replace_file(&path.with_extension("html"), page(&runs).as_bytes())?;
+    Ok(runs.pop().map(|run| run.explanation.story).unwrap_or_default())
+}
+
+/// Whether `run` and `sweep` write the page of this failure automatically.
+pub fn has_page(report: &FailureReport) -> bool {
+    report.window.as_ref().is_some_and(|window| window.traced_events() <= EVENTS_MAX)
+        && report.failure.property != RUN_PANICKED
+        && !STOP.load(Ordering::Relaxed)
+}
+
+/// Writes the pages of new failure files. An error is reported, but does not change the verdict.
+pub fn write_pages(
+    laboratory: &Laboratory,
+    console: &Console,
+    failures: &[(&Path, &FailureReport)],
+    jobs: usize,
+) {
+    let (errors, program) = (Mutex::new(Vec::new()), &console.portable_program);
+    let reruns = Reruns::new(laboratory, console, "writing failure pages");
+    parallel_for(jobs, failures.len(), &|index| {
+        let (path, report) = failures[index];
+        let write = AssertUnwindSafe(|| {
+            let window = report.window.as_ref();
+            let runs = explain_runs_within(&reruns, program, path, &report.failure, window)?;
+            replace_file(&path.with_extension("html"), page(&runs).as_bytes())
+        });
+        // Ignore a panic here, because the panic hook has already printed it.
+        if has_page(report)
+            && let Ok(Err(error)) = catch_unwind(write)
+        {
+            errors.lock().expect("no thread panics here").push(error);
+        }
+        true
+    });
+    drop(reruns);
+    for error in errors.into_inner().unwrap_or_default() {
+        error.report(console);
+    }
+}

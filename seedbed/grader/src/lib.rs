@@ -1,0 +1,179 @@
+//! The command `grade`, which runs the tests of a lab on a student's solution.
+
+mod lab;
+mod marks;
+mod runner;
+
+use std::num::{NonZeroU64, NonZeroUsize};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+use std::{env, fs};
+
+use clap::{Args, Subcommand, ValueEnum};
+use seedbed_commands::commands::{cores, doctor};
+use seedbed_commands::selection::{command_of, find_program};
+use seedbed_commands::{CommandError, Console, Execute, Exit, Laboratory, ProgramInfo, signals};
+use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::sweep::first_seed_of;
+
+use lab::Lab;
+pub use lab::LabName;
+use runner::{Grader, Solution};
+
+/// Set for the program of a lab's package, so that it does not call cargo again.
+const IN_PACKAGE: &str = "SEEDBED_GRADES_PACKAGE";
+
+/// The program of a lab's package: [`seedbed::main`] with the command `grade`.
+#[must_use]
+pub fn main(registry: seedbed::Registry) -> ExitCode {
+    seedbed::main_with::<LabCommand>(registry)
+}
+
+/// The commands of a lab's package.
+#[derive(Debug, Subcommand)]
+pub enum LabCommand {
+    /// Runs the tests of a lab on your solution, and prints a score.
+    Grade(GradeArgs),
+    /// A command that every program has.
+    #[command(flatten)]
+    Common(seedbed_commands::Command),
+}
+
+impl Execute for LabCommand {
+    fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+        info: &ProgramInfo,
+    ) -> Result<Exit, CommandError> {
+        match self {
+            LabCommand::Grade(arguments) => arguments.execute(laboratory, console, info),
+            LabCommand::Common(command) => command.execute(laboratory, console, info),
+        }
+    }
+}
+
+/// The arguments of `grade`.
+#[derive(Debug, Args)]
+pub struct GradeArgs {
+    /// The parts or tests to run, such as `A` or `re-election`. Defaults to all.
+    #[arg(value_name = "PART|TEST")]
+    chosen: Vec<String>,
+    /// The lab. Needed only with --program.
+    #[arg(long, value_enum)]
+    lab: Option<LabName>,
+    /// Grades this program in any language, in place of a package in Rust.
+    #[arg(long, value_name = "PROGRAM", requires = "lab")]
+    program: Option<String>,
+    /// The arguments of the --program.
+    #[arg(last = true, value_name = "ARGUMENT", requires = "program")]
+    arguments: Vec<String>,
+    /// Runs N times as many seeds of each test.
+    #[arg(long, value_name = "N", default_value = "1")]
+    times: NonZeroU64,
+    /// Derives the seeds from a text, so that a teacher can use seeds that no student has seen.
+    #[arg(long, value_name = "TEXT")]
+    seed_from: Option<String>,
+    /// Writes a JUnit file as well, with one suite for each part.
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// The number of threads. Defaults to the number of cores.
+    #[arg(short, long, value_name = "J")]
+    jobs: Option<NonZeroUsize>,
+}
+
+fn invalid(message: impl Into<String>) -> CommandError {
+    CommandError::new(Exit::CommandLine, message.into())
+}
+
+impl GradeArgs {
+    fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+        info: &ProgramInfo,
+    ) -> Result<Exit, CommandError> {
+        let Some(solution) = self.find_solution(laboratory)? else { return grade_with_cargo() };
+        if !solution.command.is_empty() {
+            doctor::require_ready(laboratory, console, info)?;
+        }
+        let lab = self.choose_tests(solution.lab.load())?;
+        signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
+        let grader = Grader {
+            laboratory: &laboratory.allowing_programs(solution.command.first().cloned()),
+            console,
+            solution: &solution,
+            junit: self.junit.as_deref(),
+            first_seed: self.seed_from.as_deref().map_or(0, first_seed_of),
+            times: self.times.get(),
+            jobs: self.jobs.map_or_else(cores, NonZeroUsize::get),
+        };
+        let marks = grader.grade(&lab)?;
+        marks.publish(console, grader.junit)?;
+        Ok(marks.exit())
+    }
+
+    /// Returns `None` if this program has no lab.
+    fn find_solution(&self, laboratory: &Laboratory) -> Result<Option<Solution>, CommandError> {
+        if let Some((program, lab)) = self.program.as_ref().zip(self.lab) {
+            let protocol = lab.program_protocol().map_err(invalid)?;
+            let command = command_of(&find_program("--program", program)?, &self.arguments);
+            return Ok(Some(Solution { lab, protocol, command }));
+        }
+        let protocols = &laboratory.bench.catalog.protocols;
+        let mut labs = LabName::value_variants().to_vec();
+        labs.retain(|lab| protocols.contains_key(&lab.protocol()));
+        // The package of the key/value lab can also grade its Raft.
+        let Some(lab) = self.lab.or(labs.last().copied()).filter(|_| !labs.is_empty()) else {
+            return Ok(None);
+        };
+        if !labs.contains(&lab) {
+            return Err(invalid(format!("this package has no solution of `{}`", lab.as_str())));
+        }
+        Ok(Some(Solution { lab, protocol: lab.protocol(), command: Vec::new() }))
+    }
+
+    /// Removes the tests that the command line does not ask for.
+    fn choose_tests(&self, mut lab: Lab) -> Result<Lab, CommandError> {
+        let mut known = Vec::new();
+        for part in &lab.parts {
+            known.push(part.name.as_str());
+            known.extend(part.tests.iter().map(|test| test.name.as_str()));
+        }
+        for name in &self.chosen {
+            if !known.iter().any(|other| other.eq_ignore_ascii_case(name)) {
+                let help = suggest(name, known.iter().copied()).unwrap_or_default();
+                return Err(invalid(format!("unknown part or test `{name}`; {help}")));
+            }
+        }
+        let is_chosen = |name: &str| self.chosen.iter().any(|own| own.eq_ignore_ascii_case(name));
+        for part in &mut lab.parts {
+            if !self.chosen.is_empty() && !is_chosen(&part.name) {
+                part.tests.retain(|test| is_chosen(&test.name));
+            }
+        }
+        lab.parts.retain(|part| !part.tests.is_empty());
+        Ok(lab)
+    }
+}
+
+/// An installed `seedbed` has no student's code, so it passes its arguments on to the package in
+/// the current folder.
+fn grade_with_cargo() -> Result<Exit, CommandError> {
+    let folder = env::current_dir().unwrap_or_default();
+    let manifest_in = |folder: &Path| fs::read_to_string(folder.join("Cargo.toml")).ok();
+    let manifest = folder.ancestors().find_map(manifest_in).unwrap_or_default();
+    let is_lab = manifest.contains("seedbed-labs") && manifest.contains("[package]");
+    if !is_lab || env::var_os(IN_PACKAGE).is_some() {
+        return Err(invalid(
+            "found no solution to grade\n  \
+             help: run this in a package from `seedbed new --lab`, or pass \
+             `--lab NAME --program PATH`",
+        ));
+    }
+    let mut cargo = Command::new("cargo");
+    cargo.args(["run", "--"]).args(env::args_os().skip(1)).env(IN_PACKAGE, "1");
+    let status = cargo.status().map_err(CommandError::disk(Path::new("cargo")))?;
+    // Cargo itself exits with 101 if the package does not compile.
+    Ok(status.code().and_then(Exit::of_code).unwrap_or(Exit::Internal))
+}

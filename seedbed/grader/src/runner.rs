@@ -1,0 +1,212 @@
+//! Runs the tests of a lab, each as a sweep.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use indicatif::ProgressBar;
+use seedbed_commands::pages::{has_page, write_pages};
+use seedbed_commands::progress::new_bar;
+use seedbed_commands::signals::STOP;
+use seedbed_commands::text::replay_command;
+use seedbed_commands::{CommandError, Console, Exit, Laboratory};
+use seedbed_scenarios::sweep::{
+    ActiveRun, Progress, Seeds, Shard, SweepEnd, SweepObserver, SweepOptions, SweepOutcome,
+    SweepPlan, SweepSettings, WrittenFailure, header_of, run_sweep,
+};
+use serde_json::{Value, json};
+
+use crate::lab::{Lab, LabName, LabTest};
+use crate::marks::{Grade, Marks, TestMarks, TestProblem};
+
+/// A program runs much slower than Rust, and gets this many times fewer seeds.
+const SEEDS_PER_PROGRAM_SEED: u64 = 20;
+
+/// The code to grade.
+pub struct Solution {
+    pub lab: LabName,
+    pub protocol: String,
+    /// The program and its arguments. Empty for a solution in Rust.
+    pub command: Vec<String>,
+}
+
+pub struct Grader<'a> {
+    pub laboratory: &'a Laboratory,
+    pub console: &'a Console,
+    pub solution: &'a Solution,
+    pub junit: Option<&'a Path>,
+    pub first_seed: u64,
+    /// The factor on the number of seeds.
+    pub times: u64,
+    pub jobs: usize,
+}
+
+impl Grader<'_> {
+    /// Runs all tests in order, and prints each result at once.
+    pub fn grade(&self, lab: &Lab) -> Result<Marks, CommandError> {
+        let mut marks = Marks::new(self.solution.lab, lab);
+        for part in &lab.parts {
+            self.console.print_aside(&format!("Part {}: {}\n", part.name, part.title));
+            // One mistake often fails many tests. Each part explains it once.
+            let mut explained = BTreeSet::new();
+            for test in &part.tests {
+                let outcome = self.sweep(lab, test, &marks)?;
+                if outcome.ended == SweepEnd::Interrupted {
+                    return Ok(marks);
+                }
+                let result = self.judge(test, &outcome, &mut explained);
+                self.console.print_aside(&result.describe(self.console));
+                marks.record(result);
+            }
+        }
+        Ok(marks)
+    }
+
+    fn scenario(&self, lab: &Lab, test: &LabTest) -> Value {
+        let is_drawn = test.scenario.contains_key("draw");
+        let mut fields = if is_drawn { Default::default() } else { lab.common.clone() };
+        fields.extend(test.scenario.clone());
+        let mut scenario = Value::Object(fields);
+        scenario["format_version"] = json!(1);
+        scenario["name"] = json!(format!("{}/{}", self.solution.lab.protocol(), test.name));
+        scenario["protocol"] = json!(self.solution.protocol);
+        if !self.solution.command.is_empty() {
+            scenario["params"]["command"] = json!(self.solution.command);
+        }
+        scenario
+    }
+
+    fn sweep(
+        &self,
+        lab: &Lab,
+        test: &LabTest,
+        earlier: &Marks,
+    ) -> Result<SweepOutcome, CommandError> {
+        let scenario = self.scenario(lab, test);
+        let units = self.laboratory.units_of_value(Path::new(&test.name), &scenario, &[])?;
+        let is_program = !self.solution.command.is_empty();
+        let mut count = test.seeds.saturating_mul(self.times);
+        if is_program {
+            count = count.div_ceil(SEEDS_PER_PROGRAM_SEED);
+        }
+        let seeds = Seeds::Range { from: self.first_seed.min(u64::MAX - count), count };
+        let plan = SweepPlan::new(units, seeds, Shard::WHOLE);
+        let build = self.laboratory.build()?;
+        let header = header_of(&plan, &build, &SweepSettings::default());
+        let options = SweepOptions {
+            jobs: self.jobs,
+            time_max: None,
+            fail_fast: None,
+            out: None,
+            failures: PathBuf::from("failures"),
+            resume: false,
+            series: None,
+            stop: &STOP,
+            patience: Duration::from_secs(if is_program { 600 } else { 30 }),
+        };
+        let bar = new_bar(self.console, plan.total, "{wide_bar} {pos}/{len} seeds");
+        let observer = TestObserver { grader: self, test, earlier, bar };
+        Ok(run_sweep(&plan, &header, &build, self.laboratory, &options, &observer, false)?)
+    }
+
+    fn judge(
+        &self,
+        test: &LabTest,
+        outcome: &SweepOutcome,
+        explained: &mut BTreeSet<String>,
+    ) -> TestMarks {
+        let tally = &outcome.tallies[0];
+        let mut marks = TestMarks::not_run(test);
+        marks.seeds = tally.runs;
+        marks.failed_seeds = tally.fail;
+        let shortest = outcome.written.iter().min_by_key(|written| written.report.failure.event);
+        let unproven = tally.first_unknown.as_ref().or(tally.first_vacuous.as_ref());
+        if let Some(run) = &tally.first_panic {
+            // No code of the student runs outside a handler.
+            marks.result = Grade::Unknown;
+            marks.problem = Some(TestProblem::unknown(run.seed, &run.why));
+        } else if let Some(broken) = outcome.broken.first() {
+            marks.result = Grade::Fail;
+            marks.problem = Some(TestProblem::nondeterministic(broken.seed));
+        } else if let Some(written) = shortest {
+            let is_new = explained.insert(written.report.failure.property.clone());
+            marks.result = Grade::Fail;
+            marks.problem = Some(self.problem_of(test, written, is_new));
+        } else if let Some(run) = unproven.filter(|_| !outcome.judgements[0].findings.is_empty()) {
+            marks.result = Grade::Unknown;
+            marks.problem = Some(TestProblem::unknown(run.seed, &run.why));
+        } else {
+            marks.result = Grade::Pass;
+            marks.points = test.points;
+        }
+        marks
+    }
+
+    fn problem_of(&self, test: &LabTest, written: &WrittenFailure, is_new: bool) -> TestProblem {
+        let (path, failure) = (&written.path, &written.report.failure);
+        let page = (is_new && has_page(&written.report)).then(|| {
+            write_pages(self.laboratory, self.console, &[(path, &written.report)], 1);
+            path.with_extension("html")
+        });
+        TestProblem {
+            property: failure.property.clone(),
+            rule: self.rule_of(&failure.property).unwrap_or(&test.rule).to_owned(),
+            message: without_script_path(&failure.message).to_owned(),
+            seed: failure.seed.to_string(),
+            file: Some(path.clone()),
+            page,
+            replay: Some(replay_command(self.console, path)),
+            is_repeated: !is_new,
+        }
+    }
+
+    /// The description of an invariant or a history check of the lab is its rule.
+    fn rule_of(&self, property: &str) -> Option<&str> {
+        if property == "node-panicked" {
+            return Some("The handout: a handler must not panic.");
+        }
+        let catalog = &self.laboratory.bench.catalog;
+        let protocol = catalog.protocols.get(&self.solution.protocol)?;
+        let service = catalog.services.get(protocol.service.as_ref()?)?;
+        let mut rules = protocol.invariants.iter().chain(&service.checks);
+        rules.find(|rule| rule.name == property).map(|rule| rule.about.as_str())
+    }
+}
+
+struct TestObserver<'a> {
+    grader: &'a Grader<'a>,
+    test: &'a LabTest,
+    earlier: &'a Marks,
+    bar: ProgressBar,
+}
+
+impl SweepObserver for TestObserver<'_> {
+    fn finished(&self, progress: Progress) {
+        self.bar.set_position(progress.done);
+    }
+
+    fn running(&self, _: &SweepPlan, _: &[ActiveRun]) {}
+
+    /// A thread cannot be stopped, so the process ends with the marks up to here.
+    fn stuck(&self, _: &SweepPlan, run: &ActiveRun) {
+        let console = self.grader.console;
+        let problem = Some(TestProblem::stuck(run.job.seed, run.seconds));
+        let result = TestMarks { result: Grade::Fail, problem, ..TestMarks::not_run(self.test) };
+        self.bar.finish_and_clear();
+        console.print_aside(&result.describe(console));
+        let mut marks = self.earlier.clone();
+        marks.record(result);
+        let published = marks.publish(console, self.grader.junit);
+        let exit = published.map_or_else(|error| error.report(console), |()| Exit::Violated);
+        console.print_verdict(exit);
+        std::process::exit(exit as i32);
+    }
+}
+
+/// The place of a step in a script means nothing to a student.
+fn without_script_path(message: &str) -> &str {
+    match message.split_once(": ") {
+        Some((path, rest)) if path.starts_with("script[") => rest,
+        _ => message,
+    }
+}

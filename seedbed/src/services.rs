@@ -1,0 +1,111 @@
+//! The standard services.
+//!
+//! A *service* defines what clients may ask, and how seedbed judges the answers. A protocol that
+//! offers one gets its workloads, history checks and script syntax, and runs the same scenarios
+//! as the built-in protocols. Each module states the contract of one service.
+//!
+//! | service | clients | retries | a node delivers |
+//! |---|---|---|---|
+//! | [`log`] | append to a replicated log | no | each committed entry |
+//! | [`kv`] | read and write keys | yes | each applied operation, if it orders them |
+//! | [`transactions`] | run transactions on registers | no | nothing |
+//! | [`consensus`] | propose values | yes | each decision |
+//! | [`atomic_commit`] | commit at all participants or at none | no | each step of a participant |
+//! | [`broadcast`] | publish values to all hosts | no | each new value |
+//! | [`membership`] | read member lists, leave and join | no | each change of its list |
+//! | [`counter`] | add to a counter that converges | no | each new sum |
+//! | [`set`] | change a set that converges | no | each new size |
+//! | [`files`] | read and write files | no | nothing |
+//! | [`jobs`] | run batch jobs | yes | each step of a task |
+//!
+//! A feature of `seedbed` turns each service on, as in `features = ["services"]`:
+//!
+//! | feature | services |
+//! |---|---|
+//! | `services` | `log`, `kv`, `broadcast`, `files`, `jobs` |
+//! | `services-extra` | `consensus`, `atomic_commit`, `membership`, `counter`, `set` |
+//! | `transactions` | `transactions` |
+//!
+//! # Offering a service
+//!
+//! Set `Node::Service`, and answer each operation in `on_request` or in a later handler. This
+//! node offers [`counter`]. It is correct only while it is the only host and never crashes.
+//!
+//! ```
+//! use seedbed::prelude::*;
+//! use seedbed::services::counter::{Counter, CounterOp, CounterRet};
+//!
+//! #[derive(Clone, Debug, Serialize, Deserialize, Message)]
+//! enum NoMessage {}
+//!
+//! #[derive(Serialize)]
+//! struct Lone {
+//!     sum: i64,
+//! }
+//!
+//! impl Node for Lone {
+//!     type Service = Counter;
+//!     type Message = NoMessage;
+//!     type Timer = Never;
+//!     type Params = ();
+//!
+//!     fn boot(_: &mut Context<'_, Self>, _: &()) -> Self {
+//!         Lone { sum: 0 }
+//!     }
+//!
+//!     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: NoMessage) {}
+//!
+//!     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: CounterOp) {
+//!         match op {
+//!             CounterOp::Read => ctx.reply(id, CounterRet::Value(self.sum)),
+//!             CounterOp::Add(amount) => {
+//!                 self.sum += amount;
+//!                 ctx.deliver(self.sum);
+//!                 ctx.reply(id, CounterRet::Done);
+//!             }
+//!         }
+//!     }
+//! }
+//!
+//! impl Protocol for Lone {
+//!     const NAME: &'static str = "lone";
+//! }
+//! ```
+//!
+//! A scenario then names workloads and checks of the service, such as
+//! `"workloads": [{"adds": {}}]` and `"checks": ["all-counted"]`. The reference of scenario
+//! files (`docs/scenario.md`) lists the options of each workload.
+//!
+//! # Rules of all services
+//!
+//! | the node calls | and thereby states | the operation |
+//! |---|---|---|
+//! | `ctx.reply(id, result)` | The operation took effect. | ends as `ok` |
+//! | `ctx.try_elsewhere(id, hint)` | This attempt will never take effect. | goes to another host |
+//! | `ctx.reject(id)` | No host will execute it. | ends as `fail`, or `info` if in doubt |
+//! | nothing | The outcome is unknown. | is retried, or ends as `info` |
+//!
+//! - **Unsupported operations.** Reject them. A scenario need not use every operation.
+//! - **Retries.** A client has one operation in flight. If the service has retries, the client
+//!   repeats an unanswered operation with the same [`OpId`](seedbed_sim::OpId), perhaps at
+//!   another host. The operation must take effect at most once.
+//! - **Delivered items.** `ctx.deliver(item)` reports progress to invariants, measures, scripts
+//!   and an enclosing protocol. Clients and history checks do not see these items.
+//! - **Final operations.** After the heal and the protocol's
+//!   [`convergence_bound`](crate::prelude::Protocol::convergence_bound), every client runs the service's
+//!   final operations. It repeats each until it succeeds, so a node must support them. They should
+//!   all succeed within [`liveness_bound`](crate::prelude::Protocol::liveness_bound).
+//! - **Invariants.** The invariants of a service apply to every protocol that offers it.
+//! - **Checks.** A check runs only if the scenario names it. The check `promised` runs those that
+//!   the protocol lists in [`guarantees`](crate::prelude::Protocol::guarantees).
+
+// Each module is named here, so that the compiler tells a user which feature is missing.
+#[cfg(feature = "services")]
+#[doc(inline)]
+pub use seedbed_services::{FINAL_READ_TIME, broadcast, files, jobs, kv, log, ordered};
+#[cfg(feature = "services-extra")]
+#[doc(inline)]
+pub use seedbed_services_extra::{atomic_commit, consensus, counter, membership, set};
+#[cfg(feature = "transactions")]
+#[doc(inline)]
+pub use seedbed_services_transactions as transactions;
