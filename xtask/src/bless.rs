@@ -4,8 +4,7 @@ use anyhow::Result;
 use clap::Args;
 use xshell::cmd;
 
-use crate::bugs::{gallery, planted, table};
-use crate::{digests, pictures, template};
+use crate::{cargo, pictures, template};
 
 #[derive(Args)]
 pub struct BlessArgs {
@@ -17,18 +16,18 @@ pub struct BlessArgs {
 
 impl BlessArgs {
     pub fn run(&self) -> Result<()> {
+        let shell = crate::shell()?;
         println!("== the template of `seedbed new`");
         template::rewrite()?;
         println!("== the digests of new scenarios");
-        digests::record_new()?;
+        cargo::linked_task(&shell, "digests").arg("--record-new").run()?;
         if self.measure {
-            gallery::GalleryArgs::default().run()?;
-            table::TableArgs::default().run()?;
-            planted::PlantedBugsArgs::default().run()?;
+            for task in ["gallery", "bug-table", "planted-bugs"] {
+                cargo::linked_task(&shell, task).run()?;
+            }
             pictures::PicturesArgs::default().run()?;
         }
         println!("== golden files, schemas, reference pages, and the outputs in the documents");
-        let shell = crate::shell()?;
         cmd!(shell, "cargo test --workspace --tests --quiet --no-fail-fast")
             .env("SNAPSHOTS", "overwrite")
             .run()?;

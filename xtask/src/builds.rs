@@ -1,56 +1,103 @@
-//! Measures the CPU time of a build from nothing.
+//! Measures builds from nothing, without their downloads.
 //!
 //! Times depend on the machine and its load. To judge a change, measure both commits in turn.
 
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
 use xshell::{Shell, cmd};
 
-use crate::usage::measure;
+use crate::usage::{Usage, measure};
 
 #[derive(Args)]
 pub struct BuildsArgs {
-    build: Build,
+    /// The builds to measure. Each starts with an empty target folder.
+    #[arg(default_values = ["both-commands", "tests", "new-package", "tokio-package"])]
+    builds: Vec<Build>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Build {
-    /// `cargo build --release`.
-    Release,
+    /// The README's first command.
+    FirstCommand,
+    /// The README's first command, and then `cargo test --workspace`.
+    BothCommands,
     /// `cargo test --workspace`, with the time of the tests.
     Tests,
-    /// A package from `seedbed new`, and then an edit in it.
+    /// The first `cargo test` of a package from `seedbed new`, and then an edit in it.
     NewPackage,
+    /// The same for `seedbed new --tokio`.
+    TokioPackage,
+    /// The complete program with all optimisations.
+    Release,
 }
+
+/// A kind of package from `seedbed new`.
+struct Starter {
+    label: &'static str,
+    options: &'static [&'static str],
+    /// The file in which the measured edit changes a duration.
+    edited_file: &'static str,
+}
+
+const PLAIN: Starter = Starter { label: "new package", options: &[], edited_file: "src/node.rs" };
+const TOKIO: Starter =
+    Starter { label: "new tokio package", options: &["--tokio"], edited_file: "src/main.rs" };
 
 impl BuildsArgs {
     pub fn run(&self) -> Result<()> {
-        let (shell, scratch) = (crate::shell()?, tempfile::tempdir()?);
-        let package = scratch.path().join("mine");
-        if let Build::NewPackage = self.build {
-            cmd!(shell, "cargo run --release --quiet -- new {package}").ignore_stdout().run()?;
+        for build in &self.builds {
+            build.measure(tempfile::tempdir()?.path())?;
         }
-        shell.set_var("CARGO_TARGET_DIR", scratch.path().join("target"));
-        match self.build {
-            Build::Release => report(&shell, "release build", "cargo build --release"),
-            Build::Tests => report(&shell, "all tests", "cargo test --workspace"),
-            Build::NewPackage => report_new_package(&shell, &package),
+        Ok(())
+    }
+}
+
+impl Build {
+    fn measure(self, scratch: &Path) -> Result<()> {
+        let shell = &crate::shell()?;
+        cmd!(shell, "cargo fetch --quiet").quiet().run()?;
+        shell.set_var("CARGO_TARGET_DIR", scratch.join("target"));
+        let out = scratch.join("results").display().to_string();
+        let first_command = ["run", "--", "sweep", "raft/quickstart", "--out", &out];
+        match self {
+            Build::FirstCommand => report(shell, "first command", &first_command),
+            Build::BothCommands => {
+                report(shell, "first command", &first_command)?;
+                report(shell, "all tests after the first command", &["test", "--workspace"])
+            }
+            Build::Tests => report(shell, "all tests", &["test", "--workspace"]),
+            Build::NewPackage => PLAIN.measure(shell, &scratch.join("mine")),
+            Build::TokioPackage => TOKIO.measure(shell, &scratch.join("mine")),
+            Build::Release => report(shell, "release", &["build", "--release", "--bin", "seedbed"]),
         }
     }
 }
 
-fn report_new_package(shell: &Shell, package: &Path) -> Result<()> {
-    shell.change_dir(package);
-    report(shell, "first build of a new package", "cargo build")?;
-    let node = shell.read_file("src/node.rs")?;
-    shell.write_file("src/node.rs", node.replace("from_millis(100)", "from_millis(90)"))?;
-    report(shell, "an edit, until its first seed", "cargo run -- run scenarios/faults.json")
+impl Starter {
+    fn measure(self, shell: &Shell, package: &Path) -> Result<()> {
+        let Starter { label, options, edited_file } = self;
+        // Another shell keeps this build out of the measured target folder.
+        let seedbed = crate::cargo::build_seedbed(&crate::shell()?)?;
+        cmd!(shell, "{seedbed} new {options...} {package}").quiet().ignore_stdout().run()?;
+        shell.change_dir(package);
+        cmd!(shell, "cargo fetch --quiet").quiet().run()?;
+        report(shell, &format!("{label}: first test"), &["test"])?;
+
+        cmd!(shell, "cargo build --quiet").quiet().run()?;
+        let source = shell.read_file(edited_file)?;
+        let edited = source.replacen("from_millis(", "from_millis(1 + ", 1);
+        ensure!(edited != source, "{edited_file} has no `from_millis`: choose another edit");
+        shell.write_file(edited_file, edited)?;
+        let first_seed = ["run", "--", "run", "scenarios/faults.json"];
+        report(shell, &format!("{label}: an edit, until its first seed"), &first_seed)
+    }
 }
 
-fn report(shell: &Shell, label: &str, command: &str) -> Result<()> {
-    let usage = measure(shell, &command.split(' ').collect::<Vec<&str>>())?;
-    println!("{label}: {:.0} CPU s", usage.cpu_seconds);
+fn report(shell: &Shell, label: &str, arguments: &[&str]) -> Result<()> {
+    let Usage { cpu_seconds, wall_seconds, .. } =
+        measure(shell, &[&["cargo"], arguments].concat())?;
+    println!("{label:<50} {cpu_seconds:>7.1} CPU s {wall_seconds:>7.1} s");
     Ok(())
 }

@@ -34,7 +34,7 @@ impl LargeClustersArgs {
             ensure!(known.contains(case), "unknown case `{case}`: use {}", known.join(", "));
         }
         let shell = crate::shell()?;
-        cmd!(shell, "cargo build --release --quiet").run()?;
+        cmd!(shell, "cargo build --release --quiet --bin seedbed").run()?;
         let sizes: String = self.hosts.iter().map(|hosts| format!("{hosts:20}")).collect();
         println!("{:10}{sizes}", "hosts");
         let mut superlinear = Vec::new();
@@ -52,7 +52,7 @@ impl LargeClustersArgs {
         print!("{case:10}");
         let (mut time_before, mut memory_before) = (f64::MAX, f64::MAX);
         for &hosts in &self.hosts {
-            let Usage { cpu_seconds, megabytes } = run_case(shell, case, hosts)?;
+            let Usage { cpu_seconds, megabytes, .. } = run_case(shell, case, hosts)?;
             print!("{cpu_seconds:9.2} s{megabytes:6.0} MB");
             io::stdout().flush()?;
             let time = cpu_seconds.max(SECONDS_MIN) / f64::from(hosts).powf(TIME_EXPONENT);

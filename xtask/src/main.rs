@@ -1,44 +1,61 @@
 //! Tasks for the developers of seedbed. `cargo xtask help` lists them.
 
+mod affected;
 mod bless;
-mod bugs;
 mod builds;
-mod digests;
+mod cargo;
+mod ci;
+mod clock;
+mod dist;
 mod large_clusters;
 mod links;
-mod parallel;
 mod pictures;
+mod results;
 mod site;
+mod steps;
 mod template;
+mod tools;
 mod traces;
 mod usage;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::{env, process};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Parser;
-use seedbed_scenarios::Registry;
-use seedbed_scenarios::library::Library;
 use xshell::Shell;
+
+use cargo::LinkedArgs;
 
 /// Tasks for the developers of seedbed.
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask")]
-enum Command {
+enum Task {
+    /// Runs the checks that every commit must pass.
+    Ci,
+    /// Runs the steps that a change can affect, and resumes after an interruption.
+    Affected(affected::AffectedArgs),
+    /// Runs one of the checks that take too long for every commit.
+    #[command(subcommand)]
+    Step(steps::Step),
+    /// Lists all steps, with their durations and the programs that they need.
+    Steps(steps::ListArgs),
+    /// Sweeps a real server or store of examples/real/programs, and allows its programs.
+    Example(steps::example::ExampleArgs),
     /// Rewrites all generated files. Read the diff before you commit it.
     Bless(bless::BlessArgs),
     /// Checks that each built-in scenario still has its recorded digest.
-    Digests(digests::DigestsArgs),
+    Digests(LinkedArgs),
     /// Draws the pictures of the studies in docs/pictures/studies.
     Pictures(pictures::PicturesArgs),
     /// Shrinks one failure of each planted bug, and writes docs/reference/gallery.md.
-    Gallery(bugs::gallery::GalleryArgs),
+    Gallery(LinkedArgs),
     /// Shrinks one failure of each planted bug, and checks that the result passes without the bug.
-    Shrinking(bugs::shrinking::ShrinkingArgs),
+    Shrinking(LinkedArgs),
     /// Finds each planted bug with drawn scenarios, and writes docs/reference/planted-bugs.md.
-    PlantedBugs(bugs::planted::PlantedBugsArgs),
+    PlantedBugs(LinkedArgs),
     /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
-    BugTable(bugs::table::TableArgs),
+    BugTable(LinkedArgs),
     /// Builds docs/ as a site in target/site, and checks its links. Needs mdBook.
     Site,
     /// Checks the links of the API documentation that `cargo doc` wrote to target/doc/seedbed.
@@ -47,25 +64,64 @@ enum Command {
     LargeClusters(large_clusters::LargeClustersArgs),
     /// Measures the CPU time of traces and failure pages, against that of the plain run.
     Traces(traces::TracesArgs),
-    /// Measures the CPU time of a build from nothing.
+    /// Measures the CPU time and wall time of builds from nothing.
     Builds(builds::BuildsArgs),
+    /// Builds the release archive for this machine in target/dist. Publishes nothing.
+    Dist(dist::DistArgs),
 }
 
-fn main() -> Result<()> {
-    match Command::parse() {
-        Command::Bless(args) => args.run(),
-        Command::Digests(args) => args.run(),
-        Command::Pictures(args) => args.run(),
-        Command::Gallery(args) => args.run(),
-        Command::Shrinking(args) => args.run(),
-        Command::PlantedBugs(args) => args.run(),
-        Command::BugTable(args) => args.run(),
-        Command::Site => site::build(),
-        Command::ApiLinks => links::check_api(),
-        Command::LargeClusters(args) => args.run(),
-        Command::Traces(args) => args.run(),
-        Command::Builds(args) => args.run(),
+impl Task {
+    fn run(self) -> Result<()> {
+        match self {
+            Task::Ci => ci::run(),
+            Task::Affected(args) => args.run(),
+            Task::Step(_) => steps::run_and_record(&Vec::from_iter(env::args().skip(2))),
+            Task::Steps(args) => args.run(),
+            Task::Example(args) => args.run(),
+            Task::Bless(args) => args.run(),
+            Task::Digests(args) => args.run("digests"),
+            Task::Pictures(args) => args.run(),
+            Task::Gallery(args) => args.run("gallery"),
+            Task::Shrinking(args) => args.run("shrinking"),
+            Task::PlantedBugs(args) => args.run("planted-bugs"),
+            Task::BugTable(args) => args.run("bug-table"),
+            Task::Site => site::build(),
+            Task::ApiLinks => links::check_api(),
+            Task::LargeClusters(args) => args.run(),
+            Task::Traces(args) => args.run(),
+            Task::Builds(args) => args.run(),
+            Task::Dist(args) => args.run(),
+        }
     }
+}
+
+fn main() {
+    let is_run_by_cargo = env::var_os("CARGO_MANIFEST_DIR").is_some();
+    let result = if is_run_by_cargo { restart() } else { Task::parse().run() };
+    if let Err(error) = result {
+        eprintln!("error: {error:#}");
+        process::exit(1);
+    }
+}
+
+/// Runs this program again without the variables of `cargo run`. Some build scripts watch those,
+/// so a nested cargo would rebuild their packages. Removing them in place needs unsafe code.
+fn restart() -> Result<()> {
+    let mut command = process::Command::new(env::current_exe()?);
+    command.args(env::args_os().skip(1));
+    for (name, _) in env::vars_os() {
+        let text = name.to_string_lossy();
+        if text == "CARGO" || text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_")
+        {
+            command.env_remove(&name);
+        }
+    }
+    exit_with(command)
+}
+
+/// Runs a command, and exits with its exit code.
+fn exit_with(mut command: process::Command) -> Result<()> {
+    process::exit(command.status()?.code().unwrap_or(1))
 }
 
 /// The root of the repository.
@@ -73,15 +129,18 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask is in a folder of the repository")
 }
 
-/// A shell in the root of the repository.
+/// A shell in the root of the repository. It finds the programs that `.ci/install` installs.
 fn shell() -> Result<Shell> {
     let shell = Shell::new()?;
     shell.change_dir(root());
+    tools::extend_path(&shell)?;
     Ok(shell)
 }
 
-/// The built-in protocols and scenarios.
-fn registry() -> Registry {
-    let library = Library::new(seedbed_library::files());
-    Registry::from_iter(seedbed::protocols::standard()).with_library(library)
+/// The files that match a pattern below `folder`, in order. Fails if there is none.
+fn find_files(folder: &Path, pattern: &str) -> Result<Vec<PathBuf>> {
+    let pattern = format!("{}/{pattern}", glob::Pattern::escape(&folder.to_string_lossy()));
+    let files: Vec<_> = glob::glob(&pattern)?.collect::<Result<_, _>>()?;
+    ensure!(!files.is_empty(), "no file matches {pattern}");
+    Ok(files)
 }

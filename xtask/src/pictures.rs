@@ -157,8 +157,8 @@ impl PictureSource {
         let (results, plots) = (scratch.path().join("results"), scratch.path().join("plots"));
         let program: &[&str] = match self.sweep {
             sweep if sweep.starts_with("examples/real/") => &REAL,
-            sweep if sweep.starts_with("examples/") => &["--release", "--package", "own-protocol"],
-            _ => &["--release", "--package", "seedbed"],
+            sweep if sweep.starts_with("examples/") => &["--bin", "own-protocol"],
+            _ => &["--bin", "seedbed"],
         };
         let seedbed = || cmd!(shell, "cargo run --quiet {program...} --").quiet();
         // Some studies show violations, so the verdict does not count. `report` fails if the sweep

@@ -16,8 +16,7 @@ pub fn build() -> Result<()> {
     let site = root.join("target/site");
     shell.remove_path(&site)?;
     cmd!(shell, "mdbook build docs").run().context("install mdBook with `.ci/install mdbook`")?;
-    // With `--tests`, the program shares the build of `cargo test --workspace`.
-    cmd!(shell, "cargo build --workspace --bins --tests --quiet").run()?;
+    crate::cargo::build_seedbed(&shell)?;
     let files = shell.read_dir(site.join("docs"))?;
     let has_index = files.iter().any(|file| file.to_string_lossy().contains("searchindex"));
     ensure!(has_index, "the site has no search index");
@@ -49,7 +48,7 @@ pub fn build() -> Result<()> {
 }
 
 /// Writes the failure page of each picture in `pictures/runs`, and links it below the picture. The
-/// picture shows the last `seedbed run` above it, which `seedbed/tests/docs.rs` checks.
+/// picture shows the last `seedbed run` above it, which `seedbed/cli/tests/docs.rs` checks.
 fn add_pages_of_runs(shell: &Shell, source: &Path, page: &Path) -> Result<()> {
     let picture = Regex::new(r"\]\(pictures/runs/([a-z0-9-]+)\.svg\)")?;
     let mut html = shell.read_file(page)?;

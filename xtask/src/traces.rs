@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::Args;
-use xshell::{Shell, cmd};
+use xshell::Shell;
 
 use crate::usage::{Usage, measure};
 
@@ -33,10 +33,7 @@ impl TracesArgs {
         let shell = crate::shell()?;
         let program = match &self.program {
             Some(program) => program.canonicalize()?,
-            None => {
-                cmd!(shell, "cargo build --release --quiet").run()?;
-                crate::root().join("target/release/seedbed")
-            }
+            None => crate::cargo::build_release(&shell)?,
         };
         let program = program.to_string_lossy();
         let folder = tempfile::tempdir()?;
@@ -48,7 +45,7 @@ impl TracesArgs {
             let plain = mean_usage(&shell, &run, PLAIN_REPEATS, 0)?.cpu_seconds;
             let traced = mean_usage(&shell, &[&run[..], &["--trace", "t.jsonl"]].concat(), 1, 0)?;
             let page = mean_usage(&shell, &[&run[..], &["--set", FAILING_CHECK]].concat(), 1, 100)?;
-            let describe = |Usage { cpu_seconds, megabytes }| {
+            let describe = |Usage { cpu_seconds, megabytes, .. }| {
                 format!("{cpu_seconds:.2} s {:4.0} times {megabytes:4.0} MB", cpu_seconds / plain)
             };
             println!("{family:12}{plain:7.3} s{:>30}{:>30}", describe(traced), describe(page));

@@ -1,4 +1,4 @@
-//! Measures the CPU time and memory of a command with GNU time.
+//! Measures the time and memory of a command with GNU time.
 
 use anyhow::{Context, Result, bail, ensure};
 use xshell::{Shell, cmd};
@@ -7,13 +7,14 @@ use xshell::{Shell, cmd};
 #[derive(Clone, Copy)]
 pub struct Usage {
     pub cpu_seconds: f64,
+    pub wall_seconds: f64,
     /// The peak memory of the largest process.
     pub megabytes: f64,
 }
 
 /// Runs a program with its arguments. Prints its output only if it fails.
 pub fn measure(shell: &Shell, command: &[&str]) -> Result<Usage> {
-    let output = cmd!(shell, "/usr/bin/time -f '%U %S %M' {command...}")
+    let output = cmd!(shell, "/usr/bin/time -f '%U %S %e %M' {command...}")
         .ignore_status()
         .output()
         .context("install GNU time with `.ci/install time`")?;
@@ -22,6 +23,8 @@ pub fn measure(shell: &Shell, command: &[&str]) -> Result<Usage> {
     ensure!(output.status.success(), "`{}` failed:\n{stdout}{stderr}", command.join(" "));
     let last_line = stderr.lines().last().unwrap_or_default();
     let numbers: Vec<f64> = last_line.split(' ').map(str::parse).collect::<Result<_, _>>()?;
-    let [user, system, kilobytes] = numbers[..] else { bail!("unexpected line `{last_line}`") };
-    Ok(Usage { cpu_seconds: user + system, megabytes: kilobytes / 1024.0 })
+    let [user, system, wall_seconds, kilobytes] = numbers[..] else {
+        bail!("unexpected line `{last_line}`")
+    };
+    Ok(Usage { cpu_seconds: user + system, wall_seconds, megabytes: kilobytes / 1024.0 })
 }

@@ -31,12 +31,18 @@ pub struct DigestsArgs {
     /// Records the digests of all scenarios, in place of checking them.
     #[arg(long, conflicts_with = "part")]
     record: bool,
+    /// Records only the digests of new scenarios, and checks the others.
+    #[arg(long, conflicts_with_all = ["part", "record"])]
+    record_new: bool,
 }
 
 impl DigestsArgs {
     pub fn run(&self) -> Result<()> {
         if self.record {
             return write(&measure("")?);
+        }
+        if self.record_new {
+            return record_new();
         }
         let mut recorded = read()?;
         recorded.retain(|run, _| run.split(' ').next().unwrap_or_default().contains(&self.part));
@@ -51,7 +57,7 @@ impl DigestsArgs {
 /// Records the digests of new scenarios, and drops those of deleted ones.
 ///
 /// Fails if a recorded digest has changed, so that a routine `bless` cannot hide that.
-pub fn record_new() -> Result<()> {
+fn record_new() -> Result<()> {
     let (mut recorded, measured) = (read()?, measure("")?);
     recorded.retain(|run, _| measured.contains_key(run));
     let mut known = measured.clone();

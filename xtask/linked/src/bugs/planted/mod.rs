@@ -26,7 +26,7 @@ use crate::parallel::on_all_cores;
 const SEEDS: u64 = 2_000;
 const RESULTS: &str = "planted-bugs.jsonl";
 
-#[derive(Args, Default)]
+#[derive(Args)]
 pub struct PlantedBugsArgs {
     /// Measures only the bugs whose name begins with one of these, such as `raft/` or
     /// `kafka/no-leader-epochs`.

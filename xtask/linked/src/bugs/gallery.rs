@@ -67,7 +67,7 @@ fn section(name: &str, entry: &Entry) -> String {
     )
 }
 
-#[derive(Args, Default)]
+#[derive(Args)]
 pub struct GalleryArgs {
     /// Rewrites only the sections of scenarios whose name begins so, such as `kv/bugs`.
     prefixes: Vec<String>,

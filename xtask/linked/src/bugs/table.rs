@@ -243,7 +243,7 @@ fn page(
     text
 }
 
-#[derive(Args, Default)]
+#[derive(Args)]
 pub struct TableArgs {
     /// The number of seeds in a range. With this argument, the page is printed and not saved.
     seeds: Option<u64>,

@@ -1,0 +1,111 @@
+//! The checks that every commit must pass. `.ci/run` starts them.
+
+use anyhow::{Context, Result};
+use xshell::{Shell, cmd};
+
+use crate::clock::Stopwatch;
+use crate::tools::{self, CHROMIUM, ETCD, PYTHON, REDIS, Tool};
+use crate::{cargo, links, steps};
+
+struct Check {
+    title: &'static str,
+    tools: &'static [Tool],
+    run: fn(&Shell) -> Result<()>,
+}
+
+const CHECKS: &[Check] = &[
+    Check { title: "formatting", tools: &[], run: check_formatting },
+    Check { title: "clippy", tools: &[], run: run_clippy },
+    Check { title: "API documentation", tools: &[], run: check_documentation },
+    Check { title: "the README's first command", tools: &[], run: run_first_command },
+    Check { title: "building the tests", tools: &[], run: build_tests },
+    Check { title: "the recorded digests", tools: &[], run: check_digests },
+    Check { title: "etcd and Redis", tools: &[ETCD, REDIS], run: test_servers },
+    Check { title: "external programs", tools: &[PYTHON], run: test_programs },
+    Check { title: "pages in a browser", tools: &[CHROMIUM], run: test_pages },
+    Check { title: "the README's second command", tools: &[], run: test_workspace },
+];
+
+pub fn run() -> Result<()> {
+    let total = Stopwatch::start();
+    let mut table = Vec::new();
+    let result = run_checks(&mut table);
+    println!("\n{}\n{}", table.join("\n"), format_row("total", &total, "").trim_end());
+    result
+}
+
+/// Adds a row to `table` for each check, and stops at the first failure.
+fn run_checks(table: &mut Vec<String>) -> Result<()> {
+    for Check { title, tools, run } in CHECKS {
+        println!("\n== {title}");
+        let stopwatch = Stopwatch::start();
+        let mut report = |outcome: &str| {
+            let row = format_row(title, &stopwatch, outcome);
+            println!("{row}");
+            table.push(row);
+        };
+        let missing = tools::missing(tools)?;
+        if !missing.is_empty() && !tools::is_ci() {
+            report(&format!("SKIPPED: run `.ci/install {}`", missing.join(" ")));
+            continue;
+        }
+        let result = tools::require(tools).and_then(|()| run(&crate::shell()?));
+        report(if result.is_ok() { "passed" } else { "FAILED" });
+        result.context(*title)?;
+    }
+    Ok(())
+}
+
+fn format_row(title: &str, stopwatch: &Stopwatch, outcome: &str) -> String {
+    format!("{title:<28} {:>5} s  {outcome}", stopwatch.seconds())
+}
+
+fn check_formatting(shell: &Shell) -> Result<()> {
+    cmd!(shell, "cargo fmt --all --check").run()?;
+    Ok(cmd!(shell, "cargo fmt --check --manifest-path seedbed/fuzz/Cargo.toml").run()?)
+}
+
+fn run_clippy(shell: &Shell) -> Result<()> {
+    Ok(cmd!(shell, "cargo clippy --locked --workspace --all-targets --quiet -- -D warnings")
+        .run()?)
+}
+
+fn check_documentation(shell: &Shell) -> Result<()> {
+    shell.set_var("RUSTDOCFLAGS", "-D warnings");
+    cmd!(shell, "cargo doc --workspace --no-deps --quiet").run()?;
+    links::check_api()
+}
+
+fn run_first_command(shell: &Shell) -> Result<()> {
+    // The developer may have results of their own in `results`.
+    let scratch = tempfile::tempdir()?;
+    let out = scratch.path().join("results");
+    Ok(cmd!(shell, "cargo run --quiet -- sweep raft/quickstart --out {out}").run()?)
+}
+
+/// One build of all targets keeps the cores busier than a build for each of the later checks.
+fn build_tests(shell: &Shell) -> Result<()> {
+    Ok(cmd!(shell, "cargo build --workspace --bins --tests --quiet").run()?)
+}
+
+fn check_digests(shell: &Shell) -> Result<()> {
+    Ok(cargo::linked_task(shell, "digests").run()?)
+}
+
+fn test_servers(shell: &Shell) -> Result<()> {
+    steps::servers::ServersStep::Quick.run(shell)
+}
+
+fn test_programs(shell: &Shell) -> Result<()> {
+    cargo::test(shell, "process", &[], &["--ignored"])?;
+    cargo::test(shell, "programs", &[], &["--ignored"])?;
+    cargo::test(shell, "docs", &["automation"], &["--ignored", "--exact"])
+}
+
+fn test_pages(shell: &Shell) -> Result<()> {
+    cargo::test(shell, "browser", &[], &["--ignored", "--skip", "site::"])
+}
+
+fn test_workspace(shell: &Shell) -> Result<()> {
+    Ok(cmd!(shell, "cargo test --workspace").run()?)
+}

@@ -1,0 +1,113 @@
+//! Builds the workspace `examples/real`, and repeats its findings in docs/findings.md.
+
+use anyhow::{Result, ensure};
+use clap::ValueEnum;
+use xshell::{Shell, cmd};
+
+use crate::cargo::artifact;
+use crate::find_files;
+use crate::results::{Exit, RunRecord, check_sweep, expect_json, expect_violation};
+
+#[derive(Clone, Copy, ValueEnum)]
+pub enum TokioVersions {
+    /// The versions in examples/real/Cargo.lock.
+    Locked,
+    /// Updates that file, and restores it at the end. After an interruption, restore it with git.
+    Newest,
+}
+
+pub fn check_crates(shell: &Shell) -> Result<()> {
+    shell.change_dir("examples/real");
+    let packages = ["--package=real", "--package=controls"];
+    cmd!(shell, "cargo fmt --check {packages...}").run()?;
+    cmd!(shell, "cargo build --locked --quiet {packages...} --bins --examples").run()?;
+    let tests = ["foca", "omnipaxos", "raft_rs", "yrs", "automerge"];
+    let tests = tests.map(|name| format!("--test={name}"));
+    cmd!(shell, "cargo test --locked --quiet {packages...} {tests...}").run()?;
+
+    let real = artifact(shell, "debug/real");
+    for finding in find_files(&shell.current_dir(), "findings/*.json")? {
+        if shell.read_file(&finding)?.contains("default_seed") {
+            expect_violation(cmd!(shell, "{real} run {finding}"))?;
+        }
+    }
+    // The seeds of automerge are slow, and the loop above has already repeated its findings.
+    let mut findings = Vec::new();
+    for name in ["foca", "omnipaxos", "raft-rs", "yrs"] {
+        findings.extend(find_files(&shell.current_dir(), &format!("findings/{name}-*.json"))?);
+    }
+    check_sweep(cmd!(shell, "{real} sweep {findings...}"))?;
+
+    // Without a scenario, a sweep finds the first bug of omnipaxos and of foca.
+    expect_violation(cmd!(shell, "{real} sweep --protocol omnipaxos --fail-fast"))?;
+    expect_violation(cmd!(shell, "{real} sweep --protocol foca --fail-fast"))?;
+
+    // Without the known bugs, the adapters pass. The slower ones get fewer seeds.
+    let sweep = |names: &[&str], seeds: &str| {
+        let files = names.iter().map(|name| format!("scenarios/{name}.json"));
+        check_sweep(cmd!(shell, "{real} sweep {files...} --seeds {seeds} --check-determinism"))
+    };
+    sweep(&["foca", "omnipaxos", "raft-rs", "same-faults"], "100")?;
+    sweep(&["yrs"], "30")?;
+    sweep(&["automerge"], "5")?;
+
+    let tutorial = artifact(shell, "debug/examples/tutorial");
+    expect_violation(cmd!(shell, "{tutorial} sweep --protocol first --fail-fast"))
+}
+
+pub fn check_tokio(shell: &Shell, versions: TokioVersions) -> Result<()> {
+    shell.change_dir("examples/real");
+    match versions {
+        TokioVersions::Locked => check_hosted(shell),
+        TokioVersions::Newest => {
+            let lock_file = shell.read_file("Cargo.lock")?;
+            cmd!(shell, "cargo update tokio mio").run()?;
+            let result = check_hosted(shell);
+            shell.write_file("Cargo.lock", lock_file)?;
+            result
+        }
+    }
+}
+
+fn check_hosted(shell: &Shell) -> Result<()> {
+    let packages = ["--package=hosted", "--package=servers"];
+    cmd!(shell, "cargo fmt --check {packages...} --package tokio-controls").run()?;
+    cmd!(shell, "cargo build --locked --quiet {packages...}").run()?;
+    cmd!(shell, "cargo test --locked --quiet --package tokio-controls").run()?;
+
+    // The servers also run outside the simulation.
+    let scratch = tempfile::tempdir()?;
+    let journal = shell.cmd(artifact(shell, "debug/journal")).arg(scratch.path());
+    let printed = journal.args(["1", "0"]).stdin("a\nb\n").read()?;
+    ensure!(printed == "a\na b", "unexpected output of the real journal: {printed}");
+
+    let hosted = artifact(shell, "debug/hosted");
+    for finding in find_files(&shell.current_dir(), "hosted/findings/*.json")? {
+        expect_violation(cmd!(shell, "{hosted} run {finding}"))?;
+    }
+    // An endless loop makes a run unknown, which `expect` cannot describe.
+    let run = cmd!(shell, "{hosted} run hosted/findings/unknown/memberlist-split-header.json");
+    let record: RunRecord = expect_json(run.env("SEEDBED_STEP_SECONDS", "1"), Exit::Unproven)?;
+    let property = record.property.unwrap_or_default();
+    ensure!(property == "endless-loop", "expected an endless loop, but got `{property}`");
+
+    // Without a scenario, a sweep finds a bug of openraft, and each planted bug.
+    for arguments in [
+        "--protocol openraft",
+        "hosted/scenarios/openraft.json --set params.bug=unsynced-log",
+        "--protocol tickets --set params.bug=unsynced-folder",
+    ] {
+        expect_violation(cmd!(shell, "{hosted} sweep --fail-fast").args(arguments.split(' ')))?;
+    }
+    // Without the known bugs, the examples pass.
+    check_sweep(cmd!(shell, "{hosted} sweep hosted/scenarios --seeds 100 --check-determinism"))
+}
+
+#[test]
+fn the_tutorial_shows_the_tested_adapter() {
+    let shell = crate::shell().unwrap();
+    let page = shell.read_file("docs/existing-crate.md").unwrap();
+    let blocks = page.split("```rust src/main.rs\n").skip(1);
+    let shown: String = blocks.filter_map(|rest| rest.split("```\n").next()).collect();
+    assert_eq!(shown, shell.read_file("examples/real/crates/examples/tutorial.rs").unwrap());
+}

@@ -1,0 +1,95 @@
+//! Long sweeps of the built-in protocols. The files of their failures stay in `target/long`.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use serde::Deserialize;
+use xshell::{Shell, cmd};
+
+use crate::results::{Exit, Summary, Verdict, check_sweep, expect_json, read_json, read_records};
+use crate::{cargo, clock, tools};
+
+pub fn sweep_family(shell: &Shell, family: &str, time: &str, options: &[&str]) -> Result<()> {
+    let seedbed = cargo::build_seedbed(shell)?;
+    // The two steps of a family must not overwrite each other's failures.
+    let out = crate::root().join(format!("target/long/{family}{}", options.concat()));
+    shell.remove_path(&out)?;
+    let sweep = cmd!(shell, "{seedbed} sweep builtin:/{family} --for {time} --out {out}");
+    let status = Command::from(sweep.args(options)).status()?;
+    let page = out.join("index.html").display().to_string();
+    let is_unproven = status.code() == Some(Exit::Unproven as i32);
+    ensure!(status.success() || is_unproven, "the sweep failed with {status}: see {page}");
+
+    let summary: Summary = read_json(&out.join("summary.json"))?;
+    // The suites generate their scenarios, so a sweep accepts rare unknown runs there.
+    let is_decided =
+        summary.unknown == 0 || (family == "suites" && accepts_unknown(&summary, &out)?);
+    ensure!(is_decided, "some verdicts are unknown: see {page}");
+    let idle = summary.units.iter().filter(|unit| unit.runs == 0);
+    let idle: Vec<&str> = idle.map(|unit| unit.scenario.as_str()).collect();
+    ensure!(idle.is_empty(), "{} did not run: allow more than {time}", idle.join(", "));
+    Ok(())
+}
+
+/// Whether each scenario with an unknown run still met its criteria.
+fn accepts_unknown(summary: &Summary, out: &Path) -> Result<bool> {
+    let mut unknown = read_records(out)?.into_iter().filter(|run| run.verdict == Verdict::Unknown);
+    Ok(unknown.all(|run| summary.as_expected.get(&run.scenario) == Some(&true)))
+}
+
+pub fn sweep_generated(shell: &Shell, time: &str, protocols: &[String]) -> Result<()> {
+    const SEEDS_PER_DAY: u64 = 1_000_000;
+    let seedbed = cargo::build_seedbed(shell)?;
+    let protocols =
+        if protocols.is_empty() { &list_protocols(shell, &seedbed)? } else { protocols };
+    let first = clock::days_since_1970() * SEEDS_PER_DAY;
+    let seeds = format!("{first}..{}", first + SEEDS_PER_DAY);
+    let mut failed = Vec::new();
+    for name in protocols {
+        let sweep = cmd!(shell, "{seedbed} sweep --protocol {name} --seeds {seeds} --for {time}");
+        if sweep.args(["--overwrite", "--out", &format!("target/long/drawn/{name}")]).run().is_err()
+        {
+            failed.push(name.as_str());
+        }
+    }
+    ensure!(failed.is_empty(), "these protocols did not pass: {}", failed.join(", "));
+    Ok(())
+}
+
+#[derive(Deserialize)]
+struct ProtocolList {
+    protocols: Vec<ListedProtocol>,
+}
+
+#[derive(Deserialize)]
+struct ListedProtocol {
+    name: String,
+}
+
+/// The built-in protocols that need no external program.
+fn list_protocols(shell: &Shell, seedbed: &Path) -> Result<Vec<String>> {
+    let list: ProtocolList = expect_json(cmd!(shell, "{seedbed} list protocols"), Exit::Success)?;
+    let mut names: Vec<String> = list.protocols.into_iter().map(|entry| entry.name).collect();
+    names.retain(|name| name != "maelstrom" && name != "server" && !name.ends_with("-lab-program"));
+    ensure!(!names.is_empty(), "the program lists no protocol");
+    Ok(names)
+}
+
+pub fn sweep_library(shell: &Shell) -> Result<()> {
+    let seedbed = cargo::build_seedbed(shell)?;
+    let scenarios = "examples/own-protocol/scenarios";
+    check_sweep(cmd!(shell, "cargo run --quiet --bin own-protocol -- sweep {scenarios}"))?;
+
+    let scratch = tempfile::tempdir()?;
+    shell.change_dir(scratch.path());
+    cmd!(shell, "{seedbed} check builtin:").run()?;
+    check_sweep(cmd!(shell, "{seedbed} sweep builtin:"))?;
+    Ok(cmd!(shell, "{seedbed} sweep raft/quickstart --seeds 20 --check-determinism").run()?)
+}
+
+pub fn sweep_on_machines(shell: &Shell) -> Result<()> {
+    let seedbed = cargo::build_seedbed(shell)?;
+    let launcher = if tools::is_root(shell)? { "bash" } else { "sudo" };
+    Ok(cmd!(shell, "{launcher} .ci/machines {seedbed}").run()?)
+}

@@ -1,0 +1,235 @@
+//! The table of all steps. `cargo xtask affected` and the scheduled workflow read it.
+
+use anyhow::Result;
+
+use super::{example, servers};
+use crate::affected::inputs::DIGESTS;
+use crate::affected::inputs::Input::{
+    self, Binary, Engine, Family, Files, Package, Test, Workspace,
+};
+use crate::tools::*;
+
+/// A step with its arguments.
+pub struct Row {
+    /// The text after `cargo xtask step`.
+    pub command: String,
+    /// An estimate for two cores, once `cargo test --workspace` has built the workspace.
+    pub minutes: u64,
+    /// A change outside of these cannot affect the step. A measurement without a verdict lists
+    /// only its own subject.
+    pub inputs: Vec<Input>,
+    pub tools: Vec<Tool>,
+}
+
+const PROGRAM: Input = Binary("seedbed");
+const LINKED: Input = Binary("xtask-linked");
+const TOKIO: Input = Package("seedbed-tokio");
+const RAFT: Input = Package("seedbed-raft");
+const MANIFESTS: Input = Files("**/Cargo.*");
+const DOCS: Input = Test("docs");
+
+pub fn rows() -> Result<Vec<Row>> {
+    let mut rows = Vec::new();
+    let mut add = |source: &'static str, group: Vec<Row>| {
+        for mut row in group {
+            row.inputs.push(Files(source));
+            row.inputs.extend(["xtask/src/cargo.rs", "xtask/src/results.rs"].map(Files));
+            rows.push(row);
+        }
+    };
+    add("xtask/src/steps/packaging.rs", packaging_rows());
+    add("xtask/src/steps/suites.rs", suite_rows());
+    add("xtask/src/steps/labs.rs", lab_rows());
+    add("xtask/src/steps/adapters.rs", adapter_rows());
+    add("xtask/src/steps/maelstrom.rs", maelstrom_rows());
+    add("xtask/src/steps/servers.rs", server_rows()?);
+    add("xtask/src/usage.rs", measurement_rows());
+    add("xtask/src/steps/sweeps.rs", sweep_rows()?);
+    Ok(rows)
+}
+
+fn packaging_rows() -> Vec<Row> {
+    let cross = [RUST_AARCH64, AARCH64_GCC, QEMU];
+    vec![
+        row("workflows", 1, &[Files("**/*.yml")], &[ACTIONLINT]),
+        row("licences", 1, &[MANIFESTS, Files("deny.toml")], &[CARGO_DENY]),
+        row("features", 15, &[Workspace, Files("clippy.toml")], &[]),
+        row("minimum-rust", 10, &[Workspace], &[RUST_MINIMUM]),
+        row("package", 42, &[Workspace], &[]),
+        row("tokio-package", 5, &[Engine, TOKIO], &[]),
+        row("archive", 15, &[PROGRAM, TOKIO, Files("xtask/src/dist.rs")], &[]),
+        row("release-digests", 15, &[LINKED, Files(DIGESTS)], &[]),
+        row("aarch64-build", 20, &[LINKED, TOKIO], &cross),
+        row("aarch64", 30, &[LINKED, Files(DIGESTS)], &cross),
+    ]
+}
+
+fn suite_rows() -> Vec<Row> {
+    let fuzzed = [Engine, Files("seedbed/fuzz/**")];
+    let site = [
+        Test("browser"),
+        Files("docs/**"),
+        Files("xtask/src/site.rs"),
+        Files("xtask/src/links.rs"),
+    ];
+    vec![
+        row("all-seeds", 20, &[Workspace], &[]),
+        row("histories", 10, &[Test("all"), Test("random")], &[]),
+        row("boundaries", 10, &[Test("run")], &[]),
+        row("shrinking", 16, &[LINKED], &[]),
+        row("mutations", 10, &[Test("mutations")], &[]),
+        row("fuzz edn", 15, &fuzzed, &[CARGO_FUZZ]),
+        row("fuzz codec", 15, &fuzzed, &[CARGO_FUZZ]),
+        row("fuzz scenario", 15, &[PROGRAM, Files("seedbed/fuzz/**")], &[CARGO_FUZZ]),
+        row("readme", 5, &[DOCS, Files("README.md"), Files("docs/fallacies.md")], &[]),
+        row("course", 15, &[DOCS, Files("docs/*.md"), Files("docs/pictures/runs/*")], &[]),
+        row("tutorial", 10, &[DOCS, Files("docs/own-protocol.md")], &[]),
+        row("chapter studies", 15, &[DOCS, Binary("own-protocol"), Files("docs/studies.md")], &[]),
+        row("chapter maelstrom", 3, &[DOCS, Files("docs/maelstrom.md")], &[PYTHON]),
+        row("chapter servers", 3, &[DOCS, Files("docs/servers.md")], &[REDIS]),
+        row("site", 5, &site, &[MDBOOK, CHROMIUM]),
+        row("exports", 2, &[Test("export"), Files(".ci/mermaid")], &[NPM]),
+        row("page-speed", 2, &[Test("browser")], &[CHROMIUM]),
+    ]
+}
+
+fn lab_rows() -> Vec<Row> {
+    let inputs = [Engine, Files("labs/**")];
+    vec![row("labs rust", 25, &inputs, &[]), row("labs python", 15, &inputs, &[PYTHON])]
+}
+
+fn adapter_rows() -> Vec<Row> {
+    let crates = [
+        Engine,
+        RAFT,
+        Files("examples/real/Cargo.*"),
+        Files("examples/real/controls/**"),
+        Files("examples/real/crates/**"),
+        Files("examples/real/findings/**"),
+        Files("examples/real/scenarios/**"),
+    ];
+    let hosted = [
+        Engine,
+        TOKIO,
+        Files("examples/real/Cargo.*"),
+        Files("examples/real/hosted/**"),
+        Files("examples/real/servers/**"),
+        Files("examples/real/tokio-controls/**"),
+    ];
+    vec![
+        row("adapters", 15, &crates, &[]),
+        row("tokio", 20, &hosted, &[]),
+        row("tokio newest", 20, &hosted, &[]),
+    ]
+}
+
+fn maelstrom_rows() -> Vec<Row> {
+    let inputs = [Engine, Files("examples/real/maelstrom/**")];
+    vec![
+        row("programs glomers", 10, &inputs, &[PYTHON, NODE, GO]),
+        row("programs wrong", 5, &inputs, &[PYTHON]),
+        row("programs languages", 10, &inputs, &[PYTHON, NODE, RUBY, GO, JAVAC]),
+        row("programs speed", 20, &inputs, &[PYTHON, TIME]),
+    ]
+}
+
+fn server_rows() -> Result<Vec<Row>> {
+    let inputs = [Engine, Files("examples/real/programs/**"), Files("xtask/src/steps/example.rs")];
+    let controls = [example::tools_of(&servers::CONTROLS)?, vec![STRACE]].concat();
+    Ok(vec![
+        row("servers quick", 1, &inputs, &[ETCD, REDIS]),
+        row("servers examples", 30, &inputs, &example::tools_of(&example::names()?)?),
+        row("servers controls", 10, &inputs[1..], &controls),
+        row("servers seeds", 30, &inputs, &[ETCD, REDIS, ZOOKEEPER, ZOOKEEPER_CLIENT]),
+        row("servers shards", 1, &inputs, &[REDIS]),
+        row("servers shrink", 5, &inputs, &[ETCD, OLD_ETCD]),
+        row("servers repeat", 15, &inputs, &example::tools_of(&servers::REPEATED)?),
+        row("servers sqlite", 15, &inputs, &[SQLITE]),
+        row("servers compare", 20, &[&inputs[..], &[RAFT]].concat(), &[ETCD, PYTHON]),
+    ])
+}
+
+fn measurement_rows() -> Vec<Row> {
+    vec![
+        row("tokio-speed", 15, &[TOKIO, Files("examples/real/bench/**")], &[]),
+        row("large-clusters", 25, &[PROGRAM, Files("xtask/src/large_clusters.rs")], &[TIME]),
+        row("builds", 50, &[MANIFESTS, Files("xtask/src/builds.rs")], &[TIME]),
+    ]
+}
+
+fn sweep_rows() -> Result<Vec<Row>> {
+    let machines = [Family("raft".to_owned()), Files(".ci/machines"), Files("docs/ci/slurm.sh")];
+    let mut rows = vec![
+        row("library", 15, &[PROGRAM, Binary("own-protocol")], &[]),
+        row("drawn", 10, &[PROGRAM], &[]),
+        row("machines", 2, &machines, &[SLURM, PARALLEL]),
+    ];
+    for family in families()? {
+        let inputs = [Family(family.clone())];
+        rows.push(row(&format!("sweep {family}"), 5, &inputs, &[]));
+        rows.push(row(&format!("determinism {family}"), 6, &inputs, &[]));
+    }
+    Ok(rows)
+}
+
+/// The folders of the scenario library, except for the studies.
+pub fn families() -> Result<Vec<String>> {
+    let mut folders = crate::find_files(crate::root(), "scenarios/library/*")?;
+    folders.retain(|folder| folder.is_dir() && !folder.ends_with("studies"));
+    let names = folders.iter().filter_map(|folder| folder.file_name());
+    Ok(names.map(|name| name.display().to_string()).collect())
+}
+
+fn row(command: &str, minutes: u64, inputs: &[Input], tools: &[Tool]) -> Row {
+    Row { command: command.to_owned(), minutes, inputs: inputs.to_vec(), tools: tools.to_vec() }
+}
+
+impl Row {
+    pub fn words(&self) -> Vec<String> {
+        self.command.split(' ').map(str::to_owned).collect()
+    }
+
+    /// Whether `words` are this command with more or fewer arguments.
+    pub fn overlaps(&self, words: &[String]) -> bool {
+        self.command.split(' ').zip(words).all(|(own, other)| own == other)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+    use crate::steps::Step;
+
+    #[test]
+    fn each_row_is_a_valid_command() {
+        for row in rows().unwrap() {
+            Step::from_words(&row.words()).unwrap();
+        }
+    }
+
+    #[test]
+    fn each_step_has_a_row() {
+        let rows = Vec::from_iter(rows().unwrap().iter().map(Row::words));
+        let assert_row = |words: &[&str]| {
+            let is_found = rows.iter().any(|row| row.iter().take(words.len()).eq(words));
+            assert!(is_found, "add a row for {words:?}");
+        };
+        for step in Step::command().get_subcommands() {
+            assert_row(&[step.get_name()]);
+            for part in step.get_subcommands() {
+                assert_row(&[step.get_name(), part.get_name()]);
+            }
+        }
+    }
+
+    #[test]
+    fn the_installer_knows_each_tool() {
+        let script = std::fs::read_to_string(crate::root().join(".ci/install")).unwrap();
+        for Tool { name, .. } in rows().unwrap().into_iter().flat_map(|row| row.tools) {
+            let cases = [format!(" {name})"), format!(" {name} |")];
+            assert!(cases.iter().any(|case| script.contains(case)), "add {name} to .ci/install");
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! The other programs that steps need. `.ci/install` installs them.
+
+use std::env;
+use std::path::PathBuf;
+
+use anyhow::{Result, ensure};
+use xshell::{Shell, cmd};
+
+/// A program or library.
+#[derive(Clone, Copy)]
+pub struct Tool {
+    /// The argument of `.ci/install`.
+    pub name: &'static str,
+    probe: Probe,
+}
+
+/// The test of whether a tool is installed.
+#[derive(Clone, Copy)]
+enum Probe {
+    /// The program is on the path, or in the tool's folder.
+    Program(&'static str),
+    /// The path exists. A relative path begins in the tool's folder.
+    File(&'static str),
+    /// The system's Python runs this code.
+    Python(&'static str),
+}
+
+pub const AARCH64_GCC: Tool = program("aarch64-linux-gnu-gcc");
+pub const ACTIONLINT: Tool = program("actionlint");
+pub const CARGO_DENY: Tool = program("cargo-deny");
+pub const CARGO_FUZZ: Tool = program("cargo-fuzz");
+pub const CHROMIUM: Tool = program("chromium");
+pub const DUCKDB: Tool = file("duckdb", "duckdb");
+pub const ETCD: Tool = program("etcd");
+pub const GO: Tool = program("go");
+pub const JAVAC: Tool = program("javac");
+pub const LEVELDB: Tool = python("leveldb", "import ctypes; ctypes.CDLL('libleveldb.so.1d')");
+pub const LMDB: Tool = file("lmdb", "lmdb");
+pub const MDBOOK: Tool = program("mdbook");
+pub const MOSQUITTO: Tool = program("mosquitto");
+pub const MOSQUITTO_CLIENT: Tool = python("mosquitto", "import paho.mqtt");
+pub const NODE: Tool = program("node");
+pub const NPM: Tool = program("npm");
+pub const OLD_ETCD: Tool = program("etcd-3.4.16");
+pub const PARALLEL: Tool = program("parallel");
+pub const PYTHON: Tool = program("python3");
+pub const QEMU: Tool = program("qemu-aarch64");
+pub const REDIS: Tool = program("redis-server");
+pub const REDIS_CLIENT: Tool = python("redis-server", "import redis");
+pub const ROCKSDB: Tool = file("rocksdb", "lib/librocksdb.so.11");
+pub const RUBY: Tool = program("ruby");
+pub const RUST_AARCH64: Tool = file("rust-aarch64", "bin/cargo");
+pub const RUST_MINIMUM: Tool = file("rust-minimum", "bin/cargo");
+pub const SLURM: Tool = program("sbatch");
+pub const SQLITE: Tool = python("python3", "import sqlite3");
+pub const STRACE: Tool = file("strace", "/usr/bin/strace");
+pub const SYSTEM_PYTHON: Tool = file("python3", "/usr/bin/python3");
+pub const TIME: Tool = file("time", "/usr/bin/time");
+pub const VALKEY: Tool = Tool { name: "valkey", probe: Probe::Program("valkey-server") };
+pub const ZOOKEEPER: Tool = file("zookeeper", "/usr/share/java/zookeeper.jar");
+pub const ZOOKEEPER_CLIENT: Tool = python("zookeeper", "import kazoo");
+
+const fn program(name: &'static str) -> Tool {
+    Tool { name, probe: Probe::Program(name) }
+}
+
+const fn file(name: &'static str, path: &'static str) -> Tool {
+    Tool { name, probe: Probe::File(path) }
+}
+
+const fn python(name: &'static str, code: &'static str) -> Tool {
+    Tool { name, probe: Probe::Python(code) }
+}
+
+impl Tool {
+    fn folder(self) -> PathBuf {
+        crate::root().join("target/tools").join(self.name)
+    }
+
+    /// The folders in which `.ci/install` may have put the tool's programs.
+    pub fn program_folders(self) -> Vec<PathBuf> {
+        vec![self.folder().join("bin"), self.folder().join("sbin")]
+    }
+
+    fn is_installed(self, shell: &Shell) -> bool {
+        match self.probe {
+            Probe::Program(name) => {
+                let folders = [search_path(shell), self.program_folders()].concat();
+                folders.iter().any(|folder| folder.join(name).is_file())
+            }
+            Probe::File(path) => self.folder().join(path).exists(),
+            Probe::Python(code) => cmd!(shell, "/usr/bin/python3 -c {code}").output().is_ok(),
+        }
+    }
+}
+
+fn search_path(shell: &Shell) -> Vec<PathBuf> {
+    env::split_paths(&shell.var_os("PATH").unwrap_or_default()).collect()
+}
+
+/// Adds the developers' tools to the end of the path. Toolchains and servers are left out, because
+/// their folders have programs with the same names as the system's.
+pub fn extend_path(shell: &Shell) -> Result<()> {
+    for tool in [ACTIONLINT, CARGO_DENY, CARGO_FUZZ, MDBOOK] {
+        append_to_path(shell, tool.program_folders())?;
+    }
+    Ok(())
+}
+
+pub fn append_to_path(shell: &Shell, folders: Vec<PathBuf>) -> Result<()> {
+    shell.set_var("PATH", env::join_paths([search_path(shell), folders].concat())?);
+    Ok(())
+}
+
+pub fn prepend_to_path(shell: &Shell, folders: Vec<PathBuf>) -> Result<()> {
+    shell.set_var("PATH", env::join_paths([folders, search_path(shell)].concat())?);
+    Ok(())
+}
+
+pub fn is_ci() -> bool {
+    env::var("CI").is_ok_and(|value| !value.is_empty() && value != "false")
+}
+
+pub fn is_root(shell: &Shell) -> Result<bool> {
+    Ok(cmd!(shell, "id -u").read()? == "0")
+}
+
+/// The names of the tools, in order and without duplicates.
+pub fn names<'a>(tools: impl IntoIterator<Item = &'a Tool>) -> Vec<&'static str> {
+    let mut names: Vec<&str> = tools.into_iter().map(|tool| tool.name).collect();
+    names.sort_unstable();
+    names.dedup();
+    names
+}
+
+/// The names of the tools that are not installed.
+pub fn missing(tools: &[Tool]) -> Result<Vec<&'static str>> {
+    let shell = crate::shell()?;
+    Ok(names(tools.iter().filter(|tool| !tool.is_installed(&shell))))
+}
+
+/// Fails if a tool is missing. In CI, installs it instead.
+pub fn require(tools: &[Tool]) -> Result<()> {
+    let names = missing(tools)?;
+    if names.is_empty() {
+        return Ok(());
+    }
+    ensure!(is_ci(), "a program is missing: install it with `.ci/install {}`", names.join(" "));
+    crate::shell()?.cmd(crate::root().join(".ci/install")).args(names).run()?;
+    let names = missing(tools)?;
+    ensure!(names.is_empty(), "`.ci/install` did not install {}", names.join(", "));
+    Ok(())
+}
