@@ -11,24 +11,13 @@ jobs:
       options: >-
         --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt apparmor=unconfined
         --security-opt systempaths=unconfined
+    # `.ci/run` must end within 50 minutes on two cores. steps.yml runs the longer checks.
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
       - run: rustup component add clippy rustfmt
       - run: .ci/run
-
-  long:
-    strategy:
-      fail-fast: false
-      matrix: { step: [minimum-rust, package, workflows, aarch64, machines, tokio, course, site, labs rust] }
-    runs-on: ubuntu-latest
-    timeout-minutes: 45
-    steps:
-      - uses: actions/checkout@v4
-        with: { persist-credentials: false }
-      - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/long ${{ matrix.step }}
 
   # Every system must make the runs that scenarios/library.digests records.
   digests:

@@ -1,0 +1,52 @@
+# Builds the archives for `cargo binstall`, and attaches them to a draft release.
+name: release
+on:
+  push:
+    tags: ["v[0-9]*"]
+permissions: { contents: read }
+defaults:
+  run: { shell: bash }
+jobs:
+  build:
+    strategy:
+      matrix:
+        include:
+          # A program from Debian 11 runs with glibc 2.31 or later.
+          - { os: ubuntu-latest, container: "rust:1-bullseye" }
+          - { os: ubuntu-24.04-arm, container: "rust:1-bullseye" }
+          - { os: macos-latest }
+          - { os: macos-15-intel }
+          - { os: windows-latest }
+    runs-on: ${{ matrix.os }}
+    container: ${{ matrix.container }}
+    timeout-minutes: 90
+    steps:
+      # The program embeds scenarios and templates, so their line ends must not change.
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: >-
+          cargo --locked xtask dist
+          --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --tag "$GITHUB_REF_NAME"
+      - run: target/release/seedbed sweep raft/quickstart
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.os }}
+          path: target/dist/*.tgz
+          if-no-files-found: error
+
+  draft:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    permissions: { contents: write }
+    steps:
+      - uses: actions/download-artifact@v4
+        with: { merge-multiple: true }
+      - run: sha256sum -- *.tgz >SHA256SUMS
+      - run: >-
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --repo "$GITHUB_REPOSITORY"
+          --title "seedbed $GITHUB_REF_NAME" --notes "See CHANGELOG.md." ./*.tgz SHA256SUMS
+        env:
+          GH_TOKEN: ${{ github.token }}
