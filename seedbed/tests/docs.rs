@@ -169,7 +169,7 @@ fn an_ellipsis_matches_any_text_but_nothing_else_does() {
     assert!(!matches("a\n...\nc", "a\nb\nc\nd") && !matches("b ...", "a b c"));
 }
 
-/// `.ci/run` runs the cargo commands, and also the sweeps that take more than a few seconds.
+/// `.ci/run` runs the cargo commands. The step `readme` runs the longer sweeps.
 #[test]
 fn readme() {
     check_page("README.md", |command| match command.strip_prefix("cargo ") {
@@ -210,7 +210,7 @@ fn failures() {
     check_page("docs/failures.md", without_time_limit);
 }
 
-/// A new package takes minutes to build, so only `.ci/long` runs the cargo commands.
+/// A new package takes minutes to build, so only the step `tutorial` runs the cargo commands.
 #[test]
 fn own_protocol() {
     check_page("docs/own-protocol.md", |command| {
@@ -219,13 +219,13 @@ fn own_protocol() {
     });
 }
 
-/// The commands need Python and take a minute, so only `.ci/long` runs them.
+/// The commands need Python and take a minute, so only the step `chapter maelstrom` runs them.
 #[test]
 fn maelstrom() {
     check_page("docs/maelstrom.md", only_with_studies);
 }
 
-/// The commands need Redis, so only `.ci/long` runs them.
+/// The commands need Redis, so only the step `chapter servers` runs them.
 #[test]
 fn servers() {
     check_page("docs/servers.md", only_with_studies);
@@ -283,7 +283,7 @@ fn only_with_studies(command: &str) -> String {
     if std::env::var_os("DOCS_STUDIES").is_some() { command.to_owned() } else { String::new() }
 }
 
-/// Only `.ci/long` runs the studies.
+/// Only the step `course` runs the studies.
 fn only_single_runs(command: &str) -> String {
     let is_skipped = !command.contains(" run ") && std::env::var_os("DOCS_STUDIES").is_none();
     if is_skipped { String::new() } else { command.to_owned() }
@@ -309,7 +309,7 @@ fn in_the_wild() {
     check_page("docs/in-the-wild.md", only_single_runs);
 }
 
-/// `.ci/run` runs the whole page, with its tables.
+/// The step `readme` runs the whole page, with its tables.
 #[test]
 fn fallacies() {
     check_page("docs/fallacies.md", only_single_runs);
@@ -320,8 +320,8 @@ fn search() {
     check_page("docs/search.md", str::to_owned);
 }
 
-/// The studies take minutes even with two seeds, so only `.ci/long` runs them. Otherwise this test
-/// validates their files and command lines.
+/// The studies take minutes even with two seeds, so only the step `chapter studies` runs them.
+/// Otherwise this test validates their files and command lines.
 #[test]
 fn studies() {
     check_page("docs/studies.md", |command| {

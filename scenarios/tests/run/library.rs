@@ -22,7 +22,7 @@ fn json_files(folder: &str) -> Vec<PathBuf> {
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 
 /// Runs seed 0 of each scenario that compares several protocols, and of every eighth scenario of
-/// the labs and papers. `.ci/run` sweeps all of them.
+/// the labs and papers. The step `library` sweeps all of them.
 #[test]
 fn comparisons_labs_and_papers_pass() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();

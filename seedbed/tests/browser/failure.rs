@@ -243,7 +243,7 @@ fn cpu_ms(browser: &mut Browser) -> f64 {
 
 #[test]
 fn long_runs_open_and_redraw_quickly() {
-    // Timings are unreliable while other tests run, so only `.ci/long` checks them.
+    // Timings are unreliable while other tests run, so only the step `page-speed` checks them.
     let is_timed = std::env::var_os("BROWSER_TIMING").is_some();
     let folder = scratch("speed");
     let Some(mut browser) = Browser::start(&folder) else { return };

@@ -1,4 +1,4 @@
-//! The site of the documents. `.ci/long site` builds it, and sets `SITE` to its folder.
+//! The site of the documents. `cargo xtask step site` builds it, and sets `SITE` to its folder.
 
 use std::path::{Path, PathBuf};
 

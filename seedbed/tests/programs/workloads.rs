@@ -1,4 +1,4 @@
-//! The examples pass and fail in short runs. `.ci/long programs` runs the whole challenges.
+//! The examples pass and fail in short runs. `cargo xtask step programs` runs the whole challenges.
 
 use std::fs;
 
