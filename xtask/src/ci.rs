@@ -98,6 +98,7 @@ fn test_servers(shell: &Shell) -> Result<()> {
 
 fn test_programs(shell: &Shell) -> Result<()> {
     cargo::test(shell, "process", &[], &["--ignored"])?;
+    cargo::test(shell, "tokio", &[], &["--ignored"])?;
     cargo::test(shell, "programs", &[], &["--ignored"])?;
     cargo::test(shell, "docs", &["automation"], &["--ignored", "--exact"])
 }

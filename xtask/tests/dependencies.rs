@@ -1,6 +1,7 @@
 //! Checks the dependencies of every package against the map in ARCHITECTURE.md.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
 
 use cargo_metadata::{DependencyKind, MetadataCommand};
 
@@ -24,47 +25,57 @@ fn graph() -> Graph {
 }
 
 fn is_family(folder: &str) -> bool {
-    let name = folder.strip_prefix("protocols/");
-    name.is_some_and(|name| !["all", "common", "interface", "testing"].contains(&name))
+    let Some(name) = folder.strip_prefix("protocols/") else { return false };
+    !is_service(folder) && !["all", "common", "interface", "testing"].contains(&name)
+}
+
+fn is_service(folder: &str) -> bool {
+    folder.starts_with("protocols/services")
+}
+
+/// Whether any protocol may depend on the package in this folder.
+fn is_for_protocols(folder: &str) -> bool {
+    let is_checker = ["checkers", "checkers/extra", "checkers/transactions"].contains(&folder);
+    is_checker || is_service(folder) || ["protocols/common", "sim"].contains(&folder)
 }
 
 /// Whether the package in the folder `from` may depend on the one in `to`. Returns `None` if
 /// there is no rule for `from`.
 fn is_allowed(from: &str, to: &str) -> Option<bool> {
     let allowed: &[&str] = match from {
-        "checkers/outcome" | "scenarios/library" | "sim/derive" => &[],
+        "checkers/outcome" | "scenarios/library" | "sim/derive" | "xtask" => &[],
         "checkers" => &["checkers/outcome"],
+        "checkers/extra" | "checkers/transactions" => &["checkers"],
+        "checkers/judge" => &["checkers", "checkers/extra", "checkers/transactions"],
         "sim" => &["checkers/outcome", "sim/derive"],
         "protocols/interface" => &["sim"],
         "protocols/common" => &["checkers", "protocols/interface", "sim"],
+        "protocols/services" => &["checkers", "protocols/common", "protocols/interface", "sim"],
         "protocols/all" => return Some(is_family(to) || to == "protocols/interface"),
         "protocols/testing" => &["protocols/interface", "scenarios"],
         "scenarios/format" => &["protocols/interface", "sim"],
         "scenarios" => &["protocols/interface", "scenarios/format", "sim"],
         "reports" => &["checkers", "scenarios"],
-        "seedbed/cli" => &["checkers", "protocols/interface", "reports", "scenarios", "sim"],
-        "seedbed" => return Some(!is_family(to) && to != "runtimes/tokio"),
+        "seedbed/commands" => &["protocols/interface", "reports", "scenarios", "sim"],
+        "seedbed/core" if is_family(to) => return Some(true),
+        "seedbed/core" => &["scenarios", "scenarios/library", "seedbed/commands"],
+        "seedbed/grader" => &["scenarios", "seedbed", "seedbed/commands"],
+        "seedbed" | "seedbed/cli" => return Some(!is_family(to) && to != "runtimes/tokio"),
         "seedbed/tests/cli" => &["seedbed"],
-        "xtask" => return Some(!is_family(to)),
+        "xtask/linked" => return Some(!is_family(to)),
         "runtimes/describe" => &["sim"],
         "runtimes/tokio" => &["protocols/common", "runtimes/describe", "sim"],
         "runtimes/process" => &["protocols/common", "protocols/interface", "sim"],
-        "runtimes/maelstrom" => &["checkers", "protocols/common", "runtimes/process", "sim"],
-        "runtimes/server" => &[
-            "checkers",
-            "protocols/common",
-            "runtimes/describe",
-            "runtimes/maelstrom",
-            "runtimes/process",
-            "sim",
-        ],
+        "runtimes/maelstrom" | "runtimes/server" if is_for_protocols(to) => return Some(true),
+        "runtimes/maelstrom" => &["runtimes/process"],
+        "runtimes/server" => &["runtimes/describe", "runtimes/maelstrom", "runtimes/process"],
         "labs" => &["checkers", "protocols/common", "sim"],
         "labs/programs" => &["labs", "protocols/common", "runtimes/process", "sim"],
-        "labs/solutions" => &["labs", "seedbed"],
+        "labs/solutions" => &["labs", "seedbed", "seedbed/grader"],
         "examples/tokio-starter" => &["runtimes/tokio", "seedbed"],
         _ if from.starts_with("examples/") => &["seedbed"],
         _ if is_family(from) && is_family(to) => return Some(true),
-        _ if is_family(from) => &["checkers", "protocols/common", "sim"],
+        _ if is_family(from) || is_service(from) => return Some(is_for_protocols(to)),
         _ => return None,
     };
     Some(allowed.contains(&to))
@@ -99,7 +110,8 @@ fn every_family_is_registered() {
             graph["protocols/all"].contains(family),
             "add {family} to protocols/all/Cargo.toml"
         );
-        let is_listed = seedbed::protocols::FAMILIES.contains(&name.as_str());
+        let is_listed =
+            include_str!("../../protocols/all/src/lib.rs").contains(&format!("\n    {name} as "));
         assert!(is_listed, "add {name} to protocols/all/src/lib.rs");
     }
 }
@@ -124,14 +136,78 @@ fn a_family_builds_only_the_families_that_it_runs() {
     }
 }
 
-/// Only `protocols/all` lists families, and only the feature `standard` brings it in.
+/// Each set of features is a build of its own. The library only re-exports, so that is cheap.
 #[test]
-fn standard_is_the_only_feature() {
+fn only_the_library_has_features() {
     let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
-    for package in &metadata.packages {
-        let features: Vec<&str> = package.features.keys().map(String::as_str).collect();
-        let expected: &[&str] =
-            if *package.name == "seedbed" { &["default", "standard"] } else { &[] };
-        assert_eq!(features, expected, "the features of {}", package.name);
+    for package in metadata.packages.iter().filter(|package| package.name != "seedbed") {
+        assert!(package.features.is_empty(), "split {} into packages instead", package.name);
+    }
+}
+
+/// The packages that cargo builds for these options, as lines of `NAME VERSION FEATURES`.
+fn cargo_tree(options: &str) -> BTreeSet<String> {
+    let output = Command::new(env!("CARGO"))
+        .args(["tree", "--prefix", "none", "--color", "never", "--format", "{p} {f}"])
+        .args(options.split(' '))
+        .output()
+        .expect("cargo starts");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let text = String::from_utf8(output.stdout).expect("UTF-8");
+    // cargo marks a package that it has listed before.
+    text.lines().map(|line| line.trim_end_matches("(*)").trim_end().to_owned()).collect()
+}
+
+fn name_in(line: &str) -> &str {
+    line.split(' ').next().unwrap_or_default()
+}
+
+/// The packages that every program needs, without `seedbed-`.
+const ENGINE: [&str; 11] = [
+    "checkers",
+    "commands",
+    "common",
+    "derive",
+    "format",
+    "interface",
+    "library",
+    "outcome",
+    "reports",
+    "scenarios",
+    "sim",
+];
+
+/// Our packages that `package` builds besides [`ENGINE`], without `seedbed-`.
+fn built_besides_the_engine(package: &str) -> Vec<String> {
+    let lines = cargo_tree(&format!("--package {package} --edges no-dev"));
+    let ours = lines.iter().filter_map(|line| name_in(line).strip_prefix("seedbed-"));
+    ours.filter(|name| !ENGINE.contains(name)).map(str::to_owned).collect()
+}
+
+#[test]
+fn the_first_command_builds_only_the_four_core_protocols() {
+    let expected = ["core", "directory", "gossip", "mapreduce", "raft", "services"];
+    assert_eq!(built_besides_the_engine("seedbed-core"), expected);
+}
+
+#[test]
+fn a_new_package_builds_only_what_it_names() {
+    assert_eq!(built_besides_the_engine("starter"), [""; 0]);
+    assert_eq!(built_besides_the_engine("tokio-starter"), ["describe", "tokio"]);
+    assert_eq!(built_besides_the_engine("paper-raft"), ["services"]);
+}
+
+#[test]
+fn the_programs_and_the_tests_share_their_build() {
+    let of_programs = cargo_tree("--package seedbed-cli --package seedbed-core --edges no-dev");
+    let names: BTreeSet<&str> = of_programs.iter().map(|line| name_in(line)).collect();
+    let without_tests = cargo_tree("--workspace --edges no-dev");
+    let with_tests = cargo_tree("--workspace --edges normal,build,dev");
+    for line in without_tests.difference(&with_tests) {
+        assert!(
+            !names.contains(name_in(line)),
+            "a dev-dependency changes the features of `{line}`, so the tests would compile it \
+             again: enable the same features in Cargo.toml"
+        );
     }
 }

@@ -33,6 +33,7 @@ families! {
     seedbed_hat as hat,
     seedbed_kafka as kafka,
     seedbed_mapreduce as mapreduce,
+    seedbed_mapreduce_gfs as mapreduce_gfs,
     seedbed_membership as membership,
     seedbed_memcache as memcache,
     seedbed_multi_paxos as multi_paxos,

@@ -66,9 +66,7 @@
 //! `message/mod.rs` lists the messages. To follow a write, read `client/write.rs`, then
 //! `master/leases.rs` and `chunkserver/mutations.rs`.
 //!
-//! # Also in this package
-//!
-//! `mapreduce-gfs` is [`MapReduce`] with its input and output in this file system.
+//! The package `seedbed-directory` offers the same service from a single host.
 
 mod bugs;
 mod chunkserver;
@@ -84,7 +82,6 @@ mod protocol;
 mod tests;
 
 use seedbed_common::{AnyProtocol, entry};
-use seedbed_mapreduce::MapReduce;
 
 pub use bugs::{BUGS, Bug};
 pub use message::GfsMessage;
@@ -94,5 +91,5 @@ pub use params::GfsParams;
 /// The protocols of this package, for the registry.
 #[must_use]
 pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
-    vec![entry::<Gfs>(), entry::<MapReduce<Gfs>>()]
+    vec![entry::<Gfs>()]
 }

@@ -12,5 +12,7 @@ mod library;
 mod wording;
 
 pub use conversation::Conversation;
-pub use library::{assert_seeds_pass, assert_seeds_pass_with_power_failures, test_library};
+pub use library::{
+    assert_seeds_pass, assert_seeds_pass_with_power_failures, test_library, test_scenarios,
+};
 pub use snapbox::str;

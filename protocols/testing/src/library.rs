@@ -31,20 +31,32 @@ const SLOW_FOLDERS: [&str; 3] = ["labs", "papers", "studies"];
 pub fn test_library(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
     let registry: Registry = protocols.into_iter().collect();
     let names = scenario_names(&registry);
+    let mut trials = scenario_trials(&registry, &names);
+    let coverage = move || every_bug_has_a_scenario(&registry, &names);
+    trials.push(Trial::test("every planted bug has a scenario", coverage));
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
+
+/// Like [`test_library`], for a family whose planted bugs all belong to another one.
+pub fn test_scenarios(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
+    let registry: Registry = protocols.into_iter().collect();
+    let trials = scenario_trials(&registry, &scenario_names(&registry));
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
+
+fn scenario_trials(registry: &Registry, names: &[String]) -> Vec<Trial> {
     let mut trials = Vec::new();
     let mut add = |title: String, name: &str, test: fn(&Registry, &str) -> Result<(), Failed>| {
         let (registry, name) = (registry.clone(), name.to_owned());
         trials.push(Trial::test(title, move || test(&registry, &name)));
     };
-    for name in &names {
+    for name in names {
         add(name.clone(), name, behaves_as_expected);
         if name.ends_with("/quickstart") {
             add(format!("{name} is shown in words"), name, is_shown_in_words);
         }
     }
-    let coverage = move || every_bug_has_a_scenario(&registry, &names);
-    trials.push(Trial::test("every planted bug has a scenario", coverage));
-    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+    trials
 }
 
 /// Runs seeds of a built-in scenario that once failed, such as those of `kafka/synced`.

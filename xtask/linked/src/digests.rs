@@ -143,7 +143,9 @@ mod tests {
     /// `.ci/run` checks the whole library.
     #[test]
     fn the_quickstarts_have_their_recorded_digests() {
-        DigestsArgs { part: "quickstart".to_owned(), record: false }.run().unwrap();
+        DigestsArgs { part: "quickstart".to_owned(), record: false, record_new: false }
+            .run()
+            .unwrap();
     }
 
     #[test]

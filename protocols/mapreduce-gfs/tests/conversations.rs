@@ -1,8 +1,8 @@
 //! Short runs with their transcripts. `SNAPSHOTS=overwrite cargo test` rewrites the transcripts.
 //!
-//! MapReduce runs on GFS here. n1 is the coordinator, and the other hosts are workers.
+//! n1 is the coordinator, and the other hosts are workers.
 
-use seedbed_gfs::protocols;
+use seedbed_mapreduce_gfs::protocols;
 use seedbed_protocol_tests::{Conversation, assert_seeds_pass, str};
 
 /// Section 3.4: GFS stores each input file on one worker, and each map task goes to that worker.
