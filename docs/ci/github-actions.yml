@@ -10,7 +10,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: Swatinem/rust-cache@v2
-      - run: cargo build --release
+      - run: cargo build --release --bin seedbed
       - run: ./target/release/seedbed sweep scenarios/library/*/quickstart.json --seeds 200 --seed-from ${{ github.sha }} --out sweep
       - uses: actions/upload-artifact@v4
         if: always()
@@ -22,7 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: Swatinem/rust-cache@v2
-      - run: cargo build --release
+      - run: cargo build --release --bin seedbed
       - uses: actions/upload-artifact@v4
         with: { name: program, path: target/release/seedbed }
   night:

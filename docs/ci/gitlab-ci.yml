@@ -4,7 +4,7 @@ image: rust:latest
 
 build:
   stage: build
-  script: cargo build --release
+  script: cargo build --release --bin seedbed
   artifacts:
     paths: ["target/release/seedbed"]
 

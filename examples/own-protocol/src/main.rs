@@ -1,6 +1,6 @@
 //! seedbed with a custom protocol: `cargo run --release -- sweep scenarios/flooding.json`.
 //!
-//! To include the standard protocols, remove `default-features = false` from `Cargo.toml` and
+//! To include the standard protocols, turn on the feature `standard` in `Cargo.toml` and
 //! start from `Registry::standard()`.
 
 mod flooding;

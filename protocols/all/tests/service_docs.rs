@@ -4,10 +4,16 @@ use std::path::Path;
 
 /// The text of a standard service's module, or `None` for a service of a single family.
 fn page_of(service: &str) -> Option<String> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../common/src/services");
-    let module = folder.join(service.replace('-', "_"));
-    let as_file = std::fs::read_to_string(module.with_extension("rs"));
-    as_file.or_else(|_| std::fs::read_to_string(module.join("mod.rs"))).ok()
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../services");
+    let name = service.replace('-', "_");
+    let files = [
+        format!("src/{name}.rs"),
+        format!("src/{name}/mod.rs"),
+        format!("extra/src/{name}.rs"),
+        format!("extra/src/{name}/mod.rs"),
+        format!("{name}/src/lib.rs"),
+    ];
+    files.iter().find_map(|file| std::fs::read_to_string(folder.join(file)).ok())
 }
 
 /// The text from a heading of the module's documentation up to the next one.

@@ -215,11 +215,15 @@ impl SourceSpan {
 }
 
 /// Breaks a text at spaces into lines of at most `columns` characters, unless a word is longer.
+/// An indented line stays whole, because it is a command to paste.
 fn wrap(text: &str, columns: usize) -> String {
     let options = textwrap::Options::new(columns)
         .break_words(false)
         .word_splitter(textwrap::WordSplitter::NoHyphenation);
-    textwrap::fill(text, options)
+    let fill = |line: &str| {
+        if line.starts_with(' ') { line.to_owned() } else { textwrap::fill(line, &options) }
+    };
+    Vec::from_iter(text.split('\n').map(fill)).join("\n")
 }
 
 /// Replaces each control character with one `?`, which preserves column numbers.

@@ -65,7 +65,7 @@ fn a_violation_panics_with_its_story_its_page_and_a_command() {
     assert!(fs::read_to_string(page).unwrap().contains("greeted twice"));
     let failure = page.with_extension("json");
     assert!(failure.exists() && field("replay").contains(failure.to_str().unwrap()), "{message}");
-    assert!(field("replay").starts_with("cargo run -p seedbed "), "{message}");
+    assert!(field("replay").starts_with("cargo run -p seedbed-cli "), "{message}");
     fs::remove_dir_all(page.parent().unwrap()).unwrap();
 }
 
@@ -127,7 +127,7 @@ fn new_writes_a_package_and_overwrites_nothing() {
         |path: &str, text: &str| fs::read_to_string(folder.join(path)).unwrap().contains(text);
     assert_eq!(new(&["mine"]).0, 0);
     assert!(has("mine/Cargo.toml", env!("CARGO_MANIFEST_DIR").trim_end_matches("/cli")));
-    assert!(has("mine/Cargo.toml", "default-features = false"));
+    assert!(!has("mine/Cargo.toml", "standard"));
     assert!(has("mine/src/node.rs", r#""mine""#) && has("mine/scenarios/faults.json", r#""mine""#));
     assert_eq!(new(&["a/b", "--with", "raft", "--git", "https://example.org/starter"]).0, 0);
     assert!(has("a/b/Cargo.toml", r#"git = "https://example.org/starter""#));

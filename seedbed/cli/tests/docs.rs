@@ -126,7 +126,8 @@ fn apply_diff(file: &Path, diff: &str) {
 
 fn check_page(path: &str, adapt: fn(&str) -> String) {
     let (page, mut shell) = (read(path), Shell::new());
-    assert!(page.contains("```console\n$ "), "{path} shows no command");
+    let mut commands = page.lines().filter_map(|line| line.strip_prefix("$ "));
+    assert!(commands.any(|command| !adapt(command).is_empty()), "no command of {path} would run");
     let mut parts: Vec<String> = page.split("```").map(str::to_owned).collect();
     for (index, part) in parts.iter_mut().enumerate() {
         if index % 2 == 0 {
@@ -169,16 +170,14 @@ fn an_ellipsis_matches_any_text_but_nothing_else_does() {
     assert!(!matches("a\n...\nc", "a\nb\nc\nd") && !matches("b ...", "a b c"));
 }
 
-/// `.ci/run` runs the cargo commands. The step `readme` runs the longer sweeps.
+/// The step `readme` adds the longer sweeps, and uses the program that `cargo run` builds. Cargo
+/// builds only the complete program for this test.
 #[test]
 fn readme() {
-    check_page("README.md", |command| match command.strip_prefix("cargo ") {
-        Some(rest) => match rest.strip_prefix("run --release -- ") {
-            Some(arguments) => format!("target/release/seedbed {arguments}"),
-            None => String::new(),
-        },
-        None if command.contains(" sweep ") => only_with_studies(command),
-        None => without_time_limit(command),
+    check_page("README.md", |command| match command.strip_prefix("cargo run -- ") {
+        Some(arguments) if runs_studies() => format!("seedbed-core {arguments}"),
+        Some(arguments) if arguments.contains(" raft/") => format!("seedbed {arguments}"),
+        _ => String::new(),
     });
     let text = read("README.md");
     assert!(text.lines().count() <= 100);
@@ -210,25 +209,29 @@ fn failures() {
     check_page("docs/failures.md", without_time_limit);
 }
 
-/// A new package takes minutes to build, so only the step `tutorial` runs the cargo commands.
 #[test]
+#[ignore = "builds a new package: run `cargo xtask step tutorial`"]
 fn own_protocol() {
+    check_page("docs/own-protocol.md", str::to_owned);
+}
+
+#[test]
+fn the_edits_of_own_protocol_fit_a_new_package() {
     check_page("docs/own-protocol.md", |command| {
-        let is_skipped = command.contains("cargo ") && std::env::var_os("DOCS_CARGO").is_none();
-        if is_skipped { String::new() } else { command.to_owned() }
+        if command.contains("cargo ") { String::new() } else { command.to_owned() }
     });
 }
 
-/// The commands need Python and take a minute, so only the step `chapter maelstrom` runs them.
 #[test]
+#[ignore = "needs python3: run `cargo xtask step chapter maelstrom`"]
 fn maelstrom() {
-    check_page("docs/maelstrom.md", only_with_studies);
+    check_page("docs/maelstrom.md", str::to_owned);
 }
 
-/// The commands need Redis, so only the step `chapter servers` runs them.
 #[test]
+#[ignore = "needs redis-server: run `cargo xtask step chapter servers`"]
 fn servers() {
-    check_page("docs/servers.md", only_with_studies);
+    check_page("docs/servers.md", str::to_owned);
 }
 
 #[test]
@@ -242,11 +245,9 @@ fn ci() {
 }
 
 #[test]
+#[ignore = "needs python3"]
 fn automation() {
-    check_page("docs/automation.md", |command| match Command::new("python3").arg("-V").output() {
-        Err(_) if command.contains("python3") => String::new(),
-        _ => without_time_limit(command),
-    });
+    check_page("docs/automation.md", without_time_limit);
 }
 
 #[test]
@@ -279,13 +280,13 @@ fn incidents() {
     check_page("docs/incidents.md", only_single_runs);
 }
 
-fn only_with_studies(command: &str) -> String {
-    if std::env::var_os("DOCS_STUDIES").is_some() { command.to_owned() } else { String::new() }
+fn runs_studies() -> bool {
+    std::env::var_os("DOCS_STUDIES").is_some()
 }
 
 /// Only the step `course` runs the studies.
 fn only_single_runs(command: &str) -> String {
-    let is_skipped = !command.contains(" run ") && std::env::var_os("DOCS_STUDIES").is_none();
+    let is_skipped = !command.contains(" run ") && !runs_studies();
     if is_skipped { String::new() } else { command.to_owned() }
 }
 
@@ -326,9 +327,9 @@ fn search() {
 fn studies() {
     check_page("docs/studies.md", |command| {
         let command = command
-            .replace("cargo run --release -p own-protocol --", "own-protocol")
+            .replace("cargo run --bin own-protocol --", "own-protocol")
             .replace(" examples/", &format!(" '{ROOT}'/examples/"));
-        if std::env::var_os("DOCS_STUDIES").is_some() {
+        if runs_studies() {
             return shortened(&command);
         }
         let (program, arguments) = command.split_once(' ').expect("arguments");

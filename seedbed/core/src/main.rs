@@ -40,10 +40,10 @@ fn missing_help() -> String {
     for argument in env::args_os().skip(1) {
         words.push(shell_word(&argument.to_string_lossy()));
     }
+    let command = words.join(" ");
     format!(
-        "this build has only Raft, the key/value store, gossip and MapReduce. \
-         To build the rest:\n    {}",
-        words.join(" ")
+        "only Raft, the key/value store, gossip and MapReduce are built. For all else, run:\
+         \n    {command}"
     )
 }
 

@@ -1,5 +1,6 @@
 //! Tests the program of `cargo run`: it does the main job, and says how to get the rest.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -38,9 +39,37 @@ fn a_planted_bug_fails_replays_and_shrinks() {
 }
 
 #[test]
+fn mapreduce_counts_the_words_of_the_documents_under_crashes() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut expected: BTreeMap<String, u64> = BTreeMap::new();
+    for entry in fs::read_dir(Path::new(ROOT).join("docs")).unwrap().map(Result::unwrap) {
+        if entry.path().is_file() {
+            let text = fs::read_to_string(entry.path()).unwrap();
+            for word in text.split(|letter: char| !letter.is_alphabetic()) {
+                *expected.entry(word.to_owned()).or_default() += 1;
+            }
+            fs::write(folder.path().join(entry.file_name()), text).unwrap();
+        }
+    }
+    expected.remove("");
+
+    let text = run(folder.path(), "run word-count.json --out words", 0);
+    assert!(text.contains("faults     crash "), "{text}");
+    let mut counted = BTreeMap::new();
+    for part in fs::read_dir(folder.path().join("words/wc")).unwrap() {
+        for line in fs::read_to_string(part.unwrap().path()).unwrap().lines() {
+            let (word, count) = line.split_once(' ').unwrap();
+            assert_eq!(counted.insert(word.to_owned(), count.parse().unwrap()), None);
+        }
+    }
+    assert_eq!(counted, expected);
+}
+
+#[test]
 fn a_request_for_the_rest_gets_the_command_that_builds_it() {
     for (arguments, code) in [
         ("run paxos/quickstart", 3),
+        ("sweep paxos/quickstart --seeds 1000 --jobs 2 --series --bin 100ms --require-reached", 3),
         ("check mapreduce/on-gfs", 3),
         ("sweep --protocol kafka", 2),
         ("list protocols", 0),

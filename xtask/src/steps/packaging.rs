@@ -102,7 +102,9 @@ pub fn check_archive(shell: &Shell) -> Result<()> {
     expect_exit(replay, Exit::Violated)?;
     cmd!(shell, "{seedbed} sweep kv/quickstart --seeds 2000 --junit junit.xml --out kv").run()?;
     cmd!(shell, "{seedbed} sweep studies/rumor --out rumor").run()?;
-    for file in ["first/index.html", "junit.xml", "rumor/rumor.svg"] {
+    let word_count = root().join("docs/word-count.json");
+    cmd!(shell, "{seedbed} run {word_count} --out words").run()?;
+    for file in ["first/index.html", "words/wc/part-00000", "junit.xml", "rumor/rumor.svg"] {
         ensure!(shell.path_exists(file), "the sweeps did not write {file}");
     }
 

@@ -56,7 +56,6 @@ pub fn test_documents(shell: &Shell, tests: &[&str]) -> Result<()> {
 }
 
 pub fn test_tutorial(shell: &Shell) -> Result<()> {
-    shell.set_var("DOCS_CARGO", "1");
     cargo::test(shell, "docs", &["own_protocol"], &[])
 }
 
