@@ -4,7 +4,7 @@ use anyhow::Result;
 use clap::Args;
 use xshell::cmd;
 
-use crate::{cargo, pictures, template};
+use crate::{cargo, pictures, template, tools};
 
 #[derive(Args)]
 pub struct BlessArgs {
@@ -28,9 +28,12 @@ impl BlessArgs {
             pictures::PicturesArgs::default().run()?;
         }
         println!("== golden files, schemas, reference pages, and the outputs in the documents");
-        cmd!(shell, "cargo test --workspace --tests --quiet --no-fail-fast")
-            .env("SNAPSHOTS", "overwrite")
-            .run()?;
-        Ok(())
+        shell.set_var("SNAPSHOTS", "overwrite");
+        cmd!(shell, "cargo test --workspace --tests --quiet --no-fail-fast").run()?;
+        if !tools::missing(&[tools::PYTHON])?.is_empty() {
+            println!("SKIPPED docs/automation.md: run `.ci/install python3`");
+            return Ok(());
+        }
+        cargo::test(&shell, "docs", &["automation"], &["--exact"])
     }
 }

@@ -101,3 +101,28 @@ fn report(shell: &Shell, label: &str, arguments: &[&str]) -> Result<()> {
     println!("{label:<50} {cpu_seconds:>7.1} CPU s {wall_seconds:>7.1} s");
     Ok(())
 }
+
+/// Prints the CPU time of sweeps with the program of `cargo run`, divided by that in release.
+pub fn compare_profiles(shell: &Shell) -> Result<()> {
+    const PAIRS: usize = 5;
+    cmd!(shell, "cargo build --quiet --bin seedbed-core").run()?;
+    let core = crate::cargo::artifact(shell, "debug/seedbed-core");
+    let release = crate::cargo::build_release(shell)?;
+    let quickstarts =
+        ["raft", "kv", "gossip", "mapreduce"].map(|name| format!("{name}/quickstart"));
+    let generated =
+        ["raft", "kv", "epidemic", "mapreduce"].map(|name| format!("--protocol={name}"));
+    for subject in quickstarts.iter().chain(&generated) {
+        let sweep = |program: &Path| {
+            measure(shell, &[&program.to_string_lossy(), "sweep", subject, "--seeds=200", "-j1"])
+        };
+        let mut ratios = [0.0; PAIRS];
+        for ratio in &mut ratios {
+            *ratio = sweep(&core)?.cpu_seconds / sweep(&release)?.cpu_seconds;
+        }
+        ratios.sort_by(f64::total_cmp);
+        let [lowest, .., highest] = ratios;
+        println!("{subject:<24} {:.2} times ({lowest:.2} to {highest:.2})", ratios[PAIRS / 2]);
+    }
+    Ok(())
+}

@@ -66,8 +66,9 @@ fn check_formatting(shell: &Shell) -> Result<()> {
 }
 
 fn run_clippy(shell: &Shell) -> Result<()> {
-    Ok(cmd!(shell, "cargo clippy --locked --workspace --all-targets --quiet -- -D warnings")
-        .run()?)
+    cmd!(shell, "cargo clippy --locked --workspace --all-targets --quiet -- -D warnings").run()?;
+    // Built alone, this package gets the library without features, like one from `seedbed new`.
+    Ok(cmd!(shell, "cargo clippy --locked --package starter --quiet -- -D warnings").run()?)
 }
 
 fn check_documentation(shell: &Shell) -> Result<()> {

@@ -94,7 +94,7 @@ pub fn expect_violation(command: Cmd<'_>) -> Result<()> {
 /// Runs a sweep whose scenarios must pass or fail as their files expect. Keeps the results only
 /// if the sweep fails.
 pub fn check_sweep(command: Cmd<'_>) -> Result<()> {
-    let out = tempfile::tempdir()?;
+    let out = tempfile::tempdir_in(crate::shell()?.create_dir("target/long")?)?;
     let result = check_sweep_into(command, out.path());
     result.with_context(|| format!("see the results in {}", out.keep().display()))
 }

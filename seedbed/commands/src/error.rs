@@ -5,7 +5,8 @@ use std::io;
 use std::path::Path;
 
 use seedbed_reports::results::ReadError;
-use seedbed_scenarios::format::{Error, Errors};
+use seedbed_scenarios::format::{Error, Errors, Path as ScenarioPath};
+use seedbed_scenarios::library::is_built_in;
 use seedbed_scenarios::sweep::StoreError;
 use serde_json::{Value, json};
 
@@ -73,13 +74,35 @@ pub fn list(all: &[Errors]) -> Vec<Value> {
     all.iter().flat_map(Errors::reports).map(|report| json!(report)).collect()
 }
 
-/// Renders all errors with their source excerpts.
+/// Renders the errors with their source excerpts. A small program lacks the protocols of hundreds
+/// of built-in files, so one of those stands for all.
 pub fn draw(all: &[Errors], console: &Console) -> String {
-    let errors = all.iter().flat_map(Errors::list);
-    let text: String =
-        errors.map(|error: &Error| error.draw(console.colour_stderr) + "\n").collect();
+    let mut text = String::new();
+    let mut missing = Vec::new();
+    for errors in all {
+        match errors.list().iter().find(|error| is_missing_built_in_protocol(error)) {
+            Some(error) => missing.push(error),
+            None => text
+                .extend(errors.list().iter().map(|error| error.draw(console.colour_stderr) + "\n")),
+        }
+    }
+    if missing.len() > 1 {
+        let count = missing.len();
+        text +=
+            &format!("{count} built-in files need a protocol that this build lacks. The first:\n");
+    }
+    if let Some(first) = missing.first() {
+        text += &(first.draw(console.colour_stderr) + "\n");
+    }
     // The only control characters in a rendered error are its colour codes.
     text.replace('\x1b', &console.verbatim("\x1b"))
+}
+
+/// Built-in files are valid, so an error at their `protocol` means that the program lacks it.
+fn is_missing_built_in_protocol(error: &Error) -> bool {
+    let is_at_protocol = ScenarioPath::root().key("protocol").holds(error.path());
+    let is_in_library = error.report().file.is_some_and(|file| is_built_in(Path::new(&file)));
+    is_at_protocol && is_in_library && !error.is_command_line()
 }
 
 /// A missing or non-regular file is a user error. Any other I/O error is internal.

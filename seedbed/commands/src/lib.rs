@@ -27,7 +27,7 @@ pub mod text;
 use std::env;
 use std::process::ExitCode;
 
-use clap::error::ContextKind;
+use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory, FromArgMatches};
 use seedbed_interface::Probe;
 use seedbed_scenarios::Registry;
@@ -102,5 +102,10 @@ fn report_usage<C: Execute>(error: &clap::Error, registry: &Registry) -> Exit {
     }
     // Printing fails if the pipe is closed.
     let _ = error.print();
+    if error.kind() == ErrorKind::DisplayHelp
+        && let Some(help) = registry.missing_help()
+    {
+        Console::quiet(String::new()).print_stderr(&format!("\nnote: {help}\n"));
+    }
     if error.use_stderr() { Exit::CommandLine } else { Exit::Success }
 }

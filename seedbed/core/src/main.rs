@@ -1,7 +1,7 @@
 //! The program that `cargo run` builds: Raft, the key/value store, gossip and MapReduce.
 //!
 //! It gives a first result long before the complete program would be built. It does not depend on
-//! the library `seedbed`, because other packages of the workspace turn on all features of that.
+//! the library `seedbed`, because other packages of the workspace turn on all its features.
 
 use std::env;
 use std::path::Path;
@@ -42,7 +42,7 @@ fn missing_help() -> String {
     }
     let command = words.join(" ");
     format!(
-        "only Raft, the key/value store, gossip and MapReduce are built. For all else, run:\
+        "`cargo run` builds only the core protocols. This builds and runs the complete program:\
          \n    {command}"
     )
 }

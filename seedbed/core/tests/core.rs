@@ -72,6 +72,8 @@ fn a_request_for_the_rest_gets_the_command_that_builds_it() {
         ("sweep paxos/quickstart --seeds 1000 --jobs 2 --series --bin 100ms --require-reached", 3),
         ("check mapreduce/on-gfs", 3),
         ("sweep --protocol kafka", 2),
+        ("sweep paxos", 3),
+        ("--help", 0),
         ("list protocols", 0),
         ("list bugs kafka", 2),
         ("new my-protocol", 2),
@@ -81,7 +83,8 @@ fn a_request_for_the_rest_gets_the_command_that_builds_it() {
         ("doctor", 2),
     ] {
         let text = run(Path::new(ROOT), arguments, code);
-        assert!(text.contains(&format!("cargo run --bin seedbed -- {arguments}\n")), "{text}");
+        let command = format!("cargo run --bin seedbed -- {arguments}\n");
+        assert_eq!(text.matches(&command).count(), 1, "{text}");
     }
 }
 

@@ -72,6 +72,14 @@ fn fingerprint(shell: &Shell, set: &FileSet<'_>) -> Result<Fingerprint> {
     Ok(Fingerprint::of(crate::root(), &files))
 }
 
+/// The current inputs of a step. `None` if its command has other arguments than in the table.
+pub fn fingerprint_of(command: &str) -> Result<Option<Fingerprint>> {
+    let Some(row) = table::rows()?.into_iter().find(|row| row.command == command) else {
+        return Ok(None);
+    };
+    fingerprint(&crate::shell()?, &Graph::load()?.resolve(&row.inputs)?).map(Some)
+}
+
 /// The steps with a changed input. Short steps come first, so that failures show early.
 fn select<'a>(
     graph: &'a Graph,

@@ -8,16 +8,19 @@ use crate::cargo::artifact;
 use crate::find_files;
 use crate::results::{Exit, RunRecord, check_sweep, expect_json, expect_violation};
 
+const SAVED_LOCK_FILE: &str = "Cargo.lock.saved";
+
 #[derive(Clone, Copy, ValueEnum)]
 pub enum TokioVersions {
     /// The versions in examples/real/Cargo.lock.
     Locked,
-    /// Updates that file, and restores it at the end. After an interruption, restore it with git.
+    /// Updates that file, and restores it at the end, or in the next run after an interruption.
     Newest,
 }
 
 pub fn check_crates(shell: &Shell) -> Result<()> {
     shell.change_dir("examples/real");
+    restore_lock_file(shell)?;
     let packages = ["--package=real", "--package=controls"];
     cmd!(shell, "cargo fmt --check {packages...}").run()?;
     cmd!(shell, "cargo build --locked --quiet {packages...} --bins --examples").run()?;
@@ -57,16 +60,26 @@ pub fn check_crates(shell: &Shell) -> Result<()> {
 
 pub fn check_tokio(shell: &Shell, versions: TokioVersions) -> Result<()> {
     shell.change_dir("examples/real");
+    restore_lock_file(shell)?;
     match versions {
         TokioVersions::Locked => check_hosted(shell),
         TokioVersions::Newest => {
-            let lock_file = shell.read_file("Cargo.lock")?;
+            shell.copy_file("Cargo.lock", SAVED_LOCK_FILE)?;
             cmd!(shell, "cargo update tokio mio").run()?;
             let result = check_hosted(shell);
-            shell.write_file("Cargo.lock", lock_file)?;
+            restore_lock_file(shell)?;
             result
         }
     }
+}
+
+/// Undoes the update of `tokio newest`, also after that step was interrupted.
+fn restore_lock_file(shell: &Shell) -> Result<()> {
+    if shell.path_exists(SAVED_LOCK_FILE) {
+        shell.copy_file(SAVED_LOCK_FILE, "Cargo.lock")?;
+        shell.remove_path(SAVED_LOCK_FILE)?;
+    }
+    Ok(())
 }
 
 fn check_hosted(shell: &Shell) -> Result<()> {

@@ -40,7 +40,7 @@ fn grade_mistakes(shell: &Shell) -> Result<()> {
 }
 
 /// A skeleton must run, and get no points.
-fn grade_skeleton(grade: Cmd<'_>) -> Result<()> {
+pub fn grade_skeleton(grade: Cmd<'_>) -> Result<()> {
     let Grade { points } = expect_json(grade, Exit::Violated)?;
     ensure!(points == 0, "the skeleton must get 0 points, but got {points}");
     Ok(())

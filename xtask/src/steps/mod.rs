@@ -50,8 +50,6 @@ pub enum Step {
     Library,
     /// Shards a sweep with Slurm and with GNU parallel. Needs root.
     Machines,
-    /// Runs the tests of the workspace with all of their seeds.
-    AllSeeds,
     /// Compares the checkers with brute force, on 20 times as many histories.
     Histories,
     /// Tests options at the ends of their ranges, in longer runs.
@@ -104,6 +102,8 @@ pub enum Step {
     Servers(servers::ServersStep),
     /// Measures time and memory with up to a million hosts.
     LargeClusters(large_clusters::LargeClustersArgs),
+    /// Measures how much slower `cargo run` sweeps than a release build. We allow 1.5 times.
+    ProfileSpeed,
     /// Measures builds from nothing.
     Builds(builds::BuildsArgs),
     /// Checks the GitHub workflows and their templates with actionlint.
@@ -149,7 +149,6 @@ impl Step {
             Step::Drawn { time, protocols } => sweeps::sweep_generated(shell, time, protocols),
             Step::Library => sweeps::sweep_library(shell),
             Step::Machines => sweeps::sweep_on_machines(shell),
-            Step::AllSeeds => suites::test_all_seeds(shell),
             Step::Histories => suites::test_histories(shell),
             Step::Boundaries => suites::test_boundaries(shell),
             Step::Shrinking(args) => args.run("shrinking"),
@@ -170,6 +169,7 @@ impl Step {
             Step::Programs(step) => step.run(shell),
             Step::Servers(step) => step.run(shell),
             Step::LargeClusters(args) => args.run(),
+            Step::ProfileSpeed => builds::compare_profiles(shell),
             Step::Builds(args) => args.run(),
             Step::Workflows => packaging::check_workflows(shell),
             Step::Licences => packaging::check_licences(shell),
@@ -190,6 +190,7 @@ pub fn run(words: &[String]) -> Result<()> {
     // These steps require the programs of each example when they reach it.
     let names_examples = matches!(&step, Step::Servers(step) if step.names_examples());
     if !names_examples {
+        // `labs` needs the programs of all its rows, and `fuzz edn 60` those of `fuzz edn`.
         for row in table::rows()?.iter().filter(|row| row.overlaps(words)) {
             tools::require(&row.tools)?;
         }
@@ -197,11 +198,12 @@ pub fn run(words: &[String]) -> Result<()> {
     step.run(&crate::shell()?)
 }
 
-/// Runs a step, and records its duration for later estimates.
+/// Runs a step, and records its duration and its pass for `cargo xtask affected`.
 pub fn run_and_record(words: &[String]) -> Result<()> {
     let command = words.join(" ");
     let stopwatch = Stopwatch::start();
-    History::of_clone().record(&command, None, || run(words))?;
+    let inputs = crate::affected::fingerprint_of(&command)?;
+    History::of_clone().record(&command, inputs, || run(words))?;
     println!("\n== {command} passed in {}", format_seconds(stopwatch.seconds()));
     Ok(())
 }

@@ -108,6 +108,9 @@ pub fn check_archive(shell: &Shell) -> Result<()> {
         ensure!(shell.path_exists(file), "the sweeps did not write {file}");
     }
 
+    let node = root().join("examples/real/maelstrom/python/broadcast.py");
+    cmd!(shell, "{seedbed} maelstrom test -w broadcast --bin /usr/bin/python3 {node}").run()?;
+
     cmd!(shell, "{seedbed} new my-protocol").run()?;
     cmd!(shell, "{seedbed} new --tokio my-tests").run()?;
     cmd!(shell, "{seedbed} new --lab raft").run()?;
@@ -116,7 +119,9 @@ pub fn check_archive(shell: &Shell) -> Result<()> {
         check_source(&shell.current_dir(), &format!("git+{repository}?rev={commit}"))?;
         cmd!(shell, "cargo fetch --quiet").run()?;
     }
-    Ok(())
+    // The grader builds the package of the lab from that commit.
+    shell.change_dir("my-raft");
+    super::labs::grade_skeleton(cmd!(shell, "{seedbed} grade A"))
 }
 
 pub fn check_release_digests(shell: &Shell) -> Result<()> {

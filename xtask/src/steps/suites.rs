@@ -21,11 +21,6 @@ pub const COURSE: &[&str] = &[
     "incidents",
 ];
 
-pub fn test_all_seeds(shell: &Shell) -> Result<()> {
-    shell.set_var("SEEDBED_ALL_SEEDS", "1");
-    Ok(cmd!(shell, "cargo test --workspace --quiet").run()?)
-}
-
 pub fn test_histories(shell: &Shell) -> Result<()> {
     shell.set_var("CHECKERS_TIMES", "20");
     cargo::test(shell, "all", &[], &[])?;

@@ -33,7 +33,12 @@ pub fn rows() -> Result<Vec<Row>> {
     let mut add = |source: &'static str, group: Vec<Row>| {
         for mut row in group {
             row.inputs.push(Files(source));
-            row.inputs.extend(["xtask/src/cargo.rs", "xtask/src/results.rs"].map(Files));
+            row.inputs.extend(
+                ["xtask/src/cargo.rs", "xtask/src/results.rs", "xtask/src/steps/mod.rs"].map(Files),
+            );
+            if !row.tools.is_empty() {
+                row.inputs.extend([".ci/install", "xtask/src/tools.rs"].map(Files));
+            }
             rows.push(row);
         }
     };
@@ -57,7 +62,12 @@ fn packaging_rows() -> Vec<Row> {
         row("minimum-rust", 10, &[Workspace], &[RUST_MINIMUM]),
         row("package", 42, &[Workspace], &[]),
         row("tokio-package", 5, &[Engine, TOKIO], &[]),
-        row("archive", 15, &[PROGRAM, TOKIO, Files("xtask/src/dist.rs")], &[]),
+        row(
+            "archive",
+            15,
+            &[PROGRAM, TOKIO, Files("xtask/src/dist.rs"), Files("docs/word-count.json")],
+            &[PYTHON],
+        ),
         row("release-digests", 15, &[LINKED, Files(DIGESTS)], &[]),
         row("aarch64-build", 20, &[LINKED, TOKIO], &cross),
         row("aarch64", 30, &[LINKED, Files(DIGESTS)], &cross),
@@ -68,12 +78,13 @@ fn suite_rows() -> Vec<Row> {
     let fuzzed = [Engine, Files("seedbed/fuzz/**")];
     let site = [
         Test("browser"),
+        Files("*.md"),
         Files("docs/**"),
+        Files("examples/**"),
         Files("xtask/src/site.rs"),
         Files("xtask/src/links.rs"),
     ];
     vec![
-        row("all-seeds", 20, &[Workspace], &[]),
         row("histories", 10, &[Test("all"), Test("random")], &[]),
         row("boundaries", 10, &[Test("run")], &[]),
         row("shrinking", 16, &[LINKED], &[]),
@@ -81,7 +92,12 @@ fn suite_rows() -> Vec<Row> {
         row("fuzz edn", 15, &fuzzed, &[CARGO_FUZZ]),
         row("fuzz codec", 15, &fuzzed, &[CARGO_FUZZ]),
         row("fuzz scenario", 15, &[PROGRAM, Files("seedbed/fuzz/**")], &[CARGO_FUZZ]),
-        row("readme", 5, &[DOCS, Files("README.md"), Files("docs/fallacies.md")], &[]),
+        row(
+            "readme",
+            5,
+            &[DOCS, Binary("seedbed-core"), Files("README.md"), Files("docs/fallacies.md")],
+            &[],
+        ),
         row("course", 15, &[DOCS, Files("docs/*.md"), Files("docs/pictures/runs/*")], &[]),
         row("tutorial", 10, &[DOCS, Files("docs/own-protocol.md")], &[]),
         row("chapter studies", 15, &[DOCS, Binary("own-protocol"), Files("docs/studies.md")], &[]),
@@ -153,6 +169,7 @@ fn measurement_rows() -> Vec<Row> {
     vec![
         row("tokio-speed", 15, &[TOKIO, Files("examples/real/bench/**")], &[]),
         row("large-clusters", 25, &[PROGRAM, Files("xtask/src/large_clusters.rs")], &[TIME]),
+        row("profile-speed", 10, &[Binary("seedbed-core"), Files("xtask/src/builds.rs")], &[TIME]),
         row("builds", 50, &[MANIFESTS, Files("xtask/src/builds.rs")], &[TIME]),
     ]
 }

@@ -302,10 +302,11 @@ impl NewArgs {
     }
 
     fn manifest(&self, name: &str, source: &Source) -> String {
-        let features = match (self.has_standard(), self.with.is_empty()) {
-            (true, _) => r#", features = ["standard"]"#,
-            (false, false) => r#", features = ["services"]"#,
-            (false, true) => "",
+        let features = BTreeSet::from_iter(self.with.iter().map(|family| feature_for(family)));
+        let features = if features.is_empty() {
+            String::new()
+        } else {
+            format!(", features = {}", json!(features))
         };
         let mut dependencies = format!("seedbed = {{ {}{features} }}\n", source.keys("seedbed"));
         let mut add = |package: &str, folder: &str| {
@@ -340,6 +341,16 @@ impl NewArgs {
                 &format!(".with_family(seedbed_{}::protocols())", family.replace('-', "_"));
         }
         expression
+    }
+}
+
+/// The feature of `seedbed` that has the services of a value of `--with`.
+fn feature_for(family: &str) -> &'static str {
+    match family {
+        STANDARD => STANDARD,
+        "commit" | "crdt" | "flp" | "membership" | "paxos" => "services-extra",
+        "hat" | "sharding" => "transactions",
+        _ => "services",
     }
 }
 
