@@ -92,9 +92,9 @@
 //! - **Delivered items.** `ctx.deliver(item)` reports progress to invariants, measures, scripts
 //!   and an enclosing protocol. Clients and history checks do not see these items.
 //! - **Final operations.** After the heal and the protocol's
-//!   [`convergence_bound`](crate::prelude::Protocol::convergence_bound), every client runs the service's
-//!   final operations. It repeats each until it succeeds, so a node must support them. They should
-//!   all succeed within [`liveness_bound`](crate::prelude::Protocol::liveness_bound).
+//!   [`convergence_bound`](crate::prelude::Protocol::convergence_bound), every client runs the
+//!   service's final operations. It repeats each until it succeeds, so a node must support them.
+//!   They should all succeed within [`liveness_bound`](crate::prelude::Protocol::liveness_bound).
 //! - **Invariants.** The invariants of a service apply to every protocol that offers it.
 //! - **Checks.** A check runs only if the scenario names it. The check `promised` runs those that
 //!   the protocol lists in [`guarantees`](crate::prelude::Protocol::guarantees).

@@ -128,7 +128,7 @@ pub(super) fn at_points(name: &str, fields: Value, points: &[Point]) -> Scenario
     for (key, value) in fields.as_object().unwrap() {
         json[key] = value.clone();
     }
-    let scenario: Scenario = serde_json::from_value(json.clone()).unwrap();
+    let scenario = Scenario::from_json(&json).unwrap();
     points.iter().map(|point| (point.clone(), scenario.clone(), json.clone())).collect()
 }
 

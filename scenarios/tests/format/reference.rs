@@ -23,7 +23,8 @@ fn every_script_verb_has_an_example() {
     let verbs: Vec<&str> = STEP_EXAMPLES.iter().map(|(verb, _)| *verb).collect();
     assert_eq!(verbs, Step::NAMES);
     for (verb, example) in STEP_EXAMPLES {
-        let step: Step = serde_json::from_str(example).expect("an example is a step");
+        let json = example.parse().expect("an example is JSON");
+        let step: Step = seedbed_interface::decode(&json).expect("an example is a step");
         assert_eq!(step.key(), *verb);
     }
 }

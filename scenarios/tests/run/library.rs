@@ -73,8 +73,8 @@ fn every_scenario_survives_encoding() {
     scenarios.extend((0..200).map(|seed| template.draw(seed).expect("a valid draw").scenario));
 
     for scenario in scenarios {
-        let text = serde_json::to_string(&scenario).expect("JSON");
-        let decoded: Scenario = serde_json::from_str(&text).expect(&text);
+        let text = scenario.to_json().to_string();
+        let decoded = Scenario::from_json(&text.parse().expect("JSON")).expect(&text);
         let given = scenario.given.clone();
         assert_eq!(Scenario { given, ..decoded }, Scenario { template: None, ..scenario });
     }

@@ -45,7 +45,7 @@ fn mapreduce_counts_the_words_of_the_documents_under_crashes() {
     for entry in fs::read_dir(Path::new(ROOT).join("docs")).unwrap().map(Result::unwrap) {
         if entry.path().is_file() {
             let text = fs::read_to_string(entry.path()).unwrap();
-            for word in text.split(|letter: char| !letter.is_alphabetic()) {
+            for word in text.split(|letter: char| !letter.is_ascii_alphabetic()) {
                 *expected.entry(word.to_owned()).or_default() += 1;
             }
             fs::write(folder.path().join(entry.file_name()), text).unwrap();
@@ -69,7 +69,7 @@ fn mapreduce_counts_the_words_of_the_documents_under_crashes() {
 fn a_request_for_the_rest_gets_the_command_that_builds_it() {
     for (arguments, code) in [
         ("run paxos/quickstart", 3),
-        ("sweep paxos/quickstart --seeds 1000 --jobs 2 --series --bin 100ms --require-reached", 3),
+        ("sweep paxos/quickstart --seeds 1000 --jobs 2 --set nodes=5 --require-reached", 3),
         ("check mapreduce/on-gfs", 3),
         ("sweep --protocol kafka", 2),
         ("sweep paxos", 3),

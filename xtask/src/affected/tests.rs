@@ -51,7 +51,7 @@ fn the_kernel_and_the_lock_file_select_all_simulations() {
 #[test]
 fn a_test_does_not_select_the_users_of_its_package() {
     let file = "checkers/tests/random/log.rs";
-    assert_selection(file, &["histories", "all-seeds"], &["sweep raft", "library"]);
+    assert_selection(file, &["histories", "minimum-rust"], &["sweep raft", "library"]);
 }
 
 #[test]

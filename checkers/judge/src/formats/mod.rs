@@ -2,7 +2,7 @@
 //!
 //! | format | content | module |
 //! |---|---|---|
-//! | `json-lines` | seedbed's format, one typed record per line | [`seedbed_checkers::json_lines`] |
+//! | `json-lines` | seedbed's format, a typed record a line | [`seedbed_checkers::json_lines`] |
 //! | `jepsen-edn` | Jepsen's `history.edn`: operation maps | [`jepsen`] |
 //! | `jepsen-json` | the same maps in JSON | [`jepsen`] |
 //! | `jepsen-log` | the lines of Jepsen's log, and of its `history.txt` | [`log_lines`] |

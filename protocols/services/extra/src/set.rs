@@ -32,8 +32,8 @@
 //! # Final operations
 //!
 //! Every client sends `Read` to every host. Set the protocol's
-//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that every host needs
-//! to learn all updates.
+//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that every host
+//! needs to learn all updates.
 //!
 //! # Checks
 //!

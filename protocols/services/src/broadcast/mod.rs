@@ -31,8 +31,8 @@
 //! # Final operations
 //!
 //! Every client sends `Read` to every host. Set the protocol's
-//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that values need to
-//! reach all hosts.
+//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that values need
+//! to reach all hosts.
 //!
 //! # Checks
 //!

@@ -5,8 +5,9 @@ use seedbed_common::draw::{Json, between, json, one_of};
 /// The operations of the workload `kv`, besides `put`.
 const OPERATIONS: [&str; 6] = ["get", "append", "delete", "compare_and_set", "versioned", "scan"];
 
-/// The workload `kv` for [`Protocol::drawn_fields`](seedbed_common::Protocol::drawn_fields). The seed draws
-/// the weights of `put` and of the given `operations`, and switches some of the latter off.
+/// The workload `kv` for [`Protocol::drawn_fields`](seedbed_common::Protocol::drawn_fields). The
+/// seed draws the weights of `put` and of the given `operations`, and switches some of the latter
+/// off.
 ///
 /// ```
 /// let workload = seedbed_services::kv::drawn_load(&["get", "delete"]);

@@ -30,7 +30,7 @@ const NAME_MAX: usize = 64;
 /// and contract. It uses only `Append`, `Read` and the delivered items.
 ///
 /// ```
-/// # use seedbed_common::{*, services::{kv::KvOnLog, log::Log}};
+/// # use {seedbed_common::*, seedbed_services::{kv::KvOnLog, log::Log}};
 /// fn store_on<MyRaft: Protocol<Service = Log>>() -> &'static dyn AnyProtocol {
 ///     entry::<KvOnLog<MyRaft>>()
 /// }

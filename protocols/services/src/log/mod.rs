@@ -331,8 +331,8 @@ fn drawn_clients() -> Value {
     }})
 }
 
-/// The [`drawn_fields`](seedbed_common::Protocol::drawn_fields) of a log that can change its members. Half
-/// of the scenarios then have an operator.
+/// The [`drawn_fields`](seedbed_common::Protocol::drawn_fields) of a log that can change its
+/// members. Half of the scenarios then have an operator.
 #[must_use]
 pub fn drawn_with_operator() -> Value {
     json!({ "workloads": [drawn_clients(), maybe(drawn_operator())], "checks": ["promised"] })

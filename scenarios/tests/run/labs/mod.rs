@@ -136,7 +136,7 @@ fn assertions(steps: &Value, path: &str, found: &mut Vec<Assertion>) {
 
 /// Formats the bounds of a step, including default values.
 fn bounds(step: &Value) -> String {
-    let step: Step = serde_json::from_value(step.clone()).expect("a step");
+    let step: Step = seedbed_interface::decode(step).expect("a step");
     let whole = serde_json::json!(step);
     let options = &whole[step.key()];
     let options = options.get("expect").unwrap_or(options);

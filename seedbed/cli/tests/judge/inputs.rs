@@ -42,3 +42,24 @@ fn errors_for_pipes_and_long_files_suggest_stdin() {
         assert_eq!((said.code, said.stderr.contains("judge - < FILE")), (3, has_help), "{path}");
     }
 }
+
+#[test]
+#[cfg(unix)]
+fn devices_pipes_and_endless_links_are_refused() {
+    let lab = TestDir::new();
+    assert!(std::process::Command::new("mkfifo").arg(lab.path("pipe")).status().unwrap().success());
+    std::os::unix::fs::symlink("endless", lab.path("endless")).unwrap();
+    for file in ["pipe", "endless", "/dev/zero"] {
+        assert_eq!(lab.run(&format!("judge {file}")).code, 3, "{file}");
+    }
+}
+
+#[test]
+fn a_scenario_names_its_command() {
+    let lab = TestDir::new();
+    lab.write("s.json", r#"{"format_version": 1, "name": "s", "protocol": "raft", "nodes": 3}"#);
+    for line in ["judge s.json --model kv", "judge s.json"] {
+        let said = lab.run(line);
+        assert!(said.code == 3 && said.stderr.contains("a scenario: use `run`"), "{said:?}");
+    }
+}

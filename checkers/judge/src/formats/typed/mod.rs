@@ -1,8 +1,8 @@
 //! Converts untyped calls to the operations of a model.
 //!
-//! A [`seedbed_checkers::json_lines`] record already holds a model's operation. Other formats have a name,
-//! such as `:cas`, and a value, such as `[1 2]`. [`Translate`] defines the names and values that
-//! each model accepts. All models treat completions alike:
+//! A [`seedbed_checkers::json_lines`] record already holds a model's operation. Other formats have
+//! a name, such as `:cas`, and a value, such as `[1 2]`. [`Translate`] defines the names and values
+//! that each model accepts. All models treat completions alike:
 //!
 //! - `ok` carries a result. The arguments come from the invocation. A completion that repeats them
 //!   differently is an error.

@@ -38,8 +38,8 @@
 //! # Final operations
 //!
 //! Every client sends `Members` to every host. Set the protocol's
-//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that the lists need
-//! to agree.
+//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that the lists
+//! need to agree.
 //!
 //! # Checks
 //!

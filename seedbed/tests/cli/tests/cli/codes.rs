@@ -70,8 +70,6 @@ fn a_file_of_another_kind_names_its_command() {
         ("replay out/failurs/fails-0.json", "did you mean `out/failures/fails-0.json`?"),
         ("replay out/results.jsonl", "results: use `report`"),
         ("shrink out/summary.json", "results: use `report`"),
-        ("judge fails.json --model kv", "a scenario: use `run`"),
-        ("judge fails.json", "a scenario: use `run`"),
         ("report fails.json --plots p", "a scenario: use `run`"),
         ("sweep out/failures/fails-0.json", "a failure file: use `replay`"),
         ("run h.edn", "a history: use `judge`"),

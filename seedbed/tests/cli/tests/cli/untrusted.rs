@@ -45,7 +45,7 @@ fn devices_pipes_and_endless_links_are_refused() {
         lab.scenario("input.json", "tiny", json!({ "inputs": [{ "files": file }] }));
         lab.expect(3, "check base.json");
         lab.expect(3, "check input.json --allow-read /");
-        for command in ["run", "sweep", "replay", "shrink", "judge"] {
+        for command in ["run", "sweep", "replay", "shrink"] {
             lab.expect(3, &format!("{command} {file}"));
         }
     }
