@@ -89,10 +89,9 @@ const TOKIO_PACKAGE: PackageKind = PackageKind {
         ("scenarios/faults.json", include_str!("../../template/tokio/scenarios/faults.json")),
     ],
     library: r#"tokio = { version = "1", features = ["full"] }"#,
-    profiles: "corosensei = { opt-level = 2, debug-assertions = false }\n\
-               dlmalloc = { opt-level = 2, debug-assertions = false }\n\
-               seedbed-tokio = { opt-level = 2, debug-assertions = false }\n\
-               tokio.opt-level = 2\n",
+    profiles: "corosensei.debug-assertions = false\n\
+               dlmalloc.debug-assertions = false\n\
+               seedbed-tokio.debug-assertions = false\n",
     summary: "a tokio server and two clients. Find the bug of the second",
     bug: "protocol=Careless",
 };
@@ -262,7 +261,15 @@ impl NewArgs {
             words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_lowercase();
         let is_dependency =
             kebab.starts_with("seedbed") || ["serde", "mimalloc", "tokio"].contains(&&*kebab);
-        let is_taken = is_dependency || RESERVED.contains(&&*kebab) || KEYWORDS.contains(&&*kebab);
+        // The manifest has one line of profiles for the package, so no other may have its name.
+        let profiles = MANIFEST.rsplit(']').next().unwrap_or_default();
+        let has_profile = profiles.lines().chain(self.kind().profiles.lines()).any(|line| {
+            line.split_once(['.', ' ']).is_some_and(|(key, _)| key == kebab && key != STARTER)
+        });
+        let is_taken = is_dependency
+            || has_profile
+            || RESERVED.contains(&&*kebab)
+            || KEYWORDS.contains(&&*kebab);
         if is_taken {
             return Err(format!("the name `{name}` is reserved: use `my-{kebab}`"));
         }
