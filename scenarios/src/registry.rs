@@ -32,7 +32,7 @@ type Protocol = &'static dyn AnyProtocol;
 pub struct Registry {
     known: VecMap<&'static str, Protocol>,
     library: Library,
-    missing_help: Option<String>,
+    missing: Option<format::MissingProtocols>,
     allowed: AllowedPrograms,
 }
 
@@ -93,18 +93,17 @@ impl Registry {
         self
     }
 
-    /// Says how to get the protocols that this registry lacks. Errors about unknown protocols
-    /// show this text.
+    /// Names the built-in protocols that this registry lacks, so that errors say how to get them.
     #[must_use]
-    pub fn with_missing_help(mut self, help: String) -> Registry {
-        self.missing_help = Some(help);
+    pub fn lacking(mut self, missing: format::MissingProtocols) -> Registry {
+        self.missing = Some(missing);
         self
     }
 
-    /// The text of [`Registry::with_missing_help`].
+    /// Says how to get the complete program. See [`Registry::lacking`].
     #[must_use]
     pub fn missing_help(&self) -> Option<&str> {
-        self.missing_help.as_deref()
+        self.missing.as_ref().map(|missing| missing.help.as_str())
     }
 
     /// Lets scenarios start this external program. Without consent, their runs are unknown.
@@ -165,7 +164,7 @@ impl Registry {
             .concat(),
             measures: entries(measure_names()),
             properties: entries(PROPERTIES),
-            missing_help: self.missing_help.clone(),
+            missing: self.missing.clone(),
         }
     }
 

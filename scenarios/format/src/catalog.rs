@@ -104,19 +104,30 @@ pub struct Catalog {
     pub measures: Vec<Entry>,
     /// Properties that every protocol can violate (`node-panicked`).
     pub properties: Vec<Entry>,
-    /// Says how to get the built-in protocols that this program lacks.
-    pub missing_help: Option<String>,
+    /// The built-in protocols that this program lacks, if it knows them.
+    pub missing: Option<MissingProtocols>,
+}
+
+/// Built-in protocols that a program was built without.
+#[derive(Clone, Debug)]
+pub struct MissingProtocols {
+    /// Their names.
+    pub names: Vec<&'static str>,
+    /// Says how to get the complete program.
+    pub help: String,
 }
 
 impl Catalog {
-    /// The help of the error about an unknown protocol.
-    pub(crate) fn unknown_protocol_help(&self, name: &str) -> String {
-        let similar = suggest(name, self.protocols.keys().map(String::as_str));
-        let similar = similar.unwrap_or_else(|| "this program has no protocols".to_owned());
-        match &self.missing_help {
-            Some(help) => format!("{similar}\n{help}"),
-            None => similar,
+    /// The message and the help of the error about a protocol that is not in this catalog.
+    pub(crate) fn unknown_protocol(&self, name: &str) -> (String, String) {
+        if let Some(missing) = &self.missing
+            && missing.names.contains(&name)
+        {
+            return (format!("this build lacks the protocol `{name}`"), missing.help.clone());
         }
+        let help = suggest(name, self.protocols.keys().map(String::as_str));
+        let help = help.unwrap_or_else(|| "this program has no protocols".to_owned());
+        (format!("unknown protocol `{name}`"), help)
     }
 }
 

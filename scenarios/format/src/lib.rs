@@ -58,7 +58,8 @@ pub mod wan;
 mod zones;
 
 pub use catalog::{
-    Callback, Catalog, Entry, OptionsCheck, ProtocolEntry, ServiceEntry, options_of,
+    Callback, Catalog, Entry, MissingProtocols, OptionsCheck, ProtocolEntry, ServiceEntry,
+    options_of,
 };
 pub use comments::without_comments;
 pub use decode::Problem;

@@ -117,7 +117,7 @@ pub fn catalog() -> Catalog {
         pairs.into_iter().map(|(name, entry)| (name.to_owned(), entry)).collect()
     };
     Catalog {
-        missing_help: None,
+        missing: None,
         protocols: named(vec![
             ("raft", raft()),
             ("kv", kv),

@@ -10,11 +10,15 @@ use std::process::ExitCode;
 use seedbed_commands::text::{shell_path, shell_word};
 use seedbed_commands::{Command, ProgramInfo};
 use seedbed_scenarios::Registry;
+use seedbed_scenarios::format::MissingProtocols;
 use seedbed_scenarios::library::Library;
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// The protocols of the complete program. `cargo xtask bless` writes this list.
+const ALL_PROTOCOLS: &str = include_str!("all-protocols.txt");
 
 fn main() -> ExitCode {
     let families = [
@@ -23,9 +27,12 @@ fn main() -> ExitCode {
         seedbed_mapreduce::protocols(),
         seedbed_raft::protocols(),
     ];
-    let registry = Registry::from_iter(families.concat())
+    let protocols = families.concat();
+    let mut names = Vec::from_iter(ALL_PROTOCOLS.lines());
+    names.retain(|name| protocols.iter().all(|protocol| protocol.name() != *name));
+    let registry = Registry::from_iter(protocols)
         .with_library(Library::new(seedbed_library::files()))
-        .with_missing_help(missing_help());
+        .lacking(MissingProtocols { names, help: missing_help() });
     let info = ProgramInfo { commit: env!("SEEDBED_SHORT_COMMIT"), probe_machine: None };
     seedbed_commands::main::<Command>(registry, info)
 }
@@ -42,7 +49,7 @@ fn missing_help() -> String {
     }
     let command = words.join(" ");
     format!(
-        "`cargo run` builds only the core protocols. This builds and runs the complete program:\
+        "the complete program has more protocols and commands. Build and run it with:\
          \n    {command}"
     )
 }

@@ -89,6 +89,12 @@ fn a_request_for_the_rest_gets_the_command_that_builds_it() {
 }
 
 #[test]
+fn a_misspelt_protocol_does_not_lead_to_a_build() {
+    let text = run(Path::new(ROOT), "sweep --protocol rafft", 2);
+    assert!(text.contains("did you mean `raft`?") && !text.contains("cargo run"), "{text}");
+}
+
+#[test]
 fn outside_the_clone_that_command_names_the_manifest() {
     let text = run(tempfile::tempdir().unwrap().path(), "judge", 2);
     assert!(text.contains("cargo run --bin seedbed --manifest-path "), "{text}");

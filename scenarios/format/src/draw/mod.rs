@@ -231,8 +231,8 @@ fn complete(
     };
     let Some(completion) = catalog.protocols.get(name).and_then(|entry| entry.completion.as_ref())
     else {
-        let help = Some(catalog.unknown_protocol_help(name));
-        return Err(document.error(&place, format!("unknown protocol `{name}`"), help).into());
+        let (message, help) = catalog.unknown_protocol(name);
+        return Err(document.error(&place, message, Some(help)).into());
     };
     let request = DrawRequest { fields, without, streams };
     (completion.0)(&mut document.value, &request).map_err(|error| locate(document, error))

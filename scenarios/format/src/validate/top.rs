@@ -89,8 +89,8 @@ fn check_protocols(at: &Cursor<'_>) {
             at.error(format!("protocol `{name}` is listed twice"));
         }
         if !known.contains_key(name) {
-            let help = at.catalog.unknown_protocol_help(name);
-            at.error_with_help(format!("unknown protocol `{name}`"), help);
+            let (message, help) = at.catalog.unknown_protocol(name);
+            at.error_with_help(message, help);
         }
     }
     let protocols = &at.vocabulary.protocols;
