@@ -74,7 +74,7 @@
 //!
 //! A scenario then names workloads and checks of the service, such as
 //! `"workloads": [{"adds": {}}]` and `"checks": ["all-counted"]`. The reference of scenario
-//! files (`docs/scenario.md`) lists the options of each workload.
+//! files (`docs/reference/scenario.md`) lists the options of each workload.
 //!
 //! # Rules of all services
 //!

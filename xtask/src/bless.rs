@@ -31,7 +31,7 @@ impl BlessArgs {
         shell.set_var("SNAPSHOTS", "overwrite");
         cmd!(shell, "cargo test --workspace --tests --quiet --no-fail-fast").run()?;
         if !tools::missing(&[tools::PYTHON])?.is_empty() {
-            println!("SKIPPED docs/automation.md: run `.ci/install python3`");
+            println!("SKIPPED docs/guides/automation.md: run `.ci/install python3`");
             return Ok(());
         }
         cargo::test(&shell, "docs", &["automation"], &["--exact"])

@@ -90,7 +90,7 @@ const SOURCES: &[PictureSource] = &[
 ];
 
 const FOLDER: &str = "docs/pictures/studies";
-/// The prefix that selects the pictures of `docs/findings.md`.
+/// The prefix that selects the pictures of `docs/findings/index.md`.
 const FINDINGS: &str = "findings";
 /// The arguments of `cargo run` for the program with the published crates.
 const REAL: [&str; 2] = ["--manifest-path", "examples/real/Cargo.toml"];

@@ -50,7 +50,7 @@ pub fn build() -> Result<()> {
 /// Writes the failure page of each picture in `pictures/runs`, and links it below the picture. The
 /// picture shows the last `seedbed run` above it, which `seedbed/cli/tests/docs.rs` checks.
 fn add_pages_of_runs(shell: &Shell, source: &Path, page: &Path) -> Result<()> {
-    let picture = Regex::new(r"\]\(pictures/runs/([a-z0-9-]+)\.svg\)")?;
+    let picture = Regex::new(r"\]\(\.\./pictures/runs/([a-z0-9-]+)\.svg\)")?;
     let mut html = shell.read_file(page)?;
     let mut arguments = None;
     for line in shell.read_file(source)?.lines() {

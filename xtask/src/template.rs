@@ -30,7 +30,7 @@ fn files() -> Vec<TemplateFile> {
     files.extend(STARTER.map(|path| file("examples/starter", "", path)));
     files.extend(TOKIO_STARTER.map(|path| file("examples/tokio-starter", "tokio", path)));
     for handout in ["kv.md", "mapreduce.md", "programs.md", "raft.md"] {
-        files.push(file("docs/labs", "labs", handout));
+        files.push(file("docs/course/labs", "labs", handout));
     }
     files
 }

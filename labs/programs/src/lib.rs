@@ -1,5 +1,5 @@
 //! The protocols `raft-lab-program` and `kv-lab-program`: the labs for programs that exchange JSON
-//! lines. `docs/labs/programs.md` describes the lines.
+//! lines. `docs/course/labs/programs.md` describes the lines.
 //!
 //! They offer the services of `seedbed-labs`, so a program gets the same tests and rules as a
 //! solution in Rust.

@@ -1,5 +1,5 @@
-//! Small protocols for the eight fallacies of distributed computing. `docs/fallacies.md` has the
-//! experiments. The other fallacies need only the standard protocols.
+//! Small protocols for the eight fallacies of distributed computing. `docs/course/fallacies.md`
+//! has the experiments. The other fallacies need only the standard protocols.
 //!
 //! | protocol | subject |
 //! |---|---|

@@ -56,7 +56,7 @@
 //! | conflicting entries | the follower truncates its log | a later vote replaces the one slot |
 //! | membership | joint consensus | a command that takes effect `window` slots later |
 //!
-//! `docs/consensus.md` measures both under the same load.
+//! `docs/course/consensus.md` measures both under the same load.
 //!
 //! # Differences from the papers
 //!

@@ -47,7 +47,7 @@
 //! - A thread runs until it waits, so data races go unnoticed.
 //! - A call that is not simulated ends the run as *unknown*.
 //!
-//! The guide `docs/tokio.md` has the details.
+//! The guide `docs/guides/tokio.md` has the details.
 
 #![cfg_attr(
     not(has_runtime),

@@ -95,7 +95,7 @@ pub use wan::Wan;
 pub use zones::{HostGroup, host_groups, zone_warnings};
 
 /// The page that defines seedbed's own terms. Help texts that use those terms link to it.
-pub const GLOSSARY: &str = "docs/glossary.md";
+pub const GLOSSARY: &str = "docs/reference/glossary.md";
 
 use std::path::Path as FilePath;
 

@@ -118,7 +118,7 @@ pub const PLACEMENTS: &[Section] = &[
         text: "`lose` sets which unsynced writes survive a `crash`. With `nothing`, only the \
                process dies. Creating, renaming or removing a file is durable only after its \
                directory is synced. A host that crashes itself after a disk error restarts one \
-               second later. [Files and crashes](../files.md) has all rules.",
+               second later. [Files and crashes](files.md) has all rules.",
         definitions: &[],
         example: r#""faults": [ { "crash": { "at": "2s", "select": "n1", "lose": "reorder",
             "for": "500ms" } } ]"#,

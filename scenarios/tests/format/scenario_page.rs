@@ -1,4 +1,4 @@
-//! Generates `docs/scenario.md` from the schema and the standard protocols.
+//! Generates `docs/reference/scenario.md` from the schema and the standard protocols.
 
 use std::sync::LazyLock;
 
@@ -25,8 +25,8 @@ language to *JSON with Comments*.
 
 This page lists the [top-level fields](#top-level-fields), the options of each
 [protocol](#protocol-options), and the [workloads and checks](#services) of each service.
-[Faults](reference/faults.md) and [scripts](reference/scripts.md) have their own pages. For
-examples, see the [tutorial](tutorial.md) and the [library](../scenarios/library).
+[Faults](faults.md) and [scripts](scripts.md) have their own pages. For
+examples, see the [tutorial](../guides/tutorial.md) and the [library](../../scenarios/library).
 
 `check` rejects a number outside its *valid* range, and warns about one outside its *usual* range.";
 
@@ -34,9 +34,9 @@ examples, see the [tutorial](tutorial.md) and the [library](../scenarios/library
 fn link(definition: &str) -> String {
     static FAULTS: LazyLock<String> = LazyLock::new(faults_page);
     if definition == "Step" {
-        "[step](reference/scripts.md)".to_owned()
+        "[step](scripts.md)".to_owned()
     } else if FAULTS.contains(&format!("\n### {}\n", heading_of(definition))) {
-        link_to(definition).replace("(#", "(reference/faults.md#")
+        link_to(definition).replace("(#", "(faults.md#")
     } else {
         link_to(definition)
     }
@@ -102,5 +102,5 @@ fn the_scenario_page_is_current() {
         entries(&mut page, "Workload", &service.workloads);
         entries(&mut page, "Check", &service.checks);
     }
-    assert_golden("../docs/scenario.md", &format!("{}\n", page.text.trim_end()));
+    assert_golden("../docs/reference/scenario.md", &format!("{}\n", page.text.trim_end()));
 }

@@ -66,7 +66,7 @@ impl Shell {
 
     /// Compares each picture of a run in `prose` with the last failure.
     fn check_pictures(&mut self, prose: &str) {
-        for rest in prose.split("](pictures/runs/").skip(1) {
+        for rest in prose.split("](../pictures/runs/").skip(1) {
             let name = rest.split(')').next().unwrap_or_default();
             let failure = self.failure.clone().expect("a failing run above the picture");
             self.succeed(&format!("seedbed report '{failure}' --svg '{name}'"));
@@ -191,33 +191,33 @@ fn readme() {
 
 #[test]
 fn library() {
-    check_page("docs/library.md", str::to_owned);
+    check_page("docs/reference/library.md", str::to_owned);
 }
 
 #[test]
-fn drawn() {
-    check_page("docs/drawn.md", str::to_owned);
+fn generated_scenarios() {
+    check_page("docs/guides/generated-scenarios.md", str::to_owned);
 }
 
 #[test]
 fn tutorial() {
-    check_page("docs/tutorial.md", without_time_limit);
+    check_page("docs/guides/tutorial.md", without_time_limit);
 }
 
 #[test]
 fn failures() {
-    check_page("docs/failures.md", without_time_limit);
+    check_page("docs/guides/failures.md", without_time_limit);
 }
 
 #[test]
 #[ignore = "builds a new package: run `cargo xtask step tutorial`"]
 fn own_protocol() {
-    check_page("docs/own-protocol.md", str::to_owned);
+    check_page("docs/guides/own-protocol.md", str::to_owned);
 }
 
 #[test]
 fn the_edits_of_own_protocol_fit_a_new_package() {
-    check_page("docs/own-protocol.md", |command| {
+    check_page("docs/guides/own-protocol.md", |command| {
         if command.contains("cargo ") { String::new() } else { command.to_owned() }
     });
 }
@@ -225,59 +225,59 @@ fn the_edits_of_own_protocol_fit_a_new_package() {
 #[test]
 #[ignore = "needs python3: run `cargo xtask step chapter maelstrom`"]
 fn maelstrom() {
-    check_page("docs/maelstrom.md", str::to_owned);
+    check_page("docs/guides/maelstrom.md", str::to_owned);
 }
 
 #[test]
 #[ignore = "needs redis-server: run `cargo xtask step chapter servers`"]
 fn servers() {
-    check_page("docs/servers.md", str::to_owned);
+    check_page("docs/guides/servers.md", str::to_owned);
 }
 
 #[test]
-fn judge() {
-    check_page("docs/judge.md", str::to_owned);
+fn histories() {
+    check_page("docs/guides/histories.md", str::to_owned);
 }
 
 #[test]
 fn ci() {
-    check_page("docs/ci.md", shortened);
+    check_page("docs/guides/ci.md", shortened);
 }
 
 #[test]
 #[ignore = "needs python3"]
 fn automation() {
-    check_page("docs/automation.md", without_time_limit);
+    check_page("docs/guides/automation.md", without_time_limit);
 }
 
 #[test]
 fn course() {
-    check_page("docs/course.md", str::to_owned);
+    check_page("docs/course/index.md", str::to_owned);
 }
 
 #[test]
 fn gfs_and_mapreduce() {
-    check_page("docs/gfs-and-mapreduce.md", only_single_runs);
+    check_page("docs/course/gfs-and-mapreduce.md", only_single_runs);
 }
 
 #[test]
 fn gossip() {
-    check_page("docs/gossip.md", only_single_runs);
+    check_page("docs/course/gossip.md", only_single_runs);
 }
 
 #[test]
 fn raft() {
-    check_page("docs/raft.md", only_single_runs);
+    check_page("docs/course/raft.md", only_single_runs);
 }
 
 #[test]
 fn consensus() {
-    check_page("docs/consensus.md", only_single_runs);
+    check_page("docs/course/consensus.md", only_single_runs);
 }
 
 #[test]
 fn incidents() {
-    check_page("docs/incidents.md", only_single_runs);
+    check_page("docs/course/incidents.md", only_single_runs);
 }
 
 fn runs_studies() -> bool {
@@ -292,40 +292,40 @@ fn only_single_runs(command: &str) -> String {
 
 #[test]
 fn availability() {
-    check_page("docs/availability.md", only_single_runs);
+    check_page("docs/course/availability.md", only_single_runs);
 }
 
 #[test]
 fn transactions() {
-    check_page("docs/transactions.md", only_single_runs);
+    check_page("docs/course/transactions.md", only_single_runs);
 }
 
 #[test]
 fn storage_stack() {
-    check_page("docs/storage-stack.md", only_single_runs);
+    check_page("docs/course/storage-stack.md", only_single_runs);
 }
 
 #[test]
 fn in_the_wild() {
-    check_page("docs/in-the-wild.md", only_single_runs);
+    check_page("docs/course/in-the-wild.md", only_single_runs);
 }
 
 /// The step `readme` runs the whole page, with its tables.
 #[test]
 fn fallacies() {
-    check_page("docs/fallacies.md", only_single_runs);
+    check_page("docs/course/fallacies.md", only_single_runs);
 }
 
 #[test]
 fn search() {
-    check_page("docs/search.md", str::to_owned);
+    check_page("docs/guides/search.md", str::to_owned);
 }
 
 /// The studies take minutes even with two seeds, so only the step `chapter studies` runs them.
 /// Otherwise this test validates their files and command lines.
 #[test]
 fn studies() {
-    check_page("docs/studies.md", |command| {
+    check_page("docs/reference/studies.md", |command| {
         let command = command
             .replace("cargo run --bin own-protocol --", "own-protocol")
             .replace(" examples/", &format!(" '{ROOT}'/examples/"));
@@ -347,7 +347,7 @@ fn studies() {
 #[test]
 fn ci_templates_have_valid_commands() {
     let mut shell = Shell::new();
-    let text = shell.run(&format!("cat '{ROOT}'/docs/ci/* '{ROOT}/docs/ci.md'"));
+    let text = shell.run(&format!("cat '{ROOT}'/docs/guides/ci/* '{ROOT}/docs/guides/ci.md'"));
     let mut count = 0;
     for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
         let Some((_, command)) = line.rsplit_once("seedbed ") else { continue };
@@ -367,7 +367,7 @@ fn the_sweeps_of_the_ci_templates_pass() {
     let mut shell = Shell::new();
     shell.succeed(&format!("seedbed check '{ROOT}/scenarios'"));
     for file in ["github-actions.yml", "gitlab-ci.yml", "slurm.sh"] {
-        for command in read(&format!("docs/ci/{file}")).split("seedbed sweep ").skip(1) {
+        for command in read(&format!("docs/guides/ci/{file}")).split("seedbed sweep ").skip(1) {
             let (paths, _) = command.split_once(" --").expect("options");
             shell.succeed(&format!("seedbed sweep {paths} --seeds 1"));
         }

@@ -42,13 +42,18 @@ fn a_planted_bug_fails_replays_and_shrinks() {
 fn mapreduce_counts_the_words_of_the_documents_under_crashes() {
     let folder = tempfile::tempdir().unwrap();
     let mut expected: BTreeMap<String, u64> = BTreeMap::new();
-    for entry in fs::read_dir(Path::new(ROOT).join("docs")).unwrap().map(Result::unwrap) {
-        if entry.path().is_file() {
+    let docs = Path::new(ROOT).join("docs");
+    fs::copy(docs.join("word-count.json"), folder.path().join("word-count.json")).unwrap();
+    for part in ["course", "guides"] {
+        let copy = folder.path().join(part);
+        fs::create_dir(&copy).unwrap();
+        let entries = fs::read_dir(docs.join(part)).unwrap().map(Result::unwrap);
+        for entry in entries.filter(|entry| entry.path().is_file()) {
             let text = fs::read_to_string(entry.path()).unwrap();
             for word in text.split(|letter: char| !letter.is_ascii_alphabetic()) {
                 *expected.entry(word.to_owned()).or_default() += 1;
             }
-            fs::write(folder.path().join(entry.file_name()), text).unwrap();
+            fs::write(copy.join(entry.file_name()), text).unwrap();
         }
     }
     expected.remove("");

@@ -1,4 +1,5 @@
-//! Connections and sockets. Each test shows one rule of `docs/semantics.md`, section "Connections".
+//! Connections and sockets. Each test shows one rule of `docs/reference/semantics.md`, section
+//! "Connections".
 
 mod basics;
 mod crashes;

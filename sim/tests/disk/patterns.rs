@@ -1,5 +1,5 @@
 //! Enumerates every state in which a power failure can leave the classic update patterns. The
-//! tables of `docs/files.md`, "The classic patterns", list the same states.
+//! tables of `docs/reference/files.md`, "The classic patterns", list the same states.
 
 use proptest::prelude::*;
 use seedbed_sim::{DiskResult, FileSystem, FileSystemKind, OpenFlags};

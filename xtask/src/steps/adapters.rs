@@ -1,4 +1,4 @@
-//! Builds the workspace `examples/real`, and repeats its findings in docs/findings.md.
+//! Builds the workspace `examples/real`, and repeats its findings in docs/findings/index.md.
 
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
@@ -119,7 +119,7 @@ fn check_hosted(shell: &Shell) -> Result<()> {
 #[test]
 fn the_tutorial_shows_the_tested_adapter() {
     let shell = crate::shell().unwrap();
-    let page = shell.read_file("docs/existing-crate.md").unwrap();
+    let page = shell.read_file("docs/guides/existing-crate.md").unwrap();
     let blocks = page.split("```rust src/main.rs\n").skip(1);
     let shown: String = blocks.filter_map(|rest| rest.split("```\n").next()).collect();
     assert_eq!(shown, shell.read_file("examples/real/crates/examples/tutorial.rs").unwrap());

@@ -67,9 +67,9 @@ pub enum Step {
     },
     /// Runs all commands of the course's chapters, with their studies.
     Course,
-    /// Runs the sweeps of the README, and the tables of docs/fallacies.md.
+    /// Runs the sweeps of the README, and the tables of docs/course/fallacies.md.
     Readme,
-    /// Follows docs/own-protocol.md, which builds a new package.
+    /// Follows docs/guides/own-protocol.md, which builds a new package.
     Tutorial,
     /// Builds the documents as a site, and checks its links and pages.
     Site,

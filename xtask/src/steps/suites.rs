@@ -38,7 +38,8 @@ pub fn test_mutations(shell: &Shell) -> Result<()> {
 }
 
 pub fn test_chapter(shell: &Shell, name: &str) -> Result<()> {
-    let exists = shell.path_exists(format!("docs/{name}.md"));
+    let parts = ["course", "guides", "reference"];
+    let exists = parts.iter().any(|part| shell.path_exists(format!("docs/{part}/{name}.md")));
     ensure!(exists, "unknown chapter `{name}`: name a page of docs/ that shows commands");
     test_documents(shell, &[&name.replace('-', "_")])
 }

@@ -95,14 +95,19 @@ fn suite_rows() -> Vec<Row> {
         row(
             "readme",
             5,
-            &[DOCS, Binary("seedbed-core"), Files("README.md"), Files("docs/fallacies.md")],
+            &[DOCS, Binary("seedbed-core"), Files("README.md"), Files("docs/course/fallacies.md")],
             &[],
         ),
-        row("course", 15, &[DOCS, Files("docs/*.md"), Files("docs/pictures/runs/*")], &[]),
-        row("tutorial", 10, &[DOCS, Files("docs/own-protocol.md")], &[]),
-        row("chapter studies", 15, &[DOCS, Binary("own-protocol"), Files("docs/studies.md")], &[]),
-        row("chapter maelstrom", 3, &[DOCS, Files("docs/maelstrom.md")], &[PYTHON]),
-        row("chapter servers", 3, &[DOCS, Files("docs/servers.md")], &[REDIS]),
+        row("course", 15, &[DOCS, Files("docs/course/*.md"), Files("docs/pictures/runs/*")], &[]),
+        row("tutorial", 10, &[DOCS, Files("docs/guides/own-protocol.md")], &[]),
+        row(
+            "chapter studies",
+            15,
+            &[DOCS, Binary("own-protocol"), Files("docs/reference/studies.md")],
+            &[],
+        ),
+        row("chapter maelstrom", 3, &[DOCS, Files("docs/guides/maelstrom.md")], &[PYTHON]),
+        row("chapter servers", 3, &[DOCS, Files("docs/guides/servers.md")], &[REDIS]),
         row("site", 5, &site, &[MDBOOK, CHROMIUM]),
         row("exports", 2, &[Test("export"), Files(".ci/mermaid")], &[NPM]),
         row("page-speed", 2, &[Test("browser")], &[CHROMIUM]),
@@ -175,7 +180,8 @@ fn measurement_rows() -> Vec<Row> {
 }
 
 fn sweep_rows() -> Result<Vec<Row>> {
-    let machines = [Family("raft".to_owned()), Files(".ci/machines"), Files("docs/ci/slurm.sh")];
+    let machines =
+        [Family("raft".to_owned()), Files(".ci/machines"), Files("docs/guides/ci/slurm.sh")];
     let mut rows = vec![
         row("library", 15, &[PROGRAM, Binary("own-protocol")], &[]),
         row("drawn", 10, &[PROGRAM], &[]),

@@ -80,7 +80,7 @@ const HEAD: &str = "\
 # Models, levels and formats
 
 This page lists the models, levels and formats of `seedbed judge`. For usage, see
-[judge.md](../judge.md). To regenerate the page, run
+[histories.md](../guides/histories.md). To regenerate the page, run
 `cargo xtask bless`.
 ";
 
@@ -89,5 +89,5 @@ const OPERATIONS: &str = "
 
 Each section lists a model's operations in `jepsen-edn`, `jepsen-json` and `jepsen-log`, followed
 by an example in `json-lines`. An operation that ends in `fail` had no effect. Some failures count
-as results instead: see [judge.md](../judge.md#completion-types).
+as results instead: see [histories.md](../guides/histories.md#completion-types).
 ";

@@ -1,4 +1,4 @@
-//! The files of `new --lab`. `cargo xtask bless` copies the handouts from `docs/labs`.
+//! The files of `new --lab`. `cargo xtask bless` copies the handouts from `docs/course/labs`.
 
 use clap::ValueEnum;
 

@@ -45,13 +45,13 @@ fn a_reader_opens_an_answer_and_steps_through_a_run() {
     let (site, mut browser) = start("site-reader");
     for width in [PHONE, LAPTOP] {
         browser.resize(width);
-        browser.open(&site.join("raft.html"), "");
+        browser.open(&site.join("course/raft.html"), "");
         assert_eq!(browser.text("details p"), "");
         browser.eval("$('summary').click()");
         assert_ne!(browser.text("details p"), "");
 
         let link = browser.eval("$('.step-through').getAttribute('href')");
-        browser.open(&site.join(link.as_str().unwrap()), "");
+        browser.open(&site.join("course").join(link.as_str().unwrap()), "");
         let before = browser.text("body");
         browser.press("ArrowLeft");
         assert_ne!(browser.text("body"), before);

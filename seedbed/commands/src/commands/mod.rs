@@ -40,7 +40,7 @@ Exit codes:
   110  a run was non-deterministic, or did not have the expected digest
   130  interrupted (partial results are written)
 
-Terms such as vacuous, contract, settle and hold are defined in docs/glossary.md of
+Terms such as vacuous, contract, settle and hold are defined in docs/reference/glossary.md of
 the repository.";
 
 const GLOBAL_OPTIONS: &str = "Global options";

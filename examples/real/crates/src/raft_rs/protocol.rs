@@ -7,7 +7,7 @@ use seedbed::services::log::drawn_with_operator;
 
 use super::{RaftRs, RaftStorage};
 
-// The crate leaves both duties to the application. See docs/findings.md.
+// The crate leaves both duties to the application. See docs/findings/index.md.
 bugs! {
     RemovedLeaderStays = "removed-leader-stays" breaks "node-panicked" {
         about: "A leader goes on after it has applied its own removal.",
