@@ -40,7 +40,7 @@ enum Task {
     Step(steps::Step),
     /// Lists all steps, with their durations and the programs that they need.
     Steps(steps::ListArgs),
-    /// Sweeps a real server or store of examples/real/programs, and allows its programs.
+    /// Sweeps a real server or store of examples/real, and allows its programs.
     Example(steps::example::ExampleArgs),
     /// Rewrites all generated files. Read the diff before you commit it.
     Bless(bless::BlessArgs),

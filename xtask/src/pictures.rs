@@ -86,7 +86,7 @@ const SOURCES: &[PictureSource] = &[
             ("time-to-rumor-everywhere-by-nodes", "flooding-time"),
         ],
     ),
-    source("examples/real/studies/three-logs.json", &[("three-logs", "three-logs")]),
+    source("examples/real/crates/studies/three-logs.json", &[("three-logs", "three-logs")]),
 ];
 
 const FOLDER: &str = "docs/pictures/studies";
@@ -121,10 +121,10 @@ impl PicturesArgs {
     }
 }
 
-/// Draws the failing run of each scenario in `examples/real/findings` that has one.
+/// Draws the failing run of each finding in `examples/real` that has one.
 fn draw_findings() -> Result<()> {
-    draw_findings_of("real", "examples/real/findings")?;
-    draw_findings_of("hosted", "examples/real/hosted/findings")
+    draw_findings_of("adapters", "examples/real/crates/findings")?;
+    draw_findings_of("tokio-adapters", "examples/real/tokio/findings")
 }
 
 fn draw_findings_of(package: &str, folder: &str) -> Result<()> {

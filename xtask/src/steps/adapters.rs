@@ -21,15 +21,15 @@ pub enum TokioVersions {
 pub fn check_crates(shell: &Shell) -> Result<()> {
     shell.change_dir("examples/real");
     restore_lock_file(shell)?;
-    let packages = ["--package=real", "--package=controls"];
+    let packages = ["--package=adapters", "--package=reproducers"];
     cmd!(shell, "cargo fmt --check {packages...}").run()?;
     cmd!(shell, "cargo build --locked --quiet {packages...} --bins --examples").run()?;
     let tests = ["foca", "omnipaxos", "raft_rs", "yrs", "automerge"];
     let tests = tests.map(|name| format!("--test={name}"));
     cmd!(shell, "cargo test --locked --quiet {packages...} {tests...}").run()?;
 
-    let real = artifact(shell, "debug/real");
-    for finding in find_files(&shell.current_dir(), "findings/*.json")? {
+    let real = artifact(shell, "debug/adapters");
+    for finding in find_files(&shell.current_dir(), "crates/findings/*.json")? {
         if shell.read_file(&finding)?.contains("default_seed") {
             expect_violation(cmd!(shell, "{real} run {finding}"))?;
         }
@@ -37,7 +37,8 @@ pub fn check_crates(shell: &Shell) -> Result<()> {
     // The seeds of automerge are slow, and the loop above has already repeated its findings.
     let mut findings = Vec::new();
     for name in ["foca", "omnipaxos", "raft-rs", "yrs"] {
-        findings.extend(find_files(&shell.current_dir(), &format!("findings/{name}-*.json"))?);
+        let pattern = format!("crates/findings/{name}-*.json");
+        findings.extend(find_files(&shell.current_dir(), &pattern)?);
     }
     check_sweep(cmd!(shell, "{real} sweep {findings...}"))?;
 
@@ -47,7 +48,7 @@ pub fn check_crates(shell: &Shell) -> Result<()> {
 
     // Without the known bugs, the adapters pass. The slower ones get fewer seeds.
     let sweep = |names: &[&str], seeds: &str| {
-        let files = names.iter().map(|name| format!("scenarios/{name}.json"));
+        let files = names.iter().map(|name| format!("crates/scenarios/{name}.json"));
         check_sweep(cmd!(shell, "{real} sweep {files...} --seeds {seeds} --check-determinism"))
     };
     sweep(&["foca", "omnipaxos", "raft-rs", "same-faults"], "100")?;
@@ -83,10 +84,10 @@ fn restore_lock_file(shell: &Shell) -> Result<()> {
 }
 
 fn check_hosted(shell: &Shell) -> Result<()> {
-    let packages = ["--package=hosted", "--package=servers"];
-    cmd!(shell, "cargo fmt --check {packages...} --package tokio-controls").run()?;
+    let packages = ["--package=tokio-adapters", "--package=tokio-apps"];
+    cmd!(shell, "cargo fmt --check {packages...} --package tokio-reproducers").run()?;
     cmd!(shell, "cargo build --locked --quiet {packages...}").run()?;
-    cmd!(shell, "cargo test --locked --quiet --package tokio-controls").run()?;
+    cmd!(shell, "cargo test --locked --quiet --package tokio-reproducers").run()?;
 
     // The servers also run outside the simulation.
     let scratch = tempfile::tempdir()?;
@@ -94,12 +95,12 @@ fn check_hosted(shell: &Shell) -> Result<()> {
     let printed = journal.args(["1", "0"]).stdin("a\nb\n").read()?;
     ensure!(printed == "a\na b", "unexpected output of the real journal: {printed}");
 
-    let hosted = artifact(shell, "debug/hosted");
-    for finding in find_files(&shell.current_dir(), "hosted/findings/*.json")? {
+    let hosted = artifact(shell, "debug/tokio-adapters");
+    for finding in find_files(&shell.current_dir(), "tokio/findings/*.json")? {
         expect_violation(cmd!(shell, "{hosted} run {finding}"))?;
     }
     // An endless loop makes a run unknown, which `expect` cannot describe.
-    let run = cmd!(shell, "{hosted} run hosted/findings/unknown/memberlist-split-header.json");
+    let run = cmd!(shell, "{hosted} run tokio/findings/unknown/memberlist-split-header.json");
     let record: RunRecord = expect_json(run.env("SEEDBED_STEP_SECONDS", "1"), Exit::Unproven)?;
     let property = record.property.unwrap_or_default();
     ensure!(property == "endless-loop", "expected an endless loop, but got `{property}`");
@@ -107,13 +108,13 @@ fn check_hosted(shell: &Shell) -> Result<()> {
     // Without a scenario, a sweep finds a bug of openraft, and each planted bug.
     for arguments in [
         "--protocol openraft",
-        "hosted/scenarios/openraft.json --set params.bug=unsynced-log",
+        "tokio/scenarios/openraft.json --set params.bug=unsynced-log",
         "--protocol tickets --set params.bug=unsynced-folder",
     ] {
         expect_violation(cmd!(shell, "{hosted} sweep --fail-fast").args(arguments.split(' ')))?;
     }
     // Without the known bugs, the examples pass.
-    check_sweep(cmd!(shell, "{hosted} sweep hosted/scenarios --seeds 100 --check-determinism"))
+    check_sweep(cmd!(shell, "{hosted} sweep tokio/scenarios --seeds 100 --check-determinism"))
 }
 
 #[test]
@@ -122,5 +123,8 @@ fn the_tutorial_shows_the_tested_adapter() {
     let page = shell.read_file("docs/guides/existing-crate.md").unwrap();
     let blocks = page.split("```rust src/main.rs\n").skip(1);
     let shown: String = blocks.filter_map(|rest| rest.split("```\n").next()).collect();
-    assert_eq!(shown, shell.read_file("examples/real/crates/examples/tutorial.rs").unwrap());
+    assert_eq!(
+        shown,
+        shell.read_file("examples/real/crates/adapters/examples/tutorial.rs").unwrap()
+    );
 }

@@ -1,4 +1,4 @@
-//! The examples in `examples/real/programs`, and the programs that each of them runs.
+//! The servers and stores in `examples/real`, and the programs that each of them runs.
 
 use std::path::{Path, PathBuf};
 
@@ -8,15 +8,16 @@ use xshell::{Cmd, Shell, cmd};
 
 use crate::tools::{self, *};
 
-pub const FOLDER: &str = "examples/real/programs";
+pub const SERVERS_FOLDER: &str = "examples/real/servers";
+pub const STORES_FOLDER: &str = "examples/real/stores";
 
 /// Cargo's options for the clients of the Rust stores. One set of features needs only one build.
 pub const STORES: [&str; 5] = [
     "--locked",
     "--quiet",
     "--all-features",
-    "--manifest-path=stores/Cargo.toml",
-    "--target-dir=stores/target",
+    "--manifest-path=clients/Cargo.toml",
+    "--target-dir=clients/target",
 ];
 
 /// The needs of the examples whose name begins with `prefix`.
@@ -96,12 +97,14 @@ pub fn tools_of(names: &[impl AsRef<str>]) -> Result<Vec<Tool>> {
 
 /// The names of all examples, such as `etcd/cluster`.
 pub fn names() -> Result<Vec<String>> {
-    let folder = crate::root().join(FOLDER);
     let mut names = Vec::new();
-    for file in crate::find_files(&folder, "*/*.json")? {
-        let name = file.strip_prefix(&folder)?.with_extension("");
-        if !name.starts_with("results") && !name.starts_with("failures") {
-            names.push(name.to_string_lossy().replace('\\', "/"));
+    for folder in [SERVERS_FOLDER, STORES_FOLDER] {
+        let folder = crate::root().join(folder);
+        for file in crate::find_files(&folder, "*/*.json")? {
+            let name = file.strip_prefix(&folder)?.with_extension("");
+            if !name.starts_with("results") && !name.starts_with("failures") {
+                names.push(name.to_string_lossy().replace('\\', "/"));
+            }
         }
     }
     Ok(names)
@@ -114,20 +117,27 @@ pub fn parse_name(text: &str) -> Result<String> {
     Ok(name)
 }
 
-/// A shell in [`FOLDER`] that finds the programs of an example. Each example gets its own path,
+/// The folder in which an example runs. Its scenario names programs relative to that folder.
+fn folder_of(name: &str) -> &'static str {
+    let system = name.split('/').next().unwrap_or_default();
+    let is_store = crate::root().join(STORES_FOLDER).join(system).is_dir();
+    if is_store { STORES_FOLDER } else { SERVERS_FOLDER }
+}
+
+/// A shell in the folder of an example that finds its programs. Each example gets its own path,
 /// because Valkey's folder also has a `redis-server`.
 pub fn shell_for(name: &str) -> Result<Shell> {
     let needs = needs_of(name)?;
     tools::require(needs.tools)?;
     let shell = crate::shell()?;
-    shell.change_dir(FOLDER);
+    shell.change_dir(folder_of(name));
     match needs.location {
         Location::Usual => {}
         Location::Prefer(tool) => tools::prepend_to_path(&shell, tool.program_folders())?,
         Location::Fallback(tool) => tools::append_to_path(&shell, tool.program_folders())?,
         Location::Stores => {
             cmd!(shell, "cargo build {STORES...}").run()?;
-            tools::prepend_to_path(&shell, vec![shell.current_dir().join("stores/target/debug")])?;
+            tools::prepend_to_path(&shell, vec![shell.current_dir().join("clients/target/debug")])?;
         }
     }
     Ok(shell)
@@ -169,7 +179,8 @@ impl Example {
 #[derive(Args)]
 #[command(after_help = "Set SEEDBED to use an installed program in place of this clone's build.")]
 pub struct ExampleArgs {
-    /// An example, such as `etcd/cluster`. Its results go to examples/real/programs/results.
+    /// An example, such as `etcd/cluster`. Its results go to `results` in examples/real/servers or
+    /// examples/real/stores.
     #[arg(value_parser = parse_name)]
     name: String,
     /// Options of `seedbed sweep`.

@@ -165,7 +165,7 @@ impl Step {
             Step::Adapters => adapters::check_crates(shell),
             Step::Tokio { versions } => adapters::check_tokio(shell, *versions),
             Step::TokioPackage => packaging::test_tokio_package(shell),
-            Step::TokioSpeed => Ok(cmd!(shell, "bash examples/real/bench/compare").run()?),
+            Step::TokioSpeed => Ok(cmd!(shell, "bash examples/real/tokio/bench/compare").run()?),
             Step::Programs(step) => step.run(shell),
             Step::Servers(step) => step.run(shell),
             Step::LargeClusters(args) => args.run(),

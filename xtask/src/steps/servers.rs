@@ -1,4 +1,4 @@
-//! Tests the real servers and stores in `examples/real/programs`.
+//! Tests the real servers and stores in `examples/real`.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::json;
 use xshell::{Shell, cmd};
 
-use super::example::{self, Example, FOLDER, STORES, parse_name};
+use super::example::{self, Example, SERVERS_FOLDER, STORES, STORES_FOLDER, parse_name};
 use crate::results::{
     Exit, RunRecord, check_repeatable, check_sweep, check_sweep_into, expect_exit, expect_json,
     read_digests, read_json,
@@ -91,7 +91,7 @@ impl ServersStep {
             Self::Compare { trials } => {
                 let seedbed = cargo::build_release(shell)?;
                 let trials = trials.map(|count| count.to_string());
-                shell.change_dir(FOLDER);
+                shell.change_dir(SERVERS_FOLDER);
                 Ok(cmd!(shell, "etcd/compare.py {seedbed} {trials...}").run()?)
             }
         }
@@ -115,14 +115,15 @@ fn sweep_examples(seedbed: &Path, names: &[String]) -> Result<()> {
 
 fn run_controls(shell: &Shell) -> Result<()> {
     ensure!(tools::is_root(shell)?, "this step mounts ext4: run it as root");
-    shell.change_dir(FOLDER);
-    cmd!(shell, "cargo fmt --check --manifest-path stores/Cargo.toml").run()?;
+    shell.change_dir(STORES_FOLDER);
+    cmd!(shell, "cargo fmt --check --manifest-path clients/Cargo.toml").run()?;
     cmd!(shell, "cargo test {STORES...}").run()?;
     cmd!(shell, "cargo build {STORES...}").run()?;
-    cmd!(shell, "stores/ext4_control.py").run()?;
+    cmd!(shell, "clients/ext4_control.py").run()?;
     for pattern in CONTROLS {
+        let shell = example::shell_for(pattern)?;
         for script in find_files(&shell.current_dir(), pattern)? {
-            example::shell_for(pattern)?.cmd(script).run()?;
+            shell.cmd(script).run()?;
         }
     }
     Ok(())

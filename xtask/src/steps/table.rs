@@ -124,18 +124,20 @@ fn adapter_rows() -> Vec<Row> {
         Engine,
         RAFT,
         Files("examples/real/Cargo.*"),
-        Files("examples/real/controls/**"),
-        Files("examples/real/crates/**"),
-        Files("examples/real/findings/**"),
-        Files("examples/real/scenarios/**"),
+        Files("examples/real/crates/reproducers/**"),
+        Files("examples/real/crates/adapters/**"),
+        Files("examples/real/crates/findings/**"),
+        Files("examples/real/crates/scenarios/**"),
     ];
     let hosted = [
         Engine,
         TOKIO,
         Files("examples/real/Cargo.*"),
-        Files("examples/real/hosted/**"),
-        Files("examples/real/servers/**"),
-        Files("examples/real/tokio-controls/**"),
+        Files("examples/real/tokio/adapters/**"),
+        Files("examples/real/tokio/apps/**"),
+        Files("examples/real/tokio/findings/**"),
+        Files("examples/real/tokio/scenarios/**"),
+        Files("examples/real/tokio/reproducers/**"),
     ];
     vec![
         row("adapters", 15, &crates, &[]),
@@ -155,7 +157,12 @@ fn maelstrom_rows() -> Vec<Row> {
 }
 
 fn server_rows() -> Result<Vec<Row>> {
-    let inputs = [Engine, Files("examples/real/programs/**"), Files("xtask/src/steps/example.rs")];
+    let inputs = [
+        Engine,
+        Files("examples/real/servers/**"),
+        Files("examples/real/stores/**"),
+        Files("xtask/src/steps/example.rs"),
+    ];
     let controls = [example::tools_of(&servers::CONTROLS)?, vec![STRACE]].concat();
     Ok(vec![
         row("servers quick", 1, &inputs, &[ETCD, REDIS]),
@@ -172,7 +179,7 @@ fn server_rows() -> Result<Vec<Row>> {
 
 fn measurement_rows() -> Vec<Row> {
     vec![
-        row("tokio-speed", 15, &[TOKIO, Files("examples/real/bench/**")], &[]),
+        row("tokio-speed", 15, &[TOKIO, Files("examples/real/tokio/bench/**")], &[]),
         row("large-clusters", 25, &[PROGRAM, Files("xtask/src/large_clusters.rs")], &[TIME]),
         row("profile-speed", 10, &[Binary("seedbed-core"), Files("xtask/src/builds.rs")], &[TIME]),
         row("builds", 50, &[MANIFESTS, Files("xtask/src/builds.rs")], &[TIME]),
