@@ -1,4 +1,4 @@
-"""A power failure of a real ext4 file system, for the controls. It needs root and a loop device."""
+"""A power failure of a real ext4 file system, for reproducers. It needs root and a loop device."""
 
 import contextlib
 import os

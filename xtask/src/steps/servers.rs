@@ -16,13 +16,13 @@ use crate::results::{
 use crate::{cargo, find_files, tools};
 
 /// The scripts that reproduce a finding without seedbed.
-pub const CONTROLS: [&str; 6] = [
-    "leveldb/control.*",
-    "rocksdb/control.*",
-    "valkey/control.*",
-    "mosquitto/control.*",
-    "duckdb/control.*",
-    "lmdb/control.*",
+pub const REPRODUCERS: [&str; 6] = [
+    "leveldb/reproducer.*",
+    "rocksdb/reproducer.*",
+    "valkey/reproducer.*",
+    "mosquitto/reproducer.*",
+    "duckdb/reproducer.*",
+    "lmdb/reproducer.*",
 ];
 
 /// The default examples of `repeat`.
@@ -43,7 +43,7 @@ pub enum ServersStep {
         examples: Vec<String>,
     },
     /// Reproduces the findings without seedbed. Needs root.
-    Controls,
+    Reproducers,
     /// Sweeps 200 seeds of etcd and of Redis, and 30 of ZooKeeper.
     Seeds,
     /// Checks that two shards merge into the result of the whole sweep.
@@ -79,7 +79,7 @@ impl ServersStep {
         match self {
             Self::Quick => sweep_seeds(&build()?, &[("etcd/cluster", 2), ("redis/always", 2)]),
             Self::Examples { examples } => sweep_examples(&build()?, examples),
-            Self::Controls => run_controls(shell),
+            Self::Reproducers => run_reproducers(shell),
             Self::Seeds => sweep_seeds(
                 &build()?,
                 &[("etcd/cluster", 200), ("redis/always", 200), ("zookeeper/cluster", 30)],
@@ -113,14 +113,14 @@ fn sweep_examples(seedbed: &Path, names: &[String]) -> Result<()> {
     Ok(())
 }
 
-fn run_controls(shell: &Shell) -> Result<()> {
+fn run_reproducers(shell: &Shell) -> Result<()> {
     ensure!(tools::is_root(shell)?, "this step mounts ext4: run it as root");
     shell.change_dir(STORES_FOLDER);
     cmd!(shell, "cargo fmt --check --manifest-path clients/Cargo.toml").run()?;
     cmd!(shell, "cargo test {STORES...}").run()?;
     cmd!(shell, "cargo build {STORES...}").run()?;
-    cmd!(shell, "clients/ext4_control.py").run()?;
-    for pattern in CONTROLS {
+    cmd!(shell, "clients/ext4_reproducer.py").run()?;
+    for pattern in REPRODUCERS {
         let shell = example::shell_for(pattern)?;
         for script in find_files(&shell.current_dir(), pattern)? {
             shell.cmd(script).run()?;

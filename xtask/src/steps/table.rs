@@ -163,11 +163,11 @@ fn server_rows() -> Result<Vec<Row>> {
         Files("examples/real/stores/**"),
         Files("xtask/src/steps/example.rs"),
     ];
-    let controls = [example::tools_of(&servers::CONTROLS)?, vec![STRACE]].concat();
+    let reproducers = [example::tools_of(&servers::REPRODUCERS)?, vec![STRACE]].concat();
     Ok(vec![
         row("servers quick", 1, &inputs, &[ETCD, REDIS]),
         row("servers examples", 30, &inputs, &example::tools_of(&example::names()?)?),
-        row("servers controls", 10, &inputs[1..], &controls),
+        row("servers reproducers", 10, &inputs[1..], &reproducers),
         row("servers seeds", 30, &inputs, &[ETCD, REDIS, ZOOKEEPER, ZOOKEEPER_CLIENT]),
         row("servers shards", 1, &inputs, &[REDIS]),
         row("servers shrink", 5, &inputs, &[ETCD, OLD_ETCD]),

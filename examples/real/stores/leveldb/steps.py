@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Runs some steps on a real database for the controls, prints its keys, and dies by SIGKILL.
+"""Runs some steps on a real database for the reproducers, prints its keys, and dies by SIGKILL.
 
 usage: steps.py leveldb|rocksdb|transactiondb FOLDER OPTIONS STEP...
 

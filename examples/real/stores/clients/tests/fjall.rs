@@ -1,4 +1,4 @@
-//! Controls for the findings in fjall. They use real files, and do not use seedbed.
+//! Reproducers for the findings in fjall. They use real files, and do not use seedbed.
 
 use std::fs::File;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

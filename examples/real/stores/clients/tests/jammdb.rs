@@ -1,4 +1,5 @@
-//! Controls for the findings in jammdb. They build the file that a crash leaves, without seedbed.
+//! Reproducers for the findings in jammdb. They build the file that a crash leaves, without
+//! seedbed.
 
 use std::fs;
 use std::path::{Path, PathBuf};

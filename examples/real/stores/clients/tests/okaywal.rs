@@ -1,4 +1,4 @@
-//! Controls for the findings in okaywal. They use real files, and no seedbed.
+//! Reproducers for the findings in okaywal. They use real files, and no seedbed.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};

@@ -1,4 +1,4 @@
-//! The control for the finding in persy. It builds the file that a power failure leaves, without
+//! The reproducer for the finding in persy. It builds the file that a power failure leaves, without
 //! seedbed.
 
 use std::cell::RefCell;

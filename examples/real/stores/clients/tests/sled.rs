@@ -1,4 +1,4 @@
-//! The control for the finding in sled. It uses real files, and does not use seedbed.
+//! The reproducer for the finding in sled. It uses real files, and does not use seedbed.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};

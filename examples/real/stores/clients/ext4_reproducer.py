@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Cuts the power of a real ext4 under some stores, without seedbed. It needs root and strace.
 
-usage: clients/ext4_control.py, after `cargo build --all-features` in clients
+usage: clients/ext4_reproducer.py, after `cargo build --all-features` in clients
 """
 
 import collections
