@@ -28,7 +28,7 @@ pub(crate) struct BrokenRule {
 }
 
 impl BrokenRule {
-    /// Names an item that the story of the failure should follow.
+    /// Names an item that the explanation of the failure should follow.
     pub(crate) fn concerning(self, item: &str) -> BrokenRule {
         BrokenRule { rule: self.rule, error: Box::new(self.error.item(item)) }
     }

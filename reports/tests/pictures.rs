@@ -287,13 +287,13 @@ fn sources_count_the_runs_that_are_drawn() {
 #[test]
 fn unfinished_results_are_said_to_be_unfinished() {
     let made = TempResults::new(json!([]), &[run("a", json!({}), 100), run("a", json!({}), 110)]);
-    let standard = json!({
+    let criteria = json!({
         "seeds": 300, "expect": "pass", "sometimes": {}, "measures": [], "planted": false,
     });
     let header = json!({
         "format_version": 1, "grid": { "set": [], "vary": [] },
         "seeds": { "range": { "from": "0", "count": "300" } },
-        "scenarios": [{ "name": "a", "protocols": ["raft"], "standard": standard }],
+        "scenarios": [{ "name": "a", "protocols": ["raft"], "criteria": criteria }],
     });
     let text = fs::read_to_string(made.path()).unwrap();
     let rows: String = text.split_inclusive('\n').skip(1).collect();
@@ -404,11 +404,11 @@ fn with_milestones(checked: Value, marked: Value) -> Vec<Figure> {
     };
     let sometimes: Value =
         [1, 2, 3, 4, 5, 6, 99].iter().map(|number| (format!("m{number}"), 0.5)).collect();
-    let standard = json!({
+    let criteria = json!({
         "seeds": 10, "expect": "pass", "sometimes": sometimes, "measures": [], "planted": false,
         "checked": checked,
     });
-    let scenario = json!({ "name": "a", "protocols": ["raft"], "standard": standard });
+    let scenario = json!({ "name": "a", "protocols": ["raft"], "criteria": criteria });
     let rows: Vec<Value> = (0..10).map(row).collect();
     let reachable = json!({ "raft": { "convergence": marked } });
     TempResults::headed(json!({ "scenarios": [scenario], "reachable": reachable }), &rows).figures()
@@ -470,8 +470,8 @@ fn a_flat_line_becomes_a_sentence() {
 #[test]
 fn the_page_of_older_results_has_verdicts_and_coverage() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/results.jsonl");
-    let (tallies, judgements) = &recount(&file).unwrap();
-    let overviews = [Some(Overview { tallies, judgements })];
+    let (tallies, verdicts) = &recount(&file).unwrap();
+    let overviews = [Some(Overview { tallies, verdicts })];
     let page = sweep::page(&results::read(&[file]).unwrap(), &overviews, &[], &|_| None);
     for words in ["2 of 2 scenarios: as expected", "nodes=5", "8 of 8 runs</td><td>95 %", "<svg"] {
         assert!(page.contains(words), "{words}");

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use seedbed_reports::figure::{Axis, Figure, Scale, to_csv};
 use seedbed_reports::{plots, results};
-use seedbed_scenarios::sample::Precision;
 use seedbed_scenarios::sweep::{Spread, read_rows};
+use seedbed_scenarios::util::sample::Precision;
 use serde_json::Value;
 
 fn file() -> PathBuf {

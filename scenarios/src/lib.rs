@@ -1,30 +1,23 @@
 //! Runs scenarios: single runs and sweeps, and the replay, shrinking and explanation of failures.
+//!
+//! Each folder imports only the ones above it in this list, which `xtask/tests/layers.rs` checks.
+//!
+//! ```text
+//! util/      text, canonical JSON, statistics and a parallel loop
+//! run/       one scenario and one seed -> a record
+//! generate/  the declarations of a protocol and a seed -> a scenario
+//! load/      files and protocols -> units that are ready to run
+//! failure/   a failing seed -> its file, replay, smallest scenario and explanation
+//! sweep/     many seeds -> results and a verdict
+//! ```
 
-pub mod canonical;
-pub mod causality;
-pub mod crash_points;
-pub mod determinism;
-pub mod difference;
-mod draw;
-pub mod explain;
 pub mod failure;
-pub mod histogram;
-pub mod library;
-pub mod programs;
-pub mod quantile;
-pub mod reference;
-mod registry;
-pub mod replay;
+mod generate;
+pub mod load;
 pub mod run;
-pub mod sample;
-pub mod shrink;
-pub mod study;
 pub mod sweep;
-pub mod text;
-pub mod threads;
-pub mod trial;
-mod unit;
+pub mod util;
 
-pub use registry::{Registry, RunPlan};
+pub use load::{Registry, RunPlan};
 pub use seedbed_format as format;
 pub use seedbed_sim::{VecMap, VecSet};

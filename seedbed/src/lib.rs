@@ -80,7 +80,7 @@ use std::process::ExitCode;
 use seedbed_commands::{Command, Execute, ProgramInfo};
 
 #[doc(inline)]
-pub use seedbed_common::{draw, parts, words};
+pub use seedbed_common::{generate, parts, words};
 #[cfg(feature = "standard")]
 pub use seedbed_protocols as protocols;
 

@@ -1,7 +1,7 @@
 //! The protocols of a binary.
 
 use seedbed_common::{AnyProtocol, Protocol, entry};
-use seedbed_scenarios::library::Library;
+use seedbed_scenarios::load::library::Library;
 
 /// The protocols that scenarios can name in this binary.
 ///

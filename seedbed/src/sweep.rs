@@ -39,15 +39,15 @@ pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
     })
 }
 
-/// Prepares a sweep in which each seed draws the options, hosts, clients and faults of `P`, like
-/// `sweep --protocol`. It runs 2,000 seeds by default.
+/// Prepares a sweep in which each seed generates the options, hosts, clients and faults of `P`,
+/// like `sweep --protocol`. It runs 2,000 seeds by default.
 ///
 /// ```
 /// # use seedbed::{protocols::paxos::Paxos, sweep_protocol};
 /// sweep_protocol::<Paxos>().seeds(20).assert_passes();
 /// ```
 pub fn sweep_protocol<P: Protocol>() -> Sweep {
-    sweep::<P>(ScenarioSource::Drawn)
+    sweep::<P>(ScenarioSource::Generated)
 }
 
 /// A sweep in a test; see [`sweep`].
@@ -87,7 +87,7 @@ impl Sweep {
     /// # Panics
     /// If the command `sweep` would fail: the scenario is invalid, a property is violated, or a
     /// verdict is unknown or vacuous. A violation leaves a failure file and its page in
-    /// `failures/TEST/`, and the message tells its story and the command to replay it.
+    /// `failures/TEST/`, and the message tells its explanation and the command to replay it.
     #[track_caller]
     pub fn assert_passes(self) {
         if let Err(message) = self.0.expect_pass() {

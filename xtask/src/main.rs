@@ -52,7 +52,7 @@ enum Task {
     Gallery(LinkedArgs),
     /// Shrinks one failure of each planted bug, and checks that the result passes without the bug.
     Shrinking(LinkedArgs),
-    /// Finds each planted bug with drawn scenarios, and writes docs/reference/planted-bugs.md.
+    /// Finds each planted bug with generated scenarios, and writes docs/reference/planted-bugs.md.
     PlantedBugs(LinkedArgs),
     /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
     BugTable(LinkedArgs),

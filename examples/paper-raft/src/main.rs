@@ -22,7 +22,7 @@ fn main() -> std::process::ExitCode {
 }
 
 #[test]
-fn passes_drawn_scenarios() {
+fn passes_generated_scenarios() {
     sweep_protocol::<Raft>().seeds(200).assert_passes();
 }
 
@@ -32,7 +32,7 @@ fn a_store_on_it_is_linearizable() {
 }
 
 #[test]
-fn drawn_scenarios_find_the_usual_mistakes() {
+fn generated_scenarios_find_the_usual_mistakes() {
     for bug in raft::BUGS.iter().filter(|bug| bug.name != "commits-old-terms") {
         let planted = sweep_protocol::<Raft>().set("params.bug", bug.name);
         planted.seeds(1_000).assert_violates(bug.property);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_common::draw::{Json, json};
+use seedbed_common::generate::{Json, json};
 use seedbed_labs::kv::service::{KeyValues, answer};
 use seedbed_labs::kv::{Operation, Reply};
 use seedbed_labs::raft::service::{Applied, CommandLog, RaftEvent, TakenSnapshot, Tester};

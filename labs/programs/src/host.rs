@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, json};
+use seedbed_common::generate::{Json, json};
 use seedbed_common::{Protocol, Schema, Status, TestableService, options};
 use seedbed_labs::raft::Report;
-use seedbed_labs::raft::service::{RaftEvent, drawn_servers};
+use seedbed_labs::raft::service::{RaftEvent, generated_servers};
 use seedbed_process::{Process, ProcessOptions, ProcessSpec, quote_line};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, Op, OpId, SyncToken};
 use serde::Serialize;
@@ -195,8 +195,8 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
         self.status.as_ref().map(Report::status).unwrap_or_default()
     }
 
-    fn drawn_fields(params: &ProgramParams) -> Json {
-        let mut fields = drawn_servers();
+    fn generated_fields(params: &ProgramParams) -> Json {
+        let mut fields = generated_servers();
         fields["params"] = json!({ "process": { "cpu_limit": params.process.cpu_limit } });
         fields
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use seedbed_common::draw::Json;
+use seedbed_common::generate::Json;
 use seedbed_common::{Protocol, Schema, Status};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
@@ -11,7 +11,7 @@ use super::service::KeyValues;
 use super::{Operation, Reply, Store};
 use crate::raft::Raft;
 use crate::raft::runner::RaftRunner;
-use crate::raft::service::{Applied, LabParams, RaftEvent, TakenSnapshot, drawn_servers};
+use crate::raft::service::{Applied, LabParams, RaftEvent, TakenSnapshot, generated_servers};
 
 /// A store's access to its Raft and to the clients.
 pub struct StoreContext<'a>(&'a mut dyn StoreCalls);
@@ -146,7 +146,7 @@ impl<R: Raft, S: Store> Protocol for KvLab<R, S> {
         self.raft.report().status()
     }
 
-    fn drawn_fields(_: &LabParams) -> Json {
-        drawn_servers()
+    fn generated_fields(_: &LabParams) -> Json {
+        generated_servers()
     }
 }

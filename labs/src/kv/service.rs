@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::units::{Nanos, Probability, Rate};
 use seedbed_common::{
     CheckKind, ClientState, Measure, OperationMix, OptionsError, Properties, Protocol,
@@ -65,7 +65,7 @@ impl TestableService for KeyValues {
         vec![Box::<LogLength>::default()]
     }
 
-    fn drawn_fields(_: &[&str]) -> Json {
+    fn generated_fields(_: &[&str]) -> Json {
         let requests = json!({
             "clients": between(1, 5),
             "rate": between("5/s", "30/s"),

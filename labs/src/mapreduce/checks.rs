@@ -58,7 +58,7 @@ impl JobEvent {
     }
 }
 
-/// The text follows "n2 reports" in a story.
+/// The text follows "n2 reports" in an explanation.
 impl fmt::Display for JobEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

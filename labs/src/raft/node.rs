@@ -1,13 +1,13 @@
 //! The protocol `raft-lab`.
 
-use seedbed_common::draw::Json;
+use seedbed_common::generate::Json;
 use seedbed_common::{Protocol, Schema, Status};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 
 use super::Raft;
 use super::runner::RaftRunner;
-use super::service::{CommandLog, LabParams, TakenSnapshot, Tester, drawn_servers};
+use super::service::{CommandLog, LabParams, TakenSnapshot, Tester, generated_servers};
 
 /// The protocol `raft-lab`: a student's Raft below the lab's state machine.
 #[derive(Serialize)]
@@ -67,7 +67,7 @@ impl<R: Raft> Protocol for RaftLab<R> {
         self.runner.report().status()
     }
 
-    fn drawn_fields(_: &LabParams) -> Json {
-        drawn_servers()
+    fn generated_fields(_: &LabParams) -> Json {
+        generated_servers()
     }
 }

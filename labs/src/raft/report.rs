@@ -70,7 +70,7 @@ impl Report {
     }
 }
 
-/// The format in stories: `term 3, vote for n2, log [1, 3×4], commit index 2`.
+/// The format in explanations: `term 3, vote for n2, log [1, 3×4], commit index 2`.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "term {}, ", self.term)?;

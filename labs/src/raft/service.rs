@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::parts::leader;
 use seedbed_common::{
     Measure, OptionsError, Properties, Protocol, RunTotals, TestableService, WorkloadKind, options,
@@ -58,7 +58,7 @@ pub enum RaftEvent {
     BadOutput(String),
 }
 
-/// The text follows "n1 reports" in a story.
+/// The text follows "n1 reports" in an explanation.
 impl fmt::Display for RaftEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -139,7 +139,7 @@ impl TestableService for CommandLog {
         vec![Box::<LogLength>::default()]
     }
 
-    fn drawn_fields(_: &[&str]) -> Json {
+    fn generated_fields(_: &[&str]) -> Json {
         let clients = json!({ "clients": between(1, 3), "rate": between("3/s", "30/s") });
         json!({ "workloads": [{ "commands": clients }], "checks": [] })
     }
@@ -181,14 +181,14 @@ pub(crate) fn raft_properties<P: Protocol<Service: Service<Item = RaftEvent>>>()
     Properties { invariants, selectors: leader::selectors(), ..Properties::default() }
 }
 
-/// The fields of drawn scenarios. The handout promises working disks and a fast network.
+/// The fields of generated scenarios. The handout promises working disks and a fast network.
 #[must_use]
-pub fn drawn_servers() -> Json {
+pub fn generated_servers() -> Json {
     json!({
         "nodes": one_of([3, 3, 4, 5]),
         "network": { "latency": { "uniform": ["100us", between("1ms", "20ms")] } },
         "end": { "heal_at": between("4s", "12s"), "settle": "5s" },
-        "draw_without": ["disk_stuck", "disk_full", "read_errors", "write_errors", "failed_sync"],
+        "generate_without": ["disk_stuck", "disk_full", "read_errors", "write_errors", "failed_sync"],
     })
 }
 

@@ -141,7 +141,7 @@ impl fmt::Display for TableKey {
     }
 }
 
-/// Stories show the keys in a host's state in the same words as those in messages.
+/// Explanations show the keys in a host's state in the same words as those in messages.
 impl Serialize for TableKey {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {

@@ -93,7 +93,7 @@ mod sstable;
 use std::time::Duration;
 
 use seedbed_chubby::{self as chubby, Chubby, ChubbyParams};
-use seedbed_common::draw::{Json, between, json};
+use seedbed_common::generate::{Json, between, json};
 use seedbed_common::parts::roles::{NODE, require_hosts};
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
@@ -102,7 +102,7 @@ use seedbed_common::{
 };
 use seedbed_gfs::{Gfs, GfsParams};
 use seedbed_services::files::FileSystem;
-use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::generated_load;
 use seedbed_sim::{Context, Invariant, Milestone, lift};
 
 pub use bugs::Bug;
@@ -321,7 +321,7 @@ impl Protocol for Bigtable {
         Gfs::liveness_bound(&params.gfs, hosts) + 10 * params.retry.duration()
     }
 
-    fn drawn_fields(_: &BigtableParams) -> Json {
+    fn generated_fields(_: &BigtableParams) -> Json {
         json!({
             "params": {
                 // Each tablet and each chunk has its own traffic.
@@ -339,7 +339,7 @@ impl Protocol for Bigtable {
             },
             "warm_up": "8s",
             "nodes": { GFS_MASTER: 1, NODE: between(3, 5) },
-            "workloads": [drawn_load(&["get", "append", "delete", "compare_and_set", "scan"])],
+            "workloads": [generated_load(&["get", "append", "delete", "compare_and_set", "scan"])],
             "checks": ["promised"],
         })
     }

@@ -66,7 +66,7 @@ mod store;
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, entry,
@@ -217,7 +217,7 @@ impl Protocol for Chubby {
         Raft::check_usual_params(&params.raft).map_err(|error| error.inside("raft"))
     }
 
-    fn drawn_fields(_: &ChubbyParams) -> Json {
+    fn generated_fields(_: &ChubbyParams) -> Json {
         let options = json!({
             "clients": between(2, 7),
             "names": between(1, 2),

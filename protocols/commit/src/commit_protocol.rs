@@ -36,7 +36,7 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
     /// The option `bug`.
     fn bug(params: &Self::Params) -> Option<Bug>;
 
-    /// The most coordinators that a drawn cluster has.
+    /// The most coordinators that a generated cluster has.
     const COORDINATORS_MAX: u32 = 1;
 
     /// The tolerated faults. Crashes may block transactions, but every host keeps its log.

@@ -4,11 +4,11 @@
 //!   registry entry. [`options!`] declares its options, and [`bugs!`] its planted bugs.
 //! - [`TestableService`] describes the client operations, workloads and history checks of a
 //!   service. The packages in `protocols/services` have the standard ones.
-//! - [`draw`] declares the values from which a seed draws a scenario.
+//! - [`generate`] declares the values from which a seed generates a scenario.
 //! - [`parts`] has building blocks, such as a write-ahead log and version vectors.
 //! - [`words`] formats lists, counts and bytes for the descriptions of messages.
 
-pub mod draw;
+pub mod generate;
 pub mod options;
 pub mod parts;
 mod protocol;

@@ -26,7 +26,7 @@ pub fn list(items: impl IntoIterator<Item: Display>) -> String {
     if texts.is_empty() { "none".to_owned() } else { texts.join(", ") }
 }
 
-/// The items in square brackets. A story keeps such a list together.
+/// The items in square brackets. An explanation keeps such a list together.
 pub fn bracketed(items: impl IntoIterator<Item: Display>) -> String {
     format!("[{}]", texts(items).join(", "))
 }

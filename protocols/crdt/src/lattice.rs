@@ -3,7 +3,7 @@
 use std::fmt::{Debug, Display};
 
 use seedbed_common::TestableService;
-use seedbed_common::draw::Json;
+use seedbed_common::generate::Json;
 pub use seedbed_common::parts::causality::Replica;
 use seedbed_sim::Service;
 use serde::Serialize;
@@ -29,8 +29,8 @@ pub trait Crdt:
     fn guarantees() -> Vec<&'static str> {
         Self::Service::guarantees()
     }
-    /// See [`Protocol::drawn_fields`](seedbed_common::Protocol::drawn_fields).
-    fn drawn_fields() -> Json {
+    /// See [`Protocol::generated_fields`](seedbed_common::Protocol::generated_fields).
+    fn generated_fields() -> Json {
         Json::Null
     }
 

@@ -47,7 +47,7 @@ mod node;
 mod params;
 mod set;
 
-use seedbed_common::draw::Json;
+use seedbed_common::generate::Json;
 use std::time::Duration;
 
 use seedbed_common::parts::logarithm;
@@ -117,7 +117,7 @@ impl<C: Crdt> Protocol for Replicated<C> {
         C::guarantees()
     }
 
-    fn drawn_fields(_: &Params) -> Json {
-        C::drawn_fields()
+    fn generated_fields(_: &Params) -> Json {
+        C::generated_fields()
     }
 }

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use seedbed_common::draw::{Json, json};
+use seedbed_common::generate::{Json, json};
 use seedbed_common::words;
-use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::generated_load;
 use seedbed_services::kv::{Applied, Keys, Kv, KvOp, Text, VersionedValue};
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
@@ -118,8 +118,8 @@ impl Crdt for SingleRegister {
         vec!["eventual-convergence"]
     }
 
-    fn drawn_fields() -> Json {
-        let mut load = drawn_load(&["get"]);
+    fn generated_fields() -> Json {
+        let mut load = generated_load(&["get"]);
         load["kv"]["keys"] = json!(1);
         json!({ "workloads": [load], "checks": ["promised"] })
     }

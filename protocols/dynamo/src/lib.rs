@@ -83,10 +83,10 @@ mod siblings;
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, json, one_of};
+use seedbed_common::generate::{Json, json, one_of};
 use seedbed_common::{AnyProtocol, Measure, OptionsError, Protocol, Schema, Tolerance, entry};
 use seedbed_services::FINAL_READ_TIME;
-use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::generated_load;
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;
@@ -173,9 +173,9 @@ impl Protocol for Dynamo {
         params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32
     }
 
-    fn drawn_fields(params: &DynamoParams) -> Json {
-        let mut fields = params.ring.drawn_fields();
-        fields["workloads"] = json!([drawn_load(&["get", "delete"])]);
+    fn generated_fields(params: &DynamoParams) -> Json {
+        let mut fields = params.ring.generated_fields();
+        fields["workloads"] = json!([generated_load(&["get", "delete"])]);
         fields["checks"] = json!(["promised", "nothing-to-repair"]);
         // While a host joins, the quorums of the old and the new ring need not overlap.
         if Dynamo::guarantees(params).contains(&"no-stale-reads") {
@@ -184,7 +184,7 @@ impl Protocol for Dynamo {
         // Section 4.4: the union of the siblings has every addition to the cart.
         if params.reconcile == Reconcile::Siblings && params.clock_limit.is_none() {
             let mut cart = fields.clone();
-            cart["workloads"] = json!([drawn_load(&["get"]), { "cart": {} }]);
+            cart["workloads"] = json!([generated_load(&["get"]), { "cart": {} }]);
             cart["checks"] = json!(["eventual-convergence", "nothing-lost", "reads-sound"]);
             return one_of([fields, cart]);
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::journal;
@@ -171,7 +171,7 @@ impl Protocol for Gfs {
         check_margin("heartbeat", params.heartbeat, "`lease`", params.lease)
     }
 
-    fn drawn_fields(params: &GfsParams) -> Json {
+    fn generated_fields(params: &GfsParams) -> Json {
         let replicas = params.replicas;
         json!({
             // After a crash of the master, no write succeeds for this long.

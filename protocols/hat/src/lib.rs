@@ -56,7 +56,7 @@ mod replica;
 mod session;
 mod stamp;
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, Protocol, Schema, Tolerance, entry, options};
 use seedbed_services::kv::Text;
@@ -158,7 +158,7 @@ impl Protocol for Hat {
     }
 
     /// Each zone is a region with a copy of every key.
-    fn drawn_fields(_: &HatParams) -> Json {
+    fn generated_fields(_: &HatParams) -> Json {
         one_of([
             json!({ "nodes": between(1, 3), "zones": {} }),
             json!({ "nodes": 2, "zones": { "east": ["n1"], "west": ["n2"] } }),

@@ -1,7 +1,7 @@
 //! Type-erased interfaces to a protocol, its service and its runs.
 //!
 //! Protocols implement generic traits, and one adapter wraps them in the traits of this module. The
-//! runner, director, sweeps and reports are therefore compiled once for all protocols.
+//! runner, injector, sweeps and reports are therefore compiled once for all protocols.
 
 use std::any::Any;
 use std::borrow::Cow;
@@ -202,10 +202,10 @@ pub trait AnyParams {
     /// # Errors
     /// Returns the first unsuitable option.
     fn check_usual(&self) -> Result<(), OptionsError>;
-    /// The scenario fields that the protocol declares for drawn scenarios, or `null`.
-    fn drawn_fields(&self) -> Json;
+    /// The scenario fields that the protocol declares for generated scenarios, or `null`.
+    fn generated_fields(&self) -> Json;
     /// The same for its service. The protocol's fields replace these.
-    fn drawn_fields_of_service(&self) -> Json;
+    fn generated_fields_of_service(&self) -> Json;
     /// Checks the number of hosts with each role.
     ///
     /// # Errors

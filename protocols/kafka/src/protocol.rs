@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json, maybe, one_of};
+use seedbed_common::generate::{Json, between, json, maybe, one_of};
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
     BugInfo, FaultClass, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status,
@@ -190,7 +190,7 @@ impl Protocol for Kafka {
         check_margin("heartbeat_interval", interval, "`session_timeout`", session)
     }
 
-    fn drawn_fields(params: &KafkaParams) -> Json {
+    fn generated_fields(params: &KafkaParams) -> Json {
         let partitions = params.num_partitions;
         let producers = |transactions: &str| {
             json!({ "produce": {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
@@ -129,7 +129,7 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         F::check_usual_params(&params.files).map_err(|error| error.inside("files"))
     }
 
-    fn drawn_fields(_: &Self::Params) -> Json {
+    fn generated_fields(_: &Self::Params) -> Json {
         // These rates spread a small job over the time of the faults.
         let rate = between("1kB/s", "20kB/s");
         let text = json!({ "files": between(1, 6), "size": between("500B", "4000B") });

@@ -8,7 +8,7 @@ pub use heartbeat::Heartbeat;
 pub use swim::Swim;
 
 use seedbed_common::Protocol;
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, entry};
 use seedbed_services_extra::membership::{MemberStatus, member_digest};
@@ -40,9 +40,10 @@ fn membership_agrees<N: GroupMember>() -> Milestone<N> {
     Milestone::converged("membership-agrees", about, listed_members, is_true_list)
 }
 
-/// The clusters of drawn scenarios, for members with these options.
-fn drawn_fields<P: Protocol>(params: &P::Params, period: Nanos, forget_after: Nanos) -> Json {
-    // No drawn fault delays a message by more than the time in which the largest cluster recovers.
+/// The clusters of generated scenarios, for members with these options.
+fn generated_fields<P: Protocol>(params: &P::Params, period: Nanos, forget_after: Nanos) -> Json {
+    // No generated fault delays a message by more than the time in which the largest cluster
+    // recovers.
     let longest_delay = P::convergence_bound(params, 9) + P::liveness_bound(params, 9);
     let mut fields = json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) });
     let periods = forget_after.0 / period.0;
@@ -56,6 +57,6 @@ fn drawn_fields<P: Protocol>(params: &P::Params, period: Nanos, forget_after: Na
     if periods < 60 {
         without.push("crash");
     }
-    fields["draw_without"] = json!(without);
+    fields["generate_without"] = json!(without);
     fields
 }

@@ -51,10 +51,10 @@ mod web;
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, Measure, Protocol, Schema, Tolerance, entry, options};
-use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::generated_load;
 use seedbed_sim::{Invariant, Milestone};
 use serde::{Deserialize, Serialize};
 
@@ -176,7 +176,7 @@ impl Protocol for Memcache {
         Duration::from_secs(1) + 20 * params.batch_interval.duration()
     }
 
-    fn drawn_fields(params: &MemcacheParams) -> Json {
+    fn generated_fields(params: &MemcacheParams) -> Json {
         let checks: &[&str] = if params.leases { &["promised"] } else { &[] };
         let one_region = json!({
             "params": {
@@ -196,7 +196,7 @@ impl Protocol for Memcache {
                 GUTTER: between(0, 1),
             },
             "zones": {},
-            "workloads": [drawn_load(&["get", "delete"])],
+            "workloads": [generated_load(&["get", "delete"])],
             "checks": checks,
         });
         let mut two_regions = one_region.clone();

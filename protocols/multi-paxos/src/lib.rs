@@ -93,7 +93,7 @@ mod replica;
 mod scout;
 mod storage;
 
-use seedbed_common::draw::Json;
+use seedbed_common::generate::Json;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
@@ -265,7 +265,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
     }
 
-    fn drawn_fields(_: &Params) -> Json {
-        M::drawn_fields()
+    fn generated_fields(_: &Params) -> Json {
+        M::generated_fields()
     }
 }

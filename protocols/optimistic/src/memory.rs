@@ -19,12 +19,12 @@
 
 use std::fmt;
 
-use seedbed_common::draw::{Json, json};
+use seedbed_common::generate::{Json, json};
 use seedbed_common::parts::causality::VersionVector;
 use seedbed_common::units::Nanos;
 use seedbed_common::words::list;
 use seedbed_common::{Protocol, Schema, Tolerance, options};
-use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::generated_load;
 use seedbed_services::kv::{Keys, Kv, KvOp, KvRet};
 use seedbed_sim::{Context, Message, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
@@ -271,8 +271,8 @@ impl Protocol for SharedMemory {
         Tolerance { clocks: true, lacks_recovery: true, ..Tolerance::default() }
     }
 
-    fn drawn_fields(_: &MemoryParams) -> Json {
-        let mut load = drawn_load(&["get"]);
+    fn generated_fields(_: &MemoryParams) -> Json {
+        let mut load = generated_load(&["get"]);
         load["kv"]["sticky"] = json!(true);
         json!({ "workloads": [load], "checks": ["promised"] })
     }

@@ -34,7 +34,7 @@ impl fmt::Debug for Ballot {
     }
 }
 
-/// Stories show a ballot in a host's state as `3.n2`. Messages and disks hold its two fields.
+/// Explanations show a ballot in a host's state as `3.n2`. Messages and disks hold its two fields.
 impl Serialize for Ballot {
     #[inline]
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -170,8 +170,8 @@ mod storage;
 mod terms;
 
 use seedbed_common::TestableService;
-use seedbed_common::draw::{Json, json, one_of};
-use seedbed_services::log::drawn_operator;
+use seedbed_common::generate::{Json, json, one_of};
+use seedbed_services::log::generated_operator;
 use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
@@ -328,9 +328,9 @@ impl Protocol for Raft {
         all
     }
 
-    fn drawn_fields(params: &RaftParams) -> Json {
+    fn generated_fields(params: &RaftParams) -> Json {
         // Without `noop`, reads and changes of membership may wait for ever.
-        let mut usual = Self::Service::drawn_fields(&[]);
+        let mut usual = Self::Service::generated_fields(&[]);
         usual["params"] = json!({ "noop": true });
         // In tiny chunks, a snapshot of large entries takes longer than any bound.
         if params.snapshot_chunk.0 < 1_000 {
@@ -338,11 +338,11 @@ impl Protocol for Raft {
         }
         // Bit rot stops a host for ever. The operator or the core may depend on that host.
         let mut with_operator = usual.clone();
-        with_operator["workloads"] = json!([usual["workloads"][0], drawn_operator()]);
-        with_operator["draw_without"] = json!(["bit_rot"]);
+        with_operator["workloads"] = json!([usual["workloads"][0], generated_operator()]);
+        with_operator["generate_without"] = json!(["bit_rot"]);
         let mut core_only = usual.clone();
         core_only["end"] = json!({ "core_only": true });
-        core_only["draw_without"] = json!(["bit_rot"]);
+        core_only["generate_without"] = json!(["bit_rot"]);
 
         let mut alternatives = vec![usual, with_operator];
         // Without these two, a host outside of the core can disturb it for ever.

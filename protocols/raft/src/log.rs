@@ -286,7 +286,7 @@ impl Log {
     }
 }
 
-/// Stories show the base index and the entries, with their payloads in words.
+/// Explanations show the base index and the entries, with their payloads in words.
 impl Serialize for Log {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let is_for_people = serializer.is_human_readable();

@@ -8,7 +8,7 @@
 //! `sqrt(m/n)` corrects for this (Bickel, Goetze and van Zwet, 1997). The random seed is fixed, so
 //! the same results always give the same intervals.
 
-use seedbed_scenarios::quantile::nearest_rank;
+use seedbed_scenarios::util::quantile::nearest_rank;
 use serde::Serialize;
 
 /// The number of resamples. Large samples use fewer, to limit the running time.

@@ -9,9 +9,10 @@ mod text;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use seedbed_scenarios::canonical;
+use seedbed_scenarios::load::Point;
 use seedbed_scenarios::run::{RunRecord, Verdict};
-use seedbed_scenarios::sweep::{Header, Point, Row, StoreError, peek_header, read_rows};
+use seedbed_scenarios::sweep::{Header, Row, StoreError, peek_header, read_rows};
+use seedbed_scenarios::util::canonical;
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! A sequence diagram. Its arrows are horizontal, so each message is drawn where it arrives.
 
-use seedbed_scenarios::explain::{EventGraph, Fate, Message, Story, Trigger};
-use seedbed_scenarios::text::{abridge, count_of, seconds};
+use seedbed_scenarios::failure::explain::{EventGraph, Explanation, Fate, Message, Trigger};
+use seedbed_scenarios::util::text::{abridge, count_of, seconds};
 use textwrap::{WordSeparator, WordSplitter, WrapAlgorithm};
 
 use super::event_name;
@@ -23,14 +23,19 @@ struct SequenceRow {
     text: String,
 }
 
-/// Exports the story's steps, messages and faults. Without a story, exports the start of the run.
+/// Exports the explanation's steps, messages and faults. Without an explanation, exports the start
+/// of the run.
 #[must_use]
-pub fn mermaid(graph: &EventGraph, story: Option<&Story>) -> String {
-    let mut rows = rows(graph, story);
-    if let Some(story) = story {
-        rows.extend(story.waits.iter().map(|wait| note(graph, wait.from, &wait.text)));
-        rows.push(banner(&format!("VIOLATION at {}: {}", seconds(story.time_ns), story.title)));
-        // If the story is too long, drop its earliest rows.
+pub fn mermaid(graph: &EventGraph, explanation: Option<&Explanation>) -> String {
+    let mut rows = rows(graph, explanation);
+    if let Some(explanation) = explanation {
+        rows.extend(explanation.waits.iter().map(|wait| note(graph, wait.from, &wait.text)));
+        rows.push(banner(&format!(
+            "VIOLATION at {}: {}",
+            seconds(explanation.time_ns),
+            explanation.title
+        )));
+        // If the explanation is too long, drop its earliest rows.
         rows.reverse();
         truncate(&mut rows, "earlier row");
         rows.reverse();
@@ -54,13 +59,15 @@ pub fn mermaid(graph: &EventGraph, story: Option<&Story>) -> String {
     text
 }
 
-fn rows(graph: &EventGraph, story: Option<&Story>) -> Vec<SequenceRow> {
+fn rows(graph: &EventGraph, explanation: Option<&Explanation>) -> Vec<SequenceRow> {
     let mut rows = Vec::new();
-    let is_told = |message: &usize| story.is_none_or(|story| story.messages.contains(message));
+    let is_told = |message: &usize| {
+        explanation.is_none_or(|explanation| explanation.messages.contains(message))
+    };
     let told = (0..graph.messages.len()).filter(is_told).map(|index| &graph.messages[index]);
     let mut unhandled = told.filter(|message| message.handled.is_none()).peekable();
     let faults =
-        graph.faults.iter().filter(|fault| story.is_none() || fault.is_needed == Some(true));
+        graph.faults.iter().filter(|fault| explanation.is_none() || fault.is_needed == Some(true));
     let mut faults = faults.peekable();
     let mut add_faults = |rows: &mut Vec<SequenceRow>, until_ns: u64| {
         while let Some(fault) = faults.next_if(|fault| fault.from_ns <= until_ns) {
@@ -75,8 +82,10 @@ fn rows(graph: &EventGraph, story: Option<&Story>) -> Vec<SequenceRow> {
         let mut add_note = |text: &str| {
             rows.push(note(graph, event.lane, &format!("{text} ({})", seconds(event.time_ns))));
         };
-        if let Some(story) = story {
-            for (number, step) in (1..).zip(&story.steps).filter(|(_, step)| step.event == index) {
+        if let Some(explanation) = explanation {
+            for (number, step) in
+                (1..).zip(&explanation.steps).filter(|(_, step)| step.event == index)
+            {
                 add_note(&format!("{number}. {}", step.text));
             }
         } else if let Some(status) = &event.status {

@@ -1,12 +1,12 @@
 //! One run in the formats of other tools. `docs/reference/trace.md` describes them.
 //!
-//! Each function takes the events of a run, and its story if the run failed.
+//! Each function takes the events of a run, and its explanation if the run failed.
 
 mod mermaid;
 mod perfetto;
 mod shiviz;
 
-use seedbed_scenarios::explain::{Event, EventGraph, Trigger};
+use seedbed_scenarios::failure::explain::{Event, EventGraph, Trigger};
 
 pub use self::mermaid::mermaid;
 pub use self::perfetto::perfetto;
@@ -60,32 +60,36 @@ fn event_text(graph: &EventGraph, event: &Event) -> String {
 
 #[cfg(test)]
 mod tests {
-    use seedbed_scenarios::explain::{Lane, Step, Story};
+    use seedbed_scenarios::failure::explain::{Explanation, Lane, Step};
 
     use super::*;
 
     /// A failure with one event, in which every text is `text`.
-    fn failure(text: &str, steps: usize) -> (EventGraph, Story) {
+    fn failure(text: &str, steps: usize) -> (EventGraph, Explanation) {
         let lanes = vec![Lane { name: "n1".to_owned(), ..Lane::default() }];
         let events = vec![Event { text: text.to_owned(), ..Event::default() }];
         let step = Step { event: 0, text: text.to_owned(), details: Vec::new(), is_decisive: true };
-        let story = Story { title: text.to_owned(), steps: vec![step; steps], ..Story::default() };
-        (EventGraph { lanes, events, ..EventGraph::default() }, story)
+        let explanation = Explanation {
+            title: text.to_owned(),
+            steps: vec![step; steps],
+            ..Explanation::default()
+        };
+        (EventGraph { lanes, events, ..EventGraph::default() }, explanation)
     }
 
     #[test]
     fn texts_cannot_add_lines_tags_or_directives() {
-        let (graph, story) = failure("a\nb\u{2028}<i>;#%%$`", 1);
-        let diagram = mermaid(&graph, Some(&story));
+        let (graph, explanation) = failure("a\nb\u{2028}<i>;#%%$`", 1);
+        let diagram = mermaid(&graph, Some(&explanation));
         assert_eq!(diagram.matches("#60;i#62;#59;#35;#37;#37;#36;#96;").count(), 2, "{diagram}");
         assert_eq!(diagram.lines().count(), 4);
         assert!(shiviz(&graph, None).ends_with(" continue: a b \u{2039}i>;#%%$`\n"));
     }
 
     #[test]
-    fn a_long_story_keeps_its_end_within_the_limit_of_mermaid() {
-        let (graph, story) = failure(&"\u{1f600}".repeat(10_000), 90);
-        let diagram = mermaid(&graph, Some(&story));
+    fn a_long_explanation_keeps_its_end_within_the_limit_of_mermaid() {
+        let (graph, explanation) = failure(&"\u{1f600}".repeat(10_000), 90);
+        let diagram = mermaid(&graph, Some(&explanation));
         assert!(diagram.len() < 50_000);
         assert!(diagram.contains("earlier rows omitted") && diagram.contains(": 90."));
     }

@@ -1,6 +1,6 @@
 //! Chrome's Trace Event Format. Times are whole microseconds.
 
-use seedbed_scenarios::explain::{EventGraph, Lane, Story, Trigger};
+use seedbed_scenarios::failure::explain::{EventGraph, Explanation, Lane, Trigger};
 use serde_json::{Value, json};
 
 use super::{event_name, event_text};
@@ -22,11 +22,11 @@ struct ChromeTrace {
 
 /// The whole run as a timeline.
 #[must_use]
-pub fn perfetto(graph: &EventGraph, story: Option<&Story>) -> String {
+pub fn perfetto(graph: &EventGraph, explanation: Option<&Explanation>) -> String {
     let mut trace = ChromeTrace::default();
     trace.push(0, json!({ "ph": "M", "name": "process_name", "args": { "name": "seedbed" } }));
-    if let Some(story) = story {
-        trace.add_story(graph, story);
+    if let Some(explanation) = explanation {
+        trace.add_explanation(graph, explanation);
     }
     trace.add_slices("faults", faults(graph));
     let mut tracks = Vec::new();
@@ -76,15 +76,15 @@ impl ChromeTrace {
         }
     }
 
-    fn add_story(&mut self, graph: &EventGraph, story: &Story) {
-        let track = self.add_track("story");
-        for (number, step) in (1..).zip(&story.steps) {
+    fn add_explanation(&mut self, graph: &EventGraph, explanation: &Explanation) {
+        let track = self.add_track("explanation");
+        for (number, step) in (1..).zip(&explanation.steps) {
             let at = graph.events[step.event].time_ns / 1000;
             let args = json!({ "details": step.details.join("; ") });
             self.push_slice(track, &format!("{number}. {}", step.text), at, at, &args);
         }
-        let (at, args) = (story.time_ns / 1000, json!({ "how": story.how }));
-        self.push_slice(track, &format!("VIOLATION: {}", story.title), at, at, &args);
+        let (at, args) = (explanation.time_ns / 1000, json!({ "how": explanation.how }));
+        self.push_slice(track, &format!("VIOLATION: {}", explanation.title), at, at, &args);
     }
 
     /// Perfetto attaches flow arrows to slices by timestamp, so simultaneous events need distinct

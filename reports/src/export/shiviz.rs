@@ -1,7 +1,7 @@
 //! A log with vector clocks (Fidge 1988; Mattern 1989).
 
-use seedbed_scenarios::explain::{EventGraph, Story};
-use seedbed_scenarios::text::seconds;
+use seedbed_scenarios::failure::explain::{EventGraph, Explanation};
+use seedbed_scenarios::util::text::seconds;
 
 use super::event_text;
 
@@ -11,7 +11,7 @@ const HEADER: &str = "(?<host>\\S+) (?<clock>\\S+) (?<time>\\S+) (?<event>.*)\n\
 
 /// All events as a file that `ShiViz` can open.
 #[must_use]
-pub fn shiviz(graph: &EventGraph, story: Option<&Story>) -> String {
+pub fn shiviz(graph: &EventGraph, explanation: Option<&Explanation>) -> String {
     let mut log = HEADER.to_owned();
     // The vector clocks are sparse, because most entries are zero in a large cluster.
     let mut clocks: Vec<Vec<(usize, usize)>> = Vec::with_capacity(graph.events.len());
@@ -28,8 +28,10 @@ pub fn shiviz(graph: &EventGraph, story: Option<&Story>) -> String {
             |&(lane, count): &(usize, usize)| format!("\"{}\":{count}", graph.lanes[lane].name);
         let clock = clocks[index].iter().map(entry).collect::<Vec<_>>().join(",");
         let mut text = event_text(graph, event);
-        if let Some(story) = story.filter(|story| story.violation == Some(index)) {
-            text += &format!("; VIOLATION: {}", story.title);
+        if let Some(explanation) =
+            explanation.filter(|explanation| explanation.violation == Some(index))
+        {
+            text += &format!("; VIOLATION: {}", explanation.title);
         }
         log += &format!("{} {{{clock}}} {} ", graph.actor(index), seconds(event.time_ns));
         log.extend(text.chars().map(sanitize));

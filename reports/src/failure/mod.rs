@@ -18,7 +18,7 @@ mod still;
 mod timeline;
 mod waits;
 
-use seedbed_scenarios::explain::Explanation;
+use seedbed_scenarios::failure::explain::ExplainedRun;
 
 pub use self::page::page;
 pub use self::picture::picture;
@@ -31,8 +31,8 @@ const DIAGRAM_CSS: &str = include_str!("assets/diagram.css");
 pub struct PageRun {
     /// `Shrunk run` or `Original run`.
     pub label: &'static str,
-    /// The run and its story.
-    pub explanation: Explanation,
+    /// The run and its explanation.
+    pub explained: ExplainedRun,
     /// Shell commands, each with its purpose: `Replay` or `Shrink`.
     pub commands: Vec<(&'static str, String)>,
 }

@@ -12,7 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
-use seedbed_scenarios::explain::Trigger;
+use seedbed_scenarios::failure::explain::Trigger;
 use serde_json::{Value, json};
 
 use super::scene::{Band, Scene};
@@ -73,14 +73,14 @@ impl Packer {
         self.texts("labels", &|row| bands[row].labels.join("\n"));
     }
 
-    fn events(&mut self, Scene { graph, story, .. }: &Scene<'_>) {
+    fn events(&mut self, Scene { graph, explanation, .. }: &Scene<'_>) {
         let events = &graph.events;
         self.table("events", events.len());
         self.numbers("number", &|row| events[row].number);
         self.numbers("time", &|row| events[row].time_ns);
         self.indices("lane", &|row| Some(events[row].lane));
         self.indices("cause", &|row| events[row].cause);
-        self.numbers("isPast", &|row| story.past[row].into());
+        self.numbers("isPast", &|row| explanation.past[row].into());
         self.numbers("isSnapshot", &|row| events[row].is_snapshot.into());
         self.texts("sentence", &|row| graph.sentence(row));
         self.texts("notes", &|row| events[row].notes.join("\n"));
@@ -135,11 +135,11 @@ impl Packer {
 
 /// Packs a scene. `states` is the range of events that have recorded state changes.
 pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
-    let Scene { graph, story, timeline, .. } = scene;
+    let Scene { graph, explanation, timeline, .. } = scene;
     let head = json!({
         "end": graph.end_ns,
-        "violation": story.violation,
-        "violationTime": story.time_ns,
+        "violation": explanation.violation,
+        "violationTime": explanation.time_ns,
         "states": [states.start, states.end],
         "knots": { "times": timeline.times_ns, "positions": timeline.positions },
         "faultRows": scene.fault_rows,
@@ -150,10 +150,10 @@ pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
     packer.texts("name", &|row| graph.lanes[row].name.clone());
     packer.numbers("isClient", &|row| graph.lanes[row].is_client.into());
     packer.numbers("isShown", &|row| scene.lanes.contains(&row).into());
-    packer.numbers("isTold", &|row| story.lanes.contains(&row).into());
-    packer.table("steps", story.steps.len());
-    packer.indices("event", &|row| Some(story.steps[row].event));
-    packer.numbers("isDecisive", &|row| story.steps[row].is_decisive.into());
+    packer.numbers("isTold", &|row| explanation.lanes.contains(&row).into());
+    packer.table("steps", explanation.steps.len());
+    packer.indices("event", &|row| Some(explanation.steps[row].event));
+    packer.numbers("isDecisive", &|row| explanation.steps[row].is_decisive.into());
     packer.bands("bands", &scene.bands);
     packer.bands("faults", &scene.faults);
     packer.bands("shades", &scene.shades);

@@ -1,8 +1,8 @@
 //! The HTML page of a failure. Its script replaces the static diagram with an interactive one.
 
 use maud::{Markup, PreEscaped, html};
-use seedbed_scenarios::explain::{EventGraph, Explanation, Lane, Story};
-use seedbed_scenarios::text::{count_of, seconds};
+use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, Explanation, Lane};
+use seedbed_scenarios::util::text::{count_of, seconds};
 
 use super::pack::pack;
 use super::scene::Scene;
@@ -32,7 +32,7 @@ pub fn page(runs: &[PageRun]) -> String {
         (PreEscaped(EXPLORER))
         script type="module" { (PreEscaped(SCRIPT)) }
     };
-    let title = runs.first().map_or("", |run| &run.explanation.story.title);
+    let title = runs.first().map_or("", |run| &run.explained.explanation.title);
     document(title, &format!("{DIAGRAM_CSS}{PAGE_CSS}"), &body)
 }
 
@@ -42,33 +42,33 @@ fn anchor(run: &PageRun) -> String {
 }
 
 fn article(run: &PageRun, runs: &[PageRun]) -> Markup {
-    let explanation = &run.explanation;
-    let scene = Scene::new(explanation);
+    let explained = &run.explained;
+    let scene = Scene::new(explained);
     let mut sheet = Sheet::default();
     let height = still::draw(&scene, &mut sheet, 4.0);
     let diagram = sheet.finish("Space-time diagram of the steps", still::WIDTH, height);
     html! {
         article id=(anchor(run)) {
             header { (heading(run, runs)) (facts(run)) }
-            aside { (waits(explanation)) (steps(explanation)) }
+            aside { (waits(explained)) (steps(explained)) }
             figure.still { (PreEscaped(diagram)) }
             template {
                 @for (sample, name) in scene.legend(false) {
                     span { svg.diagram width="36" height="14" { (PreEscaped(sample)) } (name) }
                 }
             }
-            script type="text/plain" { (pack(&scene, &explanation.states)) }
+            script type="text/plain" { (pack(&scene, &explained.states)) }
         }
     }
 }
 
 fn heading(run: &PageRun, runs: &[PageRun]) -> Markup {
-    let Explanation { story, output, .. } = &run.explanation;
+    let ExplainedRun { explanation, output, .. } = &run.explained;
     html! {
         nav {
             span { b { "seedbed" } " " (output.record.scenario) ", seed " (output.record.seed) }
             @for other in runs {
-                @let events = count_of(other.explanation.output.record.events, "event");
+                @let events = count_of(other.explained.output.record.events, "event");
                 @let name = format!("{} ({events})", other.label);
                 @if other.label == run.label {
                     span { (name) }
@@ -77,30 +77,31 @@ fn heading(run: &PageRun, runs: &[PageRun]) -> Markup {
                 }
             }
         }
-        h1.long[story.title.len() > SHORT_TITLE_MAX] { (story.title) }
-        p.how { (story.how) }
+        h1.long[explanation.title.len() > SHORT_TITLE_MAX] { (explanation.title) }
+        p.how { (explanation.how) }
     }
 }
 
 fn facts(run: &PageRun) -> Markup {
-    let Explanation { graph, story, output, .. } = &run.explanation;
+    let ExplainedRun { graph, explanation, output, .. } = &run.explained;
     let property = output.record.property.as_deref().unwrap_or_default();
     let describe = |lane: &Lane| match &lane.role {
         Some(role) => format!("{} ({role})", lane.name),
         None => lane.name.clone(),
     };
-    let hosts: Vec<String> = story.lanes.iter().map(|lane| describe(&graph.lanes[*lane])).collect();
+    let hosts: Vec<String> =
+        explanation.lanes.iter().map(|lane| describe(&graph.lanes[*lane])).collect();
     html! {
         div.facts {
             dl {
                 dt { "Violated" }
-                dd { b { (property) } " at " (seconds(story.time_ns)) }
+                dd { b { (property) } " at " (seconds(explanation.time_ns)) }
                 dt { "Hosts" }
                 dd { @if hosts.is_empty() { "none named" } @else { (hosts.join(" ")) } }
             }
             dl {
                 dt { "Faults" br; "needed" }
-                dd.faults { (story.faults.join("\n")) }
+                dd.faults { (explanation.faults.join("\n")) }
             }
             dl {
                 @for (purpose, command) in &run.commands {
@@ -112,25 +113,25 @@ fn facts(run: &PageRun) -> Markup {
     }
 }
 
-fn waits(Explanation { graph, story, .. }: &Explanation) -> Markup {
+fn waits(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> Markup {
     html! {
-        @if !story.waits.is_empty() {
+        @if !explanation.waits.is_empty() {
             section.waits {
                 h2 { "Who waits for whom" }
-                (PreEscaped(wait_graph(graph, &story.waits)))
-                @for wait in &story.waits { p { (wait.text) } }
+                (PreEscaped(wait_graph(graph, &explanation.waits)))
+                @for wait in &explanation.waits { p { (wait.text) } }
             }
         }
     }
 }
 
-fn steps(Explanation { graph, story, output, .. }: &Explanation) -> Markup {
-    let message = output.record.message.as_ref().filter(|message| **message != story.title);
+fn steps(ExplainedRun { graph, explanation, output, .. }: &ExplainedRun) -> Markup {
+    let message = output.record.message.as_ref().filter(|message| **message != explanation.title);
     html! {
         section.steps {
             h2 { "Steps " label { input type="checkbox" checked; "All details" } }
             ol {
-                @for (index, step) in story.steps.iter().enumerate() {
+                @for (index, step) in explanation.steps.iter().enumerate() {
                     @let time = seconds(graph.events[step.event].time_ns);
                     li {
                         button.decisive[step.is_decisive] data-event=(step.event) {
@@ -141,19 +142,19 @@ fn steps(Explanation { graph, story, output, .. }: &Explanation) -> Markup {
                     }
                 }
             }
-            @if story.steps.is_empty() {
+            @if explanation.steps.is_empty() {
                 p { "No single event explains this violation." }
             }
-            @if !story.hosts.is_empty() {
-                h2 { "State at " (seconds(story.time_ns)) }
-                @for host in &story.hosts {
+            @if !explanation.hosts.is_empty() {
+                h2 { "State at " (seconds(explanation.time_ns)) }
+                @for host in &explanation.hosts {
                     p.host { strong { (host.heading(graph)) } " " (host.fields) }
                 }
             }
-            (log(graph, story))
-            @if !story.script.is_empty() {
+            (log(graph, explanation))
+            @if !explanation.script.is_empty() {
                 h2 { "Script" }
-                @for line in &story.script { p.host { (line) } }
+                @for line in &explanation.script { p.host { (line) } }
             }
             @if let Some(message) = message {
                 h2 { "Full violation message" }
@@ -172,9 +173,9 @@ fn steps(Explanation { graph, story, output, .. }: &Explanation) -> Markup {
 }
 
 /// The last log lines before the violation. The explorer has all lines, at their events.
-fn log(graph: &EventGraph, story: &Story) -> Markup {
+fn log(graph: &EventGraph, explanation: &Explanation) -> Markup {
     let mut lines = Vec::new();
-    for event in graph.events.iter().take_while(|event| event.time_ns <= story.time_ns) {
+    for event in graph.events.iter().take_while(|event| event.time_ns <= explanation.time_ns) {
         lines.extend(event.log.iter().map(|line| (event, line)));
     }
     let total = lines.len();

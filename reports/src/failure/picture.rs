@@ -1,7 +1,7 @@
 //! The picture of a failure, for READMEs and issue trackers.
 
-use seedbed_scenarios::explain::Explanation;
-use seedbed_scenarios::text::seconds;
+use seedbed_scenarios::failure::explain::ExplainedRun;
+use seedbed_scenarios::util::text::seconds;
 
 use super::DIAGRAM_CSS;
 use super::scene::Scene;
@@ -19,8 +19,8 @@ const NOTE: Typeface = ("note", FONT, false);
 
 /// The decisive stretch as a self-contained SVG picture, 800 pixels wide.
 #[must_use]
-pub fn picture(explanation: &Explanation) -> String {
-    let Explanation { graph, story, output, .. } = explanation;
+pub fn picture(explained: &ExplainedRun) -> String {
+    let ExplainedRun { graph, explanation, output, .. } = explained;
     let mut sheet = Sheet::default();
     sheet.shapes = format!(
         "<style><![CDATA[\n{BASE_CSS}{DIAGRAM_CSS}]]></style>\n\
@@ -32,15 +32,16 @@ pub fn picture(explanation: &Explanation) -> String {
         record.scenario,
         record.seed,
         record.property.as_deref().unwrap_or_default(),
-        seconds(story.time_ns)
+        seconds(explanation.time_ns)
     );
     let mut y = 26.0;
-    for (typeface, text) in [(TITLE, &story.title), (PROSE, &story.how), (NOTE, &facts)] {
+    for (typeface, text) in [(TITLE, &explanation.title), (PROSE, &explanation.how), (NOTE, &facts)]
+    {
         y = paragraph(&mut sheet, typeface, MARGIN, y, text);
     }
-    y = still::draw(&Scene::new(explanation), &mut sheet, y) + 16.0;
-    let indent = MARGIN + 36.0 + text_width(&seconds(story.time_ns), FONT, false);
-    for (index, step) in story.steps.iter().enumerate() {
+    y = still::draw(&Scene::new(explained), &mut sheet, y) + 16.0;
+    let indent = MARGIN + 36.0 + text_width(&seconds(explanation.time_ns), FONT, false);
+    for (index, step) in explanation.steps.iter().enumerate() {
         sheet.badge(index, step.is_decisive, MARGIN + 9.0, y);
         sheet.text("note", MARGIN + 26.0, y, &seconds(graph.events[step.event].time_ns));
         y = paragraph(
@@ -51,13 +52,13 @@ pub fn picture(explanation: &Explanation) -> String {
             &step.text,
         );
     }
-    for wait in &story.waits {
+    for wait in &explanation.waits {
         sheet.text("note", MARGIN, y, "Waiting");
         y = paragraph(&mut sheet, PROSE, indent, y, &wait.text);
     }
-    let faults = format!("Faults needed to reproduce: {}", story.faults.join("; "));
+    let faults = format!("Faults needed to reproduce: {}", explanation.faults.join("; "));
     y = paragraph(&mut sheet, NOTE, MARGIN, y + 4.0, &faults);
-    sheet.finish(&story.title, WIDTH, y)
+    sheet.finish(&explanation.title, WIDTH, y)
 }
 
 /// Writes wrapped text, and returns the position of the next paragraph.

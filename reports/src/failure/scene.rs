@@ -3,15 +3,17 @@
 //! Each `class` field names a class in `diagram.css`. Each `labels` field lists alternative texts,
 //! longest first.
 
-use seedbed_scenarios::explain::{EventGraph, Explanation, Fate, Message, Story, Trigger};
+use seedbed_scenarios::failure::explain::{
+    EventGraph, ExplainedRun, Explanation, Fate, Message, Trigger,
+};
 use seedbed_scenarios::run::{RoleKind, Status};
-use seedbed_scenarios::text::abridge;
+use seedbed_scenarios::util::text::abridge;
 
 use super::timeline::Timeline;
 
-/// The diagram also shows hosts outside the story, if the lane count stays within this limit.
+/// The diagram also shows hosts outside the explanation, if the lane count stays within this limit.
 const LANES_USUAL: usize = 10;
-/// The maximum number of lanes. A lane with a story step is shown even beyond this limit.
+/// The maximum number of lanes. A lane with an explanation step is shown even beyond this limit.
 const LANES_MAX: usize = 14;
 /// The number of message kinds with their own colour. All other kinds share one extra colour.
 const COLOURS: usize = 5;
@@ -44,13 +46,13 @@ pub(super) struct Arrow {
     pub tip: &'static str,
     /// Whether the arrow is cut short because the message never reached the receiver.
     pub is_stub: bool,
-    /// Empty unless the story mentions the message.
+    /// Empty unless the explanation mentions the message.
     pub labels: Vec<String>,
 }
 
 pub(super) struct Scene<'a> {
     pub graph: &'a EventGraph,
-    pub story: &'a Story,
+    pub explanation: &'a Explanation,
     pub timeline: Timeline,
     /// The lanes that are shown, from the top.
     pub lanes: Vec<usize>,
@@ -67,12 +69,12 @@ pub(super) struct Scene<'a> {
 }
 
 impl<'a> Scene<'a> {
-    pub fn new(Explanation { graph, story, .. }: &'a Explanation) -> Scene<'a> {
+    pub fn new(ExplainedRun { graph, explanation, .. }: &'a ExplainedRun) -> Scene<'a> {
         let mut scene = Scene {
             graph,
-            story,
-            timeline: Timeline::new(graph, story),
-            lanes: shown_lanes(graph, story),
+            explanation,
+            timeline: Timeline::new(graph, explanation),
+            lanes: shown_lanes(graph, explanation),
             bands: (0..graph.lanes.len()).flat_map(|lane| statuses(graph, lane)).collect(),
             faults: Vec::new(),
             fault_rows: 0,
@@ -80,7 +82,7 @@ impl<'a> Scene<'a> {
             arrows: Vec::new(),
             coloured: Vec::new(),
         };
-        let told = story.messages.iter().rev().map(|index| &graph.messages[*index]);
+        let told = explanation.messages.iter().rev().map(|index| &graph.messages[*index]);
         for message in told.chain(&graph.messages) {
             let is_new =
                 scene.coloured.len() < COLOURS && !scene.coloured.contains(&family(graph, message));
@@ -102,22 +104,26 @@ impl<'a> Scene<'a> {
             && self.timeline.shows(sent_ns, message.arrived_ns.unwrap_or(sent_ns))
     }
 
-    /// The messages to label, in order of priority. Messages received in a step of the story come
-    /// first.
+    /// The messages to label, in order of priority. Messages received in a step of the explanation
+    /// come first.
     pub fn labelled(&self) -> Vec<usize> {
         let received = |is_decisive: bool| {
-            let steps = self.story.steps.iter().filter(move |step| step.is_decisive == is_decisive);
+            let steps =
+                self.explanation.steps.iter().filter(move |step| step.is_decisive == is_decisive);
             steps.filter_map(|step| self.graph.events[step.event].received)
         };
-        received(true).chain(received(false)).chain(self.story.messages.iter().copied()).collect()
+        received(true)
+            .chain(received(false))
+            .chain(self.explanation.messages.iter().copied())
+            .collect()
     }
 
     fn arrow(&self, index: usize) -> Arrow {
         let message = &self.graph.messages[index];
-        let is_told = self.story.messages.contains(&index);
-        let is_past = message.handled.is_some_and(|event| self.story.past[event]);
+        let is_told = self.explanation.messages.contains(&index);
+        let is_past = message.handled.is_some_and(|event| self.explanation.past[event]);
         let is_decisive = self
-            .story
+            .explanation
             .steps
             .iter()
             .any(|step| step.is_decisive && Some(step.event) == message.handled);
@@ -160,7 +166,7 @@ impl<'a> Scene<'a> {
     fn add_operations(&mut self) {
         let events = &self.graph.events;
         for (index, operation) in self.graph.operations.iter().enumerate() {
-            let is_cited = self.story.operations.contains(&index);
+            let is_cited = self.explanation.operations.contains(&index);
             self.bands.push(Band {
                 lane: events[operation.invoked].lane,
                 from_ns: events[operation.invoked].time_ns,
@@ -276,20 +282,20 @@ fn open_end(graph: &EventGraph) -> u64 {
     2 * graph.end_ns + 1_000_000_000
 }
 
-fn shown_lanes(graph: &EventGraph, story: &Story) -> Vec<usize> {
+fn shown_lanes(graph: &EventGraph, explanation: &Explanation) -> Vec<usize> {
     let mut lanes = Vec::new();
     let mut add = |lane: usize, limit: usize| {
         if lanes.len() < limit && !lanes.contains(&lane) {
             lanes.push(lane);
         }
     };
-    for event in story.steps.iter().map(|step| step.event).chain(story.violation) {
+    for event in explanation.steps.iter().map(|step| step.event).chain(explanation.violation) {
         add(graph.events[event].lane, usize::MAX);
     }
-    for lane in story.lanes.iter() {
+    for lane in explanation.lanes.iter() {
         add(*lane, LANES_MAX);
     }
-    for message in story.messages.iter().rev().map(|index| &graph.messages[*index]) {
+    for message in explanation.messages.iter().rev().map(|index| &graph.messages[*index]) {
         add(message.from, LANES_MAX);
         add(message.to, LANES_USUAL);
     }

@@ -1,6 +1,6 @@
 //! Draws the decisive stretch at a fixed width. `diagram.js` follows the same layout rules.
 
-use seedbed_scenarios::text::count_of;
+use seedbed_scenarios::util::text::count_of;
 
 use super::scene::{Band, Scene, arrow_markup};
 use super::sheet::{FONT, Sheet};
@@ -12,7 +12,7 @@ const LEFT: f64 = 64.0;
 pub(super) const RIGHT: f64 = WIDTH - MARGIN;
 const BAND: f64 = 18.0;
 const FAULT_ROW: f64 = 21.0;
-/// With more arrows than this, the diagram omits some messages outside the story.
+/// With more arrows than this, the diagram omits some messages outside the explanation.
 const ARROWS_MAX: usize = 240;
 
 struct Still<'a> {
@@ -28,7 +28,7 @@ pub(super) fn draw(scene: &Scene<'_>, sheet: &mut Sheet, top: f64) -> f64 {
     let mut bottom = top + scene.fault_rows as f64 * FAULT_ROW;
     let tall = (400.0 / scene.lanes.len() as f64).clamp(44.0, 72.0);
     for lane in &scene.lanes {
-        let is_told = scene.story.lanes.contains(lane);
+        let is_told = scene.explanation.lanes.contains(lane);
         let height = if is_told { tall } else { tall * 0.6 };
         let y = bottom + height / 2.0;
         let name = shortened(&scene.graph.lanes[*lane].name, FONT, LEFT - 14.0);
@@ -121,12 +121,12 @@ impl Still<'_> {
     }
 
     fn badges(&mut self, top: f64, bottom: f64) {
-        let Scene { graph, story, .. } = self.scene;
+        let Scene { graph, explanation, .. } = self.scene;
         // If two steps on a lane are too close, move the earlier one to the left.
         let mut limits = vec![RIGHT; graph.lanes.len()];
-        for (index, step) in story.steps.iter().enumerate().rev() {
+        for (index, step) in explanation.steps.iter().enumerate().rev() {
             let event = &graph.events[step.event];
-            let earlier = story.steps[..index]
+            let earlier = explanation.steps[..index]
                 .iter()
                 .filter(|other| graph.events[other.event].lane == event.lane);
             let least = LEFT + 10.0 + 21.0 * earlier.count() as f64;
@@ -134,12 +134,12 @@ impl Still<'_> {
             let y = self.centres[event.lane].unwrap_or_default();
             limits[event.lane] = x - 21.0;
             self.sheet.badge(index, step.is_decisive, x, y);
-            if story.violation == Some(step.event) {
+            if explanation.violation == Some(step.event) {
                 self.sheet.circle("violation", x, y, 14.0);
             }
         }
-        if story.steps.iter().all(|step| story.violation != Some(step.event)) {
-            let x = self.x(story.time_ns);
+        if explanation.steps.iter().all(|step| explanation.violation != Some(step.event)) {
+            let x = self.x(explanation.time_ns);
             self.sheet.rect("deadline", (x, x), (top + bottom) / 2.0, bottom - top);
             self.sheet.circle("violation", x, bottom + 4.0, 5.0);
             let spots = |_| vec![(x + 9.0, bottom + 16.0)];
@@ -177,8 +177,8 @@ impl Still<'_> {
     }
 
     fn arrow_labels(&mut self) {
-        // Labels keep clear of the story's arrows.
-        for index in &self.scene.story.messages {
+        // Labels keep clear of the explanation's arrows.
+        for index in &self.scene.explanation.messages {
             let Some([from, to]) = self.line(*index) else { continue };
             for share in (0..=24).map(|step| f64::from(step) / 24.0) {
                 let (x, y) = between(from, to, share);

@@ -1,6 +1,6 @@
 //! A time axis that gives room to each step, whether steps are microseconds or minutes apart.
 
-use seedbed_scenarios::explain::{EventGraph, Story};
+use seedbed_scenarios::failure::explain::{EventGraph, Explanation};
 
 /// The share of the width for the margin before the decisive stretch.
 const LEAD: f64 = 0.04;
@@ -16,14 +16,16 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
-    pub fn new(graph: &EventGraph, story: &Story) -> Timeline {
+    pub fn new(graph: &EventGraph, explanation: &Explanation) -> Timeline {
         let time = |event: usize| graph.events[event].time_ns;
-        let mut moments = vec![story.stretch_ns.0, story.stretch_ns.1];
-        moments.extend(story.steps.iter().map(|step| time(step.event)));
-        let received = story.steps.iter().filter_map(|step| graph.events[step.event].received);
+        let mut moments = vec![explanation.stretch_ns.0, explanation.stretch_ns.1];
+        moments.extend(explanation.steps.iter().map(|step| time(step.event)));
+        let received =
+            explanation.steps.iter().filter_map(|step| graph.events[step.event].received);
         moments.extend(received.map(|index| time(graph.messages[index].sent)));
-        let invoked = story.operations.iter().map(|index| time(graph.operations[*index].invoked));
-        moments.extend(invoked.filter(|moment| *moment <= story.time_ns).take(4));
+        let invoked =
+            explanation.operations.iter().map(|index| time(graph.operations[*index].invoked));
+        moments.extend(invoked.filter(|moment| *moment <= explanation.time_ns).take(4));
         moments.sort_unstable();
         moments.dedup();
         let gaps: Vec<u64> = moments.windows(2).map(|pair| pair[1] - pair[0]).collect();

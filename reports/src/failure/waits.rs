@@ -1,6 +1,6 @@
 //! The wait-for graph of a liveness failure.
 
-use seedbed_scenarios::explain::{EventGraph, Wait};
+use seedbed_scenarios::failure::explain::{EventGraph, Wait};
 
 use super::scene::{HEAD, arrow_markup};
 use super::sheet::{FONT, Sheet};

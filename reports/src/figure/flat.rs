@@ -1,6 +1,6 @@
 //! If a plot would show only a flat line, this module replaces it with a sentence.
 
-use seedbed_scenarios::text::abridge;
+use seedbed_scenarios::util::text::abridge;
 
 use super::{Curve, Figure, Role, Shape, grouped};
 

@@ -2,8 +2,8 @@
 //! an error band.
 
 use seedbed_scenarios::format::{PlotSpec, PlotStatistic};
-use seedbed_scenarios::sample::Sample;
-use seedbed_scenarios::sweep::Point as GridPoint;
+use seedbed_scenarios::load::Point as GridPoint;
+use seedbed_scenarios::util::sample::Sample;
 use serde_json::Value;
 
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape};

@@ -2,8 +2,9 @@
 
 use seedbed_scenarios::VecSet;
 use seedbed_scenarios::format::{PlotSpec, Study};
-use seedbed_scenarios::sweep::{Convergence, Criteria};
-use seedbed_scenarios::text::pluralize;
+use seedbed_scenarios::load::Convergence;
+use seedbed_scenarios::load::Criteria;
+use seedbed_scenarios::util::text::pluralize;
 use serde_json::Value;
 
 use crate::figure::{Style, StyleMap, grouped};

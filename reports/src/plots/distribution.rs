@@ -1,8 +1,8 @@
 //! Plots the cumulative distribution of a quantity over runs.
 
 use seedbed_scenarios::format::PlotSpec;
-use seedbed_scenarios::sample::Sample;
-use seedbed_scenarios::sweep::Convergence;
+use seedbed_scenarios::load::Convergence;
+use seedbed_scenarios::util::sample::Sample;
 
 use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style, grouped};
 use crate::results::Quantity;

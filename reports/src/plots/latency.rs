@@ -1,6 +1,6 @@
 //! Plots the latency distribution of operations, pooled over all runs.
 
-use seedbed_scenarios::sample::Sample;
+use seedbed_scenarios::util::sample::Sample;
 
 use crate::figure::{Axis, Figure, Scale};
 

@@ -1,7 +1,7 @@
 //! Overlays published measurements: points as hollow markers, and curves as broad pale lines.
 
 use seedbed_scenarios::format::{self, PlotStatistic, Published, PublishedPoint};
-use seedbed_scenarios::sweep::Point as GridPoint;
+use seedbed_scenarios::load::Point as GridPoint;
 use serde_json::Value;
 
 use crate::figure::{Curve, Point, Role, Shape, Style};

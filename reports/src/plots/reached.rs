@@ -1,8 +1,8 @@
 //! The share of hosts that have reached a milestone, over virtual time.
 
-use seedbed_scenarios::histogram::Histogram;
-use seedbed_scenarios::sample::Sample;
 use seedbed_scenarios::sweep::{OverTime, Reach};
+use seedbed_scenarios::util::histogram::Histogram;
+use seedbed_scenarios::util::sample::Sample;
 
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
 

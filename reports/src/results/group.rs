@@ -1,7 +1,7 @@
 //! The runs with the same scenario, protocol and settings, and their quantities.
 
-use seedbed_scenarios::sample::Sample;
 use seedbed_scenarios::sweep::Spread;
+use seedbed_scenarios::util::sample::Sample;
 
 /// A metric with one value per run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

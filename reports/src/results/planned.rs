@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_scenarios::sweep::{Criteria, Seeds};
+use seedbed_scenarios::load::Criteria;
+use seedbed_scenarios::sweep::Seeds;
 use serde::Deserialize;
 
 use super::read::HeaderLine;
@@ -15,7 +16,8 @@ pub(super) struct PlannedScenario {
     /// The points of the grid at which each protocol runs, if the grid varies the protocol.
     #[serde(default)]
     points: BTreeMap<String, Vec<usize>>,
-    pub standard: Criteria,
+    #[serde(alias = "standard")]
+    pub criteria: Criteria,
 }
 
 /// The total over all scenarios, protocols and points. `None` if it is unknown or unbounded.
@@ -29,7 +31,7 @@ pub(super) fn runs(header: &HeaderLine) -> Option<u64> {
         let points_of =
             |protocol| planned.points.get(protocol).map_or(points, |own| own.len() as u64);
         let units = planned.protocols.iter().map(points_of).fold(0, u64::saturating_add);
-        Some(seeds.count(0, planned.standard.own_seeds())?.saturating_mul(units))
+        Some(seeds.count(0, planned.criteria.own_seeds())?.saturating_mul(units))
     });
     runs.try_fold(0_u64, |sum, runs| sum.checked_add(runs?))
 }
@@ -43,11 +45,11 @@ mod tests {
     #[test]
     fn a_header_says_how_many_runs_there_will_be() {
         let header = |seeds: Value, expect: Value| -> HeaderLine {
-            let standard = json!({
+            let criteria = json!({
                 "seeds": 200, "expect": expect, "sometimes": {}, "measures": [], "planted": false,
             });
             let scenario = json!({
-                "name": "a", "hash": "00", "protocols": ["p", "q"], "standard": standard,
+                "name": "a", "hash": "00", "protocols": ["p", "q"], "criteria": criteria,
             });
             let header = json!({
                 "format_version": 1, "seeds": seeds, "scenarios": [scenario],

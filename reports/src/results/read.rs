@@ -7,9 +7,12 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::VecMap;
 use seedbed_scenarios::format::Study;
 use seedbed_scenarios::format::{open_regular, read_regular};
+use seedbed_scenarios::load::Convergence;
+use seedbed_scenarios::load::Criteria;
+use seedbed_scenarios::load::Point;
 use seedbed_scenarios::run::{Messages, RunRecord, Series, Verdict};
-use seedbed_scenarios::sample::Precision;
-use seedbed_scenarios::sweep::{Convergence, Criteria, Point, Spread};
+use seedbed_scenarios::sweep::Spread;
+use seedbed_scenarios::util::sample::Precision;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
@@ -362,7 +365,7 @@ fn read_lines(
             }
             let scenarios = header.scenarios.into_iter().flatten();
             source.criteria =
-                scenarios.map(|scenario| (scenario.name, scenario.standard)).collect();
+                scenarios.map(|scenario| (scenario.name, scenario.criteria)).collect();
             (source.vary, source.study) = (header.grid.vary, header.study);
             continue;
         }

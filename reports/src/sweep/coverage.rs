@@ -26,12 +26,12 @@ type CoverageMap<'a> = VecMap<&'a str, Coverage>;
 /// Counts the faults and the milestones.
 fn count(overview: Overview<'_>) -> [CoverageMap<'_>; 2] {
     let (mut faults, mut milestones) = (CoverageMap::new(), CoverageMap::new());
-    for (tally, judgement) in overview.tallies.iter().zip(overview.judgements) {
+    for (tally, verdict) in overview.tallies.iter().zip(overview.verdicts) {
         if tally.runs == 0 {
             continue;
         }
-        let standard = &judgement.slot.standard;
-        let idle = standard.faults.iter().filter(|kind| !tally.faults.contains_key(*kind));
+        let criteria = &verdict.unit.criteria;
+        let idle = criteria.faults.iter().filter(|kind| !tally.faults.contains_key(*kind));
         for kind in tally.faults.keys().chain(idle) {
             let effect = tally.faults.get(kind).copied().unwrap_or_default();
             let entry = faults.entry(kind).or_default();
@@ -39,14 +39,14 @@ fn count(overview: Overview<'_>) -> [CoverageMap<'_>; 2] {
             entry.of += tally.runs;
             entry.times = entry.times.saturating_add(effect.times);
         }
-        let missed = standard.milestones().into_iter().filter(|name| tally.reached(name) == 0);
+        let missed = criteria.milestones().into_iter().filter(|name| tally.reached(name) == 0);
         for name in tally.spread.milestones.keys().map(String::as_str).chain(missed) {
             let entry = milestones.entry(name).or_default();
             entry.runs += tally.reached(name);
             entry.of += tally.runs;
-            entry.is_checked |= standard.checked.iter().flatten().any(|other| other == name);
-            if let Some(share) = standard.sometimes.get(name).map(|chance| chance.ratio())
-                && !standard.planted
+            entry.is_checked |= criteria.checked.iter().flatten().any(|other| other == name);
+            if let Some(share) = criteria.sometimes.get(name).map(|chance| chance.ratio())
+                && !criteria.planted
             {
                 let (least, most) = entry.required.unwrap_or((share, share));
                 entry.required = Some((least.min(share), most.max(share)));
@@ -121,7 +121,7 @@ fn table(heads: [&str; 3], rows: &CoverageMap<'_>, note: fn(&Coverage) -> String
 /// For each protocol, the milestones and messages that no run has reached.
 pub(super) fn unreached_section(overview: Overview<'_>) -> Markup {
     let mut cards = Vec::new();
-    for (protocol, unreached) in unreached(overview.tallies, overview.judgements) {
+    for (protocol, unreached) in unreached(overview.tallies, overview.verdicts) {
         let Some(unreached) = unreached else { continue };
         let lists = unreached.lists();
         cards.push(html! {

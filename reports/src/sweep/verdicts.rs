@@ -4,8 +4,8 @@ use std::path::Path;
 
 use maud::{Markup, html};
 use seedbed_scenarios::format::Expect;
-use seedbed_scenarios::sweep::{FailureGroup, Judgement, Overview, UnitInfo, UnitTally};
-use seedbed_scenarios::text::abridge;
+use seedbed_scenarios::sweep::{FailureGroup, Overview, UnitInfo, UnitTally, UnitVerdict};
+use seedbed_scenarios::util::text::abridge;
 
 use super::{FailureLinks, FindLinks, coverage, fold, rows};
 use crate::figure::grouped;
@@ -30,10 +30,10 @@ impl Standing {
     const WORST_FIRST: [Standing; 4] =
         [Standing::Violated, Standing::Unproven, Standing::Open, Standing::Expected];
 
-    fn of(judgement: &Judgement) -> Standing {
-        match judgement.as_expected {
+    fn of(verdict: &UnitVerdict) -> Standing {
+        match verdict.as_expected {
             Some(true) => Standing::Expected,
-            Some(false) if judgement.findings.iter().any(|finding| finding.is_violation) => {
+            Some(false) if verdict.findings.iter().any(|finding| finding.is_violation) => {
                 Standing::Violated
             }
             Some(false) => Standing::Unproven,
@@ -43,8 +43,8 @@ impl Standing {
 
     /// The units with this result.
     fn units(self, overview: Overview<'_>) -> Vec<usize> {
-        let all = 0..overview.judgements.len();
-        all.filter(|unit| Standing::of(&overview.judgements[*unit]) == self).collect()
+        let all = 0..overview.verdicts.len();
+        all.filter(|unit| Standing::of(&overview.verdicts[*unit]) == self).collect()
     }
 
     /// Formats a phrase saying that `subject` has this result.
@@ -64,7 +64,7 @@ pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks
     let cards = |groups: &[(usize, FailureGroup)]| {
         rows(groups, |(unit, group)| {
             let links = links(&overview.failure_file(out, *unit, group.seed));
-            card(&overview.judgements[*unit].slot, group, links.as_ref())
+            card(&overview.verdicts[*unit].unit, group, links.as_ref())
         })
     };
     let [unexpected, expected] = [false, true].map(|expected| overview.failure_groups(expected));
@@ -92,8 +92,8 @@ pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks
 pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
     let occurs = |standing: &Standing| !standing.units(overview).is_empty();
     let worst = Standing::WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
-    let subject = match overview.judgements {
-        [only] => only.slot.scenario.clone(),
+    let subject = match overview.verdicts {
+        [only] => only.unit.scenario.clone(),
         all => format!("{} of {} scenarios", worst.units(overview).len(), all.len()),
     };
     let runs: u64 = overview.tallies.iter().map(|tally| tally.runs).sum();
@@ -143,16 +143,16 @@ fn counts(overview: Overview<'_>, expected: u64) -> Markup {
     }
 }
 
-fn unit_name(slot: &UnitInfo) -> String {
+fn unit_name(unit: &UnitInfo) -> String {
     let point: String =
-        slot.point.iter().map(|(path, value)| format!(", {path}={value}")).collect();
-    format!("{} ({}{point})", slot.scenario, slot.protocol)
+        unit.point.iter().map(|(path, value)| format!(", {path}={value}")).collect();
+    format!("{} ({}{point})", unit.scenario, unit.protocol)
 }
 
 /// Renders a failure group. `links` is `None` if its shortest run has no failure file.
-fn card(slot: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> Markup {
+fn card(unit: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> Markup {
     html! {
-        article.card.alert[!slot.standard.tolerates(&group.signature)] {
+        article.card.alert[!unit.criteria.tolerates(&group.signature)] {
             h3 {
                 (group.property) " violated in " (count_of(group.runs, "run"))
                 @if let Some(url) = links.and_then(|links| links.page.as_ref()) {
@@ -161,7 +161,7 @@ fn card(slot: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> 
             }
             p.message { (abridge(&group.message, MESSAGE_MAX)) }
             p.muted {
-                "Shortest: seed " (group.seed) " of " (unit_name(slot)) ", "
+                "Shortest: seed " (group.seed) " of " (unit_name(unit)) ", "
                 (count_of(group.events, "event")) ". Signature " (group.signature) "."
             }
             @if let Some(links) = links {
@@ -193,7 +193,7 @@ fn scenarios(overview: Overview<'_>, standing: Standing) -> Markup {
 /// Renders a unit as one line, followed by its findings. The reader can expand the line to see
 /// faults and milestones.
 fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
-    let (judgement, tally) = (&overview.judgements[unit], &overview.tallies[unit]);
+    let (verdict, tally) = (&overview.verdicts[unit], &overview.tallies[unit]);
     let verdicts = [
         (tally.pass, "passed"),
         (tally.fail, "failed"),
@@ -201,24 +201,24 @@ fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
         (tally.vacuous, "vacuous"),
     ];
     let line = html! {
-        span { (unit_name(&judgement.slot)) } " "
+        span { (unit_name(&verdict.unit)) } " "
         span.muted {
             (count_of(tally.runs, "run"))
             @for (count, word) in verdicts {
                 @if count > 0 { " · " (grouped(count)) " " (word) }
             }
-            @if let Expect::Violation(expected) = &judgement.slot.standard.expect {
+            @if let Expect::Violation(expected) = &verdict.unit.criteria.expect {
                 " · must violate " (expected.property)
                 @if let Some(text) = &expected.message_contains { " with “" (text) "”" }
             }
         }
-        @for finding in &judgement.findings {
+        @for finding in &verdict.findings {
             em { (abridge(&finding.text, MESSAGE_MAX)) }
         }
-        @for warning in &judgement.warnings {
+        @for warning in &verdict.warnings {
             em { (abridge(warning, MESSAGE_MAX)) }
         }
     };
-    let (tallies, judgements) = (&overview.tallies[unit..=unit], &overview.judgements[unit..=unit]);
-    fold(line, false, &coverage::lines(Overview { tallies, judgements }))
+    let (tallies, verdicts) = (&overview.tallies[unit..=unit], &overview.verdicts[unit..=unit]);
+    fold(line, false, &coverage::lines(Overview { tallies, verdicts }))
 }

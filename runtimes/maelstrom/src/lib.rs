@@ -7,7 +7,7 @@
 //!
 //! ```text
 //! params.rs      the options of the protocol
-//! protocol.rs    its roles, invariants, contract and drawn scenarios
+//! protocol.rs    its roles, invariants, contract and generated scenarios
 //! host.rs        a host: a program, or the services
 //! program.rs     the translation between a program's lines and the simulation
 //! packet.rs      the messages between hosts

@@ -1,8 +1,8 @@
-//! The roles, invariants, contract and drawn scenarios of `maelstrom`.
+//! The roles, invariants, contract and generated scenarios of `maelstrom`.
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, json, one_of};
+use seedbed_common::generate::{Json, json, one_of};
 use seedbed_common::{Measure, OptionsError, Protocol, RunTotals, Schema, Status, Tolerance};
 use seedbed_sim::{Invariant, Message, Observation, View, Watch};
 
@@ -95,10 +95,10 @@ impl Protocol for MaelstromHost {
         Duration::from_secs(6)
     }
 
-    fn drawn_fields(params: &MaelstromParams) -> Json {
+    fn generated_fields(params: &MaelstromParams) -> Json {
         let load = json!({ "final_reads": params.workload.has_final_reads() });
         let mut fields = json!({
-            // The user states these. The seed draws the topology and the simulated machine.
+            // The user states these. The seed generates the topology and the simulated machine.
             "params": {
                 "workload": params.workload,
                 "first_id": params.first_id,
@@ -116,7 +116,7 @@ impl Protocol for MaelstromHost {
             without.push("duplicate");
             fields["network"] = json!({ "duplicate": "0%" });
         }
-        fields["draw_without"] = json!(without);
+        fields["generate_without"] = json!(without);
         fields
     }
 }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, json};
+use seedbed_common::generate::{Json, json};
 use seedbed_common::parts::leader;
 use seedbed_common::{
     Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
@@ -125,7 +125,7 @@ impl Protocol for ServerHost {
         Duration::from_secs(2)
     }
 
-    fn drawn_fields(params: &ServerParams) -> Json {
+    fn generated_fields(params: &ServerParams) -> Json {
         json!({
             "workloads": [{ params.workload.name(): {} }],
             "checks": ["promised"],

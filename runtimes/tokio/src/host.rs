@@ -173,7 +173,7 @@ impl<P: Program> Host<P> {
         self.push(Output::Reached(milestone));
     }
 
-    /// Adds a note to the trace. Unlike a log line, a note can be part of a failure's story.
+    /// Adds a note to the trace. Unlike a log line, a note can be part of a failure's explanation.
     pub fn note(&self, text: impl Into<String>) {
         self.push(Output::Note(text.into()));
     }

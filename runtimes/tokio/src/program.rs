@@ -215,8 +215,8 @@ macro_rules! programs {
                     plumbing::check_roles(&[$(stringify!($role)),+], count)
                 }
 
-                fn drawn_fields(_: &()) -> common::draw::Json {
-                    plumbing::drawn_fields(&[$(stringify!($role)),+])
+                fn generated_fields(_: &()) -> common::generate::Json {
+                    plumbing::generated_fields(&[$(stringify!($role)),+])
                 }
             }
         };

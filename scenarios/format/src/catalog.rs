@@ -10,8 +10,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::document::Document;
-use super::draw::Completion;
 use super::error::Error;
+use super::generate::Completion;
 use super::names::suggest;
 use super::path::Path;
 use super::units::Nanos;
@@ -170,7 +170,7 @@ pub struct ProtocolEntry {
     pub names_cores: bool,
     /// Its liveness bound, from its `params` and the number of hosts.
     pub liveness_bound: Option<Callback<BoundOf>>,
-    /// Draws the fields that a scenario leaves to the seed.
+    /// Generates the fields that a scenario leaves to the seed.
     pub completion: Option<Callback<Completion>>,
 }
 

@@ -18,6 +18,7 @@ use super::extends::{Files, read_with_bases};
 use super::files::may_be_quoted;
 use super::path::{Path, Segment};
 use super::position::{Spans, line_and_column, offset_of};
+use super::renamed::{RENAMED_FIELDS, rename_field};
 use super::schema::{SCENARIO, STUDY};
 use super::set::Setting;
 use super::spec::Scenario;
@@ -30,6 +31,8 @@ pub(super) struct Source {
     pub(super) path: PathBuf,
     text: Arc<SourceText>,
     spans: Spans,
+    /// The entries of [`RENAMED_FIELDS`] whose former name the file uses.
+    renamed: Vec<(&'static str, &'static str)>,
 }
 
 /// A scenario file as JSON, with `extends` merged, comments removed and `--set` applied.
@@ -59,7 +62,28 @@ impl Source {
 
     /// The location of a path, or of its nearest existing ancestor.
     pub(super) fn place(&self, path: &Path, in_key: bool) -> SourceSpan {
-        SourceSpan { source: Arc::clone(&self.text), span: self.spans.find(path, in_key) }
+        let mut written = path.clone();
+        for (former, current) in &self.renamed {
+            rename_field(&mut written, current, former);
+        }
+        SourceSpan { source: Arc::clone(&self.text), span: self.spans.find(&written, in_key) }
+    }
+}
+
+impl ParsedFile {
+    /// Gives each renamed field its current name. Fails if the file uses both names.
+    fn with_current_names(mut self) -> Result<ParsedFile, Errors> {
+        for (former, current) in RENAMED_FIELDS {
+            let Some(value) = self.fields.remove(former) else { continue };
+            if self.fields.insert(current.to_owned(), value).is_some() {
+                let path = Path::root().key(former);
+                let place = self.source.place(&path, true);
+                let message = format!("`{former}` is the former name of `{current}`: remove it");
+                return Err(Error::new(ErrorKind::Shape, path, message).at(place).into());
+            }
+            self.source.renamed.push((former, current));
+        }
+        Ok(self)
     }
 }
 
@@ -98,7 +122,8 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors>
     })?;
     let spans = Spans::scan(&plain)
         .ok_or_else(|| syntax_error(0, "cannot determine source positions in this file", None))?;
-    let source = Source { path: path.to_owned(), text: Arc::clone(&source), spans };
+    let source =
+        Source { path: path.to_owned(), text: Arc::clone(&source), spans, renamed: Vec::new() };
     let duplicates = source.spans.duplicate_keys(&Path::root()).into_iter().map(|duplicate| {
         let (line, column) = line_and_column(text, duplicate.first.start);
         let place = SourceSpan { source: Arc::clone(&source.text), span: duplicate.second };
@@ -109,7 +134,7 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors>
     });
     Errors::check(duplicates.collect())?;
     match strip_comment_keys(value) {
-        Value::Object(fields) => Ok(ParsedFile { source, fields }),
+        Value::Object(fields) => ParsedFile { source, fields }.with_current_names(),
         _ => {
             let place = source.place(&Path::root(), false);
             let message = "a scenario must be a JSON object";

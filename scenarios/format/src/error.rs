@@ -148,7 +148,7 @@ impl Error {
 
     /// Renders the error with a source excerpt, for a terminal.
     #[must_use]
-    pub fn draw(&self, colour: bool) -> String {
+    pub fn render(&self, colour: bool) -> String {
         let heading = format!("error[{}]: ", self.kind.code());
         let message = wrap(&printable(&self.to_string()), COLUMNS - heading.len());
         let mut group = Group::with_title(Level::ERROR.primary_title(message).id(self.kind.code()));
@@ -265,10 +265,10 @@ impl Errors {
         self.0.iter().all(|error| error.kind == ErrorKind::Skipped)
     }
 
-    /// Says that the errors are in the scenario that this seed has drawn.
+    /// Says that the errors are in the scenario that this seed has generated.
     pub(super) fn of_seed(mut self, seed: u64) -> Errors {
         for error in &mut self.0 {
-            error.message += &format!(" (in the scenario that seed {seed} draws)");
+            error.message += &format!(" (in the scenario that seed {seed} generates)");
         }
         self
     }
@@ -358,23 +358,26 @@ mod tests {
         let error = Error::new(ErrorKind::Syntax, Path::root(), "no \u{1b}[2J")
             .at(SourceSpan { source, span: 0..1 });
         assert_eq!(error.message(), "no ?[2J");
-        assert!(!error.draw(false).contains('\u{1b}'));
+        assert!(!error.render(false).contains('\u{1b}'));
     }
 
-    fn draw_at(text: &str, marked: &str) -> String {
+    fn render_at(text: &str, marked: &str) -> String {
         let start = text.find(marked).expect("the marked text");
         let name = "a.json".to_owned();
         let source = Arc::new(SourceText { may_be_quoted: true, name, text: text.to_owned() });
         let place = SourceSpan { source, span: start..start + marked.len() };
-        Error::new(ErrorKind::Shape, Path::root(), "wrong").at(place).draw(false)
+        Error::new(ErrorKind::Shape, Path::root(), "wrong").at(place).render(false)
     }
 
     #[test]
     fn the_mark_stays_under_its_text_after_control_characters() {
-        let drawn = draw_at("first\r\n\u{9b}\t\"key\": 1\r\nthird\r\nfourth", "\"key\"");
-        assert!(drawn.contains("a.json:2:3"), "{drawn}");
-        assert!(drawn.contains("1 | first\n2 | ? \"key\": 1\n  |   ^^^^^\n3 | third\n"), "{drawn}");
-        assert!(!drawn.contains("fourth"), "{drawn}");
+        let rendered = render_at("first\r\n\u{9b}\t\"key\": 1\r\nthird\r\nfourth", "\"key\"");
+        assert!(rendered.contains("a.json:2:3"), "{rendered}");
+        assert!(
+            rendered.contains("1 | first\n2 | ? \"key\": 1\n  |   ^^^^^\n3 | third\n"),
+            "{rendered}"
+        );
+        assert!(!rendered.contains("fourth"), "{rendered}");
     }
 
     #[test]
@@ -383,9 +386,12 @@ mod tests {
             let long = filler.repeat(100_000);
             let text = format!("{long}\n{long} here {long}\n{long}");
             for marked in ["here", &format!("here {long}")] {
-                let drawn = draw_at(&text, marked);
-                assert!(drawn.contains("a.json:2:100002") && drawn.contains("here"), "{drawn}");
-                assert!(drawn.len() < 3_000, "{} bytes", drawn.len());
+                let rendered = render_at(&text, marked);
+                assert!(
+                    rendered.contains("a.json:2:100002") && rendered.contains("here"),
+                    "{rendered}"
+                );
+                assert!(rendered.len() < 3_000, "{} bytes", rendered.len());
             }
         }
     }

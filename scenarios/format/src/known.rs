@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
+use crate::renamed::with_current_name;
 use crate::{Document, Errors, Path, Setting};
 
 /// A known bug. Set exactly one of `failure` and `pin`.
@@ -53,7 +54,8 @@ pub(crate) fn apply_pins(document: &mut Document) -> Result<(), Errors> {
                     None,
                 ))
             };
-            let path = Path::parse(&key).map_err(|why| wrong(document, &why))?;
+            let path =
+                Path::parse(&key).map(with_current_name).map_err(|why| wrong(document, &why))?;
             let overlaps = |other: &Setting| other.path.holds(&path) || path.holds(&other.path);
             if document.settings.iter().any(overlaps) {
                 if let Some(Value::Object(pins)) = place.find_mut(&mut document.value) {

@@ -11,7 +11,8 @@
 //! 3. [`validate()`]: check names against a [`Catalog`], and times against the end of the run.
 //! 4. [`inputs`]: read the input files.
 //!
-//! A scenario that leaves fields to the seed passes stages 2 to 4 once for each seed; see [`draw`].
+//! A scenario that leaves fields to the seed passes stages 2 to 4 once for each seed; see
+//! [`generate`].
 //!
 //! **Every error has a location.** The types derive serde's traits and `JsonSchema`, but do not
 //! read through `tag`, `flatten` or `untagged`, which lose the location. A variant is an object
@@ -25,13 +26,13 @@ pub mod catalog;
 mod comments;
 pub mod decode;
 pub mod document;
-pub mod draw;
 pub mod end;
 pub mod error;
 pub mod expect;
 pub mod extends;
 pub mod faults;
 mod files;
+pub mod generate;
 pub mod hosts;
 pub mod inputs;
 mod json;
@@ -43,6 +44,7 @@ pub mod network;
 mod notation;
 pub mod placement;
 mod position;
+mod renamed;
 pub mod schema;
 pub mod script;
 pub mod search;
@@ -184,8 +186,8 @@ pub fn load_document(
         return Err(document.error(&Path::root(), message, help).into());
     }
     known::apply_pins(&mut document)?;
-    if draw::is_template(document.value()) {
-        return draw::load_template(files, document, catalog);
+    if generate::is_template(document.value()) {
+        return generate::load_template(files, document, catalog);
     }
     let mut scenario = document.decode()?;
     validate(&document, &scenario, catalog)?;

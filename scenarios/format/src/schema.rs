@@ -57,7 +57,7 @@ pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorRe
 
 /// The JSON schema of scenario files.
 ///
-/// It also allows `$comment` in every object, and lets a file with `extends` or `draw` omit
+/// It also allows `$comment` in every object, and lets a file with `extends` or `generate` omit
 /// required fields.
 #[must_use]
 pub fn schema() -> Value {
@@ -65,8 +65,11 @@ pub fn schema() -> Value {
     schema["title"] = json!("A seedbed scenario");
     schema["properties"]["params"]["type"] = json!("object");
     let required = schema.as_object_mut().and_then(|keywords| keywords.remove("required"));
-    schema["anyOf"] =
-        json!([{ "required": ["extends"] }, { "required": ["draw"] }, { "required": required }]);
+    schema["anyOf"] = json!([
+        { "required": ["extends"] },
+        { "required": ["generate"] },
+        { "required": required },
+    ]);
     schema
 }
 

@@ -4,6 +4,7 @@ use serde_json::{Map, Value};
 
 use super::error::{Error, ErrorKind};
 use super::path::{Path, Segment};
+use super::renamed::with_current_name;
 
 /// One `path=value`.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,7 +33,7 @@ impl Setting {
         })?;
         let value = value.trim();
         let value = serde_json::from_str(value).unwrap_or_else(|_| Value::from(value));
-        Ok(Setting { path, value, text: text.to_owned() })
+        Ok(Setting { path: with_current_name(path), value, text: text.to_owned() })
     }
 
     /// Sets the value. Creates missing objects along the path, but not missing lists.

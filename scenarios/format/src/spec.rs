@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
-use super::draw::{DrawnFields, Template};
 use super::end::{End, Limits};
 use super::expect::{Check, Contract, Expect, Measure};
 use super::faults::{Fault, RandomKind};
+use super::generate::{GeneratedFields, Template};
 use super::hosts::{HOSTS_MAX, HostSettings, Nodes};
 use super::inputs::{Input, LoadedInputs};
 use super::known::KnownBug;
@@ -56,13 +56,13 @@ pub struct Scenario {
     /// The protocol, or a list of protocols that offer the same service. Each protocol runs
     /// separately.
     pub protocol: Protocols,
-    /// The fields that each seed draws from the declarations of the protocol. Values that the file
-    /// gives for them stay. Loading removes this field.
+    /// The fields that each seed generates from the declarations of the protocol. Values that the
+    /// file gives for them stay. Loading removes this field.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub draw: DrawnFields,
-    /// The kinds of faults that `draw` leaves out.
+    pub generate: GeneratedFields,
+    /// The kinds of faults that `generate` leaves out.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub draw_without: Vec<RandomKind>,
+    pub generate_without: Vec<RandomKind>,
     /// The protocol's options. With several protocols, an object keyed by protocol name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub params: Value,

@@ -54,11 +54,12 @@ pub(crate) fn has_own_protocol(document: &Document, catalog: &Catalog) -> bool {
     own.is_some_and(|name| catalog.protocols.contains_key(name))
 }
 
-/// A scenario with drawn workloads would load for any service, and pass without testing its own.
+/// A scenario with generated workloads would load for any service, and pass without testing its
+/// own.
 fn require_same_service(document: &Document, catalog: &Catalog) -> Result<(), Errors> {
     let service_of = |name: &Value| Some(&catalog.protocols.get(name.as_str()?)?.service);
     let other = &document.value["protocol"];
-    if document.value.get("draw").is_some()
+    if document.value.get("generate").is_some()
         && let Some(Some(own)) = document.replaced_protocol.as_ref().and_then(service_of)
         && service_of(other).is_some_and(|service| service.as_ref() != Some(own))
     {

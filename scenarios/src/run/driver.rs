@@ -1,11 +1,12 @@
-//! The main loop of a run: passes wake-ups to the director, checks deadlines, and detects the end.
+//! The main loop of a run: passes wake-ups to the fault injector, checks deadlines, and detects the
+//! end.
 
 use std::time::Duration;
 
 use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, VecMap, Violation};
 
-use super::director::{Director, Reminder};
-use super::qualities::Leadership;
+use super::faults::{FaultInjector, Reminder};
+use super::verdict::qualities::Leadership;
 use super::world::World;
 use super::{RunOptions, Warning};
 use crate::format::{Check, EndShape, MilestoneCheck, Scenario, Since};
@@ -35,7 +36,7 @@ pub(crate) enum RunEnd {
 /// A run in progress.
 pub(crate) struct Driver<'a> {
     pub(crate) world: &'a mut World,
-    pub(crate) director: Director,
+    pub(crate) injector: FaultInjector,
     pub(crate) scenario: &'a Scenario,
     options: &'a RunOptions,
     /// Violations found outside the kernel: liveness, milestones and script expectations.
@@ -64,7 +65,7 @@ pub(crate) struct Driver<'a> {
 impl<'a> Driver<'a> {
     pub(crate) fn new(
         world: &'a mut World,
-        director: Director,
+        injector: FaultInjector,
         scenario: &'a Scenario,
         options: &'a RunOptions,
         liveness_bound: Duration,
@@ -72,7 +73,7 @@ impl<'a> Driver<'a> {
     ) -> Driver<'a> {
         Driver {
             world,
-            director,
+            injector,
             scenario,
             options,
             violations: Vec::new(),
@@ -92,7 +93,7 @@ impl<'a> Driver<'a> {
 
     /// Schedules faults, reseeds and deadlines.
     pub(crate) fn start(&mut self) {
-        self.director.start(self.scenario, self.world);
+        self.injector.start(self.scenario, self.world);
         match self.scenario.end.as_ref().map(|end| end.shape()) {
             Some(EndShape::Heal { at, settle }) => {
                 self.end_at = SimTime::from_nanos(at.0.saturating_add(settle.0));
@@ -113,7 +114,7 @@ impl<'a> Driver<'a> {
     }
 
     pub(super) fn remind(&mut self, at: SimTime, due: Reminder) {
-        self.director.remind_at(self.world, at, due);
+        self.injector.remind_at(self.world, at, due);
     }
 
     /// Schedules the deadlines of the milestone checks that count from `since`.
@@ -151,15 +152,15 @@ impl<'a> Driver<'a> {
                     _ => {}
                 },
                 Stop::Wake(tag) => {
-                    let due = self.director.on_wake(tag, self.world);
+                    let due = self.injector.on_wake(tag, self.world);
                     self.look_at_leader()?;
                     self.on_due(due)?;
                 }
                 Stop::Condition(watch) => match &self.end_watch {
                     Some((known, _)) if *known == watch => self.end_reached = true,
-                    Some(_) | None => self.director.on_condition(watch, self.world),
+                    Some(_) | None => self.injector.on_condition(watch, self.world),
                 },
-                Stop::TookEffect(hold) => self.director.on_struck(hold, self.world),
+                Stop::TookEffect(hold) => self.injector.on_struck(hold, self.world),
                 Stop::Violation => {
                     let last = self.world.violations().last();
                     let panicked = last.is_some_and(|last| last.property == NODE_PANICKED);
@@ -185,7 +186,7 @@ impl<'a> Driver<'a> {
             Reminder::Milestone(check) => self.judge_milestone(&check)?,
             Reminder::Reseed(seed) => {
                 self.world.reseed(seed);
-                self.director.reseed(seed, self.world);
+                self.injector.reseed(seed, self.world);
             }
             Reminder::Clients => self.look_at_clients()?,
             Reminder::EndMilestone => {

@@ -13,29 +13,30 @@ use seedbed_sim::{
 };
 use serde_json::Value;
 
-use super::build::{RunSetup, build};
-use super::conditions::FailedRun;
-use super::director::Director;
 use super::driver::{Driver, RunEnd};
-use super::judge::{
+use super::faults::FaultInjector;
+use super::measure::latency::Demand;
+use super::measure::meter::Meter;
+use super::measure::received::received_in;
+use super::record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
+use super::script::Script;
+use super::script::ledger::{Ledger, attach_ledger};
+use super::search::{Findings, SEARCH, SEARCH_DELIVERIES, SEARCH_STATES, Search};
+use super::setup::build::{RunSetup, build};
+use super::trace::recording::TraceLevel;
+use super::trace::tracer::{Recorder, SharedRecorder};
+use super::verdict::checks::{
     CLIENTS_FINISHED_TIME, CheckResult, OPERATIONS_COMMITTED, check_history, measures,
     open_operations,
 };
-use super::latency::Demand;
-use super::ledger::{Ledger, attach_ledger};
-use super::meter::Meter;
-use super::received::received_in;
-use super::record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
-use super::recording::TraceLevel;
-use super::script::Script;
-use super::search::{Findings, SEARCH, SEARCH_DELIVERIES, SEARCH_STATES, Search};
-use super::tracer::{Recorder, SharedRecorder};
+use super::verdict::conditions::FailedRun;
+use super::verdict::limits;
 use super::world::World;
 use super::{
-    INVALID_DRAW, RUN_PANICKED, RunOptions, RunOutput, ViolationPoint, isolated, limits, panics,
+    INVALID_SCENARIO, RUN_PANICKED, RunOptions, RunOutput, ViolationPoint, isolated, panics,
 };
 use crate::format::{Contract, Expect, Scenario};
-use crate::programs::{AllowedPrograms, NOT_ALLOWED};
+use crate::run::programs::{AllowedPrograms, NOT_ALLOWED};
 
 /// A milestone's name, when it was first reached, and when it was first reached after the heal.
 type Reached = (&'static str, Option<SimTime>, Option<SimTime>);
@@ -48,7 +49,7 @@ struct FinishedRun<'a> {
     seed: u64,
     options: &'a RunOptions,
     world: World,
-    director: Director,
+    injector: FaultInjector,
     over: RunEnd,
     /// The number of committed operations, if there was a script.
     committed: Option<u64>,
@@ -71,7 +72,7 @@ struct FinalResults {
 }
 
 /// Runs a validated scenario for one of its protocols. If the scenario leaves fields to the seed,
-/// draws them first. A panic becomes the verdict of the run.
+/// generates them first. A panic becomes the verdict of the run.
 pub(crate) fn run(
     protocol: &'static dyn AnyProtocol,
     scenario: &Scenario,
@@ -79,17 +80,22 @@ pub(crate) fn run(
     options: &RunOptions,
     allowed: &AllowedPrograms,
 ) -> RunOutput {
-    let run_drawn = |drawn: &Scenario| match protocol.isolation() {
-        Some(isolation) => isolated::run(isolation, protocol, drawn, seed, options),
-        None => simulate(protocol, drawn, seed, options, allowed),
+    let run_generated = |generated: &Scenario| match protocol.isolation() {
+        Some(isolation) => isolated::run(isolation, protocol, generated, seed, options),
+        None => simulate(protocol, generated, seed, options, allowed),
     };
-    let run = || match scenario.template.as_ref().map(|all| all.draw(seed)) {
-        None => run_drawn(scenario),
-        Some(Ok(drawn)) => run_drawn(&drawn.scenario),
+    let run = || match scenario.template.as_ref().map(|all| all.generate(seed)) {
+        None => run_generated(scenario),
+        Some(Ok(generated)) => run_generated(&generated.scenario),
         Some(Err(errors)) => {
             let message = errors.list()[0].to_string();
-            let record =
-                RunRecord::aborted(&scenario.name, protocol.name(), seed, INVALID_DRAW, message);
+            let record = RunRecord::aborted(
+                &scenario.name,
+                protocol.name(),
+                seed,
+                INVALID_SCENARIO,
+                message,
+            );
             RunOutput { record, ..RunOutput::default() }
         }
     };
@@ -150,7 +156,7 @@ pub(super) fn simulate(
         Ok(built) => built,
         Err(error) => panic!("{error}: scenarios are validated before they run"),
     };
-    // Every run passes this place, and a seed may have drawn the program.
+    // Every run passes this place, and a seed may have generated the program.
     if let Err(message) = allowed.check(&built.programs) {
         let record =
             RunRecord::aborted(&scenario.name, protocol.name(), seed, NOT_ALLOWED, message);
@@ -187,16 +193,16 @@ fn simulate_setup(
         run.keep_host_times();
         Box::new(Meter::new(scenario, series, &*run))
     });
-    let director = Director::new(scenario, seed, &built);
+    let injector = FaultInjector::new(scenario, seed, &built);
     let hosts = built.topology.members.len();
     let mut world = World::new(protocol, run, built, scenario.protocol.is_list());
     world.meter = meter;
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
     let bound = world.convergence + params.liveness_bound(hosts);
     let checks_liveness = judges(scenario, &*params, CLIENTS_FINISHED);
-    let mut driver = Driver::new(&mut world, director, scenario, options, bound, checks_liveness);
-    // The director and the script call the kernel between events. Those calls can also reach a
-    // kernel limit.
+    let mut driver = Driver::new(&mut world, injector, scenario, options, bound, checks_liveness);
+    // The fault injector and the script call the kernel between events. Those calls can also reach
+    // a kernel limit.
     let mut ending = FinalResults::default();
     let driven = AssertUnwindSafe(|| drive(&mut driver, search.as_mut(), &ledger, &mut ending));
     let over = match catch_unwind(driven) {
@@ -206,7 +212,7 @@ fn simulate_setup(
             None => resume_unwind(payload),
         },
     };
-    let Driver { director, violations, warnings, suspicion, .. } = driver;
+    let Driver { injector, violations, warnings, suspicion, .. } = driver;
     let committed = (!scenario.script.is_empty()).then(|| ledger.borrow().operations());
     let findings = search.map(|search| search.findings).unwrap_or_default();
     let run = FinishedRun {
@@ -214,7 +220,7 @@ fn simulate_setup(
         seed,
         options,
         world,
-        director,
+        injector,
         over,
         committed,
         violations,
@@ -257,19 +263,19 @@ fn judges(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
 
 impl FinishedRun<'_> {
     fn into_output(mut self, protocol: &str, recorder: Option<Rc<RefCell<Recorder>>>) -> RunOutput {
-        self.director.count_open(&self.world);
+        self.injector.count_open(&self.world);
         let demand = Demand::of(&self.world);
         let (mut record, violation) = self.judge(protocol, &demand);
         let (world, options) = (&mut self.world, self.options);
         let meter = world.meter.take();
         let run = &*world.run;
-        record.series = meter.map(|meter| meter.finish(run, &self.director.spans));
-        let faults_active = self.director.describe_active(world);
+        record.series = meter.map(|meter| meter.finish(run, &self.injector.spans));
+        let faults_active = self.injector.describe_active(world);
         let is_about_history = run.kernel().violations().is_empty() && self.violations.is_empty();
         let had_faults = record.faults.values().any(|times| *times > 0);
         let failed = violation.as_ref().map(|first| FailedRun {
             world,
-            topology: &self.director.topology,
+            topology: &self.injector.topology,
             scenario: self.scenario,
             property: &first.property,
             has_faults: !faults_active.is_empty() || (is_about_history && had_faults),
@@ -294,7 +300,7 @@ impl FinishedRun<'_> {
         });
         let mut recording = recorder.map(|recorder| recorder.borrow_mut().finish());
         if let Some(recording) = &mut recording {
-            self.director.annotate(&mut recording.lines, world);
+            self.injector.annotate(&mut recording.lines, world);
         }
         RunOutput {
             record,
@@ -306,9 +312,9 @@ impl FinishedRun<'_> {
             backlog: demand.describe_backlog(),
             shown: options.show.iter().map(|name| (name.clone(), show(world, name))).collect(),
             files: if options.files { run.outputs() } else { Vec::new() },
-            drawn: self.director.drawn,
+            drawn: self.injector.drawn,
             searched: self.findings.lines,
-            decisions: self.director.decisions,
+            decisions: self.injector.decisions,
             crash_points: run.kernel().passed_points().to_vec(),
             programs: Vec::new(),
             footprint: run.kernel().footprint(),
@@ -317,7 +323,7 @@ impl FinishedRun<'_> {
 
     /// Builds the record, which has no series yet. Also returns the first violation.
     fn judge(&self, protocol: &str, demand: &Demand) -> (RunRecord, Option<Violation>) {
-        let (sim, director) = (self.world.run.kernel(), &self.director);
+        let (sim, injector) = (self.world.run.kernel(), &self.injector);
         let messages = messages_of(sim.kinds(), sim.messages());
         let ended = sim.operations();
         // The outcome of operations in flight at the end of the run is unknown.
@@ -328,7 +334,7 @@ impl FinishedRun<'_> {
         let (verdict, found) = match violations.first() {
             Some(first) => (Verdict::Fail, Some((first.property.clone(), first.message.clone()))),
             None if unknown.is_some() => (Verdict::Unknown, unknown),
-            None => match director.vacuous() {
+            None => match injector.vacuous() {
                 Some(found) => (Verdict::Vacuous, Some(found)),
                 None => (Verdict::Pass, None),
             },
@@ -339,10 +345,10 @@ impl FinishedRun<'_> {
             warnings.insert(Warning::FewSuccesses, message);
         }
         let first = |(name, first, _): Reached| Some((name.to_owned(), first?.nanos()));
-        let heal_at = director.heal_at.filter(|at| *at <= sim.now());
+        let heal_at = injector.heal_at.filter(|at| *at <= sim.now());
         let after_heal =
             |(name, _, after): Reached| Some((name.to_owned(), after?.nanos() - heal_at?.nanos()));
-        let effects = director.effects.iter().map(|(kind, times)| ((*kind).to_owned(), *times));
+        let effects = injector.effects.iter().map(|(kind, times)| ((*kind).to_owned(), *times));
         // Buggify points that fired count as faults.
         let buggified = sim.buggified().into_iter().filter(|(_, times)| *times > 0);
         let buggified = buggified.map(|(place, times)| (format!("buggify:{place}"), times));
@@ -366,7 +372,7 @@ impl FinishedRun<'_> {
             received: received_in(sim),
             operations,
             faults: effects.chain(buggified).collect(),
-            swarm_off: director.swarm_off.iter().map(|kind| (*kind).to_owned()).collect(),
+            swarm_off: injector.swarm_off.iter().map(|kind| (*kind).to_owned()).collect(),
             refused_calls: sim.footprint().refused_calls.into_iter().collect(),
             reseeds: self.scenario.reseeds.clone(),
             series: None,
@@ -439,7 +445,7 @@ impl FinishedRun<'_> {
         if violations.is_empty() || self.options.keep_going {
             let unchecked = self.ending.checked.is_none();
             let late = unchecked.then(|| check_history(&self.world, self.scenario));
-            let heal_at = self.director.heal_at.filter(|_| self.director.healed);
+            let heal_at = self.injector.heal_at.filter(|_| self.injector.healed);
             let unfinished_for = heal_at.filter(|_| !sim.clients_finished()).map(|at| time - at);
             for result in self.ending.checked.iter().chain(&late).flatten() {
                 let (property, verdict) = result.conclude(measures, unfinished_for);

@@ -1,6 +1,6 @@
 //! Hands a run to a runtime that executes it in a fresh process.
 //!
-//! The caller has drawn and validated the scenario, so the new process only decodes it.
+//! The caller has generated and validated the scenario, so the new process only decodes it.
 
 use std::any::Any;
 use std::borrow::Cow;
@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::record::RunRecord;
 use super::{INTERRUPTED, RunOptions, RunOutput, execute};
 use crate::format::Scenario;
-use crate::programs::AllowedPrograms;
+use crate::run::programs::AllowedPrograms;
 
 /// The property of a run whose process could not start, or ended without a result.
 const NO_RESULT: &str = "no-result";

@@ -1,60 +1,48 @@
 //! One run of one scenario with one seed.
 //!
 //! [`crate::RunPlan::run`] builds a simulation from the scenario and returns a [`RunOutput`].
-//! During the run, the *director* injects faults and the *script* acts as an operator.
+//! During the run, the *fault injector* injects faults and the *script* acts as an operator.
 
-pub(crate) mod build;
-mod changes;
-mod conditions;
-mod director;
 mod driver;
 pub(crate) mod execute;
+mod faults;
 mod isolated;
-pub(crate) mod judge;
-mod latency;
-mod ledger;
-mod limits;
-mod liveness;
-mod meter;
-mod network;
+mod measure;
 mod panics;
-mod qualities;
-mod received;
+pub mod programs;
 mod record;
-mod recording;
 mod script;
 mod search;
 pub mod seed;
-mod series;
-pub(crate) mod topology;
-mod tracer;
-mod window;
+pub(crate) mod setup;
+mod trace;
+pub(crate) mod verdict;
 mod world;
 
 use seedbed_sim::{Footprint, PassedPoint, Subject};
 use serde::{Deserialize, Deserializer, Serialize, de};
 
-pub use director::Decision;
-pub use judge::{OPERATIONS_COMMITTED, measure_names};
-pub use limits::{INTERRUPTED, Interrupt};
+pub use faults::Decision;
+pub(crate) use measure::received::add_received;
+pub use measure::received::{KindSet, Received};
+pub use measure::series::{LatencyByBin, Series, SeriesOptions, bins_together};
 pub(crate) use panics::stable_location;
-pub(crate) use qualities::QUALITY_CHECKS;
-pub(crate) use received::add_received;
-pub use received::{KindSet, Received};
 pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
-pub use recording::{
+pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
+pub use trace::recording::{
     Change, FaultInterval, FaultSource, Omission, Recording, Success, TraceLevel, TraceLine,
 };
-pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
-pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
-pub use window::TraceWindow;
+pub use trace::window::TraceWindow;
+pub use verdict::checks::{OPERATIONS_COMMITTED, measure_names};
+pub use verdict::limits::{INTERRUPTED, Interrupt};
+pub(crate) use verdict::qualities::QUALITY_CHECKS;
 pub(crate) use world::promised_checks;
 
 /// The property that a run violates if it panics outside the handlers of nodes.
 pub const RUN_PANICKED: &str = "run-panicked";
 
-/// The property of a run whose seed has drawn an invalid scenario. Its verdict is unknown.
-pub const INVALID_DRAW: &str = "invalid-draw";
+/// The property of a run whose seed has generated an invalid scenario. Its verdict is unknown.
+pub const INVALID_SCENARIO: &str = "invalid-scenario";
 
 /// The name and summary of each property that the runner itself checks.
 pub const PROPERTIES: &[(&str, &str)] = &[

@@ -6,8 +6,8 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
-use super::received::Received;
-use super::series::Series;
+use super::measure::received::Received;
+use super::measure::series::Series;
 use crate::format::{ExpectedViolation, Reseed};
 
 /// The version of the object's layout.
@@ -89,7 +89,7 @@ impl RunRecord {
             verdict: Verdict::Unknown,
             property: Some(property.to_owned()),
             message: Some(message),
-            digest: crate::canonical::hex(0),
+            digest: crate::util::canonical::hex(0),
             ..RunRecord::default()
         }
     }

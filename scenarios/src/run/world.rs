@@ -1,5 +1,5 @@
-//! The interface through which the director and the script use the simulation. It combines the
-//! kernel with a type-erased protocol.
+//! The interface through which the fault injector and the script use the simulation. It combines
+//! the kernel with a type-erased protocol.
 
 use std::cmp::Reverse;
 use std::ops::{Deref, DerefMut};
@@ -13,9 +13,9 @@ use seedbed_sim::{
 };
 use serde_json::Value;
 
-use super::build::{RunSetup, read_params};
-use super::meter::Meter;
-use super::topology::distinct;
+use super::measure::meter::Meter;
+use super::setup::build::{RunSetup, read_params};
+use super::setup::topology::distinct;
 use crate::format::Scenario;
 
 /// A host's reply to an operation of the script.

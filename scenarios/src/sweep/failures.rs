@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use super::plan::{Job, SweepPlan};
 use crate::failure::{Build, Failure, FailureReport};
+use crate::load::{Runner, Unit};
 use crate::run::{RunOptions, RunOutput, TraceLevel};
-use crate::unit::{Runner, Unit};
 
 /// The maximum number of failure files per signature.
 pub const FAILURES_PER_SIGNATURE: usize = 10;

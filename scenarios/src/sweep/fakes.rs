@@ -12,6 +12,7 @@ use walkdir::WalkDir;
 use super::*;
 use crate::failure::Build;
 use crate::format::Scenario;
+use crate::load::{Point, Runner, ScenarioGrid, Unit};
 use crate::run::{
     RECORD_VERSION, Recording, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
     ViolationPoint,
@@ -73,7 +74,7 @@ impl Runner for Fake {
         let digest = *digests.last().unwrap();
         let mut output = output_of(unit, seed, verdict, (!property.is_empty()).then_some(property));
         output.record.events = events;
-        output.record.digest = crate::canonical::hex(digest);
+        output.record.digest = crate::util::canonical::hex(digest);
         output.violation = failed.then(|| ViolationPoint {
             event: events,
             time_ns: 7,
@@ -137,7 +138,7 @@ pub(super) fn build() -> Build {
         version: "0.1.0".into(),
         commit: "abc".into(),
         stream_layout: 1,
-        executable: crate::canonical::hex(1),
+        executable: crate::util::canonical::hex(1),
     }
 }
 

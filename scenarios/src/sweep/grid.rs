@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::format::Path;
-use crate::unit::Point;
+use crate::load::Point;
 
 /// One `--vary path=a,b,c`. The results header stores it as `[path, values]`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]

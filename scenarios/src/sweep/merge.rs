@@ -6,14 +6,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::failures::{ShortestFailures, remove_page};
-use super::judge::Judgement;
-use super::outcome::{HostSummary, Summary, judge_all, write_summary};
+use super::outcome::{HostSummary, Summary, evaluate_all, write_summary};
 use super::plan::{Job, UnitInfo};
 use super::seeds::Seeds;
 use super::store::{
     Header, Locator, PartStore, StoreError, holds_results, peek_header, results_of,
 };
 use super::tally::UnitTally;
+use super::verdict::UnitVerdict;
 use super::workers::SweepState;
 use crate::failure::Failure;
 
@@ -23,7 +23,7 @@ pub struct MergeOutcome {
     /// The counts.
     pub summary: Summary,
     /// The result of each unit.
-    pub judgements: Vec<Judgement>,
+    pub verdicts: Vec<UnitVerdict>,
     /// The counters of each unit.
     pub tallies: Vec<UnitTally>,
     /// The failure files. Within each signature, the shortest run comes first.
@@ -59,25 +59,25 @@ pub fn merge(shards: &[PathBuf], out: &Path) -> Result<MergeOutcome, StoreError>
         let folder = shards[0].display();
         StoreError::Damaged(format!("{folder}:1: the header does not list the scenarios and seeds"))
     };
-    let (slots, seeds) = header.slots().zip(header.seeds()).ok_or_else(damaged)?;
-    let mut collected = SweepState::new(&slots);
-    let locator = Locator::new(&slots, &seeds);
+    let (units, seeds) = header.unit_infos().zip(header.seeds()).ok_or_else(damaged)?;
+    let mut collected = SweepState::new(&units);
+    let locator = Locator::new(&units, &seeds);
     let files = shards.iter().flat_map(|folder| results_of(folder));
     let store = PartStore::gather(out, &header, &locator, files, |job, row| {
-        collected.resume(&slots[job.unit].standard, job, row)
+        collected.resume(&units[job.unit].criteria, job, row)
     })?;
-    let (failures, without_file) = copy_failures(&shards, out, &slots, collected.failures)?;
+    let (failures, without_file) = copy_failures(&shards, out, &units, collected.failures)?;
     store.publish_part()?;
     store.finish(&header)?;
-    let judgements = judge_all(&slots, &collected.tally, true, false);
-    let summary = Summary::new(&collected.tally, &judgements, HostSummary::default());
+    let verdicts = evaluate_all(&units, &collected.tally, true, false);
+    let summary = Summary::new(&collected.tally, &verdicts, HostSummary::default());
     write_summary(out, &summary)?;
-    let missing = missing(&slots, &seeds, &collected.known);
+    let missing = missing(&units, &seeds, &collected.known);
     let invalid_files = header.0["invalid_files"].as_u64().unwrap_or(0);
     Ok(MergeOutcome {
         summary,
         invalid_files,
-        judgements,
+        verdicts,
         tallies: collected.tally.units,
         failures,
         missing,
@@ -111,13 +111,13 @@ type CopiedFailures = (Vec<PathBuf>, Vec<(UnitInfo, u64)>);
 fn copy_failures(
     shards: &[PathBuf],
     out: &Path,
-    slots: &[UnitInfo],
+    units: &[UnitInfo],
     failures: ShortestFailures,
 ) -> Result<CopiedFailures, StoreError> {
     let own = out.join("failures");
     let with_page = failures.firsts();
     let wanted: Vec<(&UnitInfo, u64)> =
-        failures.best().map(|(job, _)| (&slots[job.unit], job.seed)).collect();
+        failures.best().map(|(job, _)| (&units[job.unit], job.seed)).collect();
     let mut found: Vec<Option<PathBuf>> = vec![None; wanted.len()];
     for folder in shards.iter().map(|shard| shard.join("failures")).filter(|folder| folder.is_dir())
     {
@@ -127,11 +127,11 @@ fn copy_failures(
         for path in paths {
             let failure = Failure::read(&path)
                 .map_err(|error| StoreError::Damaged(format!("{}: {error}", path.display())))?;
-            let is_wanted = |(slot, seed): &(&UnitInfo, u64)| {
+            let is_wanted = |(unit, seed): &(&UnitInfo, u64)| {
                 *seed == failure.seed
-                    && slot.protocol == failure.protocol
-                    && slot.point == failure.point
-                    && failure.scenario["name"] == slot.scenario.as_str()
+                    && unit.protocol == failure.protocol
+                    && unit.point == failure.point
+                    && failure.scenario["name"] == unit.scenario.as_str()
             };
             let place = wanted.iter().position(is_wanted);
             match place.zip(path.file_name()) {
@@ -156,7 +156,7 @@ fn copy_failures(
         }
     }
     let unfiled = wanted.iter().zip(&found).filter(|(_, path)| path.is_none());
-    let unfiled = unfiled.map(|((slot, seed), _)| ((*slot).clone(), *seed)).collect();
+    let unfiled = unfiled.map(|((unit, seed), _)| ((*unit).clone(), *seed)).collect();
     Ok((found.into_iter().flatten().collect(), unfiled))
 }
 
@@ -173,20 +173,20 @@ fn copy_page(failure: &Path, copy: &Path) {
 
 /// The number of missing runs, and the first of them. `None` if the sweep has no fixed seed count.
 fn missing(
-    slots: &[UnitInfo],
+    units: &[UnitInfo],
     seeds: &Seeds,
     known: &BTreeSet<Job>,
 ) -> Option<(u64, UnitInfo, u64)> {
     let mut count = 0_u64;
     let mut first = None;
-    for (unit, slot) in slots.iter().enumerate() {
-        let own = slot.standard.own_seeds();
-        let planned = seeds.count(unit, own)?;
+    for (index, unit) in units.iter().enumerate() {
+        let own = unit.criteria.own_seeds();
+        let planned = seeds.count(index, own)?;
         count = count.saturating_add(planned);
         let mut jobs = (0..planned).map_while(|position| {
-            Some(Job { unit, position, seed: seeds.at(unit, own, position)? })
+            Some(Job { unit: index, position, seed: seeds.at(index, own, position)? })
         });
-        first = first.or_else(|| Some((slot.clone(), jobs.find(|job| !known.contains(job))?.seed)));
+        first = first.or_else(|| Some((unit.clone(), jobs.find(|job| !known.contains(job))?.seed)));
     }
-    first.map(|(slot, seed)| (count - known.len() as u64, slot, seed))
+    first.map(|(unit, seed)| (count - known.len() as u64, unit, seed))
 }

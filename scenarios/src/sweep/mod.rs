@@ -10,21 +10,24 @@
 //! store.rs      results.part.jsonl and results.jsonl
 //! failures.rs   the shortest failures and their files
 //! tally.rs      running totals
-//! judge.rs      `expect`, `sometimes` and `measures`
+//! verdict.rs    `expect`, `sometimes` and `measures`
 //! unreached.rs  the milestones and message kinds that no run reached
 //! outcome.rs    the entry point, and summary.json
 //! merge.rs      merging of shards
 //! overview.rs   the data for the page of a sweep
 //! spread.rs     the samples of many runs, for the summary and for reports
 //! over_time.rs, timeline.rs   aggregated time series
+//! study.rs      study files
+//! determinism.rs, crash_points.rs   repetitions of a run: in another process, or with each crash
 //! ```
 //!
 //! Runs are independent, and the results do not depend on the order in which they finish. So any
 //! number of threads writes the same bytes.
 
+pub mod crash_points;
+pub mod determinism;
 mod failures;
 mod grid;
-mod judge;
 mod merge;
 mod outcome;
 mod over_time;
@@ -35,18 +38,16 @@ mod shard;
 mod spread;
 mod stopwatch;
 mod store;
+pub mod study;
 mod tally;
 mod timeline;
 mod turns;
 mod unreached;
+mod verdict;
 mod workers;
 
-pub use crate::unit::{
-    Convergence, Criteria, Point, Reachable, Runner, ScenarioGrid, Unit, plan_units,
-};
 pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
 pub use grid::{Vary, grid_points};
-pub use judge::{Finding, Judgement, judge};
 pub use merge::{MergeOutcome, merge};
 pub use outcome::{
     DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, run_sweep,
@@ -66,6 +67,7 @@ pub use tally::{
 };
 pub use timeline::Timeline;
 pub use unreached::{Unreached, UnreachedList, unreached};
+pub use verdict::{Finding, UnitVerdict, evaluate};
 pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};
 
 #[cfg(test)]

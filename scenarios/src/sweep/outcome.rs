@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::failures::{WrittenFailure, remove_displaced};
-use super::judge::{Judgement, judge};
 use super::plan::{Job, SweepPlan, UnitInfo};
 use super::spread::Spread;
 use super::stopwatch::Stopwatch;
@@ -22,12 +21,13 @@ use super::store::{
 use super::tally::{FaultTally, Tally, UnitTally};
 use super::turns::Turns;
 use super::unreached::{Unreached, unreached};
+use super::verdict::{UnitVerdict, evaluate};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
-use crate::canonical;
-use crate::difference::EventDifference;
 use crate::failure::Build;
+use crate::failure::difference::EventDifference;
+use crate::load::{Convergence, Runner};
 use crate::run::{RunRecord, Warning};
-use crate::unit::{Convergence, Runner};
+use crate::util::canonical;
 
 /// The result of a sweep.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub struct SweepOutcome {
     /// The counts.
     pub summary: Summary,
     /// The result of each unit.
-    pub judgements: Vec<Judgement>,
+    pub verdicts: Vec<UnitVerdict>,
     /// The counters of each unit.
     pub tallies: Vec<UnitTally>,
     /// The thread time of each unit, in seconds. Resumed runs do not count.
@@ -91,17 +91,17 @@ pub fn run_sweep(
     watch: &dyn SweepObserver,
     keep_digests: bool,
 ) -> Result<SweepOutcome, StoreError> {
-    let mut slots = plan.slots();
-    for slot in &mut slots {
-        slot.reachable = runs.reachable(&slot.protocol).map(Arc::new);
+    let mut units = plan.unit_infos();
+    for unit in &mut units {
+        unit.reachable = runs.reachable(&unit.protocol).map(Arc::new);
     }
-    let header = &header.with_reachable(&slots);
-    let mut collected = SweepState::new(&slots);
+    let header = &header.with_reachable(&units);
+    let mut collected = SweepState::new(&units);
     collected.tally.is_exact = header.study().is_some();
     collected.digests = keep_digests.then(Vec::new);
     // The lock is held until the last file is written.
     let _claim = options.out.as_deref().map(lock_folder).transpose()?;
-    let resumed = resume(plan, &slots, header, options, &mut collected)?;
+    let resumed = resume(plan, &units, header, options, &mut collected)?;
     let (events_before, runs_before) = (collected.tally.events, collected.tally.runs());
     let begun = Stopwatch::start();
     let collected = Mutex::new(collected);
@@ -132,15 +132,15 @@ pub fn run_sweep(
     if let Some(store) = store {
         store.finish(header)?;
     }
-    let judgements = judge_all(&slots, &tally, plan.shard.is_whole(), ended != SweepEnd::Complete);
-    let summary = Summary::new(&tally, &judgements, host);
+    let verdicts = evaluate_all(&units, &tally, plan.shard.is_whole(), ended != SweepEnd::Complete);
+    let summary = Summary::new(&tally, &verdicts, host);
     if let Some(out) = &options.out {
         write_summary(out, &summary)?;
     }
     let tallies = tally.units;
     Ok(SweepOutcome {
         summary,
-        judgements,
+        verdicts,
         tallies,
         seconds,
         written,
@@ -154,7 +154,7 @@ pub fn run_sweep(
 /// Opens the results folder. Returns the failing runs that it already contains.
 fn resume(
     plan: &SweepPlan,
-    slots: &[UnitInfo],
+    units: &[UnitInfo],
     header: &Header,
     options: &SweepOptions<'_>,
     collected: &mut SweepState,
@@ -176,12 +176,12 @@ fn resume(
             )));
         }
     }
-    let locator = Locator::new(slots, &plan.seeds);
+    let locator = Locator::new(units, &plan.seeds);
     let store = PartStore::gather(out, header, &locator, results_of(out), |job, row| {
         if row.signature.is_some() {
             resumed.insert(job);
         }
-        collected.resume(&slots[job.unit].standard, job, row)
+        collected.resume(&units[job.unit].criteria, job, row)
     })?;
     store.publish_part()?;
     collected.store = Some(store);
@@ -201,27 +201,27 @@ fn ending(plan: &SweepPlan, collected: &SweepState, options: &SweepOptions<'_>) 
     }
 }
 
-/// Judges every unit. If the sweep stopped early, a unit that expects a violation may stay
+/// Evaluates every unit. If the sweep stopped early, a unit that expects a violation may stay
 /// undecided. It is decided once the violation is found or all its seeds have run.
-pub(super) fn judge_all(
-    slots: &[UnitInfo],
+pub(super) fn evaluate_all(
+    units: &[UnitInfo],
     tally: &Tally,
     whole: bool,
     stopped_early: bool,
-) -> Vec<Judgement> {
-    let judge = |(slot, tally): (&UnitInfo, &UnitTally)| {
-        let is_open = tally.shown.is_none() && tally.runs < slot.standard.own_seeds();
-        judge(slot, tally, whole && !(stopped_early && is_open))
+) -> Vec<UnitVerdict> {
+    let evaluate = |(unit, tally): (&UnitInfo, &UnitTally)| {
+        let is_open = tally.shown.is_none() && tally.runs < unit.criteria.own_seeds();
+        evaluate(unit, tally, whole && !(stopped_early && is_open))
     };
-    slots.iter().zip(&tally.units).map(judge).collect()
+    units.iter().zip(&tally.units).map(evaluate).collect()
 }
 
-fn convergence_by_protocol(judgements: &[Judgement]) -> VecMap<String, Convergence> {
-    let entry = |judgement: &Judgement| {
-        let UnitInfo { protocol, reachable, .. } = &judgement.slot;
+fn convergence_by_protocol(verdicts: &[UnitVerdict]) -> VecMap<String, Convergence> {
+    let entry = |verdict: &UnitVerdict| {
+        let UnitInfo { protocol, reachable, .. } = &verdict.unit;
         Some((protocol.clone(), reachable.as_ref()?.convergence.clone()?))
     };
-    judgements.iter().filter_map(entry).collect()
+    verdicts.iter().filter_map(entry).collect()
 }
 
 /// Writes `summary.json`.
@@ -324,20 +324,18 @@ impl Summary {
         format!("{:#}\n", canonical::sorted(&json!(self)))
     }
 
-    /// Puts counts and judgements together.
+    /// Puts counts and verdicts together.
     #[must_use]
-    pub fn new(tally: &Tally, judgements: &[Judgement], host: HostSummary) -> Summary {
+    pub fn new(tally: &Tally, verdicts: &[UnitVerdict], host: HostSummary) -> Summary {
         let mut as_expected = VecMap::new();
-        for judgement in judgements {
-            if let Some(expected) = judgement.as_expected {
-                *as_expected.entry(judgement.slot.scenario.clone()).or_insert(true) &= expected;
+        for verdict in verdicts {
+            if let Some(expected) = verdict.as_expected {
+                *as_expected.entry(verdict.unit.scenario.clone()).or_insert(true) &= expected;
             }
         }
         let mut sometimes = VecMap::new();
-        for (unit, judgement) in
-            tally.units.iter().zip(judgements).filter(|(unit, _)| unit.runs > 0)
-        {
-            for name in judgement.slot.standard.sometimes.keys() {
+        for (unit, verdict) in tally.units.iter().zip(verdicts).filter(|(unit, _)| unit.runs > 0) {
+            for name in verdict.unit.criteria.sometimes.keys() {
                 *sometimes.entry(name.clone()).or_default() += unit.reached(name);
             }
         }
@@ -360,8 +358,8 @@ impl Summary {
             events: tally.events,
             signatures,
             sometimes,
-            unreached: unreached(&tally.units, judgements),
-            convergence: convergence_by_protocol(judgements),
+            unreached: unreached(&tally.units, verdicts),
+            convergence: convergence_by_protocol(verdicts),
             faults: tally.faults.clone(),
             histograms: tally.units.iter().map(|unit| unit.spread.clone()).collect(),
             host,

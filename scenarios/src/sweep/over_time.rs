@@ -4,8 +4,8 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use super::timeline::Timeline;
-use crate::histogram::Histogram;
 use crate::run::Series;
+use crate::util::histogram::Histogram;
 
 /// The series of many runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

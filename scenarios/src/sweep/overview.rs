@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use seedbed_sim::VecMap;
 
 use super::failures::failure_path;
-use super::judge::Judgement;
-use super::outcome::judge_all;
+use super::outcome::evaluate_all;
 use super::plan::UnitInfo;
 use super::seeds::Seeds;
 use super::store::{Locator, StoreError, peek_header, read_rows};
 use super::tally::{FailureGroup, Tally, UnitTally};
-use crate::unit::file_stem;
+use super::verdict::UnitVerdict;
+use crate::load::file_stem;
 
 /// The counts and verdicts of each unit. Invariant: both lists are in plan order.
 #[derive(Clone, Copy, Debug)]
@@ -20,7 +20,7 @@ pub struct Overview<'a> {
     /// The counts.
     pub tallies: &'a [UnitTally],
     /// The verdicts.
-    pub judgements: &'a [Judgement],
+    pub verdicts: &'a [UnitVerdict],
 }
 
 impl Overview<'_> {
@@ -29,9 +29,9 @@ impl Overview<'_> {
     #[must_use]
     pub fn failure_groups(&self, expected: bool) -> Vec<(usize, FailureGroup)> {
         let mut groups: VecMap<&str, (usize, FailureGroup)> = VecMap::new();
-        for (unit, (tally, judgement)) in self.tallies.iter().zip(self.judgements).enumerate() {
+        for (unit, (tally, verdict)) in self.tallies.iter().zip(self.verdicts).enumerate() {
             for (signature, new) in &tally.failures {
-                if judgement.slot.standard.tolerates(signature) == expected {
+                if verdict.unit.criteria.tolerates(signature) == expected {
                     let (shortest, group) = groups.entry(signature).or_default();
                     if group.merge(new) {
                         *shortest = unit;
@@ -48,11 +48,11 @@ impl Overview<'_> {
     /// that file.
     #[must_use]
     pub fn failure_file(&self, out: &Path, unit: usize, seed: u64) -> PathBuf {
-        let UnitInfo { scenario, protocol, point, .. } = &self.judgements[unit].slot;
+        let UnitInfo { scenario, protocol, point, .. } = &self.verdicts[unit].unit;
         let same = self
-            .judgements
+            .verdicts
             .iter()
-            .map(|judgement| &judgement.slot)
+            .map(|verdict| &verdict.unit)
             .filter(|other| other.scenario == *scenario);
         let protocol =
             same.clone().any(|other| other.protocol != *protocol).then_some(protocol.as_str());
@@ -66,22 +66,22 @@ impl Overview<'_> {
 ///
 /// # Errors
 /// Fails if the file is unreadable or invalid.
-pub fn recount(file: &Path) -> Result<(Vec<UnitTally>, Vec<Judgement>), StoreError> {
-    let plan = peek_header(file).and_then(|header| header.slots().zip(header.seeds()));
-    let (slots, seeds): (Vec<UnitInfo>, Seeds) = plan.ok_or_else(|| {
+pub fn recount(file: &Path) -> Result<(Vec<UnitTally>, Vec<UnitVerdict>), StoreError> {
+    let plan = peek_header(file).and_then(|header| header.unit_infos().zip(header.seeds()));
+    let (units, seeds): (Vec<UnitInfo>, Seeds) = plan.ok_or_else(|| {
         let file = file.display();
         StoreError::Damaged(format!("{file}:1: the header does not list the scenarios and seeds"))
     })?;
-    let locator = Locator::new(&slots, &seeds);
-    let mut tally = Tally::new(&slots);
+    let locator = Locator::new(&units, &seeds);
+    let mut tally = Tally::new(&units);
     read_rows(file, |row| {
         let job = locator.find(&row).ok_or("this run is not part of the sweep")?;
-        tally.add(&slots[job.unit].standard, job, &row);
+        tally.add(&units[job.unit].criteria, job, &row);
         Ok(())
     })?;
-    let stopped_early = slots.iter().enumerate().any(|(unit, slot)| {
-        seeds.count(unit, slot.standard.own_seeds()) != Some(tally.units[unit].runs)
+    let stopped_early = units.iter().enumerate().any(|(index, unit)| {
+        seeds.count(index, unit.criteria.own_seeds()) != Some(tally.units[index].runs)
     });
-    let judgements = judge_all(&slots, &tally, true, stopped_early);
-    Ok((tally.units, judgements))
+    let verdicts = evaluate_all(&units, &tally, true, stopped_early);
+    Ok((tally.units, verdicts))
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::seeds::Seeds;
 use super::shard::Shard;
-use crate::unit::{Criteria, Point, Reachable, Unit};
+use crate::load::{Criteria, Point, Reachable, Unit};
 
 /// A unit as stored in results. This is enough to check its runs without the scenario.
 #[derive(Clone, Debug, PartialEq)]
@@ -16,7 +16,7 @@ pub struct UnitInfo {
     /// The values of `--set` and `--vary`.
     pub point: Point,
     /// The pass criteria.
-    pub standard: Arc<Criteria>,
+    pub criteria: Arc<Criteria>,
     /// The milestones and message kinds that runs should reach. `None` before a sweep, and in older
     /// results.
     pub reachable: Option<Arc<Reachable>>,
@@ -55,7 +55,7 @@ impl SweepPlan {
         let mut counts = Vec::with_capacity(units.len());
         let mut total = Some(0_u64);
         for (index, unit) in units.iter().enumerate() {
-            let count = seeds.count(index, unit.standard.own_seeds());
+            let count = seeds.count(index, unit.criteria.own_seeds());
             let count = count.map(|count| shard.count_of(count));
             counts.push(count.unwrap_or(u64::MAX));
             total = total.zip(count).map(|(total, count)| total.saturating_add(count));
@@ -65,22 +65,22 @@ impl SweepPlan {
 
     /// The units as stored in results.
     #[must_use]
-    pub fn slots(&self) -> Vec<UnitInfo> {
-        let slot_of = |unit: &Unit| UnitInfo {
+    pub fn unit_infos(&self) -> Vec<UnitInfo> {
+        let info_of = |unit: &Unit| UnitInfo {
             scenario: unit.scenario.name.clone(),
             protocol: unit.protocol.clone(),
             point: unit.point.clone(),
-            standard: Arc::clone(&unit.standard),
+            criteria: Arc::clone(&unit.criteria),
             reachable: None,
         };
-        self.units.iter().map(slot_of).collect()
+        self.units.iter().map(info_of).collect()
     }
 
     /// A unit's run with this number in this shard, from 0. Returns `None` after its last run.
     #[must_use]
     pub fn job(&self, unit: usize, number: u64) -> Option<Job> {
         let position = self.shard.position(number)?;
-        let seed = self.seeds.at(unit, self.units[unit].standard.own_seeds(), position)?;
+        let seed = self.seeds.at(unit, self.units[unit].criteria.own_seeds(), position)?;
         Some(Job { unit, position, seed })
     }
 

@@ -5,7 +5,7 @@ use seedbed_sim::rng::mix;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::canonical;
+use crate::util::canonical;
 
 /// The greatest number of random seeds. A sweep keeps a table of them.
 pub(super) const RANDOM_MAX: u64 = 10_000_000;

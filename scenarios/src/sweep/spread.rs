@@ -5,10 +5,10 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use super::over_time::OverTime;
-use crate::histogram::Histogram;
+use crate::load::Point;
 use crate::run::{RunRecord, Verdict};
-use crate::sample::{Precision, Sample};
-use crate::unit::Point;
+use crate::util::histogram::Histogram;
+use crate::util::sample::{Precision, Sample};
 
 /// Samples over the runs with the same scenario, protocol and settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -105,8 +105,8 @@ mod scaled {
     use seedbed_sim::VecMap;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    use crate::histogram::Histogram;
-    use crate::sample::Sample;
+    use crate::util::histogram::Histogram;
+    use crate::util::sample::Sample;
 
     #[derive(Serialize, Deserialize)]
     #[serde(deny_unknown_fields)]
@@ -140,8 +140,9 @@ mod tests {
     use super::super::fakes::{Fake, Folder, NoObserver, at_points, build};
     use super::super::*;
     use super::*;
-    use crate::canonical;
+    use crate::load::{Runner, plan_units};
     use crate::run::Series;
+    use crate::util::canonical;
 
     fn times(rows: &[Row], of: fn(&RunRecord) -> &VecMap<String, u64>, name: &str) -> Histogram {
         rows.iter().filter_map(|row| of(&row.record).get(name).copied()).collect()

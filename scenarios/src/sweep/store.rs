@@ -16,11 +16,11 @@ use serde_json::{Value, json};
 use super::grid::{Vary, grid_points};
 use super::plan::{Job, SweepPlan, UnitInfo};
 use super::seeds::{RANDOM_MAX, Seeds};
-use crate::canonical;
 use crate::failure::{Build, Failure};
 use crate::format::{Study, open_regular};
+use crate::load::{Criteria, Point, Unit};
 use crate::run::{RunRecord, SeriesOptions};
-use crate::unit::{Criteria, Point, Unit};
+use crate::util::canonical;
 
 /// The version of the layout of the header and of rows.
 const RESULTS_VERSION: u32 = 1;
@@ -127,7 +127,7 @@ fn scenario_entry(units: &[&Unit], points: &[Point]) -> Value {
         "name": first.scenario.name,
         "hash": canonical::hex(hash),
         "protocols": points_by_protocol.keys().collect::<Vec<_>>(),
-        "standard": plain(&*first.standard),
+        "criteria": plain(&*first.criteria),
     });
     // If the grid varies the protocol, each protocol runs only at some of the points.
     if units.len() < points_by_protocol.len() * points.len() {
@@ -149,11 +149,11 @@ impl Header {
     }
 
     /// Adds the milestones and message kinds that each protocol should reach.
-    pub(super) fn with_reachable(&self, slots: &[UnitInfo]) -> Header {
+    pub(super) fn with_reachable(&self, units: &[UnitInfo]) -> Header {
         let mut header = self.0.clone();
-        for slot in slots {
-            if let Some(reachable) = slot.reachable.as_deref() {
-                header["reachable"][&slot.protocol] = plain(reachable);
+        for unit in units {
+            if let Some(reachable) = unit.reachable.as_deref() {
+                header["reachable"][&unit.protocol] = plain(reachable);
             }
         }
         Header(header)
@@ -167,16 +167,16 @@ impl Header {
 
     /// The units, in row order. `None` if the header is incomplete.
     #[must_use]
-    pub fn slots(&self) -> Option<Vec<UnitInfo>> {
+    pub fn unit_infos(&self) -> Option<Vec<UnitInfo>> {
         let grid = self.0.get("grid")?;
         let set: Vec<(String, Value)> = serde_json::from_value(grid.get("set")?.clone()).ok()?;
         let vary: Vec<Vary> = serde_json::from_value(grid.get("vary")?.clone()).ok()?;
         let points = grid_points(&set, &vary).ok()?;
-        let mut slots = Vec::new();
+        let mut units = Vec::new();
         for scenario in self.0.get("scenarios")?.as_array()? {
             let name = scenario.get("name")?.as_str()?;
-            let standard = serde_json::from_value(scenario.get("standard")?.clone()).ok()?;
-            let standard: Arc<Criteria> = Arc::new(standard);
+            let criteria = serde_json::from_value(scenario.get("criteria")?.clone()).ok()?;
+            let criteria: Arc<Criteria> = Arc::new(criteria);
             for protocol in scenario.get("protocols")?.as_array()? {
                 let protocol = protocol.as_str()?.to_owned();
                 let reachable = match self.0["reachable"].get(&protocol) {
@@ -190,16 +190,16 @@ impl Header {
                         indices.iter().map(point).collect::<Option<_>>()?
                     }
                 };
-                slots.extend(own_points.into_iter().map(|point| UnitInfo {
+                units.extend(own_points.into_iter().map(|point| UnitInfo {
                     scenario: name.to_owned(),
                     protocol: protocol.clone(),
                     point: point.clone(),
-                    standard: Arc::clone(&standard),
+                    criteria: Arc::clone(&criteria),
                     reachable: reachable.clone(),
                 }));
             }
         }
-        Some(slots)
+        Some(units)
     }
 
     /// The seeds of the sweep.
@@ -487,40 +487,40 @@ pub fn peek_header(path: &Path) -> Option<Header> {
 /// Finds the job of a row.
 #[derive(Debug)]
 pub(super) struct Locator<'a> {
-    slots: &'a [UnitInfo],
+    units: &'a [UnitInfo],
     seeds: &'a Seeds,
-    units: BTreeMap<(&'a str, &'a str, String), usize>,
+    indices: BTreeMap<(&'a str, &'a str, String), usize>,
     /// The position of each random seed, which cannot be computed from the seed.
-    drawn: BTreeMap<u64, u64>,
+    positions: BTreeMap<u64, u64>,
 }
 
 impl<'a> Locator<'a> {
-    pub(super) fn new(slots: &'a [UnitInfo], seeds: &'a Seeds) -> Locator<'a> {
-        let units = (0..).zip(slots).map(|(index, slot)| {
-            let point = canonical::line(&plain(&slot.point));
-            ((slot.scenario.as_str(), slot.protocol.as_str(), point), index)
+    pub(super) fn new(units: &'a [UnitInfo], seeds: &'a Seeds) -> Locator<'a> {
+        let indices = (0..).zip(units).map(|(index, unit)| {
+            let point = canonical::line(&plain(&unit.point));
+            ((unit.scenario.as_str(), unit.protocol.as_str(), point), index)
         });
         let count = if let Seeds::Random { count, .. } = seeds { *count } else { 0 };
-        let drawn = (0..count.min(RANDOM_MAX))
+        let positions = (0..count.min(RANDOM_MAX))
             .filter_map(|place| Some((seeds.at(0, count, place)?, place)));
-        Locator { slots, seeds, units: units.collect(), drawn: drawn.collect() }
+        Locator { units, seeds, indices: indices.collect(), positions: positions.collect() }
     }
 
     pub(super) fn find(&self, row: &Row) -> Option<Job> {
         let point = canonical::line(&plain(&row.point));
         let key = (row.record.scenario.as_str(), row.record.protocol.as_str(), point);
-        let unit = *self.units.get(&key)?;
+        let unit = *self.indices.get(&key)?;
         let seed = row.record.seed;
         let position = match self.seeds {
             Seeds::Own { from } | Seeds::Range { from, .. } | Seeds::Rounds { from } => {
                 seed.checked_sub(*from)?
             }
-            Seeds::Random { .. } => *self.drawn.get(&seed)?,
+            Seeds::Random { .. } => *self.positions.get(&seed)?,
             Seeds::Picked(picked) => {
                 picked.get(&unit)?.iter().position(|other| *other == seed)? as u64
             }
         };
-        let own = self.slots[unit].standard.own_seeds();
+        let own = self.units[unit].criteria.own_seeds();
         let found = self.seeds.at(unit, own, position)?;
         (found == seed).then_some(Job { unit, position, seed })
     }

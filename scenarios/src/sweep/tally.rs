@@ -9,13 +9,13 @@ use super::spread::Spread;
 use super::store::Row;
 use super::workers::NEVER_ENDS;
 use crate::format::Expect;
-use crate::programs::NOT_ALLOWED;
-use crate::run::INVALID_DRAW;
+use crate::load::Criteria;
+use crate::run::INVALID_SCENARIO;
+use crate::run::programs::NOT_ALLOWED;
 use crate::run::{
     OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, Warning, add_received,
 };
-use crate::sample::{Precision, Sample};
-use crate::unit::Criteria;
+use crate::util::sample::{Precision, Sample};
 
 /// Counts over the runs of one unit.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -180,7 +180,7 @@ impl UnitTally {
         self.spread.milestones.get(milestone).map_or(0, Sample::count)
     }
 
-    fn add(&mut self, standard: &Criteria, position: u64, row: &Row) {
+    fn add(&mut self, criteria: &Criteria, position: u64, row: &Row) {
         let record = &row.record;
         self.runs += 1;
         self.totals.virtual_time_ns =
@@ -205,7 +205,7 @@ impl UnitTally {
                 keep_first(&mut self.first_unknown, position, record);
                 if matches!(
                     record.property.as_deref(),
-                    Some(INVALID_DRAW | NEVER_ENDS | NOT_ALLOWED)
+                    Some(INVALID_SCENARIO | NEVER_ENDS | NOT_ALLOWED)
                 ) {
                     keep_first(&mut self.first_defect, position, record);
                 }
@@ -223,18 +223,18 @@ impl UnitTally {
         if record.violates(RUN_PANICKED) {
             keep_first(&mut self.first_panic, position, record);
         }
-        if let Expect::Violation(expected) = &standard.expect
+        if let Expect::Violation(expected) = &criteria.expect
             && position < expected.within_seeds
         {
             self.early += 1;
-            let is_known = row.signature.as_deref().is_some_and(|name| standard.is_known(name));
+            let is_known = row.signature.as_deref().is_some_and(|name| criteria.is_known(name));
             if record.shows(expected) && !is_known {
                 self.shown_count += 1;
                 let here = (position, record.seed);
                 self.shown = Some(self.shown.map_or(here, |other| other.min(here)));
             }
         }
-        for measure in &standard.measures {
+        for measure in &criteria.measures {
             if let Some(value) = record.number(&measure.name) {
                 self.values.entry(measure.name.clone()).or_default().push(value);
             }
@@ -245,20 +245,20 @@ impl UnitTally {
 impl Tally {
     /// Creates an empty tally.
     #[must_use]
-    pub fn new(slots: &[UnitInfo]) -> Tally {
-        let tally_of = |slot: &UnitInfo| {
-            let UnitInfo { scenario, protocol, point, .. } = slot.clone();
+    pub fn new(units: &[UnitInfo]) -> Tally {
+        let tally_of = |unit: &UnitInfo| {
+            let UnitInfo { scenario, protocol, point, .. } = unit.clone();
             let spread = Spread { scenario, protocol, point, ..Spread::default() };
             UnitTally { spread, ..UnitTally::default() }
         };
-        Tally { units: slots.iter().map(tally_of).collect(), ..Tally::default() }
+        Tally { units: units.iter().map(tally_of).collect(), ..Tally::default() }
     }
 
     /// Adds a run.
-    pub fn add(&mut self, standard: &Criteria, job: Job, row: &Row) {
+    pub fn add(&mut self, criteria: &Criteria, job: Job, row: &Row) {
         let record = &row.record;
         let unit = &mut self.units[job.unit];
-        unit.add(standard, job.position, row);
+        unit.add(criteria, job.position, row);
         let precision = if self.is_exact { Precision::Exact } else { Precision::Rounded };
         unit.spread.add(job.position, record, precision);
         self.events = self.events.saturating_add(record.events);

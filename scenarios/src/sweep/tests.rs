@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::fakes::{Fake, Folder, NoObserver, at_points, build, scenario};
 use super::*;
 use crate::failure::Build;
+use crate::load::{Point, ScenarioGrid, plan_units};
 use crate::run::Verdict;
 
 fn options<'a>(fake: &'a Fake, folder: &Folder, jobs: usize) -> SweepOptions<'a> {
@@ -90,7 +91,7 @@ fn rows_are_in_order_and_have_sorted_keys() {
     let text = &folder.contents()["results.jsonl"];
     for line in text.lines() {
         let value: Value = serde_json::from_str(line).unwrap();
-        assert_eq!(crate::canonical::line(&value), line);
+        assert_eq!(crate::util::canonical::line(&value), line);
     }
     let last: Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
     assert_eq!(last["signature"], Value::Null);
@@ -217,7 +218,7 @@ fn failure_files_name_protocol_and_point_only_where_there_are_more() {
     let names: Vec<String> = folder.contents().keys().cloned().collect();
     let hash = |k: u64| {
         let point = json!({ "params.k": k });
-        crate::canonical::hex(crate::canonical::hash_value(&point))[..8].to_owned()
+        crate::util::canonical::hex(crate::util::canonical::hash_value(&point))[..8].to_owned()
     };
     let mut wanted = vec!["failures/a-first-3.json".to_owned(), "results.jsonl".to_owned()];
     for protocol in ["flood", "wave"] {
@@ -270,7 +271,7 @@ fn an_expected_violation_stops_nothing() {
     let options = SweepOptions { fail_fast: Some(1), ..options(&fake, &folder, 2) };
     let outcome = sweep(&plan, &fake, &options).unwrap();
     assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::Complete, 50));
-    assert_eq!(outcome.judgements[0].shown, Some((50, 0)));
+    assert_eq!(outcome.verdicts[0].shown, Some((50, 0)));
     assert!(outcome.summary.as_expected["bug"]);
 }
 
@@ -305,16 +306,16 @@ fn shards_together_are_the_whole() {
     assert_eq!(shared, all(&whole));
 }
 
-/// Judges a scenario over fake runs.
+/// Evaluates a scenario over fake runs.
 fn findings(fields: Value, seeds: u64, verdict: fn(u64) -> (Verdict, &'static str)) -> Vec<String> {
     let fake = Fake::new(move |_, seed| verdict(seed));
     let plan = plan_of(vec![scenario("judged", fields)], seeds);
     let folder = Folder::new();
     let options = SweepOptions { out: None, ..options(&fake, &folder, 1) };
     let outcome = sweep(&plan, &fake, &options).unwrap();
-    let expected = outcome.judgements[0].findings.is_empty();
+    let expected = outcome.verdicts[0].findings.is_empty();
     assert_eq!(outcome.summary.as_expected["judged"], expected);
-    outcome.judgements[0].findings.iter().map(|finding| finding.text.clone()).collect()
+    outcome.verdicts[0].findings.iter().map(|finding| finding.text.clone()).collect()
 }
 
 #[test]
@@ -414,7 +415,7 @@ fn a_sweep_warns_if_it_has_too_few_seeds_for_its_bounds() {
         let fields = json!({"measures": [{"name": "load", "max": {"at_most": 9}}], "seeds": 10});
         let plan = plan_of(vec![scenario("judged", fields)], seeds);
         let options = SweepOptions { out: None, ..options(&fake, &Folder::new(), 1) };
-        sweep(&plan, &fake, &options).unwrap().judgements[0].warnings.clone()
+        sweep(&plan, &fake, &options).unwrap().verdicts[0].warnings.clone()
     };
     assert!(warnings(10).is_empty());
     assert!(warnings(9)[0].contains("`measures` was not checked; it needs 10 seeds"));

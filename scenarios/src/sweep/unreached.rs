@@ -3,10 +3,10 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use super::judge::{Finding, Judgement};
 use super::outcome::Summary;
 use super::plan::UnitInfo;
 use super::tally::UnitTally;
+use super::verdict::{Finding, UnitVerdict};
 use crate::run::{Received, add_received};
 
 /// The parts of one protocol that no run has reached.
@@ -60,7 +60,7 @@ impl Unreached {
     fn of(units: &[(&UnitInfo, &UnitTally)]) -> Option<Unreached> {
         let reachable = units.iter().find(|(_, tally)| tally.runs > 0)?.0.reachable.as_deref()?;
         let is_wanted =
-            |name: &String| units.iter().any(|(unit, _)| !unit.standard.unreachable.contains(name));
+            |name: &String| units.iter().any(|(unit, _)| !unit.criteria.unreachable.contains(name));
         let mut received = Received::new();
         for (_, tally) in units.iter() {
             add_received(&mut received, &tally.received);
@@ -109,9 +109,9 @@ impl Unreached {
 #[must_use]
 pub fn unreached(
     tallies: &[UnitTally],
-    judgements: &[Judgement],
+    verdicts: &[UnitVerdict],
 ) -> VecMap<String, Option<Unreached>> {
-    let units = judgements.iter().map(|judgement| &judgement.slot).zip(tallies);
+    let units = verdicts.iter().map(|verdict| &verdict.unit).zip(tallies);
     let mut protocols = VecMap::new();
     for (UnitInfo { protocol, .. }, _) in units.clone() {
         protocols.entry(protocol.clone()).or_insert_with(|| {

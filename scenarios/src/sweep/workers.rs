@@ -14,11 +14,11 @@ use super::stopwatch::Stopwatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;
 use super::turns::Turns;
-use crate::difference::EventLog;
+use crate::failure::difference::EventLog;
 use crate::failure::{Build, FailureReport};
+use crate::load::{Criteria, Runner};
 use crate::run::{Interrupt, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
-use crate::threads::STACK_BYTES;
-use crate::unit::{Criteria, Runner};
+use crate::util::threads::STACK_BYTES;
 
 /// The interval at which the watchdog checks the workers.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -220,7 +220,7 @@ impl Work<'_> {
         if collected.known.contains(&job) {
             return;
         }
-        collected.take(&unit.standard, job, &row, failure_report);
+        collected.take(&unit.criteria, job, &row, failure_report);
         collected.broken.extend(broken);
         collected.write(job, line);
         self.watch.finished(collected.progress(self.plan));
@@ -300,7 +300,7 @@ impl Work<'_> {
         );
         let row = Row { record, point: unit.point.clone(), signature: None };
         // If the run finishes later, its result is ignored.
-        if collected.resume(&unit.standard, run.job, &row) {
+        if collected.resume(&unit.criteria, run.job, &row) {
             collected.write(run.job, Some(row.line()));
             self.watch.stuck(self.plan, run);
         }
@@ -308,16 +308,16 @@ impl Work<'_> {
 }
 
 impl SweepState {
-    pub(super) fn new(slots: &[UnitInfo]) -> SweepState {
-        let (tally, seconds) = (Tally::new(slots), vec![0.0; slots.len()]);
+    pub(super) fn new(units: &[UnitInfo]) -> SweepState {
+        let (tally, seconds) = (Tally::new(units), vec![0.0; units.len()]);
         SweepState { tally, seconds, ..SweepState::default() }
     }
 
     /// Counts a resumed, merged or timed-out run. Returns false for a duplicate.
-    pub(super) fn resume(&mut self, standard: &Criteria, job: Job, row: &Row) -> bool {
+    pub(super) fn resume(&mut self, criteria: &Criteria, job: Job, row: &Row) -> bool {
         let is_new = self.known.insert(job);
         if is_new {
-            self.take(standard, job, row, None);
+            self.take(criteria, job, row, None);
         }
         is_new
     }
@@ -325,14 +325,14 @@ impl SweepState {
     /// Counts a run.
     fn take(
         &mut self,
-        standard: &Criteria,
+        criteria: &Criteria,
         job: Job,
         row: &Row,
         report: Option<Box<FailureReport>>,
     ) {
-        self.tally.add(standard, job, row);
+        self.tally.add(criteria, job, row);
         if let Some(signature) = &row.signature {
-            let is_expected = standard.expects_violation() || standard.is_known(signature);
+            let is_expected = criteria.expects_violation() || criteria.is_known(signature);
             self.failures.offer(signature, is_expected, row.record.events, (job, report));
             // Expected violations do not count towards `--fail-fast`.
             self.failed += u64::from(!is_expected);

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use seedbed_scenarios::format::{Area, Fault, schema};
-use seedbed_scenarios::reference::words::{self, Field, SchemaDescriber, definition_words};
-use seedbed_scenarios::reference::{COMMON_KEYS, FaultEntry, fault_entries, pretty};
+use seedbed_scenarios::load::reference::words::{self, Field, SchemaDescriber, definition_words};
+use seedbed_scenarios::load::reference::{COMMON_KEYS, FaultEntry, fault_entries, pretty};
 use serde_json::Value;
 
 use crate::placement::PLACEMENTS;

@@ -2,7 +2,7 @@
 
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Area, Fault, Step};
-use seedbed_scenarios::reference::faults;
+use seedbed_scenarios::load::reference::faults;
 
 use crate::assert_golden;
 use crate::faults_page::faults_page;

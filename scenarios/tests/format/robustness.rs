@@ -22,7 +22,7 @@ fn load_bytes(bytes: &[u8]) -> Result<LoadedScenario, Errors> {
 }
 
 /// Renders every error for a terminal, and checks that the output includes the message.
-fn draw(result: Result<LoadedScenario, Errors>) {
+fn render(result: Result<LoadedScenario, Errors>) {
     let Err(errors) = result else { return };
     assert!(!errors.list().is_empty());
     for error in errors.list() {
@@ -30,8 +30,8 @@ fn draw(result: Result<LoadedScenario, Errors>) {
         assert!(!report.message.is_empty());
         assert!(report.line.is_none_or(|line| line >= 1));
         // Long messages are wrapped.
-        let (drawn, first) = (error.draw(false), error.message().split(' ').next());
-        assert!(drawn.contains(first.unwrap_or_default()), "{drawn}");
+        let (rendered, first) = (error.render(false), error.message().split(' ').next());
+        assert!(rendered.contains(first.unwrap_or_default()), "{rendered}");
     }
 }
 
@@ -99,7 +99,7 @@ proptest! {
             let place = usize::from(place) % bytes.len();
             bytes[place] = byte;
         }
-        draw(load_bytes(&bytes));
+        render(load_bytes(&bytes));
     }
 
     #[test]
@@ -117,14 +117,14 @@ proptest! {
             });
             *target = serde_json::from_str(EDGE_VALUES[choice]).expect("these are JSON");
         }
-        draw(load_bytes(sample.to_string().as_bytes()));
+        render(load_bytes(sample.to_string().as_bytes()));
     }
 
     #[test]
     fn truncated_files_never_panic(place: u16) {
         let bytes = sample_text().into_bytes();
         let place = usize::from(place) % bytes.len();
-        draw(load_bytes(&bytes[..place]));
+        render(load_bytes(&bytes[..place]));
     }
 
     #[test]
@@ -133,12 +133,12 @@ proptest! {
         let (from, to) = (usize::from(from) % bytes.len(), usize::from(to) % bytes.len());
         let piece: Vec<u8> = bytes[from..(from + length).min(bytes.len())].to_vec();
         bytes.splice(to..to, piece);
-        draw(load_bytes(&bytes));
+        render(load_bytes(&bytes));
     }
 
     #[test]
     fn random_overrides_never_panic(text in "[a-z\\[\\]\"=.0-9{}]{0,24}") {
-        draw(load(&sample_path(), &[text], &standard()));
+        render(load(&sample_path(), &[text], &standard()));
     }
 }
 
@@ -259,7 +259,7 @@ fn a_typo_in_a_library_scenario_is_reported() {
         }
         let is_json = path.extension().is_some_and(|extension| extension == "json");
         // A file that only others extend does not load alone.
-        let is_listed = seedbed_scenarios::library::is_listed(&path);
+        let is_listed = seedbed_scenarios::load::library::is_listed(&path);
         if !is_json || !is_listed || FileKind::of_file(&path) == Some(FileKind::Study) {
             continue;
         }
@@ -286,10 +286,10 @@ fn a_typo_in_a_library_scenario_is_reported() {
 #[test]
 fn deep_nesting_does_not_overflow_the_stack() {
     let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
-    draw(load_text(std::path::Path::new("deep.json"), &deep, &[], &standard()));
+    render(load_text(std::path::Path::new("deep.json"), &deep, &[], &standard()));
     let steps = format!("{}{}", r#"{"repeat":{"times":1,"steps":["#.repeat(40), "]}}".repeat(40));
     let text = format!(
         r#"{{"format_version":1,"name":"x","protocol":"raft","nodes":3,"script":[{steps}]}}"#
     );
-    draw(load_text(std::path::Path::new("deep.json"), &text, &[], &standard()));
+    render(load_text(std::path::Path::new("deep.json"), &text, &[], &standard()));
 }

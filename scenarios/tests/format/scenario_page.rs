@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use seedbed_scenarios::format::{Entry, schema};
-use seedbed_scenarios::reference::words::{SchemaDescriber, definition_words, option_lines};
+use seedbed_scenarios::load::reference::words::{SchemaDescriber, definition_words, option_lines};
 use serde_json::Value;
 
 use crate::assert_golden;

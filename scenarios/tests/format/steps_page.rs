@@ -3,8 +3,10 @@
 use std::fmt::Write as _;
 
 use seedbed_scenarios::format::schema;
-use seedbed_scenarios::reference::pretty;
-use seedbed_scenarios::reference::words::{SchemaDescriber, choices, definition_words, one_line};
+use seedbed_scenarios::load::reference::pretty;
+use seedbed_scenarios::load::reference::words::{
+    SchemaDescriber, choices, definition_words, one_line,
+};
 use serde_json::Value;
 
 use crate::faults_page::{sentence, table};

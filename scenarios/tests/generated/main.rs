@@ -88,7 +88,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.$schema", "only editors use it"),
     ("Scenario.extends", "the `format` tests cover it"),
     ("Scenario.draw", "`tests/run/templates.rs` covers it"),
-    ("Scenario.draw_without", "it needs `draw`"),
+    ("Scenario.generate_without", "it needs `draw`"),
     ("Scenario.known", "the tests of the command line cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),
     ("Scenario.inputs", "Raft takes no input files"),
@@ -107,7 +107,7 @@ fn is_exempt(form: &str) -> bool {
     let (owner, _) = form.split_once([':', '.']).unwrap_or((form, ""));
     // The generator builds single-key objects, such as faults, without `$comment`.
     form.ends_with(".$comment")
-        || ["MeasurePart", "DrawnFields", "DrawnField", "KnownBug"].contains(&owner)
+        || ["MeasurePart", "GeneratedFields", "GeneratedField", "KnownBug"].contains(&owner)
         || INPUT_DEFINITIONS.contains(&owner)
         || EXEMPT_FORMS.iter().any(|(uncovered, _)| *uncovered == form)
 }

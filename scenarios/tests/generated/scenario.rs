@@ -35,7 +35,7 @@ const FIXED: [&str; 12] = [
     "$comment",
     "extends",
     "draw",
-    "draw_without",
+    "generate_without",
     "known",
     "format_version",
     "name",

@@ -1,9 +1,9 @@
 //! Runs with a crash at each crash point.
 
-use seedbed_scenarios::crash_points::{CrashPoints, RoundResult};
 use seedbed_scenarios::format::CrashLoss;
+use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::RunOptions;
-use seedbed_scenarios::sweep::Runner;
+use seedbed_scenarios::sweep::crash_points::{CrashPoints, RoundResult};
 use serde_json::{Value, json};
 
 use crate::templates::{runner, unit};

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use seedbed_scenarios::Registry;
+use seedbed_scenarios::load::RegistryRunner;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
-use seedbed_scenarios::sweep::Runner;
 use serde_json::Value;
 
 const PAGE: &str = include_str!("../../../docs/reference/gallery.md");

@@ -6,10 +6,10 @@ use std::sync::Mutex;
 
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Expect, FileKind, Measure, Scenario, load, load_text};
-use seedbed_scenarios::library::is_listed;
+use seedbed_scenarios::load::library::is_listed;
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::study::load_study;
-use seedbed_scenarios::threads::parallel_for;
+use seedbed_scenarios::sweep::study::load_study;
+use seedbed_scenarios::util::threads::parallel_for;
 use walkdir::WalkDir;
 
 /// The JSON files in a folder of the library and its subfolders, in order.
@@ -67,10 +67,13 @@ fn every_scenario_survives_encoding() {
     for path in paths {
         scenarios.push(load(&path, &[], &catalog).expect("a valid scenario").scenario);
     }
-    let drawn = r#"{ "format_version": 1, "name": "drawn", "protocol": "kv", "draw": true }"#;
-    let template = load_text(Path::new("drawn.json"), drawn, &[], &catalog).expect("a template");
+    let generated =
+        r#"{ "format_version": 1, "name": "generated", "protocol": "kv", "generate": true }"#;
+    let template =
+        load_text(Path::new("generated.json"), generated, &[], &catalog).expect("a template");
     let template = template.scenario.template.expect("a template");
-    scenarios.extend((0..200).map(|seed| template.draw(seed).expect("a valid draw").scenario));
+    scenarios
+        .extend((0..200).map(|seed| template.generate(seed).expect("a valid scenario").scenario));
 
     for scenario in scenarios {
         let text = scenario.to_json().to_string();

@@ -4,8 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use seedbed_scenarios::format::load;
+use seedbed_scenarios::load::trial;
 use seedbed_scenarios::run::{Interrupt, RunOptions, RunRecord, TraceLevel, Verdict};
-use seedbed_scenarios::{Registry, RunPlan, trial};
+use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::json;
 
 use super::run;

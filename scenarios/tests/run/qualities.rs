@@ -1,7 +1,7 @@
 //! Checks for systems that are worse than they should be. Each finds a planted defect.
 
+use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::sweep::Runner;
 use serde_json::{Value, json};
 
 use crate::templates::{runner, unit};

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::causality::{CausalityOptions, MOMENTS_MAX, causality};
+use seedbed_scenarios::failure::explain::causality::{CausalityOptions, MOMENTS_MAX, causality};
 use seedbed_scenarios::failure::{Build, FailureReport};
+use seedbed_scenarios::load::RegistryRunner;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
-use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
-use seedbed_scenarios::sweep::Runner;
 use serde_json::{Value, json};
 
 use super::tick::Tick;
@@ -104,7 +105,8 @@ fn causality_finds_the_point_of_no_return() {
         record.verdict == Verdict::Fail && record.messages.duplicated > 50
     };
     let seed = (0..100).find(fails).expect("a failing seed");
-    let output = seedbed_scenarios::explain::explain(&runner, &unit, seed).expect("a failure");
+    let output =
+        seedbed_scenarios::failure::explain::explain(&runner, &unit, seed).expect("a failure");
     let options = |jobs| CausalityOptions { futures: 40, jobs };
     let decided = causality(&runner, &unit, &output, options(2)).expect("a failure");
     assert!((9..=MOMENTS_MAX).contains(&decided.failed.len()), "{decided:?}");

@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::explain::explain;
+use seedbed_scenarios::failure::explain::explain;
+use seedbed_scenarios::failure::shrink::{ShrinkOptions, ShrinkOutcome, shrink, text_of};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::format::load;
+use seedbed_scenarios::load::RegistryRunner;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::run::{RunOptions, TraceLevel, Verdict};
-use seedbed_scenarios::shrink::{
-    RegistryRunner, ScenarioLoader, ShrinkOptions, ShrinkOutcome, shrink, text_of,
-};
-use seedbed_scenarios::sweep::Runner;
 use serde_json::{Value, json};
 
 /// The first failure of a planted bug's scenario.
@@ -144,10 +144,10 @@ fn an_explanation_identifies_the_required_fault() {
     let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
     let unit = runner.prepare(&failure.scenario, "epidemic").expect("a valid scenario");
-    let explanation = explain(&runner, &unit, failure.seed).expect("a failure");
-    assert!(!explanation.story.steps.is_empty());
-    let violated: Vec<_> = explanation.without.iter().map(|trial| trial.violated.clone()).collect();
-    assert_eq!(violated, [None], "{:?}", explanation.without);
+    let explained = explain(&runner, &unit, failure.seed).expect("a failure");
+    assert!(!explained.explanation.steps.is_empty());
+    let violated: Vec<_> = explained.without.iter().map(|trial| trial.violated.clone()).collect();
+    assert_eq!(violated, [None], "{:?}", explained.without);
 }
 
 /// Beyond the contract, only `expect` turns the check on, so the result must keep it for any seed.

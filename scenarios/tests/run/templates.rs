@@ -6,9 +6,11 @@ use std::path::Path;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, FailureReport};
 use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::load::RegistryRunner;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
-use seedbed_scenarios::sweep::{Runner, Unit};
 use serde_json::{Value, json};
 
 pub fn runner() -> RegistryRunner {
@@ -39,10 +41,10 @@ fn values(unit: &Unit, pointer: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_protocol_passes_its_first_drawn_scenarios() {
+fn every_protocol_passes_its_first_generated_scenarios() {
     let runner = runner();
     for (protocol, _) in runner.registry.protocols() {
-        let unit = unit(&runner, protocol, json!({ "draw": true }));
+        let unit = unit(&runner, protocol, json!({ "generate": true }));
         for seed in 0..3 {
             let record = runner.run(&unit, seed, &RunOptions::default()).record;
             assert_ne!(
@@ -56,8 +58,8 @@ fn every_protocol_passes_its_first_drawn_scenarios() {
 }
 
 #[test]
-fn options_of_every_type_are_drawn_up_to_the_ends_of_their_ranges() {
-    let unit = unit(&runner(), "raft", json!({ "draw": true }));
+fn options_of_every_type_are_generated_up_to_the_ends_of_their_ranges() {
+    let unit = unit(&runner(), "raft", json!({ "generate": true }));
     assert!(values(&unit, "/params/pre_vote").contains("false"));
     assert!(values(&unit, "/params/reads").contains("\"lease\""));
     assert!(values(&unit, "/params/snapshot_entries").contains("1"));
@@ -68,8 +70,9 @@ fn options_of_every_type_are_drawn_up_to_the_ends_of_their_ranges() {
 
 #[test]
 fn given_values_stay() {
-    let given =
-        json!({ "draw": true, "nodes": 4, "params": { "window": 2 }, "network": { "loss": 0 } });
+    let given = json!({
+        "generate": true, "nodes": 4, "params": { "window": 2 }, "network": { "loss": 0 },
+    });
     let unit = unit(&runner(), "raft", given);
     for (pointer, value) in [("/nodes", "4"), ("/params/window", "2"), ("/network/loss", "0")] {
         assert_eq!(values(&unit, pointer), [value.to_owned()].into());
@@ -78,11 +81,11 @@ fn given_values_stay() {
 }
 
 #[test]
-fn a_planted_bug_does_not_change_the_draw() {
+fn a_planted_bug_does_not_change_the_scenario() {
     let runner = runner();
-    let healthy = unit(&runner, "raft", json!({ "draw": true }));
+    let healthy = unit(&runner, "raft", json!({ "generate": true }));
     let planted =
-        unit(&runner, "raft", json!({ "draw": true, "params": { "bug": "commit-by-half" } }));
+        unit(&runner, "raft", json!({ "generate": true, "params": { "bug": "commit-by-half" } }));
     for seed in 0..50 {
         let mut scenario = Value::clone(&planted.for_seed(seed).json);
         scenario["params"].as_object_mut().expect("options").remove("bug");
@@ -91,19 +94,22 @@ fn a_planted_bug_does_not_change_the_draw() {
 }
 
 #[test]
-fn only_tolerated_and_allowed_faults_are_drawn() {
+fn only_tolerated_and_allowed_faults_are_generated() {
     let runner = runner();
     let kinds = |protocol, fields| -> BTreeSet<&str> {
         let unit = unit(&runner, protocol, fields);
         (0..200).flat_map(|seed| unit.for_seed(seed).scenario.fault_kinds()).collect()
     };
-    let all = kinds("raft", json!({ "draw": true }));
+    let all = kinds("raft", json!({ "generate": true }));
     assert!(
         all.is_superset(&["crash", "bit_rot", "failed_sync", "clock_step", "duplicate"].into())
     );
     assert!(!all.contains("lost_writes") && !all.contains("corrupt"));
-    assert!(!kinds("raft", json!({ "draw": true, "draw_without": ["crash"] })).contains("crash"));
-    let synchronous = kinds("three-phase-commit", json!({ "draw": true }));
+    assert!(
+        !kinds("raft", json!({ "generate": true, "generate_without": ["crash"] }))
+            .contains("crash")
+    );
+    let synchronous = kinds("three-phase-commit", json!({ "generate": true }));
     assert!(synchronous.is_subset(&["crash", "duplicate", "rolling_restart"].into()));
 }
 
@@ -129,7 +135,7 @@ fn any_value_can_be_a_choice() {
 fn the_failure_file_has_the_ordinary_scenario_of_its_seed() {
     let runner = runner();
     let template =
-        unit(&runner, "raft", json!({ "draw": true, "params": { "bug": "ack-before-sync" } }));
+        unit(&runner, "raft", json!({ "generate": true, "params": { "bug": "ack-before-sync" } }));
     let mut outputs = (0..100).map(|seed| runner.run(&template, seed, &RunOptions::default()));
     let output = outputs.find(|output| output.record.verdict == Verdict::Fail).expect("a failure");
     let build = Build::current("0", "test").expect("an executable file");
@@ -143,19 +149,19 @@ fn the_failure_file_has_the_ordinary_scenario_of_its_seed() {
 fn mistakes_in_templates_are_located() {
     let catalog = runner().catalog;
     for (fields, path, words) in [
-        (json!({ "draw": ["faultz"] }), "draw[0]", "faultz"),
-        (json!({ "draw": true, "params": { "window": "wide" } }), "params.window", "expected"),
-        (json!({ "draw": true, "nodes": { "$one_of": [] } }), "nodes", "at least one value"),
-        (json!({ "draw": true, "nodes": { "$between": [1, "2s"] } }), "nodes", "of one kind"),
+        (json!({ "generate": ["faultz"] }), "generate[0]", "faultz"),
+        (json!({ "generate": true, "params": { "window": "wide" } }), "params.window", "expected"),
+        (json!({ "generate": true, "nodes": { "$one_of": [] } }), "nodes", "at least one value"),
+        (json!({ "generate": true, "nodes": { "$between": [1, "2s"] } }), "nodes", "of one kind"),
         (
-            json!({ "draw": true, "checks": [{ "$one_of": ["promised", "typo"] }] }),
+            json!({ "generate": true, "checks": [{ "$one_of": ["promised", "typo"] }] }),
             "checks[0]",
-            "draws",
+            "generates",
         ),
-        (json!({ "draw": ["faults"] }), "", "nodes"),
+        (json!({ "generate": ["faults"] }), "", "nodes"),
         (json!({ "nodes": { "$oneof": [3, 5] } }), "nodes", "did you mean `$one_of`?"),
         (
-            json!({ "draw": true, "known": [
+            json!({ "generate": true, "known": [
                 { "pin": { "params.pre_vote": true }, "reason": "issue 1" },
                 { "pin": { "params.pre_vote": false }, "reason": "issue 2" },
             ] }),

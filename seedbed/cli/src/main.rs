@@ -7,7 +7,7 @@ mod new;
 use std::process::ExitCode;
 
 use clap::Subcommand;
-use seedbed_commands::{CommandError, Console, Execute, Exit, Laboratory, ProgramInfo};
+use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed};
 use seedbed_grader::LabCommand;
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
@@ -34,15 +34,15 @@ enum CompleteCommand {
 impl Execute for CompleteCommand {
     fn execute(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
         match self {
-            CompleteCommand::New(arguments) => arguments.execute(laboratory, console),
-            CompleteCommand::Lab(command) => command.execute(laboratory, console, info),
+            CompleteCommand::New(arguments) => arguments.execute(testbed, console),
+            CompleteCommand::Lab(command) => command.execute(testbed, console, info),
             CompleteCommand::Judge(arguments) => arguments.execute(console),
-            CompleteCommand::Maelstrom(command) => command.execute(laboratory, console, info),
+            CompleteCommand::Maelstrom(command) => command.execute(testbed, console, info),
         }
     }
 }

@@ -53,12 +53,12 @@ fn message_of(test: fn()) -> String {
 }
 
 #[test]
-fn a_violation_panics_with_its_story_its_page_and_a_command() {
+fn a_violation_panics_with_its_explanation_its_page_and_a_command() {
     greetings().assert_passes();
     greetings().set("network.duplicate", "50%").assert_violates("node-panicked");
     let message = message_of(|| greetings().set("network.duplicate", "50%").assert_passes());
-    let story = message.lines().next().unwrap();
-    assert!(story.contains("greeted twice") && story.contains("hello"), "{message}");
+    let explanation = message.lines().next().unwrap();
+    assert!(explanation.contains("greeted twice") && explanation.contains("hello"), "{message}");
     let field =
         |name| message.lines().find_map(|line| line.trim().strip_prefix(name)).unwrap().trim();
     let page = Path::new(field("page").trim_matches('\''));

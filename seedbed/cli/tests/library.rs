@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use seedbed_scenarios::library::Library;
+use seedbed_scenarios::load::library::Library;
 use serde_json::Value;
 use tempfile::TempDir;
 

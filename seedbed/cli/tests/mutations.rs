@@ -10,8 +10,8 @@ use std::process::Command;
 use std::{env, fs};
 
 use seedbed::sim::rng::{Purpose, Rng, Streams};
-use seedbed_scenarios::canonical::{hash_value, hex};
 use seedbed_scenarios::format::{DiskFiles, Document};
+use seedbed_scenarios::util::canonical::{hash_value, hex};
 use serde_json::{Value, json};
 use walkdir::WalkDir;
 

@@ -1,8 +1,8 @@
 //! A run that must fail. If it passes, the checks are broken, and no verdict can be trusted.
 
+use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::shrink::ScenarioLoader;
-use seedbed_scenarios::sweep::Unit;
 use serde_json::{Value, json};
 
 use crate::{CommandError, Exit};
@@ -29,14 +29,15 @@ fn scenario() -> Value {
 #[cfg(test)]
 mod tests {
     use seedbed_scenarios::Registry;
+    use seedbed_scenarios::load::Runner;
+    use seedbed_scenarios::load::Unit;
     use seedbed_scenarios::run::RunOutput;
-    use seedbed_scenarios::sweep::{Runner, Unit};
 
     use super::*;
-    use crate::laboratory::Laboratory;
+    use crate::testbed::Testbed;
 
-    /// A laboratory that leaves out the planted bug.
-    struct Blind(Laboratory);
+    /// A testbed that leaves out the planted bug.
+    struct Blind(Testbed);
 
     impl ScenarioLoader for Blind {
         fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
@@ -55,13 +56,10 @@ mod tests {
     #[test]
     fn the_canary_detects_broken_checks() {
         let standard =
-            || Laboratory::new(seedbed_raft::protocols().into_iter().collect(), "", Vec::new());
+            || Testbed::new(seedbed_raft::protocols().into_iter().collect(), "", Vec::new());
         assert!(standard().prepare(&scenario(), "raft").is_some(), "there is a canary");
         assert!(check(&standard()).is_ok());
         assert!(matches!(check(&Blind(standard())), Err(CommandError::Other(Exit::Internal, _))));
-        assert!(
-            check(&Laboratory::new(Registry::default(), "", Vec::new())).is_ok(),
-            "there is none"
-        );
+        assert!(check(&Testbed::new(Registry::default(), "", Vec::new())).is_ok(), "there is none");
     }
 }

@@ -17,7 +17,7 @@ use crate::text::replay_command;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TestStatus {
     AsExpected,
-    /// A shard leaves the judgement to `merge`.
+    /// A shard leaves the verdict to `merge`.
     NotJudged,
     Violated,
     /// The runs proved nothing.
@@ -34,18 +34,18 @@ struct TestResult {
 }
 
 fn result_of(unit: usize, console: &Console, outcome: &SweepOutcome) -> TestResult {
-    let judgement = &outcome.judgements[unit];
+    let verdict = &outcome.verdicts[unit];
     let broken = outcome.broken.iter().filter(|broken| broken.unit == unit);
     let mut findings: Vec<String> =
         broken.map(|broken| format!("seed {} is non-deterministic", broken.seed)).collect();
     let is_violated =
-        !findings.is_empty() || judgement.findings.iter().any(|finding| finding.is_violation);
-    findings.extend(judgement.findings.iter().map(|finding| finding.text.clone()));
+        !findings.is_empty() || verdict.findings.iter().any(|finding| finding.is_violation);
+    findings.extend(verdict.findings.iter().map(|finding| finding.text.clone()));
     let status = if is_violated {
         TestStatus::Violated
     } else if !findings.is_empty() {
         TestStatus::Unproven
-    } else if judgement.as_expected.is_none() {
+    } else if verdict.as_expected.is_none() {
         TestStatus::NotJudged
     } else {
         TestStatus::AsExpected
@@ -116,7 +116,7 @@ pub fn report_to_github(
     }
     let mut page = String::from("| scenario | seeds | |\n|---|---:|---|\n");
     for (index, unit) in plan.units.iter().enumerate() {
-        let (name, runs) = (unit_name(plan, unit), outcome.judgements[index].runs);
+        let (name, runs) = (unit_name(plan, unit), outcome.verdicts[index].runs);
         let TestResult { status, findings, replay } = result_of(index, console, outcome);
         let result = match status {
             TestStatus::AsExpected => "as expected".to_owned(),

@@ -7,8 +7,8 @@ use std::sync::{Mutex, PoisonError};
 
 use clap::ValueEnum;
 use seedbed_reports::compare::verdict_name;
-use seedbed_scenarios::canonical;
 use seedbed_scenarios::run::Verdict;
+use seedbed_scenarios::util::canonical;
 use serde_json::Value;
 
 use crate::Exit;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use seedbed_reports::results::ReadError;
 use seedbed_scenarios::format::{Error, Errors, Path as ScenarioPath};
-use seedbed_scenarios::library::is_built_in;
+use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::sweep::StoreError;
 use serde_json::{Value, json};
 
@@ -41,7 +41,7 @@ impl CommandError {
     pub fn into_text(self) -> String {
         match self {
             CommandError::Scenarios(all) => {
-                all.iter().flat_map(Errors::list).map(|error| error.draw(false) + "\n").collect()
+                all.iter().flat_map(Errors::list).map(|error| error.render(false) + "\n").collect()
             }
             CommandError::Other(_, message) => message,
         }
@@ -55,7 +55,7 @@ impl CommandError {
         };
         let text = match (&self, console.format) {
             (_, Format::Json) => format!("{}\n", json!({ "errors": errors })),
-            (CommandError::Scenarios(all), Format::Human) => draw(all, console),
+            (CommandError::Scenarios(all), Format::Human) => render(all, console),
             (CommandError::Other(_, message), Format::Human) => format!("error: {message}\n"),
         };
         console.print_stderr(&text);
@@ -76,14 +76,15 @@ pub fn list(all: &[Errors]) -> Vec<Value> {
 
 /// Renders the errors with their source excerpts. A small program lacks the protocols of hundreds
 /// of built-in files, so one of those stands for all.
-pub fn draw(all: &[Errors], console: &Console) -> String {
+pub fn render(all: &[Errors], console: &Console) -> String {
     let mut text = String::new();
     let mut missing = Vec::new();
     for errors in all {
         match errors.list().iter().find(|error| is_missing_built_in_protocol(error)) {
             Some(error) => missing.push(error),
-            None => text
-                .extend(errors.list().iter().map(|error| error.draw(console.colour_stderr) + "\n")),
+            None => text.extend(
+                errors.list().iter().map(|error| error.render(console.colour_stderr) + "\n"),
+            ),
         }
     }
     if missing.len() > 1 {
@@ -92,7 +93,7 @@ pub fn draw(all: &[Errors], console: &Console) -> String {
             &format!("{count} built-in files need a protocol that this build lacks. The first:\n");
     }
     if let Some(first) = missing.first() {
-        text += &(first.draw(console.colour_stderr) + "\n");
+        text += &(first.render(console.colour_stderr) + "\n");
     }
     // The only control characters in a rendered error are its colour codes.
     text.replace('\x1b', &console.verbatim("\x1b"))

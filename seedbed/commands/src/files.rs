@@ -6,11 +6,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::format::FileKind;
-use seedbed_scenarios::library::{ROOT, is_built_in, is_listed};
+use seedbed_scenarios::load::library::{ROOT, is_built_in, is_listed};
 use seedbed_scenarios::sweep::holds_results;
 use walkdir::{DirEntry, WalkDir};
 
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 /// The files found at the given paths, by kind.
 #[derive(Debug, Default)]
@@ -62,16 +62,16 @@ pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
 
 /// Finds the scenario and study files that the arguments name, in order and without duplicates.
 /// Fails if there are none.
-pub fn find_files(laboratory: &Laboratory, arguments: &[PathBuf]) -> Result<Files, CommandError> {
+pub fn find_files(testbed: &Testbed, arguments: &[PathBuf]) -> Result<Files, CommandError> {
     let mut files = Files::default();
     let mut found = Vec::new();
     for argument in arguments {
-        let path = laboratory.locate(argument)?;
-        if !laboratory.is_folder(&path) {
+        let path = testbed.locate(argument)?;
+        if !testbed.is_folder(&path) {
             files.named.push(path.clone());
             found.push(path);
         } else if is_built_in(&path) {
-            found.extend(laboratory.files.library.files_below(&path));
+            found.extend(testbed.files.library.files_below(&path));
         } else {
             found.extend(json_files(&path).map_err(CommandError::disk(&path))?);
         }
@@ -79,7 +79,7 @@ pub fn find_files(laboratory: &Laboratory, arguments: &[PathBuf]) -> Result<File
     let mut seen = BTreeSet::new();
     found.retain(|path| seen.insert(fs::canonicalize(path).unwrap_or_else(|_| path.clone())));
     for path in found {
-        match laboratory.kind_of(&path) {
+        match testbed.kind_of(&path) {
             Some(FileKind::Study) => files.studies.push(path),
             Some(FileKind::Scenario) | None => files.scenarios.push(path),
             Some(_) if files.named.contains(&path) => {
@@ -90,16 +90,16 @@ pub fn find_files(laboratory: &Laboratory, arguments: &[PathBuf]) -> Result<File
         }
     }
     if files.scenarios.is_empty() && files.studies.is_empty() {
-        return Err(nothing_found(laboratory, arguments));
+        return Err(nothing_found(testbed, arguments));
     }
     Ok(files)
 }
 
-fn nothing_found(laboratory: &Laboratory, arguments: &[PathBuf]) -> CommandError {
+fn nothing_found(testbed: &Testbed, arguments: &[PathBuf]) -> CommandError {
     let names: Vec<String> = arguments.iter().map(|path| path.display().to_string()).collect();
     let mut message = format!("no scenario files in {}", names.join(", "));
     // A folder on disk may hide a built-in folder, as after `sweep raft --out raft`.
-    let hidden = names.iter().filter_map(|name| laboratory.files.library.find(name));
+    let hidden = names.iter().filter_map(|name| testbed.files.library.find(name));
     for path in hidden.filter(|path| path != Path::new(ROOT)) {
         message += &format!("; for the built-in scenarios, write `{}`", path.display());
     }

@@ -10,7 +10,6 @@ mod console;
 mod error;
 mod exit_codes;
 pub mod files;
-mod laboratory;
 mod next_steps;
 pub mod pages;
 mod panics;
@@ -21,6 +20,7 @@ pub mod selection;
 pub mod signals;
 mod sweep_page;
 mod sweep_verdict;
+mod testbed;
 pub mod testing;
 pub mod text;
 
@@ -37,7 +37,7 @@ pub use crate::commands::{Command, Execute};
 pub use crate::console::{Console, Format};
 pub use crate::error::CommandError;
 pub use crate::exit_codes::Exit;
-pub use crate::laboratory::Laboratory;
+pub use crate::testbed::Testbed;
 use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
@@ -64,8 +64,8 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
     let program = env::args().next().map_or_else(|| "seedbed".to_owned(), |word| shell_word(&word));
     if env::args_os().len() == 1 {
         let console = Console::new(Format::Human, program);
-        let laboratory = Laboratory::new(registry, commit, Vec::new());
-        console.print_stderr(&next_steps::welcome(&laboratory, &console, C::has_subcommand));
+        let testbed = Testbed::new(registry, commit, Vec::new());
+        console.print_stderr(&next_steps::welcome(&testbed, &console, C::has_subcommand));
         return Exit::CommandLine;
     }
     let line = match read_command_line::<C>(commit) {
@@ -74,8 +74,8 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
     };
     let console = Console::new(line.format, program);
     let registry = line.allow_run.into_iter().fold(registry, Registry::allowing_program);
-    let laboratory = Laboratory::new(registry, commit, line.allow_read);
-    let result = line.command.execute(&laboratory, &console, &info);
+    let testbed = Testbed::new(registry, commit, line.allow_read);
+    let result = line.command.execute(&testbed, &console, &info);
     let exit = result.unwrap_or_else(|error| error.report(&console));
     let exit = exit.or(console.exit());
     console.print_verdict(exit);

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use seedbed_scenarios::library::ROOT;
+use seedbed_scenarios::load::library::ROOT;
 
-use crate::{Console, Format, Laboratory};
+use crate::{Console, Format, Testbed};
 
 /// Formats one line for each pair of arguments and purpose. Each line can be pasted into a shell.
 pub fn command_table(console: &Console, commands: &[(impl AsRef<str>, &str)]) -> String {
@@ -17,12 +17,8 @@ pub fn command_table(console: &Console, commands: &[(impl AsRef<str>, &str)]) ->
 }
 
 /// The text of the program without arguments. It fits on one screen.
-pub fn welcome(
-    laboratory: &Laboratory,
-    console: &Console,
-    has_command: fn(&str) -> bool,
-) -> String {
-    let has_raft = laboratory.bench.catalog.protocols.contains_key("raft");
+pub fn welcome(testbed: &Testbed, console: &Console, has_command: fn(&str) -> bool) -> String {
+    let has_raft = testbed.bench.catalog.protocols.contains_key("raft");
     let first: &[(&str, &str)] = match has_raft {
         true => &[
             ("run raft/quickstart", "one seed of a built-in scenario"),
@@ -50,18 +46,18 @@ pub fn welcome(
         "seedbed simulates distributed systems, injects faults and replays every failure.\n\n\
          Examples:\n{}{}",
         command_table(console, &examples),
-        laboratory.missing_note()
+        testbed.missing_note()
     )
 }
 
 /// Prints what to try after a successful sweep of the built-in scenario `name`.
-pub fn suggest_next_steps(laboratory: &Laboratory, console: &Console, name: &str) {
+pub fn suggest_next_steps(testbed: &Testbed, console: &Console, name: &str) {
     if console.format != Format::Human {
         return;
     }
     let folder = name.split('/').next().unwrap_or(name);
     let mut commands = Vec::new();
-    if let Some(bug) = first_bug_scenario(laboratory, folder).filter(|_| !name.contains("/bugs/")) {
+    if let Some(bug) = first_bug_scenario(testbed, folder).filter(|_| !name.contains("/bugs/")) {
         commands.push((format!("sweep {bug}"), "find a planted bug"));
     }
     commands.push((format!("copy {name}"), "edit this scenario"));
@@ -70,7 +66,7 @@ pub fn suggest_next_steps(laboratory: &Laboratory, console: &Console, name: &str
 }
 
 /// The name of the first scenario in the library's folder `FOLDER/bugs`.
-fn first_bug_scenario(laboratory: &Laboratory, folder: &str) -> Option<String> {
-    let bugs = laboratory.files.library.files_below(&Path::new(ROOT).join(folder).join("bugs"));
-    Some(laboratory.load(bugs.first()?, &[]).ok()?.scenario.name)
+fn first_bug_scenario(testbed: &Testbed, folder: &str) -> Option<String> {
+    let bugs = testbed.files.library.files_below(&Path::new(ROOT).join(folder).join("bugs"));
+    Some(testbed.load(bugs.first()?, &[]).ok()?.scenario.name)
 }

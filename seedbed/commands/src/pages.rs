@@ -6,12 +6,12 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use seedbed_reports::failure::{PageRun, page};
-use seedbed_scenarios::explain::{Effort, Story, explain, explain_within};
+use seedbed_scenarios::failure::explain::{Effort, Explanation, explain, explain_within};
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::read_regular;
+use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::run::{RUN_PANICKED, TraceWindow};
-use seedbed_scenarios::shrink::ScenarioLoader;
-use seedbed_scenarios::threads::parallel_for;
+use seedbed_scenarios::util::threads::parallel_for;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -19,7 +19,7 @@ use crate::files::replace_file;
 use crate::reruns::Reruns;
 use crate::signals::STOP;
 use crate::text::{allow_inputs, permissions, shell_path};
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 /// `run` and `sweep` write no page that would show more events, because its trace would need
 /// gigabytes. `report` can still write the page.
@@ -58,12 +58,12 @@ impl ShrunkRun {
 /// The caller must load the scenario of `failure` first, because loading checks access to input
 /// files.
 pub(crate) fn explain_runs(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     program: &str,
     path: &Path,
     failure: &Failure,
 ) -> Result<Vec<PageRun>, CommandError> {
-    explain_runs_within(laboratory, program, path, failure, None)
+    explain_runs_within(testbed, program, path, failure, None)
 }
 
 /// Automatic pages pass the `window` of the original run. They get less effort.
@@ -90,7 +90,7 @@ fn explain_runs_within(
         found.output.record.violates(&failure.property).then_some(found)
     };
     let replay = format!("{program} replay {file}{inputs}");
-    let Some(explanation) = explain(&failure.scenario, failure.seed, window) else {
+    let Some(explained) = explain(&failure.scenario, failure.seed, window) else {
         let problem = match failure.property.as_str() {
             RUN_PANICKED => "a panic outside a handler leaves no trace".to_owned(),
             property => format!("the run no longer violates {property}"),
@@ -110,26 +110,23 @@ fn explain_runs_within(
             vec![("Replay", format!("{program} run {file} --seed {}{inputs}", run.seed))];
         Some(PageRun {
             label: "Shrunk run",
-            explanation: explain(&run.scenario, run.seed, None)?,
+            explained: explain(&run.scenario, run.seed, None)?,
             commands,
         })
     });
-    Ok(shrunk
-        .into_iter()
-        .chain([PageRun { label: "Original run", explanation, commands }])
-        .collect())
+    Ok(shrunk.into_iter().chain([PageRun { label: "Original run", explained, commands }]).collect())
 }
 
-/// Writes `X.html` beside the failure file `X.json`, and returns the story of that failure.
+/// Writes `X.html` beside the failure file `X.json`, and returns the explanation of that failure.
 pub fn write_page(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     program: &str,
     path: &Path,
     failure: &Failure,
-) -> Result<Story, CommandError> {
-    let mut runs = explain_runs(laboratory, program, path, failure)?;
+) -> Result<Explanation, CommandError> {
+    let mut runs = explain_runs(testbed, program, path, failure)?;
     replace_file(&path.with_extension("html"), page(&runs).as_bytes())?;
-    Ok(runs.pop().map(|run| run.explanation.story).unwrap_or_default())
+    Ok(runs.pop().map(|run| run.explained.explanation).unwrap_or_default())
 }
 
 /// Whether `run` and `sweep` write the page of this failure automatically.
@@ -141,13 +138,13 @@ pub fn has_page(report: &FailureReport) -> bool {
 
 /// Writes the pages of new failure files. An error is reported, but does not change the verdict.
 pub fn write_pages(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     console: &Console,
     failures: &[(&Path, &FailureReport)],
     jobs: usize,
 ) {
     let (errors, program) = (Mutex::new(Vec::new()), &console.portable_program);
-    let reruns = Reruns::new(laboratory, console, "writing failure pages");
+    let reruns = Reruns::new(testbed, console, "writing failure pages");
     parallel_for(jobs, failures.len(), &|index| {
         let (path, report) = failures[index];
         let write = AssertUnwindSafe(|| {

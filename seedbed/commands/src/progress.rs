@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use seedbed_scenarios::sweep::{ActiveRun, Progress, SweepObserver, SweepPlan};
-use seedbed_scenarios::text::count_of;
+use seedbed_scenarios::util::text::count_of;
 
 use crate::signals::{STATUS_WANTED, STOP};
 use crate::{Console, Exit};

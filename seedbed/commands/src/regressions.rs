@@ -10,19 +10,22 @@ use std::fs;
 use std::path::Path;
 
 use seedbed_scenarios::format::{Expect, FileKind};
+use seedbed_scenarios::load::Criteria;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
-use seedbed_scenarios::sweep::{Criteria, Runner, SweepPlan, Unit, WrittenFailure};
+use seedbed_scenarios::sweep::{SweepPlan, WrittenFailure};
 
 use crate::commands::replay::read_failure;
 use crate::files::json_files;
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 const FOLDER: &str = "seedbed-regressions";
 
 /// Replays all regression files, and reports those that fail again or are invalid. Returns the
 /// violated properties and the exit code.
 pub fn replay_all(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     console: &Console,
 ) -> Result<(BTreeSet<String>, Exit), CommandError> {
     let folder = Path::new(FOLDER);
@@ -32,8 +35,8 @@ pub fn replay_all(
     }
     let files = json_files(folder).map_err(CommandError::disk(folder))?;
     for path in &files {
-        let replayed = replay(path, laboratory, console)
-            .map_err(|error| exit = exit.or(error.report(console)));
+        let replayed =
+            replay(path, testbed, console).map_err(|error| exit = exit.or(error.report(console)));
         if let Ok(Some(record)) = replayed {
             exit = exit.or(Exit::Violated);
             let message = record.message.unwrap_or_default();
@@ -64,10 +67,10 @@ pub fn keep_new(
     written.sort_by_key(|written| written.report.failure.event);
     for WrittenFailure { path, job, report } in written {
         // Use the unit's scenario, not the file, because `--set` and `--vary` may plant a bug.
-        let standard = Criteria::of(&plan.units[job.unit].scenario);
-        let is_expected = standard.planted
-            || standard.expects_violation()
-            || standard.is_known(&report.failure.signature);
+        let criteria = Criteria::of(&plan.units[job.unit].scenario);
+        let is_expected = criteria.planted
+            || criteria.expects_violation()
+            || criteria.is_known(&report.failure.signature);
         if is_expected || !known.insert(report.failure.property.clone()) {
             continue;
         }
@@ -83,17 +86,17 @@ pub fn keep_new(
 /// Replays a regression file. Returns the first run that violates its property again.
 fn replay(
     path: &Path,
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     console: &Console,
 ) -> Result<Option<RunRecord>, CommandError> {
-    let run = |unit: &Unit, seed| laboratory.run(unit, seed, &RunOptions::default()).record;
+    let run = |unit: &Unit, seed| testbed.run(unit, seed, &RunOptions::default()).record;
     if FileKind::of_file(path) != Some(FileKind::Scenario) {
-        let failure = read_failure(laboratory, path, "")?;
-        let unit = laboratory.unit_of_failure(path, &failure)?;
+        let failure = read_failure(testbed, path, "")?;
+        let unit = testbed.unit_of_failure(path, &failure)?;
         let record = run(&unit, failure.seed);
         return Ok(record.violates(&failure.property).then_some(record));
     }
-    for unit in laboratory.load_units(console, path, &[])? {
+    for unit in testbed.load_units(console, path, &[])? {
         let records = |count| (0..count).map(|seed| run(&unit, seed));
         let found = match &unit.scenario.expect {
             // Without a text, it also counts if the run violated another property first.
@@ -104,7 +107,7 @@ fn replay(
                 records(expected.within_seeds).find(|record| record.shows(expected))
             }
             Expect::Pass => {
-                records(unit.standard.own_seeds()).find(|record| record.verdict == Verdict::Fail)
+                records(unit.criteria.own_seeds()).find(|record| record.verdict == Verdict::Fail)
             }
         };
         if found.is_some() {

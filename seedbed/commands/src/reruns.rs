@@ -6,23 +6,25 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
+use seedbed_scenarios::load::Reachable;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel};
-use seedbed_scenarios::shrink::ScenarioLoader;
-use seedbed_scenarios::sweep::{Reachable, Runner, Unit};
 use serde_json::Value;
 
 use crate::progress::new_bar;
-use crate::{Console, Laboratory};
+use crate::{Console, Testbed};
 
 /// On a terminal, progress appears after this time.
 const TERMINAL_DELAY: Duration = Duration::from_millis(300);
 /// A log gets one line of progress in this time.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A laboratory that shows its current run on stderr. Quick work shows nothing.
+/// A testbed that shows its current run on stderr. Quick work shows nothing.
 #[derive(Debug)]
 pub struct Reruns<'a> {
-    laboratory: &'a Laboratory,
+    testbed: &'a Testbed,
     console: &'a Console,
     /// The purpose of the runs, such as `writing the page`.
     task: &'a str,
@@ -40,10 +42,10 @@ struct RerunCounts {
 }
 
 impl<'a> Reruns<'a> {
-    pub fn new(laboratory: &'a Laboratory, console: &'a Console, task: &'a str) -> Reruns<'a> {
+    pub fn new(testbed: &'a Testbed, console: &'a Console, task: &'a str) -> Reruns<'a> {
         let due = Instant::now() + if console.bars { TERMINAL_DELAY } else { LOG_INTERVAL };
         let counts = Mutex::new(RerunCounts { runs: 0, events: 0, due });
-        Reruns { laboratory, console, task, bar: new_bar(console, None, "{wide_msg}"), counts }
+        Reruns { testbed, console, task, bar: new_bar(console, None, "{wide_msg}"), counts }
     }
 
     fn announce(&self, options: &RunOptions) {
@@ -67,18 +69,18 @@ impl<'a> Reruns<'a> {
 impl Runner for Reruns<'_> {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
         self.announce(options);
-        let output = self.laboratory.run(unit, seed, options);
+        let output = self.testbed.run(unit, seed, options);
         self.counts.lock().unwrap_or_else(PoisonError::into_inner).events += output.record.events;
         output
     }
 
     fn reachable(&self, protocol: &str) -> Option<Reachable> {
-        self.laboratory.reachable(protocol)
+        self.testbed.reachable(protocol)
     }
 }
 
 impl ScenarioLoader for Reruns<'_> {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
-        self.laboratory.prepare(scenario, protocol)
+        self.testbed.prepare(scenario, protocol)
     }
 }

@@ -9,12 +9,12 @@ use serde_json::json;
 use crate::{CommandError, Exit};
 
 /// The built-in scenario that leaves everything but its protocol to the seed.
-pub const DRAWN: &str = "builtin:/suites/drawn.base.json";
+pub const GENERATED: &str = "builtin:/suites/generated.base.json";
 
 /// The changes to the scenarios of a command.
 #[derive(Debug, Args)]
 pub struct ScenarioOverrides {
-    /// Runs this protocol. Without a scenario, each seed draws the options, hosts, clients and
+    /// Runs this protocol. Without a scenario, each seed generates the options, hosts, clients and
     /// faults. A scenario of another protocol loses the parts that do not apply, or is skipped.
     #[arg(long, value_name = "NAME")]
     pub protocol: Option<String>,
@@ -67,14 +67,14 @@ impl ScenarioOverrides {
         self.program.as_deref().map(absolute_program)
     }
 
-    /// Applies the overrides to these arguments. Without any, selects [`DRAWN`].
+    /// Applies the overrides to these arguments. Without any, selects [`GENERATED`].
     pub fn select(&self, paths: &[PathBuf]) -> Selection {
         let mut selection = Selection { paths: paths.to_vec(), settings: Vec::new() };
         if let Some(protocol) = &self.protocol {
             selection.settings.push(format!("protocol={protocol:?}"));
             if paths.is_empty() {
-                selection.paths.push(DRAWN.into());
-                selection.settings.push(format!("name=\"{protocol}/drawn\""));
+                selection.paths.push(GENERATED.into());
+                selection.settings.push(format!("name=\"{protocol}/generated\""));
             }
         }
         if let Some(program) = self.program() {

@@ -2,8 +2,8 @@
 //! page all come from here, so they agree.
 
 use seedbed_reports::results::SweepProblem;
-use seedbed_scenarios::sweep::{Judgement, Summary};
-use seedbed_scenarios::text::count_of;
+use seedbed_scenarios::sweep::{Summary, UnitVerdict};
+use seedbed_scenarios::util::text::count_of;
 
 use crate::commands::sweep_text::exit_of;
 use crate::{Console, Exit};
@@ -44,27 +44,27 @@ impl SweepProblems {
     }
 
     /// Prepares the last line of the output, and returns the exit code.
-    pub fn conclude(&self, console: &Console, judgements: &[Judgement], summary: &Summary) -> Exit {
-        let mut exit = exit_of(judgements, summary);
+    pub fn conclude(&self, console: &Console, verdicts: &[UnitVerdict], summary: &Summary) -> Exit {
+        let mut exit = exit_of(verdicts, summary);
         for problem in &self.problems {
             console.conclude(problem.text.to_owned());
             exit = exit.or(problem.exit);
         }
-        console.conclude(count_scenarios(judgements, summary));
+        console.conclude(count_scenarios(verdicts, summary));
         exit
     }
 }
 
 /// Counts the scenarios with the worst result: `2 of 3 scenarios not as expected, 60 seeds`.
-fn count_scenarios(judgements: &[Judgement], summary: &Summary) -> String {
+fn count_scenarios(verdicts: &[UnitVerdict], summary: &Summary) -> String {
     let count = |wanted: Option<bool>| {
-        judgements.iter().filter(|judgement| judgement.as_expected == wanted).count()
+        verdicts.iter().filter(|verdict| verdict.as_expected == wanted).count()
     };
     let (count, result) = match (count(Some(false)), count(None)) {
-        (0, 0) => (judgements.len(), "as expected"),
+        (0, 0) => (verdicts.len(), "as expected"),
         (0, open) => (open, "not judged yet"),
         (unexpected, _) => (unexpected, "not as expected"),
     };
-    let scenarios = count_of(judgements.len() as u64, "scenario");
+    let scenarios = count_of(verdicts.len() as u64, "scenario");
     format!("{count} of {scenarios} {result}, {}", count_of(summary.seeds, "seed"))
 }

@@ -7,12 +7,14 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use seedbed_scenarios::Registry;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::sweep::{
-    Runner, SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, Unit,
-    WrittenFailure, header_of, run_sweep,
+    SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, WrittenFailure,
+    header_of, run_sweep,
 };
-use seedbed_scenarios::threads::parallel_for;
+use seedbed_scenarios::util::threads::parallel_for;
 use serde_json::{Value, json};
 
 use crate::commands::{cores, sweep_text};
@@ -22,7 +24,7 @@ use crate::progress::Reporter;
 use crate::selection::ScenarioOverrides;
 use crate::signals::STOP;
 use crate::text::{panic_help, push_field, replay_command, shell_path};
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 /// The variable that overrides the seeds of all tests.
 const SEEDS: &str = "SEEDBED_SEEDS";
@@ -40,8 +42,8 @@ pub enum ScenarioSource {
     File(PathBuf),
     /// The content of a scenario file.
     Value(Value),
-    /// Each seed draws its own scenario.
-    Drawn,
+    /// Each seed generates its own scenario.
+    Generated,
 }
 
 impl From<&str> for ScenarioSource {
@@ -89,14 +91,13 @@ impl TestSweep {
     /// # Errors
     /// Returns the message of the test's panic if the sweep fails.
     pub fn expect_pass(&self) -> Result<(), String> {
-        let (laboratory, plan) = self.plan().map_err(CommandError::into_text)?;
+        let (testbed, plan) = self.plan().map_err(CommandError::into_text)?;
         let console = Console::quiet(format!("{} --", cargo("run")));
-        let outcome = sweep(&laboratory, &console, &plan).map_err(CommandError::into_text)?;
+        let outcome = sweep(&testbed, &console, &plan).map_err(CommandError::into_text)?;
         let mut text = String::new();
         // Run a few seeds twice to detect non-determinism, such as `HashMap` order. The sweep
         // itself repeats only failing runs.
-        let digest =
-            |seed| laboratory.run(&plan.units[0], seed, &RunOptions::default()).record.digest;
+        let digest = |seed| testbed.run(&plan.units[0], seed, &RunOptions::default()).record.digest;
         if let Some(job) =
             plan.jobs().take(REPEATED).find(|job| digest(job.seed) != digest(job.seed))
         {
@@ -110,16 +111,16 @@ impl TestSweep {
             );
         }
         if text.is_empty()
-            && sweep_text::exit_of(&outcome.judgements, &outcome.summary) == Exit::Success
+            && sweep_text::exit_of(&outcome.verdicts, &outcome.summary) == Exit::Success
         {
             return Ok(());
         }
         for group in &outcome.summary.signatures {
             let written = sweep_text::representative(&plan, &outcome, &group.signature)
-                .filter(|_| !plan.units[0].standard.is_known(&group.signature));
-            text.extend(written.map(|written| describe(&laboratory, &console, written)));
+                .filter(|_| !plan.units[0].criteria.is_known(&group.signature));
+            text.extend(written.map(|written| describe(&testbed, &console, written)));
         }
-        for finding in outcome.judgements.iter().flat_map(|judgement| &judgement.findings) {
+        for finding in outcome.verdicts.iter().flat_map(|verdict| &verdict.findings) {
             text += &format!("{}: {}\n", plan.units[0].scenario.name, finding.text);
         }
         Err(escape(&text).to_string())
@@ -130,12 +131,11 @@ impl TestSweep {
     /// # Errors
     /// Returns the message of the test's panic if no seed does.
     pub fn expect_violation(&self, property: &str) -> Result<(), String> {
-        let (laboratory, plan) = self.plan().map_err(CommandError::into_text)?;
+        let (testbed, plan) = self.plan().map_err(CommandError::into_text)?;
         let seeds: Vec<u64> = plan.jobs().map(|job| job.seed).collect();
         let seen = Mutex::new((false, BTreeSet::new()));
         parallel_for(cores(), seeds.len(), &|index| {
-            let record =
-                laboratory.run(&plan.units[0], seeds[index], &RunOptions::default()).record;
+            let record = testbed.run(&plan.units[0], seeds[index], &RunOptions::default()).record;
             let (is_found, others) = &mut *seen.lock().expect("no thread panics here");
             *is_found |= record.violates(property);
             others.extend(record.property.clone().filter(|other| record.violates(other)));
@@ -156,27 +156,23 @@ impl TestSweep {
     }
 
     /// Loads a scenario as `--protocol` would.
-    fn load_as_own(
-        &self,
-        laboratory: &Laboratory,
-        paths: &[PathBuf],
-    ) -> Result<Vec<Unit>, CommandError> {
+    fn load_as_own(&self, testbed: &Testbed, paths: &[PathBuf]) -> Result<Vec<Unit>, CommandError> {
         let protocol = Some(self.protocol.to_owned());
         let selection =
             ScenarioOverrides { protocol, set: self.all_settings(), program: None }.select(paths);
         let console = Console::quiet(String::new());
-        laboratory.load_units(&console, &selection.paths[0], &selection.settings)
+        testbed.load_units(&console, &selection.paths[0], &selection.settings)
     }
 
-    fn plan(&self) -> Result<(Laboratory, SweepPlan), CommandError> {
-        let laboratory = Laboratory::new(self.registry.clone(), self.commit, Vec::new());
+    fn plan(&self) -> Result<(Testbed, SweepPlan), CommandError> {
+        let testbed = Testbed::new(self.registry.clone(), self.commit, Vec::new());
         let mut units = match &self.scenario {
-            ScenarioSource::Drawn => self.load_as_own(&laboratory, &[])?,
+            ScenarioSource::Generated => self.load_as_own(&testbed, &[])?,
             ScenarioSource::File(path) if path.starts_with(SUITES) => {
-                self.load_as_own(&laboratory, std::slice::from_ref(path))?
+                self.load_as_own(&testbed, std::slice::from_ref(path))?
             }
             ScenarioSource::File(path) => {
-                laboratory.load_units(&Console::quiet(String::new()), path, &self.all_settings())?
+                testbed.load_units(&Console::quiet(String::new()), path, &self.all_settings())?
             }
             ScenarioSource::Value(value) => {
                 let mut value = value.clone();
@@ -185,7 +181,7 @@ impl TestSweep {
                     fields.entry("name").or_insert(json!(self.protocol));
                     fields.entry("protocol").or_insert(json!(self.protocol));
                 }
-                laboratory.units_of_value(
+                testbed.units_of_value(
                     Path::new("scenario in code"),
                     &value,
                     &self.all_settings(),
@@ -209,16 +205,16 @@ impl TestSweep {
         if plan.total == Some(0) {
             return Err(invalid("the number of seeds must be at least 1".to_owned()));
         }
-        Ok((laboratory, plan))
+        Ok((testbed, plan))
     }
 }
 
 fn sweep(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     console: &Console,
     plan: &SweepPlan,
 ) -> Result<SweepOutcome, CommandError> {
-    let build = laboratory.build()?;
+    let build = testbed.build()?;
     let settings = SweepSettings::default();
     // Tests run in parallel, so each has a folder of its own. The path is absolute, because cargo
     // may have been called from another folder.
@@ -235,23 +231,25 @@ fn sweep(
         patience: Duration::from_secs(600),
     };
     let (header, reporter) = (header_of(plan, &build, &settings), Reporter::new(console, None));
-    Ok(run_sweep(plan, &header, &build, laboratory, &options, &reporter, false)?)
+    Ok(run_sweep(plan, &header, &build, testbed, &options, &reporter, false)?)
 }
 
-/// Writes the page of a failure. Returns its story in one line, and the commands to repeat it.
-fn describe(laboratory: &Laboratory, console: &Console, written: &WrittenFailure) -> String {
+/// Writes the page of a failure. Returns its explanation in one line, and the commands to repeat
+/// it.
+fn describe(testbed: &Testbed, console: &Console, written: &WrittenFailure) -> String {
     let (path, failure) = (&written.path, &written.report.failure);
-    let story =
-        has_page(&written.report).then(|| write_page(laboratory, &console.program, path, failure));
-    let (story, page) = match story {
-        Some(Ok(story)) => {
-            (format!("{}. {}", story.title, story.how), shell_path(&path.with_extension("html")))
-        }
+    let explanation =
+        has_page(&written.report).then(|| write_page(testbed, &console.program, path, failure));
+    let (explanation, page) = match explanation {
+        Some(Ok(explanation)) => (
+            format!("{}. {}", explanation.title, explanation.how),
+            shell_path(&path.with_extension("html")),
+        ),
         Some(Err(error)) => (failure.message.clone(), error.into_text()),
         None => (failure.message.clone(), String::new()),
     };
     let (seed, next) = (failure.seed, failure.seed.saturating_add(1));
-    let mut text = format!("seed {seed} violates {}: {story}\n", failure.property);
+    let mut text = format!("seed {seed} violates {}: {explanation}\n", failure.property);
     push_field(&mut text, "page", &page);
     push_field(&mut text, "help", panic_help(failure));
     push_field(&mut text, "replay", &replay_command(console, path));

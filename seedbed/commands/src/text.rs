@@ -6,9 +6,9 @@ use std::path::Path;
 
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
-use seedbed_scenarios::library::is_built_in;
+use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::run::RUN_PANICKED;
-pub use seedbed_scenarios::text::seconds;
+pub use seedbed_scenarios::util::text::seconds;
 use seedbed_sim::NODE_PANICKED;
 use serde_json::Value;
 
@@ -58,8 +58,8 @@ pub fn failure_block(
     text
 }
 
-/// The scenario that a seed has drawn, with one field or fault per line. It is valid JSON.
-pub fn describe_drawn(scenario: &Value) -> String {
+/// The scenario that a seed has generated, with one field or fault per line. It is valid JSON.
+pub fn describe_generated(scenario: &Value) -> String {
     let mut lines = Vec::new();
     for (name, value) in scenario.as_object().into_iter().flatten() {
         let items = value.as_array().filter(|items| items.len() > 1 && items[0].is_object());
@@ -73,7 +73,7 @@ pub fn describe_drawn(scenario: &Value) -> String {
         };
         lines.push(format!("  \"{name}\": {text}"));
     }
-    format!("// The seed has drawn this scenario.\n{{\n{}\n}}\n", lines.join(",\n"))
+    format!("// The seed has generated this scenario.\n{{\n{}\n}}\n", lines.join(",\n"))
 }
 
 /// Says how to get the backtrace of a panic. Empty for other failures.

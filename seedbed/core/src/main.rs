@@ -11,7 +11,7 @@ use seedbed_commands::text::{shell_path, shell_word};
 use seedbed_commands::{Command, ProgramInfo};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::MissingProtocols;
-use seedbed_scenarios::library::Library;
+use seedbed_scenarios::load::library::Library;
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
 #[global_allocator]

@@ -18,7 +18,7 @@ fuzz_target!(|bytes: &[u8]| {
         .and_then(|document| load_document(&files, document, &CATALOG));
     if let Err(errors) = loaded {
         for error in errors.list() {
-            assert!(!error.draw(false).is_empty());
+            assert!(!error.render(false).is_empty());
         }
     }
 });

@@ -49,7 +49,7 @@ impl LabName {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lab {
-    /// The fields of each scenario, unless it sets them or is drawn.
+    /// The fields of each scenario, unless it sets them or is generated.
     pub common: Map<String, Value>,
     pub parts: Vec<LabPart>,
 }

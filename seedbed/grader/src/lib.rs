@@ -12,7 +12,7 @@ use std::{env, fs};
 use clap::{Args, Subcommand, ValueEnum};
 use seedbed_commands::commands::{cores, doctor};
 use seedbed_commands::selection::{command_of, find_program};
-use seedbed_commands::{CommandError, Console, Execute, Exit, Laboratory, ProgramInfo, signals};
+use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed, signals};
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::sweep::first_seed_of;
 
@@ -42,13 +42,13 @@ pub enum LabCommand {
 impl Execute for LabCommand {
     fn execute(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
         match self {
-            LabCommand::Grade(arguments) => arguments.execute(laboratory, console, info),
-            LabCommand::Common(command) => command.execute(laboratory, console, info),
+            LabCommand::Grade(arguments) => arguments.execute(testbed, console, info),
+            LabCommand::Common(command) => command.execute(testbed, console, info),
         }
     }
 }
@@ -89,18 +89,18 @@ fn invalid(message: impl Into<String>) -> CommandError {
 impl GradeArgs {
     fn execute(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
-        let Some(solution) = self.find_solution(laboratory)? else { return grade_with_cargo() };
+        let Some(solution) = self.find_solution(testbed)? else { return grade_with_cargo() };
         if !solution.command.is_empty() {
-            doctor::require_ready(laboratory, console, info)?;
+            doctor::require_ready(testbed, console, info)?;
         }
         let lab = self.choose_tests(solution.lab.load())?;
         signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let grader = Grader {
-            laboratory: &laboratory.allowing_programs(solution.command.first().cloned()),
+            testbed: &testbed.allowing_programs(solution.command.first().cloned()),
             console,
             solution: &solution,
             junit: self.junit.as_deref(),
@@ -114,13 +114,13 @@ impl GradeArgs {
     }
 
     /// Returns `None` if this program has no lab.
-    fn find_solution(&self, laboratory: &Laboratory) -> Result<Option<Solution>, CommandError> {
+    fn find_solution(&self, testbed: &Testbed) -> Result<Option<Solution>, CommandError> {
         if let Some((program, lab)) = self.program.as_ref().zip(self.lab) {
             let protocol = lab.program_protocol().map_err(invalid)?;
             let command = command_of(&find_program("--program", program)?, &self.arguments);
             return Ok(Some(Solution { lab, protocol, command }));
         }
-        let protocols = &laboratory.bench.catalog.protocols;
+        let protocols = &testbed.bench.catalog.protocols;
         let mut labs = LabName::value_variants().to_vec();
         labs.retain(|lab| protocols.contains_key(&lab.protocol()));
         // The package of the key/value lab can also grade its Raft.

@@ -7,7 +7,7 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use seedbed_commands::files::replace_file;
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit};
-use seedbed_scenarios::text::count_of;
+use seedbed_scenarios::util::text::count_of;
 use serde::Serialize;
 use serde_json::{Value, json};
 use textwrap::WordSplitter;

@@ -9,7 +9,7 @@ use seedbed_commands::pages::{has_page, write_pages};
 use seedbed_commands::progress::new_bar;
 use seedbed_commands::signals::STOP;
 use seedbed_commands::text::replay_command;
-use seedbed_commands::{CommandError, Console, Exit, Laboratory};
+use seedbed_commands::{CommandError, Console, Exit, Testbed};
 use seedbed_scenarios::sweep::{
     ActiveRun, Progress, Seeds, Shard, SweepEnd, SweepObserver, SweepOptions, SweepOutcome,
     SweepPlan, SweepSettings, WrittenFailure, header_of, run_sweep,
@@ -31,7 +31,7 @@ pub struct Solution {
 }
 
 pub struct Grader<'a> {
-    pub laboratory: &'a Laboratory,
+    pub testbed: &'a Testbed,
     pub console: &'a Console,
     pub solution: &'a Solution,
     pub junit: Option<&'a Path>,
@@ -63,8 +63,8 @@ impl Grader<'_> {
     }
 
     fn scenario(&self, lab: &Lab, test: &LabTest) -> Value {
-        let is_drawn = test.scenario.contains_key("draw");
-        let mut fields = if is_drawn { Default::default() } else { lab.common.clone() };
+        let is_generated = test.scenario.contains_key("generate");
+        let mut fields = if is_generated { Default::default() } else { lab.common.clone() };
         fields.extend(test.scenario.clone());
         let mut scenario = Value::Object(fields);
         scenario["format_version"] = json!(1);
@@ -83,7 +83,7 @@ impl Grader<'_> {
         earlier: &Marks,
     ) -> Result<SweepOutcome, CommandError> {
         let scenario = self.scenario(lab, test);
-        let units = self.laboratory.units_of_value(Path::new(&test.name), &scenario, &[])?;
+        let units = self.testbed.units_of_value(Path::new(&test.name), &scenario, &[])?;
         let is_program = !self.solution.command.is_empty();
         let mut count = test.seeds.saturating_mul(self.times);
         if is_program {
@@ -91,7 +91,7 @@ impl Grader<'_> {
         }
         let seeds = Seeds::Range { from: self.first_seed.min(u64::MAX - count), count };
         let plan = SweepPlan::new(units, seeds, Shard::WHOLE);
-        let build = self.laboratory.build()?;
+        let build = self.testbed.build()?;
         let header = header_of(&plan, &build, &SweepSettings::default());
         let options = SweepOptions {
             jobs: self.jobs,
@@ -106,7 +106,7 @@ impl Grader<'_> {
         };
         let bar = new_bar(self.console, plan.total, "{wide_bar} {pos}/{len} seeds");
         let observer = TestObserver { grader: self, test, earlier, bar };
-        Ok(run_sweep(&plan, &header, &build, self.laboratory, &options, &observer, false)?)
+        Ok(run_sweep(&plan, &header, &build, self.testbed, &options, &observer, false)?)
     }
 
     fn judge(
@@ -132,7 +132,7 @@ impl Grader<'_> {
             let is_new = explained.insert(written.report.failure.property.clone());
             marks.result = Grade::Fail;
             marks.problem = Some(self.problem_of(test, written, is_new));
-        } else if let Some(run) = unproven.filter(|_| !outcome.judgements[0].findings.is_empty()) {
+        } else if let Some(run) = unproven.filter(|_| !outcome.verdicts[0].findings.is_empty()) {
             marks.result = Grade::Unknown;
             marks.problem = Some(TestProblem::unknown(run.seed, &run.why));
         } else {
@@ -145,7 +145,7 @@ impl Grader<'_> {
     fn problem_of(&self, test: &LabTest, written: &WrittenFailure, is_new: bool) -> TestProblem {
         let (path, failure) = (&written.path, &written.report.failure);
         let page = (is_new && has_page(&written.report)).then(|| {
-            write_pages(self.laboratory, self.console, &[(path, &written.report)], 1);
+            write_pages(self.testbed, self.console, &[(path, &written.report)], 1);
             path.with_extension("html")
         });
         TestProblem {
@@ -165,7 +165,7 @@ impl Grader<'_> {
         if property == "node-panicked" {
             return Some("The handout: a handler must not panic.");
         }
-        let catalog = &self.laboratory.bench.catalog;
+        let catalog = &self.testbed.bench.catalog;
         let protocol = catalog.protocols.get(&self.solution.protocol)?;
         let service = catalog.services.get(protocol.service.as_ref()?)?;
         let mut rules = protocol.invariants.iter().chain(&service.checks);

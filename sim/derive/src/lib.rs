@@ -15,7 +15,7 @@ use syn::parse_quote;
 /// | `kind = "name"` | variant, struct | Sets the name of the kind. Variants may share one. |
 /// | `flatten` | field | Takes the kinds of this field, which is a message itself. |
 /// | `embedded = "raft"` | field | The same for an embedded protocol: `raft/append-entries`. |
-/// | `display` | enum, struct | Traces and stories show `Display`, in place of `Debug`. |
+/// | `display` | enum, struct | Traces and explanations show `Display`, in place of `Debug`. |
 /// | `size = path` | enum, struct | A function `fn(&Self) -> u64` for `Message::size`. |
 #[proc_macro_derive(Message, attributes(message))]
 pub fn message(input: TokenStream) -> TokenStream {

@@ -122,7 +122,7 @@ pub(crate) enum InternalEvent {
         end: EndId,
     },
     /// A wake-up that the caller of `run` requested.
-    Director {
+    FaultInjector {
         tag: u64,
     },
 }

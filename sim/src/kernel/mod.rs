@@ -270,7 +270,7 @@ impl Kernel {
 
     /// Makes [`Kernel::run`] return [`Stop::Wake`] with this tag at time `at`.
     pub fn wake_at(&mut self, at: SimTime, tag: u64) {
-        self.core.push_internal(at.max(self.core.now), InternalEvent::Director { tag });
+        self.core.push_internal(at.max(self.core.now), InternalEvent::FaultInjector { tag });
     }
 
     /// Makes [`Kernel::run`] return as soon as `condition` holds, which may be immediately. Returns

@@ -23,7 +23,7 @@ pub(super) mod tag {
     pub(super) const BOOT: u64 = 2 << 56;
     pub(in crate::kernel) const SYNC: u64 = 3 << 56;
     pub(super) const STEP_END: u64 = 4 << 56;
-    pub(super) const DIRECTOR: u64 = 5 << 56;
+    pub(super) const INJECTOR: u64 = 5 << 56;
     pub(super) const DISK: u64 = 6 << 56;
     pub(in crate::kernel) const DISK_ERROR: u64 = 7 << 56;
     pub(super) const MID_WRITE_CRASH: u64 = 8 << 56;
@@ -160,8 +160,8 @@ impl Kernel {
                 self.on_client_retry(client, op, attempt);
             }
             InternalEvent::ClientTimeout { client, op } => self.on_client_timeout(client, op),
-            InternalEvent::Director { tag } => {
-                self.core.event(tag::DIRECTOR, tag);
+            InternalEvent::FaultInjector { tag } => {
+                self.core.event(tag::INJECTOR, tag);
                 self.core.pending_stops.push(crate::kernel::Stop::Wake(tag));
             }
         }

@@ -355,9 +355,9 @@ impl<N: Node> Context<'_, N> {
 
     /// Adds a log line to the trace. `text` is called only if tracing is on.
     ///
-    /// A [note](Context::note) is a step of the protocol, and a story quotes it. A log line is only
-    /// shown beside the story. Lines that a handler writes through the crates `log` and `tracing`
-    /// become log lines without this call.
+    /// A [note](Context::note) is a step of the protocol, and an explanation quotes it. A log line
+    /// is only shown beside the explanation. Lines that a handler writes through the crates `log`
+    /// and `tracing` become log lines without this call.
     ///
     /// ```
     /// # use seedbed_sim::*;

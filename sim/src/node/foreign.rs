@@ -16,7 +16,7 @@ use crate::util::debug_tree::DebugTree;
 ///
 /// - Digests, equality and the size of a message come from the text. It must therefore not have
 ///   addresses, real times, or the order of a `HashMap`.
-/// - Pages and stories read the fields from the text, and show each change.
+/// - Pages and explanations read the fields from the text, and show each change.
 /// - The text cannot be decoded. The network drops a corrupted message, and a disk cannot store it.
 ///
 /// Formatting is slow. Prefer the type's own serde traits or bytes, if it has them.
@@ -107,7 +107,7 @@ impl<T: Clone + Debug + 'static> Message for Foreign<T> {
 }
 
 /// Writes [`Message::kinds`] and [`Message::kind`] from a table of patterns, for a type that cannot
-/// derive `Message`. Stories and plots name the kinds, and faults can select them.
+/// derive `Message`. Explanations and plots name the kinds, and faults can select them.
 ///
 /// The table is a `match` on an expression. Each kind has one row, so join its patterns with `|`.
 ///

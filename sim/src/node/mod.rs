@@ -114,7 +114,8 @@ pub trait Node: Sized + Serialize + 'static {
         panic!("request {id} {op:?} arrived: implement `Node::on_request`");
     }
 
-    /// Names a timer in traces and stories, such as `election`. Defaults to its `Debug` output.
+    /// Names a timer in traces and explanations, such as `election`. Defaults to its `Debug`
+    /// output.
     fn describe_timer(timer: Self::Timer) -> String {
         format!("{timer:?}")
     }
@@ -191,11 +192,12 @@ pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
     /// The index of this message's kind in [`Message::kinds`].
     fn kind(&self) -> usize;
 
-    /// Writes the message's content for traces, stories and pages. Defaults to its `Debug` output.
-    /// With `#[message(display)]`, the derive macro uses `Display` instead.
+    /// Writes the message's content for traces, explanations and pages. Defaults to its `Debug`
+    /// output. With `#[message(display)]`, the derive macro uses `Display` instead.
     ///
-    /// Leave out the kind, which a story prints before the content. Separate the items by commas,
-    /// and begin with the most important one, because a story drops items from a long text.
+    /// Leave out the kind, which an explanation prints before the content. Separate the items by
+    /// commas, and begin with the most important one, because an explanation drops items from a
+    /// long text.
     ///
     /// ```
     /// # use seedbed_sim::Message;
@@ -208,7 +210,7 @@ pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
     ///     value: u64,
     /// }
     ///
-    /// // A story says: n2 receives accept (ballot 3, value 7) from n1
+    /// // An explanation says: n2 receives accept (ballot 3, value 7) from n1
     /// impl fmt::Display for Accept {
     ///     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     ///         write!(f, "ballot {}, value {}", self.ballot, self.value)

@@ -11,7 +11,7 @@ use anyhow::{Result, anyhow, ensure};
 use clap::Args;
 use seedbed_scenarios::RunPlan;
 use seedbed_scenarios::format::load_from;
-use seedbed_scenarios::library::ROOT;
+use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::run::RunOptions;
 
 use crate::parallel::on_all_cores;

@@ -9,7 +9,7 @@ use std::path::Path;
 use anyhow::Result;
 use clap::Parser;
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::library::Library;
+use seedbed_scenarios::load::library::Library;
 
 /// The tasks that link the simulator.
 #[derive(Parser)]

@@ -2,7 +2,7 @@
 
 use std::sync::Mutex;
 
-use seedbed_scenarios::threads::parallel_for;
+use seedbed_scenarios::util::threads::parallel_for;
 
 /// Calls `work` on every item in parallel. `done` receives each item's index and result, in any
 /// order.

@@ -39,7 +39,7 @@ pub enum Step {
         time: String,
     },
     /// Sweeps generated scenarios, with seeds that differ from day to day.
-    Drawn {
+    Generated {
         /// The wall time for each protocol.
         #[arg(default_value = "10s")]
         time: String,
@@ -146,7 +146,7 @@ impl Step {
             Step::Determinism { family, time } => {
                 sweeps::sweep_family(shell, family, time, &["--check-determinism"])
             }
-            Step::Drawn { time, protocols } => sweeps::sweep_generated(shell, time, protocols),
+            Step::Generated { time, protocols } => sweeps::sweep_generated(shell, time, protocols),
             Step::Library => sweeps::sweep_library(shell),
             Step::Machines => sweeps::sweep_on_machines(shell),
             Step::Histories => suites::test_histories(shell),

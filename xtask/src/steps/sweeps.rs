@@ -48,7 +48,10 @@ pub fn sweep_generated(shell: &Shell, time: &str, protocols: &[String]) -> Resul
     let mut failed = Vec::new();
     for name in protocols {
         let sweep = cmd!(shell, "{seedbed} sweep --protocol {name} --seeds {seeds} --for {time}");
-        if sweep.args(["--overwrite", "--out", &format!("target/long/drawn/{name}")]).run().is_err()
+        if sweep
+            .args(["--overwrite", "--out", &format!("target/long/generated/{name}")])
+            .run()
+            .is_err()
         {
             failed.push(name.as_str());
         }

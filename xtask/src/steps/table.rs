@@ -191,7 +191,7 @@ fn sweep_rows() -> Result<Vec<Row>> {
         [Family("raft".to_owned()), Files(".ci/machines"), Files("docs/guides/ci/slurm.sh")];
     let mut rows = vec![
         row("library", 15, &[PROGRAM, Binary("own-protocol")], &[]),
-        row("drawn", 10, &[PROGRAM], &[]),
+        row("generated", 10, &[PROGRAM], &[]),
         row("machines", 2, &machines, &[SLURM, PARALLEL]),
     ];
     for family in families()? {

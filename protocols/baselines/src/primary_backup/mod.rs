@@ -21,13 +21,13 @@ mod store;
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, json};
+use seedbed_common::generate::{Json, json};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     FaultClass, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance, options,
 };
-use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::generated_load;
 use seedbed_sim::{Milestone, View};
 
 pub use node::PrimaryBackup;
@@ -112,8 +112,8 @@ impl Protocol for PrimaryBackup {
     }
 
     /// If the only host with the state crashes while the others recover, they all wait for ever.
-    fn drawn_fields(_: &PrimaryBackupParams) -> Json {
-        let load = drawn_load(&["get", "append"]);
-        json!({ "workloads": [load], "checks": [], "draw_without": ["crash"] })
+    fn generated_fields(_: &PrimaryBackupParams) -> Json {
+        let load = generated_load(&["get", "append"]);
+        json!({ "workloads": [load], "checks": [], "generate_without": ["crash"] })
     }
 }

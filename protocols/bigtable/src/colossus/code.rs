@@ -19,7 +19,7 @@ pub(super) struct IndexedFragment {
     pub content: Content,
 }
 
-/// Stories show the length of a fragment instead of its bytes.
+/// Explanations show the length of a fragment instead of its bytes.
 fn serialize_content<S: Serializer>(content: &Content, serializer: S) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
         serializer.serialize_str(&count(content.len(), "byte", "bytes"))

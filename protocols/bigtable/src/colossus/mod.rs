@@ -52,7 +52,7 @@ mod stripe;
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json};
+use seedbed_common::generate::{Json, between, json};
 use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::units::Nanos;
@@ -182,9 +182,9 @@ impl Protocol for Colossus {
         Bigtable::liveness_bound(&params.bigtable, hosts) + 10 * params.retry.duration()
     }
 
-    fn drawn_fields(params: &ColossusParams) -> Json {
+    fn generated_fields(params: &ColossusParams) -> Json {
         let fragments = params.data + params.parity;
-        let mut bigtable = Bigtable::drawn_fields(&params.bigtable);
+        let mut bigtable = Bigtable::generated_fields(&params.bigtable);
         let mut nodes = bigtable["nodes"].take();
         nodes[D_SERVER] = between(fragments, fragments + 2);
         json!({

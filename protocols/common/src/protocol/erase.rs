@@ -187,12 +187,12 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
         P::check_usual_params(&self.0)
     }
 
-    fn drawn_fields(&self) -> Json {
-        P::drawn_fields(&self.0)
+    fn generated_fields(&self) -> Json {
+        P::generated_fields(&self.0)
     }
 
-    fn drawn_fields_of_service(&self) -> Json {
-        P::Service::drawn_fields(&P::guarantees(&self.0))
+    fn generated_fields_of_service(&self) -> Json {
+        P::Service::generated_fields(&P::guarantees(&self.0))
     }
 
     fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String> {

@@ -19,7 +19,7 @@ use seedbed_interface::{
 use seedbed_sim::{Embeds, Invariant, Milestone, Node, NodeId, Rng, View};
 use serde::de::DeserializeOwned;
 
-use crate::draw::Json;
+use crate::generate::Json;
 use crate::{Flow, Measure, Schema, TestableService};
 
 /// A protocol that scenarios can name: a [`Node`] with its properties and its contract.
@@ -162,26 +162,27 @@ pub trait Protocol:
     }
 
     /// Checks that valid options also suit each other, such as a heartbeat and its timeout.
-    /// `seedbed check` warns of other combinations, and a seed never draws them.
+    /// `seedbed check` warns of other combinations, and a seed never generates them.
     fn check_usual_params(params: &Self::Params) -> Result<(), OptionsError> {
         let _ = params;
         Ok(())
     }
 
-    /// Scenario fields that replace the usual draw of `sweep --protocol`, written with the choices
-    /// of [`draw`](crate::draw). Use them for the roles that a cluster needs, or for the workloads
-    /// that the protocol supports. `workloads` and `checks` go together. Two more fields exist only
-    /// here: `draw_without` lists kinds of faults to omit, and `warm_up` delays all faults.
+    /// Scenario fields that replace the usual generator of `sweep --protocol`, written with the
+    /// choices of [`generate`](crate::generate). Use them for the roles that a cluster needs, or
+    /// for the workloads that the protocol supports. `workloads` and `checks` go together. Two more
+    /// fields exist only here: `generate_without` lists kinds of faults to omit, and `warm_up`
+    /// delays all faults.
     ///
-    /// The seed draws `params` first, so that field comes from a call with the default options.
+    /// The seed generates `params` first, so that field comes from a call with the default options.
     ///
     /// ```
-    /// # use seedbed_common::draw::{Json, between, json};
-    /// fn drawn_fields(_params: &()) -> Json {
+    /// # use seedbed_common::generate::{Json, between, json};
+    /// fn generated_fields(_params: &()) -> Json {
     ///     json!({ "nodes": { "relay": 1, "worker": between(1, 4) } })
     /// }
     /// ```
-    fn drawn_fields(params: &Self::Params) -> Json {
+    fn generated_fields(params: &Self::Params) -> Json {
         let _ = params;
         Json::Null
     }
@@ -205,7 +206,7 @@ pub trait Protocol:
     ///
     /// The list may also have [`STABLE_LEADER`](crate::STABLE_LEADER),
     /// [`STEADY_TRAFFIC`](crate::STEADY_TRAFFIC) and
-    /// `DURABLE_TERM` of the service `log`. Drawn scenarios check those only for a
+    /// `DURABLE_TERM` of the service `log`. Generated scenarios check those only for a
     /// protocol that lists them.
     fn guarantees(_params: &Self::Params) -> Vec<&'static str> {
         Self::Service::guarantees()

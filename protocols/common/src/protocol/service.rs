@@ -22,7 +22,7 @@ use crate::{ClientState, Measure, OperationMix, Properties, Protocol, Schema};
 /// service!(pub Echo = "echo": String => String);
 /// // Nodes pass a `u64` to `ctx.deliver`, and clients repeat a request that times out.
 /// service!(pub Tickets = "tickets": () => u64, item = u64, retry = Retry::SameOperation);
-/// // Stories show operations, results and items with `Display`, in place of `Debug`.
+/// // Explanations show operations, results and items with `Display`, in place of `Debug`.
 /// service!(pub Names = "names": String => u64, display);
 /// ```
 #[macro_export]
@@ -132,10 +132,10 @@ pub trait TestableService: Service + Sized {
         Properties::default()
     }
 
-    /// The `workloads` and `checks` of drawn scenarios, for a protocol with these guarantees; see
-    /// [`Protocol::drawn_fields`]. By default, a seed draws some of the workloads and their
-    /// options, and checks the guarantees.
-    fn drawn_fields(guarantees: &[&str]) -> Value {
+    /// The `workloads` and `checks` of generated scenarios, for a protocol with these guarantees;
+    /// see [`Protocol::generated_fields`]. By default, a seed generates some of the workloads and
+    /// their options, and checks the guarantees.
+    fn generated_fields(guarantees: &[&str]) -> Value {
         let _ = guarantees;
         Value::Null
     }

@@ -59,12 +59,12 @@ mod write;
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{Measure, OptionsError, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::Consistency;
-use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::generated_load;
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;
@@ -137,18 +137,18 @@ impl Protocol for Cassandra {
         params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32
     }
 
-    fn drawn_fields(params: &CassandraParams) -> Json {
+    fn generated_fields(params: &CassandraParams) -> Json {
         let with = |workloads: Json, checks: &[&str]| {
-            let mut fields = params.ring.drawn_fields();
+            let mut fields = params.ring.generated_fields();
             fields["workloads"] = workloads;
             fields["checks"] = json!(checks);
             // With a periodic commit log, a crash loses acknowledged writes.
             if params.sync_period.is_some() {
-                fields["draw_without"] = json!(["crash"]);
+                fields["generate_without"] = json!(["crash"]);
             }
             fields
         };
-        let load = json!([drawn_load(&["get", "delete"])]);
+        let load = json!([generated_load(&["get", "delete"])]);
         let mut alternatives = vec![with(load, &["promised", "nothing-to-repair"])];
 
         // A periodic commit log loses acknowledged writes, and an expired tombstone revives a row.

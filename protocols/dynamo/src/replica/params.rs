@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::options;
 use seedbed_common::units::Nanos;
 use serde::{Deserialize, Serialize};
@@ -58,8 +58,8 @@ impl RingParams {
         self.gossip.duration() * 20 + repair_cycle * 2
     }
 
-    /// The clusters of drawn scenarios.
-    pub(crate) fn drawn_fields(&self) -> Json {
+    /// The clusters of generated scenarios.
+    pub(crate) fn generated_fields(&self) -> Json {
         let replicas = self.replicas;
         json!({
             "params": { "ring": {

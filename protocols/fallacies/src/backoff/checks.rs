@@ -2,7 +2,7 @@
 
 use super::{BackoffParams, Contender};
 use crate::prelude::*;
-use seedbed_common::draw::{Json, between, json};
+use seedbed_common::generate::{Json, between, json};
 
 impl Protocol for Contender {
     const NAME: &'static str = "backoff";
@@ -33,7 +33,7 @@ impl Protocol for Contender {
         ]
     }
 
-    fn drawn_fields(_: &BackoffParams) -> Json {
+    fn generated_fields(_: &BackoffParams) -> Json {
         json!({ "nodes": { "server": 1, "writer": between(1, 10) } })
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{FanOut, FanOutParams};
 use crate::prelude::*;
-use seedbed_common::draw::{Json, between, json};
+use seedbed_common::generate::{Json, between, json};
 
 impl Protocol for FanOut {
     const NAME: &'static str = "fan-out";
@@ -59,7 +59,7 @@ impl Protocol for FanOut {
     }
 
     /// No deadline holds under every fault.
-    fn drawn_fields(_: &FanOutParams) -> Json {
+    fn generated_fields(_: &FanOutParams) -> Json {
         json!({ "params": { "deadline": "1000h" }, "nodes": { "web": 1, "cache": between(1, 5) } })
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{General, GeneralParams};
 use crate::prelude::*;
-use seedbed_common::draw::{Json, between, json};
+use seedbed_common::generate::{Json, between, json};
 
 impl Protocol for General {
     const NAME: &'static str = "oral-messages";
@@ -37,7 +37,7 @@ impl Protocol for General {
     }
 
     /// `traitor` is for single hosts.
-    fn drawn_fields(_: &GeneralParams) -> Json {
+    fn generated_fields(_: &GeneralParams) -> Json {
         json!({
             "params": { "traitor": false, "round": between("50ms", "1s") },
             // The first order must not arrive before its receiver has booted.

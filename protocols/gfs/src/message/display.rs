@@ -1,4 +1,4 @@
-//! The words for messages in traces and stories.
+//! The words for messages in traces and explanations.
 
 use std::fmt::{self, Display, Formatter};
 

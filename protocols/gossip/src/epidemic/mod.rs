@@ -56,7 +56,7 @@ mod rumors;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::draw::{Json, json, one_of};
+use seedbed_common::generate::{Json, json, one_of};
 use seedbed_common::parts::logarithm;
 use seedbed_common::units::Nanos;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
@@ -151,7 +151,7 @@ impl Protocol for Epidemic {
         vec!["reads-sound", STEADY_TRAFFIC]
     }
 
-    fn drawn_fields(params: &EpidemicParams) -> Json {
+    fn generated_fields(params: &EpidemicParams) -> Json {
         // A withdrawn value returns if a host still has it after its certificates have expired.
         let keeps_certificates = params.withdrawals.keep_for >= Nanos::from_secs(3_600);
         let withdrawals = if keeps_certificates { "40%" } else { "0%" };
@@ -164,7 +164,7 @@ impl Protocol for Epidemic {
             return any_faults;
         }
         let mut without_crashes = any_faults.clone();
-        without_crashes["draw_without"] = json!(["crash"]);
+        without_crashes["generate_without"] = json!(["crash"]);
         without_crashes["checks"] = json!(["promised", "nothing-lost"]);
         one_of([any_faults, without_crashes])
     }

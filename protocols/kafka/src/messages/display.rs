@@ -1,4 +1,4 @@
-//! Operations and their results in words, for traces and stories.
+//! Operations and their results in words, for traces and explanations.
 
 use std::fmt::{self, Display, Formatter};
 

@@ -1,4 +1,4 @@
-//! The contents of messages in words, for traces and stories.
+//! The contents of messages in words, for traces and explanations.
 
 use std::fmt::{self, Display, Formatter};
 

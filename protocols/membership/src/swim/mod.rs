@@ -75,7 +75,7 @@ mod updates;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::draw::{Json, between, json};
+use seedbed_common::generate::{Json, between, json};
 use seedbed_common::parts::logarithm;
 use seedbed_common::{FaultClass, Measure, OptionsError, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -152,8 +152,9 @@ impl Protocol for Swim {
         vec!["rolls-agree", STEADY_TRAFFIC]
     }
 
-    fn drawn_fields(params: &SwimParams) -> Json {
-        let mut fields = crate::drawn_fields::<Self>(params, params.period, params.forget_after);
+    fn generated_fields(params: &SwimParams) -> Json {
+        let mut fields =
+            crate::generated_fields::<Self>(params, params.period, params.forget_after);
         // With `null`, the sides of a partition never merge, or a lost update stays lost.
         let period = between("1s", "30s");
         fields["params"] = json!({ "reconnect": period, "compare": period });

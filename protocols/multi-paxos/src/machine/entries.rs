@@ -1,8 +1,8 @@
 //! The plain log, which offers the same service as Raft's log.
 
 use seedbed_common::BugInfo;
-use seedbed_common::draw::Json;
-use seedbed_services::log::drawn_with_operator;
+use seedbed_common::generate::Json;
+use seedbed_services::log::generated_with_operator;
 use seedbed_services::log::{self, Committed, Log, LogOp, LogRet};
 use seedbed_sim::{OpId, codec};
 use serde::{Deserialize, Serialize};
@@ -47,8 +47,8 @@ impl StateMachine for Entries {
     const GUARANTEE: &'static str = "log-consistent";
     const BUGS: &'static [BugInfo] = bugs::OF_LOG;
 
-    fn drawn_fields() -> Json {
-        drawn_with_operator()
+    fn generated_fields() -> Json {
+        generated_with_operator()
     }
 
     fn apply(&mut self, slot: Slot, command: &Command<LogOp>, _: Option<Bug>) -> Option<Committed> {

@@ -5,7 +5,7 @@ mod store;
 
 use std::fmt::{Debug, Display};
 
-use seedbed_common::draw::Json;
+use seedbed_common::generate::Json;
 use seedbed_common::{BugInfo, TestableService};
 use seedbed_sim::{NodeId, OpId, Service};
 use serde::Serialize;
@@ -60,8 +60,8 @@ pub trait StateMachine: Clone + Debug + Default + Serialize + DeserializeOwned +
     /// The planted bugs that affect this state machine.
     const BUGS: &'static [BugInfo];
 
-    /// See [`Protocol::drawn_fields`](seedbed_common::Protocol::drawn_fields).
-    fn drawn_fields() -> Json {
+    /// See [`Protocol::generated_fields`](seedbed_common::Protocol::generated_fields).
+    fn generated_fields() -> Json {
         Json::Null
     }
 

@@ -100,7 +100,7 @@ impl Reference {
             message += &format!(": {difference}");
         }
         let error = InvariantError::new(message).hosts(&[host]).item(format!("index {index}"));
-        // If the last request is a duplicate, the story should show both of its executions.
+        // If the last request is a duplicate, the explanation should show both of its executions.
         match ids.split_last() {
             Some((last, earlier)) if earlier.contains(last) => error.item(last),
             _ => error,

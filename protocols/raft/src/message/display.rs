@@ -1,4 +1,4 @@
-//! The content of Raft's messages in words, for traces and stories.
+//! The content of Raft's messages in words, for traces and explanations.
 
 use std::fmt::{self, Display, Formatter};
 

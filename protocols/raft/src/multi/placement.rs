@@ -1,6 +1,6 @@
 //! The hosts of each group, and the group of each key.
 
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::options;
 use seedbed_common::parts::journal;
 use seedbed_common::units::Nanos;
@@ -66,8 +66,8 @@ impl GroupParams {
         hosts.min(self.replicas as usize).saturating_sub(1) / 2
     }
 
-    /// The clusters of drawn scenarios, for a protocol that has these options as `groups`.
-    pub fn drawn_fields(&self) -> Json {
+    /// The clusters of generated scenarios, for a protocol that has these options as `groups`.
+    pub fn generated_fields(&self) -> Json {
         json!({
             // Each group has its own heartbeats.
             "params": { "groups": {

@@ -50,7 +50,7 @@
 
 #[doc(inline)]
 pub use seedbed_checkers::{SetOp, SetRet};
-use seedbed_common::draw::{between, json, one_of};
+use seedbed_common::generate::{between, json, one_of};
 use seedbed_common::units::Probability;
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, OperationMix, OptionsError, TestableService,
@@ -119,7 +119,7 @@ impl TestableService for Set {
         })
     }
 
-    fn drawn_fields(guarantees: &[&str]) -> Value {
+    fn generated_fields(guarantees: &[&str]) -> Value {
         // Without a removal, this check is unknown.
         let mut checks = guarantees.to_vec();
         checks.retain(|name| *name != "nothing-revived");

@@ -75,7 +75,7 @@ use serde_json::Value;
 pub use costs::{StorageCosts, StoredPiece, cost_measures};
 
 use seedbed_common::compile_once;
-use seedbed_common::draw::{Json, between, json, one_of};
+use seedbed_common::generate::{Json, between, json, one_of};
 use seedbed_common::{
     CheckKind, Content, HistoryMeasure, HistoryRecord, OptionsError, Protocol, TestableService,
     WorkloadKind,
@@ -328,7 +328,7 @@ impl TestableService for Files {
         parse::operation(value)
     }
 
-    fn drawn_fields(guarantees: &[&str]) -> Json {
+    fn generated_fields(guarantees: &[&str]) -> Json {
         let size = between("24B", "64B");
         let appends =
             json!({ "appends": { "reads": one_of(["0%", "10%", "50%"]), "record": size } });

@@ -101,7 +101,7 @@
 
 mod accounts;
 mod cart;
-mod drawn;
+mod generated;
 mod history;
 mod keys;
 mod load;
@@ -121,7 +121,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use smol_str::SmolStr;
 
-pub use drawn::drawn_load;
+pub use generated::generated_load;
 pub use keys::{Keys, VersionedValue};
 pub use on_log::KvOnLog;
 pub use sessions::Sessions;
@@ -438,7 +438,7 @@ impl TestableService for Kv {
         Properties { invariants, ..Properties::default() }
     }
 
-    fn drawn_fields(guarantees: &[&str]) -> Value {
-        drawn::fields(guarantees)
+    fn generated_fields(guarantees: &[&str]) -> Value {
+        generated::fields(guarantees)
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_common::draw::Json;
+use seedbed_common::generate::Json;
 use seedbed_common::parts::leader;
 use seedbed_common::{
     BugInfo, FaultClass, FileRange, OptionsError, Properties, Protocol, Schema, Selector, Status,
@@ -288,8 +288,8 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
         L::check_roles(params, count)
     }
 
-    fn drawn_fields(params: &L::Params) -> Json {
-        let mut fields = L::drawn_fields(params);
+    fn generated_fields(params: &L::Params) -> Json {
+        let mut fields = L::generated_fields(params);
         remove_clients(&mut fields);
         fields
     }
@@ -316,7 +316,7 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
     }
 }
 
-/// Removes the log's workloads and checks from its drawn fields, and from their alternatives.
+/// Removes the log's workloads and checks from its generated fields, and from their alternatives.
 fn remove_clients(fields: &mut Json) {
     let Some(fields) = fields.as_object_mut() else { return };
     fields.retain(|name, _| name != "workloads" && name != "checks");

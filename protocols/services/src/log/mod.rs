@@ -83,8 +83,8 @@ pub use applied::{AppliedLog, Proposal};
 pub use properties::{DURABLE_TERM, election_safety, state_machine_safety};
 
 use seedbed_common::compile_once;
-use seedbed_common::draw::{between, json, maybe, one_of};
 use seedbed_common::eight_attempts;
+use seedbed_common::generate::{between, json, maybe, one_of};
 use seedbed_common::process_of;
 use seedbed_common::units::{Nanos, Probability, Rate, Size};
 use seedbed_common::{
@@ -319,28 +319,28 @@ impl TestableService for Log {
         properties::all(guarantees)
     }
 
-    fn drawn_fields(_: &[&str]) -> Value {
-        json!({ "workloads": [drawn_clients()], "checks": ["promised"] })
+    fn generated_fields(_: &[&str]) -> Value {
+        json!({ "workloads": [generated_clients()], "checks": ["promised"] })
     }
 }
 
-fn drawn_clients() -> Value {
+fn generated_clients() -> Value {
     json!({ "log": {
         "reads": one_of(["0%", "5%", "20%", "50%"]),
         "payload": one_of([Value::Null, Value::Null, between("10B", "1500B")]),
     }})
 }
 
-/// The [`drawn_fields`](seedbed_common::Protocol::drawn_fields) of a log that can change its
-/// members. Half of the scenarios then have an operator.
+/// The [`generated_fields`](seedbed_common::Protocol::generated_fields) of a log that can change
+/// its members. Half of the scenarios then have an operator.
 #[must_use]
-pub fn drawn_with_operator() -> Value {
-    json!({ "workloads": [drawn_clients(), maybe(drawn_operator())], "checks": ["promised"] })
+pub fn generated_with_operator() -> Value {
+    json!({ "workloads": [generated_clients(), maybe(generated_operator())], "checks": ["promised"] })
 }
 
 /// The workload `operator`, with choices for its options.
 #[must_use]
-pub fn drawn_operator() -> Value {
+pub fn generated_operator() -> Value {
     json!({ "operator": {
         "rate": between("1/s", "20/s"),
         "lead": between("0%", "100%"),

@@ -52,12 +52,12 @@ mod router;
 
 use std::time::Duration;
 
-use seedbed_common::draw::{Json, between, json};
+use seedbed_common::generate::{Json, between, json};
 use seedbed_common::units::Nanos;
 use seedbed_common::{OptionsError, Protocol, Schema, Selector, Status, Tolerance, options};
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
-use seedbed_services::kv::drawn_load;
+use seedbed_services::kv::generated_load;
 use seedbed_sim::{Context, Invariant, Milestone};
 
 pub use bugs::{BUGS, Bug};
@@ -151,15 +151,15 @@ impl Protocol for ShardedKv {
         Raft::check_usual_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
-    fn drawn_fields(params: &ShardedParams) -> Json {
+    fn generated_fields(params: &ShardedParams) -> Json {
         let reshard = json!({ "reshard": {
             "clients": between(1, 2),
             "groups": params.groups.count - 1,
             "shards": params.shards,
             "pause": between("50ms", "1s"),
         }});
-        let load = drawn_load(&["get", "append", "delete", "compare_and_set", "versioned"]);
-        let mut fields = params.groups.drawn_fields();
+        let load = generated_load(&["get", "append", "delete", "compare_and_set", "versioned"]);
+        let mut fields = params.groups.generated_fields();
         fields["workloads"] = json!([load, reshard]);
         fields["checks"] = json!(["promised", "shards-settled"]);
         // Without a group, clients wait until the operator succeeds, which may be never.

@@ -3,7 +3,7 @@
 const BAND = 18;
 const FAULT_ROW = 21;
 const AXIS = 26;
-// Above this number, messages outside the story are thinned out.
+// Above this number, messages outside the explanation are thinned out.
 const ARROWS_MAX = 240;
 
 const ruler = document.createElement("canvas").getContext("2d");
@@ -218,7 +218,7 @@ class Diagram {
 
   drawArrowLabels(accepts) {
     const told = this.run.labelled.map((index) => this.run.messages[index]).filter(accepts);
-    // Labels keep clear of the story's arrows.
+    // Labels keep clear of the explanation's arrows.
     for (const line of told.map((message) => this.line(message)).filter(Boolean)) {
       for (let step = 0; step <= 24; step++) this.taken.push([...between(line, step / 24), 0, 0]);
     }

@@ -57,7 +57,7 @@ fn a_scenario_needs_a_client() {
 }
 
 #[test]
-fn drawn_scenarios_find_a_client_without_retries() {
+fn generated_scenarios_find_a_client_without_retries() {
     sweep_protocol::<Greeting>().seeds(200).assert_violates("node-panicked");
 }
 
@@ -116,7 +116,7 @@ impl Protocol for FileStore {
     const NAME: &'static str = "file-store";
     const OPTIONS: fn() -> Schema = StoreParams::schema;
 
-    fn drawn_fields(_: &StoreParams) -> serde_json::Value {
+    fn generated_fields(_: &StoreParams) -> serde_json::Value {
         json!({ "nodes": 1, "params": { "skips_directory_sync": false } })
     }
 
@@ -144,7 +144,7 @@ fn the_checker_of_a_service_finds_a_missing_sync() {
 
 /// Clients repeat operations after crashes, and the store would apply an append twice.
 #[test]
-fn a_store_without_sessions_passes_drawn_scenarios() {
+fn a_store_without_sessions_passes_generated_scenarios() {
     sweep_protocol::<FileStore>().seeds(100).assert_passes();
 }
 

@@ -3,9 +3,10 @@
 use std::pin::Pin;
 
 use seedbed::prelude::*;
+use seedbed_scenarios::load::RegistryRunner;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
-use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
-use seedbed_scenarios::sweep::Runner;
 use seedbed_tokio::{Host, Program, Result, hosted};
 use serde_json::Value;
 

@@ -6,7 +6,7 @@
 //!    fields take the attributes of serde and schemars. The macro adds the derives, and the fields
 //!    that all faults have, such as `at`.
 //! 2. Add it to [`Fault`] below, and to [`RandomKind`] if it needs no settings.
-//! 3. Implement its effect in the director. The compiler reports the missing match arm.
+//! 3. Implement its effect in the fault injector. The compiler reports the missing match arm.
 //!
 //! The doc comments of structs and fields appear in the schema and in the fault catalogue.
 

@@ -31,9 +31,10 @@ pub(super) fn check(root: &Cursor<'_>) {
     for (known, at) in root.key("known").each(&scenario.known) {
         check_known(known, &at);
     }
-    if !scenario.draw_without.is_empty() {
-        let help = "write `\"draw\": true`, or remove this field";
-        root.key("draw_without").key_error("`draw_without` requires `draw`", Some(help));
+    if !scenario.generate_without.is_empty() {
+        let help = "write `\"generate\": true`, or remove this field";
+        root.key("generate_without")
+            .key_error("`generate_without` requires `generate`", Some(help));
     }
     if let Expect::Violation(violation) = &scenario.expect {
         let at = root.key("expect").key("violation");

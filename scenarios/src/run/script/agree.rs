@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::program::{Program, StepResult};
 use super::submit::Acceptance;
 use crate::format::Agree;
-use crate::run::build::duration;
+use crate::run::setup::build::duration;
 
 const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 /// The interval between checks for the applied operation.
@@ -60,7 +60,7 @@ impl Program<'_, '_, '_> {
 
     /// Tries each connected host. Returns the submission number, the accepting host and the index.
     async fn offer(&mut self, op: &Value, path: &str) -> Option<(u64, NodeId, u64)> {
-        let members = self.shared().driver.director.topology.members.clone();
+        let members = self.shared().driver.injector.topology.members.clone();
         for _ in 0..members.len() {
             self.cursor = (self.cursor + 1) % members.len();
             let host = members[self.cursor];

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::program::{Program, StepResult};
 use crate::format::{Answered, Ask, Nanos};
-use crate::run::build::duration;
+use crate::run::setup::build::duration;
 use crate::run::world::Reply;
 
 /// The timeout after which the next host is tried.
@@ -25,7 +25,7 @@ impl Program<'_, '_, '_> {
         let deadline = begun + duration(step.within);
         let hosts = match &step.among {
             Some(among) => self.wait_for_match(among).await.unwrap_or_default(),
-            None => self.shared().driver.director.topology.members.to_vec(),
+            None => self.shared().driver.injector.topology.members.to_vec(),
         };
         let hosts: Vec<NodeId> = hosts.into_iter().filter(|host| !host.is_client()).collect();
         if hosts.is_empty() {

@@ -5,8 +5,8 @@ use serde_json::Value;
 use super::agree::POLL_INTERVAL;
 use super::program::{Program, Reference, StepResult};
 use crate::format::{Committed, NotCommitted};
-use crate::run::build::duration;
-use crate::run::director::POLL;
+use crate::run::faults::POLL;
+use crate::run::setup::build::duration;
 
 impl Program<'_, '_, '_> {
     pub(super) async fn committed(&mut self, step: &Committed, path: &str) -> StepResult {

@@ -11,8 +11,8 @@ use super::program::{Program, StepResult};
 use crate::format::{
     ExpectDisk, ExpectLeader, ExpectMemory, ExpectNoLeader, ExpectOneTerm, Nanos, Size, Targets,
 };
-use crate::run::build::duration;
-use crate::run::director::list;
+use crate::run::faults::list;
+use crate::run::setup::build::duration;
 
 /// The name of the protocol's selector for leaders.
 pub(super) const LEADER: &str = "leader";
@@ -37,7 +37,7 @@ impl Program<'_, '_, '_> {
             match self.leader(&among, step.within) {
                 Ok(leader) => {
                     if let Some(name) = &step.bind {
-                        self.shared().driver.director.bound.insert(name.clone(), vec![leader]);
+                        self.shared().driver.injector.bound.insert(name.clone(), vec![leader]);
                     }
                     return Ok(());
                 }
@@ -70,7 +70,7 @@ impl Program<'_, '_, '_> {
         let Some(targets) = targets else { return self.connected() };
         let mut shared = self.shared.borrow_mut();
         let driver = &mut *shared.driver;
-        driver.director.resolver(driver.world, &mut self.rng).pool(targets)
+        driver.injector.resolver(driver.world, &mut self.rng).pool(targets)
     }
 
     /// The hosts in `among` that consider themselves leader, the preferred one first.

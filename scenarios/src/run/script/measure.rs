@@ -4,8 +4,8 @@ use seedbed_sim::{NodeSet, SimTime};
 
 use super::program::{Program, StepResult};
 use crate::format::{Counted, MeasureSteps, Nanos, Per, Targets};
-use crate::run::ledger::Sent;
-use crate::text::count_of;
+use crate::run::script::ledger::Sent;
+use crate::util::text::count_of;
 
 /// Nanoseconds per second.
 const NANOS: u128 = 1_000_000_000;

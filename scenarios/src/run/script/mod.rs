@@ -8,6 +8,7 @@ mod agree;
 mod ask;
 mod committed;
 mod expect;
+pub(super) mod ledger;
 mod measure;
 mod program;
 mod submit;
@@ -20,9 +21,9 @@ use std::task::{Context, Poll, Waker};
 
 use seedbed_sim::{NodeId, SimTime, VecMap};
 
+use self::ledger::Ledger;
 use self::program::{Halt, Program, References, StepResult};
 use super::driver::{Driver, RunEnd};
-use super::ledger::Ledger;
 use crate::format::Step;
 
 /// The state that all programs of a script share.
@@ -144,10 +145,10 @@ impl<'d, 'w> Script<'d, 'w> {
         Task { future: Box::pin(program.run(begun.steps, begun.path)), bound: begun.bound }
     }
 
-    /// Passes a program's bound names to the director, and polls the program.
+    /// Passes a program's bound names to the fault injector, and polls the program.
     fn poll_task(&self, task: &mut Task<'_>) -> Poll<StepResult> {
         let swap = |bound: &mut Bound| {
-            std::mem::swap(bound, &mut self.shared.borrow_mut().driver.director.bound);
+            std::mem::swap(bound, &mut self.shared.borrow_mut().driver.injector.bound);
         };
         swap(&mut task.bound);
         let polled = task.future.as_mut().poll(&mut Context::from_waker(Waker::noop()));

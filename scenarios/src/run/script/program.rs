@@ -16,9 +16,9 @@ use crate::format::{
     Beside, Bind, Fault, If, InOneTerm, RandomValue, Repeat, Selector, SequenceStep, Step,
     StepCondition, Targets, Times, with_random,
 };
-use crate::run::build::duration;
-use crate::run::director::{POLL, SELECTOR_TIMEOUT};
 use crate::run::driver::RunEnd;
+use crate::run::faults::{POLL, SELECTOR_TIMEOUT};
+use crate::run::setup::build::duration;
 
 pub(super) type StepResult = Result<(), Halt>;
 
@@ -88,7 +88,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         number: u64,
         references: References,
     ) -> Self {
-        let streams = shared.borrow().driver.director.streams;
+        let streams = shared.borrow().driver.injector.streams;
         Program {
             shared,
             rng: streams.open(Purpose::Script, number),
@@ -136,7 +136,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
 
     /// Reopens the random stream after a reseed.
     fn follow_seed(&mut self) {
-        let streams = self.shared().driver.director.streams;
+        let streams = self.shared().driver.injector.streams;
         if streams != self.streams {
             self.streams = streams;
             self.rng = streams.open(Purpose::Script, self.number);
@@ -219,7 +219,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         match step.condition() {
             StepCondition::Alive(comparison) => {
                 let shared = self.shared();
-                let members = shared.driver.director.topology.members.iter();
+                let members = shared.driver.injector.topology.members.iter();
                 let up = members.filter(|host| shared.driver.world.is_up(**host)).count();
                 comparison.holds(up as u64)
             }
@@ -262,7 +262,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     /// The highest term of any member, if the protocol has terms.
     fn latest_term(&self) -> Option<u64> {
         let shared = self.shared();
-        let members = shared.driver.director.topology.members.iter();
+        let members = shared.driver.injector.topology.members.iter();
         members.filter_map(|host| shared.driver.world.term(*host)).max()
     }
 
@@ -280,7 +280,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 steps: steps.clone(),
                 path: format!("{path}(program {program}).steps"),
                 references: self.references.clone(),
-                bound: shared.driver.director.bound.clone(),
+                bound: shared.driver.injector.bound.clone(),
             };
             shared.begun.push(begun);
         }
@@ -306,7 +306,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 }
             }
         }
-        self.shared().driver.director.bound.extend(found);
+        self.shared().driver.injector.bound.extend(found);
         Ok(())
     }
 
@@ -381,7 +381,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     pub(super) fn resolve(&mut self, targets: &Targets) -> Option<Vec<NodeId>> {
         let mut shared = self.shared.borrow_mut();
         let driver = &mut *shared.driver;
-        driver.director.resolver(driver.world, &mut self.rng).targets(targets)
+        driver.injector.resolver(driver.world, &mut self.rng).targets(targets)
     }
 
     /// Waits until all selectors match. Returns `None` after a timeout.
@@ -408,8 +408,8 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     /// The hosts that are up and that no partition isolates.
     pub(super) fn connected(&self) -> Vec<NodeId> {
         let shared = self.shared();
-        let isolated = shared.driver.director.isolated();
-        let members = shared.driver.director.topology.members.iter().copied();
+        let isolated = shared.driver.injector.isolated();
+        let members = shared.driver.injector.topology.members.iter().copied();
         let is_up = |host: &NodeId| shared.driver.world.is_up(*host);
         members.filter(|host| is_up(host) && !isolated.contains(host)).collect()
     }
@@ -448,7 +448,7 @@ impl SharedState<'_, '_> {
     /// The id of the fault at `path`. All rounds of a loop share one id.
     fn fault_id_of(&mut self, fault: &Fault, path: &str) -> usize {
         let place = without_rounds(path);
-        let add = || self.driver.director.add_script_fault(fault, place.clone());
+        let add = || self.driver.injector.add_script_fault(fault, place.clone());
         *self.faults.entry(place.clone()).or_insert_with(add)
     }
 
@@ -456,7 +456,7 @@ impl SharedState<'_, '_> {
     fn fire(&mut self, fault_id: usize) -> bool {
         // No fault fires after the final heal.
         let driver = &mut *self.driver;
-        driver.director.healed || driver.director.fire(fault_id, driver.world)
+        driver.injector.healed || driver.injector.fire(fault_id, driver.world)
     }
 }
 

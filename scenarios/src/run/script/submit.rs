@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::program::{Program, Reference, StepResult};
 use crate::format::{ExpectReply, Submit};
-use crate::run::build::duration;
-use crate::run::director::POLL;
+use crate::run::faults::POLL;
+use crate::run::setup::build::duration;
 use crate::run::world::Reply;
 
 /// The timeout for a host to accept or refuse an operation. An idle host decides immediately.
@@ -84,10 +84,10 @@ impl Program<'_, '_, '_> {
         let (numbers, ops) = submitted.into_iter().unzip();
         self.references.insert(name.to_owned(), Reference { numbers, ops, taken: accepted });
         let mut shared = self.shared();
-        let isolated = shared.driver.director.isolated();
+        let isolated = shared.driver.injector.isolated();
         let hosts = || taken.iter().rev().map(|(host, _, _)| *host);
         let last = hosts().find(|host| !isolated.contains(host)).or(hosts().next());
-        shared.driver.director.bound.insert(name.to_owned(), last.into_iter().collect());
+        shared.driver.injector.bound.insert(name.to_owned(), last.into_iter().collect());
     }
 
     /// Submits an operation to a host. Returns `None` if the host is down.

@@ -17,9 +17,9 @@ use self::explore::Rules;
 use self::moves::{EarlyEnd, Factory, Move, ScheduleStep, Simulator};
 use self::stage::Stage;
 use super::Interrupt;
-use super::build::duration;
 use super::driver::{Driver, RunEnd};
-use super::topology::Topology;
+use super::setup::build::duration;
+use super::setup::topology::Topology;
 use crate::format::{Check, Scenario, SearchOrder, SearchStage, Targets};
 
 /// The property that a search violates if a goal of `until` or `never` is not met.

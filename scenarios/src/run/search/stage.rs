@@ -10,8 +10,8 @@ use super::adversary::Adversary;
 use super::explore::{Coverage, DRAWS_MAX, Rules, SearchBound, explore};
 use super::moves::{EarlyEnd, Move, ScheduleStep, Simulator};
 use crate::format::{SearchGoal, SearchOrder, SearchStage};
-use crate::run::topology::Topology;
-use crate::text::{count_of, seconds};
+use crate::run::setup::topology::Topology;
+use crate::util::text::{count_of, seconds};
 
 /// A stage with its selectors resolved.
 pub(super) struct Stage<'a> {

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser};
-use seedbed_commands::{CommandError, Console, Exit, Laboratory};
+use seedbed_commands::{CommandError, Console, Exit, Testbed};
 use seedbed_scenarios::run::{RunRecord, Verdict};
-use seedbed_scenarios::text::format_measure;
+use seedbed_scenarios::util::text::format_measure;
 use serde_json::{Value, json};
 
 use super::scenario::TestOptions;
@@ -207,18 +207,17 @@ pub struct GlomersArgs {
 impl GlomersArgs {
     pub(super) fn execute(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
     ) -> Result<Exit, CommandError> {
         let chosen = self.choose()?;
         let programs = chosen.iter().filter_map(|(_, program)| program.clone());
-        let laboratory = &laboratory.allowing_programs(programs);
+        let testbed = &testbed.allowing_programs(programs);
         let mut scenarios = Vec::new();
         for (challenge, program) in &chosen {
             let Some(program) = program else { continue };
             for (stem, scenario) in challenge.scenarios(program)? {
-                let units =
-                    laboratory.units_of_value(Path::new(&stem), &scenario, &self.sweep.set)?;
+                let units = testbed.units_of_value(Path::new(&stem), &scenario, &self.sweep.set)?;
                 scenarios.push((stem, units[0].json.clone()));
             }
         }
@@ -227,7 +226,7 @@ impl GlomersArgs {
         for (stem, scenario) in &scenarios {
             files.push(write_scenario(&folder.join("scenarios"), stem, scenario)?);
         }
-        let SweepResult { exit, rows } = self.sweep.run(laboratory, console, &files, &folder)?;
+        let SweepResult { exit, rows } = self.sweep.run(testbed, console, &files, &folder)?;
 
         let records: Vec<&RunRecord> = rows.iter().map(|row| &row.record).collect();
         let mut table = Vec::new();

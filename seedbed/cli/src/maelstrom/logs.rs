@@ -6,10 +6,11 @@ use std::path::Path;
 
 use clap::Args;
 use seedbed_commands::files::write_file;
-use seedbed_commands::{CommandError, Console, Laboratory};
+use seedbed_commands::{CommandError, Console, Testbed};
 use seedbed_reports::align_columns;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOptions, TraceLevel, TraceLine};
-use seedbed_scenarios::sweep::{Runner, Unit};
 
 /// The options that also print parts of the logs.
 #[derive(Debug, Args)]
@@ -30,7 +31,7 @@ impl LogOptions {
     /// Returns a table of the outcomes of each type of request.
     pub(super) fn write(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         unit: &Unit,
         seed: u64,
@@ -38,7 +39,7 @@ impl LogOptions {
     ) -> Result<String, CommandError> {
         let options =
             RunOptions { trace: TraceLevel::Full, history: true, ..RunOptions::default() };
-        let output = laboratory.run(unit, seed, &options);
+        let output = testbed.run(unit, seed, &options);
         let lines = output.recording.map(|recording| recording.lines).unwrap_or_default();
         let mut node_logs: BTreeMap<String, String> = BTreeMap::new();
         let mut messages = String::new();

@@ -16,8 +16,8 @@ use seedbed_commands::commands::sweep::SweepArgs;
 use seedbed_commands::files::write_file;
 use seedbed_commands::selection::{command_of, find_program};
 use seedbed_commands::text::shell_path;
-use seedbed_commands::{CommandError, Console, Exit, Laboratory, ProgramInfo};
-use seedbed_scenarios::shrink::text_of;
+use seedbed_commands::{CommandError, Console, Exit, ProgramInfo, Testbed};
+use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::sweep::{Row, read_rows};
 use serde_json::Value;
 
@@ -39,14 +39,14 @@ pub enum MaelstromCommand {
 impl MaelstromCommand {
     pub fn execute(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
-        doctor::require_ready(laboratory, console, info)?;
+        doctor::require_ready(testbed, console, info)?;
         match self {
-            MaelstromCommand::Test(arguments) => arguments.execute(laboratory, console),
-            MaelstromCommand::Glomers(arguments) => arguments.execute(laboratory, console),
+            MaelstromCommand::Test(arguments) => arguments.execute(testbed, console),
+            MaelstromCommand::Glomers(arguments) => arguments.execute(testbed, console),
         }
     }
 }
@@ -69,18 +69,18 @@ pub struct TestArgs {
 }
 
 impl TestArgs {
-    fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, CommandError> {
+    fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let program = find_program("--bin", &self.bin)?;
         let command = command_of(&program, &self.arguments);
         let name = format!("maelstrom/{}", self.test.workload);
         let scenario = self.test.scenario(&name, &command)?;
 
-        let laboratory = &laboratory.allowing_programs([program]);
+        let testbed = &testbed.allowing_programs([program]);
         // An invalid option must not leave a folder behind.
-        let units = laboratory.units_of_value(Path::new(&name), &scenario, &self.sweep.set)?;
+        let units = testbed.units_of_value(Path::new(&name), &scenario, &self.sweep.set)?;
         let folder = store::new_folder(self.sweep.out.as_deref(), &self.test.workload)?;
         let file = write_scenario(&folder, "scenario", &units[0].json)?;
-        let SweepResult { exit, rows } = self.sweep.run(laboratory, console, &[file], &folder)?;
+        let SweepResult { exit, rows } = self.sweep.run(testbed, console, &[file], &folder)?;
 
         let records: Vec<_> = rows.iter().map(|row| &row.record).collect();
         let shown = records.iter().min_by_key(|record| (Reverse(record.verdict), record.seed));
@@ -90,7 +90,7 @@ impl TestArgs {
                 console.print_aside("no logs: the run is too long. Lower --time-limit or --rate\n");
                 return Ok(exit);
             }
-            let requests = self.logs.write(laboratory, console, &units[0], shown.seed, &folder)?;
+            let requests = self.logs.write(testbed, console, &units[0], shown.seed, &folder)?;
             console.print_aside(&format!("  requests of seed {}\n{requests}", shown.seed));
             let folder = shell_path(&folder);
             console.print_aside(&format!("the logs of seed {} are in {folder}\n", shown.seed));
@@ -145,7 +145,7 @@ impl SweepOptions {
     /// Sweeps scenario files that already have the settings of `--set`.
     fn run(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         files: &[PathBuf],
         folder: &Path,
@@ -171,7 +171,7 @@ impl SweepOptions {
             CommandError::new(Exit::CommandLine, problem)
         })?;
 
-        let exit = line.arguments.execute(laboratory, console)?;
+        let exit = line.arguments.execute(testbed, console)?;
         let mut rows = Vec::new();
         read_rows(&folder.join("results.jsonl"), |row| {
             rows.push(row);

@@ -15,7 +15,7 @@ use clap::Args;
 use seedbed::protocols::FAMILIES;
 use seedbed_commands::files::write_file;
 use seedbed_commands::text::shell_path;
-use seedbed_commands::{CommandError, Console, Exit, Laboratory};
+use seedbed_commands::{CommandError, Console, Exit, Testbed};
 use seedbed_grader::LabName;
 use seedbed_scenarios::format::names::suggest;
 use serde_json::json;
@@ -142,14 +142,10 @@ fn read_url(text: &str) -> Result<String, String> {
 }
 
 impl NewArgs {
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let invalid = |message| CommandError::new(Exit::CommandLine, message);
         let name = self.name().map_err(invalid)?;
-        if !self.with.is_empty() && laboratory.bench.catalog.protocols.contains_key(&name) {
+        if !self.with.is_empty() && testbed.bench.catalog.protocols.contains_key(&name) {
             return Err(invalid(format!(
                 "seedbed already has a protocol `{name}`: use `my-{name}`"
             )));

@@ -49,7 +49,7 @@ pub enum Msg {
     Ack { version: u64 },
 }
 
-/// The story of a failure shows this text after the message's kind: `ack (version 3)`.
+/// The explanation of a failure shows this text after the message's kind: `ack (version 3)`.
 impl fmt::Display for Msg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -19,8 +19,8 @@ impl fmt::Display for Op {
     }
 }
 
-// Both operations return the value that the register had before. With `display`, the story of a
-// failure shows operations and results with `Display`.
+// Both operations return the value that the register had before. With `display`, the explanation of
+// a failure shows operations and results with `Display`.
 service!(pub Register = "register": Op => u64, display);
 
 impl TestableService for Register {

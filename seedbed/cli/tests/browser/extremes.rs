@@ -1,8 +1,9 @@
 //! Pages of constructed runs: hostile texts, hundreds of hosts, simultaneous steps, no events.
 
 use seedbed_reports::failure::{PageRun, page, picture};
-use seedbed_scenarios::explain::{
-    Event, EventGraph, Explanation, Fate, FaultSpan, Lane, Message, Operation, Step, Story, Wait,
+use seedbed_scenarios::failure::explain::{
+    Event, EventGraph, ExplainedRun, Explanation, Fate, FaultSpan, Lane, Message, Operation, Step,
+    Wait,
 };
 use seedbed_scenarios::run::{Change, RunOutput, Status};
 
@@ -11,20 +12,20 @@ use crate::failure::{assert_shows, open};
 
 const HOSTILE: &str = "<q>\"'</script>]]><img src=x>&lt;<!--";
 
-fn empty() -> Explanation {
-    Explanation {
+fn empty() -> ExplainedRun {
+    ExplainedRun {
         output: RunOutput::default(),
         graph: EventGraph::default(),
         states: 2..100,
-        story: Story::default(),
+        explanation: Explanation::default(),
         without: Vec::new(),
     }
 }
 
 /// Two of 300 hosts take twelve steps at one instant. Every text is hostile.
-fn crowded() -> Explanation {
-    let (mut explanation, text) = (empty(), || HOSTILE.to_owned());
-    let Explanation { graph, story, output, .. } = &mut explanation;
+fn crowded() -> ExplainedRun {
+    let (mut explained, text) = (empty(), || HOSTILE.to_owned());
+    let ExplainedRun { graph, explanation, output, .. } = &mut explained;
     graph.end_ns = 1_000_000;
     graph.lanes =
         (0..300).map(|number| Lane { name: format!("<q>{number}"), ..Lane::default() }).collect();
@@ -54,8 +55,8 @@ fn crowded() -> Explanation {
             fate: Fate::Delivered,
             ..Message::default()
         }));
-        story.messages.extend(cause);
-        story.steps.push(Step {
+        explanation.messages.extend(cause);
+        explanation.steps.push(Step {
             event: index,
             text: text(),
             details: vec![text()],
@@ -64,13 +65,15 @@ fn crowded() -> Explanation {
     }
     graph.operations.push(Operation { request: text(), ..Operation::default() });
     graph.faults.push(FaultSpan { kind: text(), text: text(), ..FaultSpan::default() });
-    (story.title, story.how, story.faults) = (text() + &"w".repeat(200), text(), vec![text()]);
-    (story.lanes, story.operations, story.past) = ((0..300).collect(), vec![0], vec![true; 12]);
-    (story.time_ns, story.stretch_ns) = (graph.end_ns, (graph.end_ns, graph.end_ns));
-    story.waits.push(Wait { from: 0, to: (1..300).collect(), text: text() });
+    (explanation.title, explanation.how, explanation.faults) =
+        (text() + &"w".repeat(200), text(), vec![text()]);
+    (explanation.lanes, explanation.operations, explanation.past) =
+        ((0..300).collect(), vec![0], vec![true; 12]);
+    (explanation.time_ns, explanation.stretch_ns) = (graph.end_ns, (graph.end_ns, graph.end_ns));
+    explanation.waits.push(Wait { from: 0, to: (1..300).collect(), text: text() });
     let record = &mut output.record;
     (record.scenario, record.property, record.message) = (text(), Some(text()), Some(text()));
-    explanation
+    explained
 }
 
 #[test]
@@ -78,15 +81,15 @@ fn crowded() -> Explanation {
 fn extreme_runs_stay_readable_and_their_texts_stay_text() {
     let folder = crate::scratch("extremes");
     let mut browser = Browser::start(&folder);
-    for (name, explanation) in [("empty", empty()), ("crowded", crowded())] {
+    for (name, explained) in [("empty", empty()), ("crowded", crowded())] {
         let (svg, html) = (folder.join(format!("{name}.svg")), folder.join(format!("{name}.html")));
-        std::fs::write(&svg, picture(&explanation)).unwrap();
+        std::fs::write(&svg, picture(&explained)).unwrap();
         browser.open(&svg, "");
         assert_eq!(browser.eval("$$('q, img, parsererror').length"), 0);
         browser.assert_no_overlaps(&[800]);
 
         let commands = vec![("Replay", HOSTILE.to_owned())];
-        std::fs::write(&html, page(&[PageRun { label: "Original run", explanation, commands }]))
+        std::fs::write(&html, page(&[PageRun { label: "Original run", explained, commands }]))
             .unwrap();
         open(&mut browser, &html, "#event=<q>");
         browser.assert_no_overlaps(&[400, 1280]);

@@ -163,7 +163,7 @@ fn search_and_filter(browser: &mut Browser) {
 
 #[test]
 #[ignore = "needs chromium"]
-fn the_first_screen_tells_the_story_without_overlaps() {
+fn the_first_screen_tells_the_explanation_without_overlaps() {
     let folder = scratch("layout");
     let mut browser = Browser::start(&folder);
     for (name, seed, sign) in [

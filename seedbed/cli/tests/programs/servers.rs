@@ -112,7 +112,7 @@ fn a_trace_of_the_calls_names_the_file_of_a_long_write_too() {
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
-fn the_story_of_a_lost_write_shows_the_next_power_failure() {
+fn the_explanation_of_a_lost_write_shows_the_next_power_failure() {
     let folder = ready_folder();
     let mut tiny = scenario();
     tiny["params"]["vars"]["bug"] = json!("no-sync");

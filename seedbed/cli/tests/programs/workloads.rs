@@ -34,7 +34,7 @@ fn a_broadcast_needs_retries_to_survive_partitions() {
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
-fn seeds_draw_worlds_for_a_program() {
+fn seeds_generate_worlds_for_a_program() {
     let folder = folder_with_node(HANDLER, HANDLER);
     let sweep = "sweep --protocol maelstrom --program ./node --set params.workload=echo --seeds 2";
     assert_says(&folder.run(sweep), 0, &["2 pass"]);

@@ -5,15 +5,15 @@ use std::path::PathBuf;
 
 use clap::Args;
 use seedbed_scenarios::format::{unusual_values, zone_warnings};
-use seedbed_scenarios::study::load_study;
+use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
 use super::check_hosts::HostTable;
-use crate::error::{draw, list};
+use crate::error::{list, render};
 use crate::files::{Files, find_files};
-use crate::laboratory::{describe_dropped, describe_skip, require_unique_name};
 use crate::selection::{ScenarioOverrides, Selection};
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::testbed::{describe_dropped, describe_skip, require_unique_name};
+use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `check`.
 #[derive(Debug, Args)]
@@ -27,13 +27,9 @@ pub struct CheckArgs {
 }
 
 impl CheckArgs {
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let Selection { paths, settings } = self.overrides.select(&self.paths);
-        let files = find_files(laboratory, &paths)?;
+        let files = find_files(testbed, &paths)?;
         files.report_skipped(console);
         let Files { scenarios, studies, named, .. } = files;
         // List the hosts only of files that are named, because a folder may have hundreds.
@@ -41,17 +37,17 @@ impl CheckArgs {
         let (mut names, mut wrong, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
         let mut skipped = 0;
         for file in &scenarios {
-            match laboratory.load(file, &settings) {
+            match testbed.load(file, &settings) {
                 Err(errors) if errors.is_skip() => {
                     console.print_stderr(&describe_skip(file, &errors));
                     skipped += 1;
                 }
                 Ok(loaded) => {
                     console.print_stderr(&describe_dropped(&loaded));
-                    warnings.extend(unusual_values(&loaded, &laboratory.bench.catalog));
+                    warnings.extend(unusual_values(&loaded, &testbed.bench.catalog));
                     warnings.extend(zone_warnings(&loaded));
                     if named.contains(file) && loaded.scenario.template.is_none() {
-                        warnings.extend(laboratory.trial_warnings(&loaded));
+                        warnings.extend(testbed.trial_warnings(&loaded));
                         hosts.push(HostTable::of(&loaded.scenario));
                     }
                     wrong.extend(require_unique_name(&loaded, file, &mut names).err());
@@ -62,9 +58,8 @@ impl CheckArgs {
         // Several files may extend the same base file. Report its errors only once.
         let mut seen = BTreeSet::new();
         warnings.retain(|warning| seen.insert(warning.to_string()));
-        let of_studies = studies
-            .iter()
-            .map(|file| load_study(&laboratory.files, file, &laboratory.bench.catalog));
+        let of_studies =
+            studies.iter().map(|file| load_study(&testbed.files, file, &testbed.bench.catalog));
         wrong.extend(of_studies.filter_map(Result::err));
         let (bad, all) = (wrong.len(), scenarios.len() + studies.len() - skipped);
         let fine = all - bad;
@@ -73,7 +68,7 @@ impl CheckArgs {
             for warning in warnings.iter() {
                 console.print_stderr(&format!("warning: {warning}\n"));
             }
-            console.print_stderr(&draw(&wrong, console));
+            console.print_stderr(&render(&wrong, console));
             let sort = if studies.is_empty() { "scenario " } else { "" };
             let files = |count: usize| if count == 1 { "file" } else { "files" };
             match bad {

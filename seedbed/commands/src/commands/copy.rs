@@ -9,13 +9,13 @@ use clap::Args;
 use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 use seedbed_scenarios::format::Files;
-use seedbed_scenarios::library::Library;
-use seedbed_scenarios::study::load_study;
+use seedbed_scenarios::load::library::Library;
+use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
 use crate::files::write_file;
 use crate::text::shell_path;
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `copy`.
 #[derive(Debug, Args)]
@@ -33,18 +33,14 @@ struct NewFile {
 }
 
 impl CopyArgs {
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
-        let library = &laboratory.files.library;
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        let library = &testbed.files.library;
         let Some(original) = library.find(&self.name) else {
             if Path::new(&self.name).exists() {
                 let message = format!("`{}` is on disk: `copy` takes a built-in name", self.name);
                 return Err(CommandError::new(Exit::CommandLine, message));
             }
-            return Err(laboratory.unknown(&self.name));
+            return Err(testbed.unknown(&self.name));
         };
         if library.is_folder(&original) {
             let name = &self.name;
@@ -54,8 +50,8 @@ impl CopyArgs {
         }
         let target = self.target();
         let files = match library.is_study(&original) {
-            true => copy_study(laboratory, &original, &target)?,
-            false => vec![copy_scenario(laboratory, &original, &target)?],
+            true => copy_study(testbed, &original, &target)?,
+            false => vec![copy_scenario(testbed, &original, &target)?],
         };
         if let Some(file) = files.iter().find(|file| file.path.symlink_metadata().is_ok()) {
             let message = format!("`{}` already exists: name another file", file.path.display());
@@ -95,12 +91,12 @@ impl CopyArgs {
 }
 
 fn copy_scenario(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     original: &Path,
     target: &Path,
 ) -> Result<NewFile, CommandError> {
-    let loaded = laboratory.load(original, &[])?;
-    let mut fields = read_fields(&laboratory.files.library, original)?;
+    let loaded = testbed.load(original, &[])?;
+    let mut fields = read_fields(&testbed.files.library, original)?;
     set_field(&mut fields, "name", &name_for(target));
     if !loaded.scenario.given.found.is_empty() {
         // The input files stay in the library.
@@ -112,16 +108,15 @@ fn copy_scenario(
 
 /// Copies a study, and its scenario to a second file beside it.
 fn copy_study(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     original: &Path,
     target: &Path,
 ) -> Result<Vec<NewFile>, CommandError> {
-    let study = load_study(&laboratory.files, original, &laboratory.bench.catalog)?;
+    let study = load_study(&testbed.files, original, &testbed.bench.catalog)?;
     let stem = target.file_stem().unwrap_or_default().to_string_lossy();
     let scenario_file = format!("{stem}-scenario.json");
-    let scenario =
-        copy_scenario(laboratory, &study.scenario, &target.with_file_name(&scenario_file))?;
-    let mut fields = read_fields(&laboratory.files.library, original)?;
+    let scenario = copy_scenario(testbed, &study.scenario, &target.with_file_name(&scenario_file))?;
+    let mut fields = read_fields(&testbed.files.library, original)?;
     set_field(&mut fields, "name", &name_for(target));
     set_field(&mut fields, "scenario", &json!(scenario_file));
     Ok(vec![NewFile { path: target.to_owned(), text: text_of(&fields) }, scenario])

@@ -5,12 +5,13 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use clap::Args;
-use seedbed_scenarios::crash_points::{CrashCase, CrashPoints, CrashRound};
 use seedbed_scenarios::failure::signature;
 use seedbed_scenarios::format::Nanos;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
-use seedbed_scenarios::sweep::{Unit, trace_failure, write_failure};
-use seedbed_scenarios::text::count_of;
+use seedbed_scenarios::sweep::crash_points::{CrashCase, CrashPoints, CrashRound};
+use seedbed_scenarios::sweep::{trace_failure, write_failure};
+use seedbed_scenarios::util::text::count_of;
 use serde::Serialize;
 use serde_json::json;
 
@@ -19,7 +20,7 @@ use crate::pages::write_pages;
 use crate::progress::new_bar;
 use crate::signals::STOP;
 use crate::text::failure_block;
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 /// The options of `run` that concern crash points.
 #[derive(Debug, Args)]
@@ -52,12 +53,12 @@ struct PointCounts {
 impl CrashPointArgs {
     pub fn execute(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         unit: &Unit,
         seed: u64,
     ) -> Result<Exit, CommandError> {
-        let points = CrashPoints::new(&laboratory.bench, unit, seed)
+        let points = CrashPoints::new(&testbed.bench, unit, seed)
             .map_err(|problem| CommandError::new(Exit::CommandLine, problem))?;
         let mut round = points.first_round().map_err(|record| {
             let property = record.property.unwrap_or_default();
@@ -98,7 +99,7 @@ impl CrashPointArgs {
         counts.fail = failures.len() as u64;
         counts.unknown = unknown.len() as u64;
 
-        let mut text = report_failures(laboratory, console, &points, &failures)?;
+        let mut text = report_failures(testbed, console, &points, &failures)?;
         if let Some((case, record)) = unknown.first() {
             let why = record.message.as_deref().unwrap_or_default();
             text += &format!("the first unknown run crashes {}: {why}\n", describe_case(case));
@@ -145,7 +146,7 @@ fn describe_case(case: &CrashCase) -> String {
 
 /// Writes a failure file and a page for the earliest failure of each signature, and describes them.
 fn report_failures(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     console: &Console,
     points: &CrashPoints<'_>,
     failures: &[(CrashCase, RunRecord)],
@@ -157,15 +158,15 @@ fn report_failures(
         let key = signature(property.unwrap_or_default(), message.unwrap_or_default());
         groups.entry(key).or_default().push(failure);
     }
-    let build = laboratory.build()?;
+    let build = testbed.build()?;
     let mut text = String::new();
     for group in groups.values() {
         let (case, record) = group[0];
         let unit = points.unit_of(case);
-        let (_, report) = trace_failure(laboratory, &unit, record.seed, &build);
+        let (_, report) = trace_failure(testbed, &unit, record.seed, &build);
         let path = write_failure(Path::new("failures"), &unit.file_stem, &report.failure)
             .map_err(|error| CommandError::new(Exit::Internal, error))?;
-        write_pages(laboratory, console, &[(&path, &report)], 1);
+        write_pages(testbed, console, &[(&path, &report)], 1);
         text += &failure_block(console, &report, &unit.scenario.name, None, &path);
         let crashes = describe_case(case);
         text += &format!("  crash      {crashes}; {} of the points fail this way\n\n", group.len());

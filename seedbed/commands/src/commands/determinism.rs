@@ -5,17 +5,17 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::Ordering;
 
-use seedbed_scenarios::determinism;
+use seedbed_scenarios::sweep::determinism;
 use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan};
 
 use crate::signals::STOP;
-use crate::{CommandError, Exit, Laboratory};
+use crate::{CommandError, Exit, Testbed};
 
 use super::DETERMINISM;
 
 /// Starts the second process, and records each digest mismatch in the outcome.
 pub fn check(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     plan: &SweepPlan,
     outcome: &mut SweepOutcome,
     jobs: usize,
@@ -24,12 +24,12 @@ pub fn check(
     let command = || {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg(DETERMINISM);
-        for program in &laboratory.bench.registry.allowed_programs().0 {
+        for program in &testbed.bench.registry.allowed_programs().0 {
             command.arg(format!("--allow-run={program}"));
         }
         Ok(command)
     };
-    match determinism::check(plan, &digests, laboratory, jobs, &command) {
+    match determinism::check(plan, &digests, testbed, jobs, &command) {
         Ok(broken) => {
             outcome.broken.extend(broken);
             Ok(Exit::Success)
@@ -42,12 +42,12 @@ pub fn check(
 
 /// Runs in the second process. Repeats each run listed on stdin, and writes one line per run to
 /// stdout.
-pub fn serve(laboratory: &Laboratory) -> Result<Exit, CommandError> {
+pub fn serve(testbed: &Testbed) -> Result<Exit, CommandError> {
     let text = io::read_to_string(io::stdin()).map_err(CommandError::disk(Path::new("stdin")))?;
     let task = serde_json::from_str(&text).map_err(|error| {
         CommandError::new(Exit::CommandLine, format!("only `sweep` uses this command: {error}"))
     })?;
-    determinism::serve(&task, laboratory, &mut io::stdout())
+    determinism::serve(&task, testbed, &mut io::stdout())
         .map_err(|error| CommandError::new(Exit::Internal, error))?;
     Ok(Exit::Success)
 }

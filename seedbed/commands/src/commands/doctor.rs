@@ -3,7 +3,7 @@
 use seedbed_interface::Probe;
 use serde_json::json;
 
-use crate::{CommandError, Console, Exit, Laboratory, ProgramInfo};
+use crate::{CommandError, Console, Exit, ProgramInfo, Testbed};
 
 /// The settings that usually stand in the way, and how to change them.
 const SETTINGS: &str = "\
@@ -18,11 +18,11 @@ Elsewhere, `user.max_user_namespaces` must be above 0, and `kernel.yama.ptrace_s
 ";
 
 pub(super) fn execute(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     console: &Console,
     info: &ProgramInfo,
 ) -> Result<Exit, CommandError> {
-    let probes = probe(laboratory, info)?;
+    let probes = probe(testbed, info)?;
     let is_ready = !probes.iter().any(is_blocking);
     let text = || {
         let conclusion = if is_ready { "can" } else { "cannot" };
@@ -36,11 +36,11 @@ pub(super) fn execute(
 
 /// Fails with one clear error if no external program could run.
 pub fn require_ready(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     console: &Console,
     info: &ProgramInfo,
 ) -> Result<(), CommandError> {
-    let Some(Probe { name, problem, .. }) = probe(laboratory, info)?.into_iter().find(is_blocking)
+    let Some(Probe { name, problem, .. }) = probe(testbed, info)?.into_iter().find(is_blocking)
     else {
         return Ok(());
     };
@@ -51,9 +51,9 @@ pub fn require_ready(
     Err(CommandError::new(Exit::Internal, message))
 }
 
-fn probe(laboratory: &Laboratory, info: &ProgramInfo) -> Result<Vec<Probe>, CommandError> {
+fn probe(testbed: &Testbed, info: &ProgramInfo) -> Result<Vec<Probe>, CommandError> {
     let help =
-        laboratory.bench.registry.missing_help().unwrap_or("use the installed program `seedbed`");
+        testbed.bench.registry.missing_help().unwrap_or("use the installed program `seedbed`");
     let message = format!("this build cannot run external programs\n  help: {help}");
     let probe_machine = info.probe_machine.ok_or(CommandError::new(Exit::CommandLine, message))?;
     Ok(probe_machine())

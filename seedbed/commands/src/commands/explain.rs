@@ -3,17 +3,20 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use seedbed_scenarios::causality::{Causality, CausalityOptions, causality, default_futures};
-use seedbed_scenarios::explain::{Explanation, explain};
+use seedbed_scenarios::failure::explain::causality::{
+    Causality, CausalityOptions, causality, default_futures,
+};
+use seedbed_scenarios::failure::explain::{ExplainedRun, explain};
 use seedbed_scenarios::format::{FileKind, Nodes};
 
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput};
-use seedbed_scenarios::sweep::{Runner, Unit};
 use serde_json::{Value, json};
 
 use crate::reruns::Reruns;
 use crate::text::{indented, seconds};
-use crate::{CommandError, Console, Exit, Format, Laboratory};
+use crate::{CommandError, Console, Exit, Format, Testbed};
 
 use super::cores;
 use super::replay::read_failure;
@@ -33,19 +36,15 @@ pub struct RunSource {
 
 impl RunSource {
     /// The unit and the seed of the run.
-    pub fn load(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<(Unit, u64), CommandError> {
+    pub fn load(&self, testbed: &Testbed, console: &Console) -> Result<(Unit, u64), CommandError> {
         let path = &self.file;
-        let Some(seed) = self.seed.or_else(|| seed_in_scenario(laboratory, console, path)) else {
-            let failure = read_failure(laboratory, path, "add --seed")?;
+        let Some(seed) = self.seed.or_else(|| seed_in_scenario(testbed, console, path)) else {
+            let failure = read_failure(testbed, path, "add --seed")?;
             if !self.set.is_empty() {
                 let message = "--set cannot change a failure file: name its scenario and --seed";
                 return Err(CommandError::new(Exit::CommandLine, message));
             }
-            return Ok((laboratory.unit_of_failure(path, &failure)?, failure.seed));
+            return Ok((testbed.unit_of_failure(path, &failure)?, failure.seed));
         };
         if FileKind::of_file(path) == Some(FileKind::Failure) {
             return Err(CommandError::new(
@@ -53,18 +52,18 @@ impl RunSource {
                 "a failure file has its own seed: omit --seed",
             ));
         }
-        let unit = laboratory.load_units(console, path, &self.set)?.into_iter().next();
+        let unit = testbed.load_units(console, path, &self.set)?.into_iter().next();
         let unit = unit.ok_or_else(|| CommandError::new(Exit::NothingRan, path.display()))?;
         Ok((unit.for_seed(seed), seed))
     }
 }
 
 /// The field `default_seed`, if the file is a valid scenario that has one.
-fn seed_in_scenario(laboratory: &Laboratory, console: &Console, path: &Path) -> Option<u64> {
+fn seed_in_scenario(testbed: &Testbed, console: &Console, path: &Path) -> Option<u64> {
     if FileKind::of_file(path) != Some(FileKind::Scenario) {
         return None;
     }
-    laboratory.load_units(console, path, &[]).ok()?.first()?.scenario.default_seed
+    testbed.load_units(console, path, &[]).ok()?.first()?.scenario.default_seed
 }
 
 /// The arguments of `explain`.
@@ -81,15 +80,11 @@ pub struct ExplainArgs {
 }
 
 impl ExplainArgs {
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
-        let (unit, seed) = self.run.load(laboratory, console)?;
-        let explanation = explain(&Reruns::new(laboratory, console, "explaining"), &unit, seed);
-        let Some(explanation) = explanation else {
-            let record = laboratory.run(&unit, seed, &RunOptions::default()).record;
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        let (unit, seed) = self.run.load(testbed, console)?;
+        let explained = explain(&Reruns::new(testbed, console, "explaining"), &unit, seed);
+        let Some(explained) = explained else {
+            let record = testbed.run(&unit, seed, &RunOptions::default()).record;
             if record.violates(RUN_PANICKED) {
                 let message = record.message.unwrap_or_default();
                 console.print_aside(&format!(
@@ -100,44 +95,44 @@ impl ExplainArgs {
             console.print(&format!("{} seed {seed} violates no property\n", unit.scenario.name));
             return Ok(Exit::Unproven);
         };
-        // The story comes first, because the point of no return takes hundreds of runs.
+        // The explanation comes first, because the point of no return takes hundreds of runs.
         if console.format == Format::Human {
-            console.print(&describe(&explanation, &unit.scenario.nodes, console));
+            console.print(&describe(&explained, &unit.scenario.nodes, console));
         }
         let decided = self.causality.and_then(|futures| {
-            let futures = futures.unwrap_or(default_futures(explanation.output.record.events));
-            let reruns = Reruns::new(laboratory, console, "finding the point of no return");
+            let futures = futures.unwrap_or(default_futures(explained.output.record.events));
+            let reruns = Reruns::new(testbed, console, "finding the point of no return");
             let options = CausalityOptions { futures, jobs: cores() };
-            causality(&reruns, &unit, &explanation, options)
+            causality(&reruns, &unit, &explained, options)
         });
         let describe = || decided.as_ref().map(describe_causality).unwrap_or_default();
-        console.print_result(|| to_json(&explanation, decided.as_ref()), describe);
+        console.print_result(|| to_json(&explained, decided.as_ref()), describe);
         Ok(Exit::Violated)
     }
 }
 
-fn to_json(explanation: &Explanation, decided: Option<&Causality>) -> Value {
-    let Explanation { output: RunOutput { record, .. }, graph, story, .. } = explanation;
-    let steps = story.steps.iter().map(|step| {
+fn to_json(explained: &ExplainedRun, decided: Option<&Causality>) -> Value {
+    let ExplainedRun { output: RunOutput { record, .. }, graph, explanation, .. } = explained;
+    let steps = explanation.steps.iter().map(|step| {
         let event = &graph.events[step.event];
         json!({
             "event": event.number, "time_ns": event.time_ns, "host": graph.actor(step.event),
             "text": step.text, "details": step.details, "decisive": step.is_decisive,
         })
     });
-    let hosts = story.hosts.iter().map(|host| {
+    let hosts = explanation.hosts.iter().map(|host| {
         let names: Value = host.lanes.iter().map(|lane| graph.lanes[*lane].name.as_str()).collect();
         json!({ "hosts": names, "status": host.status, "fields": host.fields })
     });
     let mut object = json!({
         "property": record.property,
         "message": record.message,
-        "how": story.how,
-        "story": steps.collect::<Value>(),
-        "waits": story.waits.iter().map(|wait| wait.text.as_str()).collect::<Value>(),
-        "script": story.script,
+        "how": explanation.how,
+        "explanation": steps.collect::<Value>(),
+        "waits": explanation.waits.iter().map(|wait| wait.text.as_str()).collect::<Value>(),
+        "script": explanation.script,
         "hosts": hosts.collect::<Value>(),
-        "without": explanation.without,
+        "without": explained.without,
     });
     if let Some(decided) = decided {
         object["causality"] = json!(decided);
@@ -145,37 +140,38 @@ fn to_json(explanation: &Explanation, decided: Option<&Causality>) -> Value {
     object
 }
 
-fn describe(explanation: &Explanation, nodes: &Nodes, console: &Console) -> String {
-    let Explanation { output: RunOutput { record, .. }, graph, story, .. } = explanation;
+fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> String {
+    let ExplainedRun { output: RunOutput { record, .. }, graph, explanation, .. } = explained;
     let property = console.red(record.property.as_deref().unwrap_or_default());
     let message = record.message.as_deref().unwrap_or_default();
-    let mut text = format!("{property} violated at {}: {}\n", seconds(story.time_ns), story.title);
+    let mut text =
+        format!("{property} violated at {}: {}\n", seconds(explanation.time_ns), explanation.title);
     text.extend(message.lines().skip(1).map(|line| format!("{line}\n")));
-    text += &indented(&story.how, 0);
-    if !story.script.is_empty() {
-        text += &format!("\nScript\n{}", indented(&story.script.join("\n"), 2));
+    text += &indented(&explanation.how, 0);
+    if !explanation.script.is_empty() {
+        text += &format!("\nScript\n{}", indented(&explanation.script.join("\n"), 2));
     }
     text += &format!("\nSteps{}\n", roles(nodes));
-    for (number, step) in (1..).zip(&story.steps) {
+    for (number, step) in (1..).zip(&explanation.steps) {
         let time = seconds(graph.events[step.event].time_ns);
         let mark = if step.is_decisive { '*' } else { ' ' };
         text += &format!("{mark}{number:>3} {time:>8}  {}\n", step.text);
         text += &indented(&step.details.join("\n"), 18);
     }
-    if !story.hosts.is_empty() {
-        text += &format!("\nState at {}\n", seconds(story.time_ns));
-        for host in &story.hosts {
+    if !explanation.hosts.is_empty() {
+        text += &format!("\nState at {}\n", seconds(explanation.time_ns));
+        for host in &explanation.hosts {
             text += &(indented(&host.heading(graph), 2) + &indented(&host.fields, 4));
         }
     }
-    if !story.waits.is_empty() {
+    if !explanation.waits.is_empty() {
         text += "\nWho waits for whom\n";
-        text.extend(story.waits.iter().map(|wait| indented(&wait.text, 2)));
+        text.extend(explanation.waits.iter().map(|wait| indented(&wait.text, 2)));
     }
     if let Some(omission) = &graph.omission {
         text += &format!("\n{omission}\n");
     }
-    text + "\nFaults needed to reproduce\n" + &indented(&story.faults.join("\n"), 2)
+    text + "\nFaults needed to reproduce\n" + &indented(&explanation.faults.join("\n"), 2)
 }
 
 /// The hosts of each role: ` (chunkserver n1..n5, master n6)`.

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use seedbed_reports::export::{mermaid, perfetto, shiviz};
-use seedbed_scenarios::explain::{Effort, EventGraph, Story, explain_within};
-use seedbed_scenarios::replay::run_with_digests;
+use seedbed_scenarios::failure::explain::{Effort, EventGraph, Explanation, explain_within};
+use seedbed_scenarios::failure::replay::run_with_digests;
+use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel, TraceWindow};
-use seedbed_scenarios::sweep::Runner;
 
 use super::explain::RunSource;
 use crate::files::write_file;
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `export`.
 #[derive(Debug, Args)]
@@ -42,13 +42,9 @@ enum ExportFormat {
 const EVENTS_MAX: u64 = 1_000_000;
 
 impl ExportArgs {
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
-        let (unit, seed) = self.run.load(laboratory, console)?;
-        let plain = run_with_digests(laboratory, &unit, seed);
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        let (unit, seed) = self.run.load(testbed, console)?;
+        let plain = run_with_digests(testbed, &unit, seed);
         let events = plain.record.events;
         let window = TraceWindow::of(&plain, unit.scenario.nodes.count());
         let window = window.map(TraceWindow::without_omissions);
@@ -65,19 +61,19 @@ impl ExportArgs {
         }
         let trace = |states| {
             let options = RunOptions { trace: TraceLevel::Full, states, ..RunOptions::default() };
-            let output = laboratory.run(&unit, seed, &options);
+            let output = testbed.run(&unit, seed, &options);
             if output.record.violates(RUN_PANICKED) {
                 let message = output.record.message.unwrap_or_default();
                 return Err(CommandError::new(Exit::Violated, format!("no trace: {message}")));
             }
             Ok(output)
         };
-        let convert = |write: fn(&EventGraph, Option<&Story>) -> String| {
+        let convert = |write: fn(&EventGraph, Option<&Explanation>) -> String| {
             if let Some(window) = &window
-                && let Some(explanation) =
-                    explain_within(laboratory, &unit, seed, window, Effort::Thorough)
+                && let Some(explained) =
+                    explain_within(testbed, &unit, seed, window, Effort::Thorough)
             {
-                return Ok(write(&explanation.graph, Some(&explanation.story)));
+                return Ok(write(&explained.graph, Some(&explained.explanation)));
             }
             trace(0..0).map(|output| write(&EventGraph::new(&output, &unit.scenario.nodes), None))
         };

@@ -6,15 +6,15 @@ use std::path::Path;
 use clap::{Args, ValueEnum};
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::format::{Entry, FileKind};
-use seedbed_scenarios::library::ROOT;
-use seedbed_scenarios::reference::words::option_lines;
-use seedbed_scenarios::reference::{faults, pretty};
-use seedbed_scenarios::study::load_study;
+use seedbed_scenarios::load::library::ROOT;
+use seedbed_scenarios::load::reference::words::option_lines;
+use seedbed_scenarios::load::reference::{faults, pretty};
+use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
 use crate::next_steps::command_table;
 use crate::text::indented;
-use crate::{CommandError, Console, Exit, Format, Laboratory};
+use crate::{CommandError, Console, Exit, Format, Testbed};
 
 /// The arguments of `list`.
 #[derive(Debug, Args)]
@@ -52,27 +52,23 @@ const FIELDS: &str = "path kind of service transport roles selectors milestones 
                       example needs evidence drawn params workloads";
 
 impl ListArgs {
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
-        let exit = self.print(laboratory, console).unwrap_or_else(|error| error.report(console));
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        let exit = self.print(testbed, console).unwrap_or_else(|error| error.report(console));
         if console.format == Format::Human && self.what != Some(Kind::Faults) {
-            console.print_stderr(&laboratory.missing_note());
+            console.print_stderr(&testbed.missing_note());
         }
         Ok(exit)
     }
 
-    fn print(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, CommandError> {
+    fn print(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         if self.what.is_none() && console.format == Format::Human {
-            console.print(&overview(laboratory, console));
+            console.print(&overview(testbed, console));
             return Ok(Exit::Success);
         }
         let kinds = Kind::value_variants().iter();
         let mut lists = Vec::new();
         for kind in kinds.filter(|kind| self.what.is_none_or(|only| only == **kind)) {
-            let mut items = kind.items(laboratory);
+            let mut items = kind.items(testbed);
             if let Some(prefix) = &self.prefix {
                 keep_prefix(&mut items, prefix)?;
             }
@@ -90,21 +86,21 @@ impl ListArgs {
 
 impl Kind {
     /// Everything of this kind: objects with `name`, `about` and more.
-    fn items(self, laboratory: &Laboratory) -> Vec<Value> {
+    fn items(self, testbed: &Testbed) -> Vec<Value> {
         match self {
-            Kind::Protocols => protocols(laboratory),
-            Kind::Scenarios => built_in(laboratory, FileKind::Scenario),
-            Kind::Studies => built_in(laboratory, FileKind::Study),
-            Kind::Checks => checks(laboratory),
+            Kind::Protocols => protocols(testbed),
+            Kind::Scenarios => built_in(testbed, FileKind::Scenario),
+            Kind::Studies => built_in(testbed, FileKind::Study),
+            Kind::Checks => checks(testbed),
             Kind::Faults => faults().iter().map(|entry| json!(entry)).collect(),
-            Kind::Bugs => bugs(laboratory),
+            Kind::Bugs => bugs(testbed),
         }
     }
 }
 
 /// The text of `list` without arguments. It fits on one screen.
-fn overview(laboratory: &Laboratory, console: &Console) -> String {
-    let protocols = laboratory.bench.catalog.protocols.keys();
+fn overview(testbed: &Testbed, console: &Console) -> String {
+    let protocols = testbed.bench.catalog.protocols.keys();
     let protocols = protocols.map(String::as_str).collect::<Vec<&str>>().join(", ");
     let layout = textwrap::Options::new(80)
         .initial_indent("  ")
@@ -120,7 +116,7 @@ fn overview(laboratory: &Laboratory, console: &Console) -> String {
         ("list checks", "invariants and history checkers"),
         ("list bugs", "the bugs that `params.bug` plants"),
     ];
-    if !laboratory.bench.catalog.protocols.contains_key("raft") {
+    if !testbed.bench.catalog.protocols.contains_key("raft") {
         examples.retain(|(arguments, _)| !arguments.contains("raft"));
     }
     let protocols = textwrap::fill(&protocols, layout);
@@ -128,17 +124,17 @@ fn overview(laboratory: &Laboratory, console: &Console) -> String {
 }
 
 /// The built-in files of this kind. Omits those that need a protocol that this program lacks.
-fn built_in(laboratory: &Laboratory, kind: FileKind) -> Vec<Value> {
+fn built_in(testbed: &Testbed, kind: FileKind) -> Vec<Value> {
     let mut items = Vec::new();
-    for path in laboratory.files.library.files_below(Path::new(ROOT)) {
-        if laboratory.kind_of(&path) != Some(kind) {
+    for path in testbed.files.library.files_below(Path::new(ROOT)) {
+        if testbed.kind_of(&path) != Some(kind) {
             continue;
         }
         let described = if kind == FileKind::Study {
-            let loaded = load_study(&laboratory.files, &path, &laboratory.bench.catalog);
+            let loaded = load_study(&testbed.files, &path, &testbed.bench.catalog);
             loaded.map(|loaded| (loaded.study.name, loaded.study.about))
         } else {
-            laboratory.load(&path, &[]).map(|loaded| (loaded.scenario.name, loaded.scenario.about))
+            testbed.load(&path, &[]).map(|loaded| (loaded.scenario.name, loaded.scenario.about))
         };
         if let Ok((name, about)) = described {
             items.push(json!({ "name": name, "about": about, "path": path }));
@@ -152,11 +148,11 @@ fn text_of<'a>(item: &'a Value, field: &str) -> &'a str {
     item[field].as_str().unwrap_or_default()
 }
 
-fn protocols(laboratory: &Laboratory) -> Vec<Value> {
+fn protocols(testbed: &Testbed) -> Vec<Value> {
     let names =
         |entries: &[Entry]| -> Value { entries.iter().map(|entry| entry.name.as_str()).collect() };
-    let protocols = laboratory.bench.catalog.protocols.iter().map(|(name, entry)| {
-        let service = entry.service.iter().map(|name| &laboratory.bench.catalog.services[name]);
+    let protocols = testbed.bench.catalog.protocols.iter().map(|(name, entry)| {
+        let service = entry.service.iter().map(|name| &testbed.bench.catalog.services[name]);
         let workloads = service.flat_map(|service| &service.workloads).flat_map(|kind| {
             let options = option_lines(&format!("{}.", kind.name), &kind.schema);
             [format!("{}: {}", kind.name, kind.about)].into_iter().chain(options)
@@ -180,8 +176,8 @@ fn protocols(laboratory: &Laboratory) -> Vec<Value> {
     protocols.collect()
 }
 
-fn checks(laboratory: &Laboratory) -> Vec<Value> {
-    let catalog = &laboratory.bench.catalog;
+fn checks(testbed: &Testbed) -> Vec<Value> {
+    let catalog = &testbed.bench.catalog;
     let mut items = Vec::new();
     let mut add = |name: &str, about: &str, kind: &str, of: &str| {
         let scope = if of == "all" { kind.to_owned() } else { format!("{kind} of {of}") };
@@ -210,10 +206,10 @@ fn checks(laboratory: &Laboratory) -> Vec<Value> {
     items
 }
 
-fn bugs(laboratory: &Laboratory) -> Vec<Value> {
+fn bugs(testbed: &Testbed) -> Vec<Value> {
     let mut items = Vec::new();
-    for protocol in laboratory.bench.catalog.protocols.keys() {
-        for bug in laboratory.bench.registry.bugs(protocol) {
+    for protocol in testbed.bench.catalog.protocols.keys() {
+        for bug in testbed.bench.registry.bugs(protocol) {
             items.push(json!({
                 "name": format!("{protocol}: {}", bug.name),
                 "about": format!("{} (violates {}; {})", bug.about, bug.property, bug.source),

@@ -39,17 +39,17 @@ impl MergeArgs {
             Format::Human => sweep_text::describe_merged(console, &merged),
         });
         let mut problems = SweepProblems::default();
-        let describe = |slot: &UnitInfo| format!("{} ({})", slot.scenario, slot.protocol);
-        if let Some((count, slot, seed)) = &merged.missing {
-            let scenario = describe(slot);
+        let describe = |unit: &UnitInfo| format!("{} ({})", unit.scenario, unit.protocol);
+        if let Some((count, unit, seed)) = &merged.missing {
+            let scenario = describe(unit);
             console.print_stderr(&format!(
                 "missing runs: {count} (first: seed {seed} of {scenario}); finish that shard \
                  with --resume\n"
             ));
             problems.add(Exit::Unproven, "some runs are missing");
         }
-        if let Some((slot, seed)) = merged.without_file.first() {
-            let (count, scenario) = (merged.without_file.len(), describe(slot));
+        if let Some((unit, seed)) = merged.without_file.first() {
+            let (count, scenario) = (merged.without_file.len(), describe(unit));
             console.print_stderr(&format!(
                 "failures without a file: {count} (first: seed {seed} of {scenario}); their \
                  shard has not finished\n"
@@ -66,9 +66,9 @@ impl MergeArgs {
             let exit = sweep_text::report_unreached(console, &merged.summary.require_reached());
             problems.add(exit, SweepProblems::UNREACHED);
         }
-        let overview = Overview { tallies: &merged.tallies, judgements: &merged.judgements };
+        let overview = Overview { tallies: &merged.tallies, verdicts: &merged.verdicts };
         write_index(console, &self.out, overview, &problems, merged.missing.is_none());
-        Ok(problems.conclude(console, &merged.judgements, &merged.summary))
+        Ok(problems.conclude(console, &merged.verdicts, &merged.summary))
     }
 
     /// Prints the question and the table, if the shards belong to a study.

@@ -24,7 +24,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
-use crate::{CommandError, Console, Exit, Format, Laboratory, ProgramInfo};
+use crate::{CommandError, Console, Exit, Format, ProgramInfo, Testbed};
 
 pub use sweep_text::unit_name;
 
@@ -48,7 +48,7 @@ const GLOBAL_OPTIONS: &str = "Global options";
 /// The name of the hidden command, unlikely to be typed by accident.
 const DETERMINISM: &str = "digests-of-runs";
 
-/// A laboratory for distributed systems: simulate, break, replay.
+/// A testbed for distributed systems: simulate, break, replay.
 #[derive(Debug, Parser)]
 #[command(after_help = AFTER_HELP, max_term_width = 100)]
 pub(crate) struct CommandLine<C: Subcommand> {
@@ -73,7 +73,7 @@ pub trait Execute: Subcommand {
     /// Executes the command.
     fn execute(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError>;
@@ -129,27 +129,27 @@ impl Command {
 impl Execute for Command {
     fn execute(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
-        let laboratory = &laboratory.allowing_programs(self.named_program());
+        let testbed = &testbed.allowing_programs(self.named_program());
         match self {
-            Command::List(arguments) => arguments.execute(laboratory, console),
-            Command::Copy(arguments) => arguments.execute(laboratory, console),
-            Command::Check(arguments) => arguments.execute(laboratory, console),
-            Command::Run(arguments) => arguments.execute(laboratory, console),
-            Command::Replay(arguments) => arguments.execute(laboratory, console),
-            Command::Explain(arguments) => arguments.execute(laboratory, console),
-            Command::Export(arguments) => arguments.execute(laboratory, console),
-            Command::Shrink(arguments) => arguments.execute(laboratory, console),
-            Command::Sweep(arguments) => arguments.execute(laboratory, console),
+            Command::List(arguments) => arguments.execute(testbed, console),
+            Command::Copy(arguments) => arguments.execute(testbed, console),
+            Command::Check(arguments) => arguments.execute(testbed, console),
+            Command::Run(arguments) => arguments.execute(testbed, console),
+            Command::Replay(arguments) => arguments.execute(testbed, console),
+            Command::Explain(arguments) => arguments.execute(testbed, console),
+            Command::Export(arguments) => arguments.execute(testbed, console),
+            Command::Shrink(arguments) => arguments.execute(testbed, console),
+            Command::Sweep(arguments) => arguments.execute(testbed, console),
             Command::Merge(arguments) => arguments.execute(console),
             Command::Compare(arguments) => arguments.execute(console),
-            Command::Report(arguments) => arguments.execute(laboratory, console),
-            Command::Doctor => doctor::execute(laboratory, console, info),
+            Command::Report(arguments) => arguments.execute(testbed, console),
+            Command::Doctor => doctor::execute(testbed, console, info),
             Command::Schema(arguments) => Ok(arguments.execute(console)),
-            Command::Digests => determinism::serve(laboratory),
+            Command::Digests => determinism::serve(testbed),
         }
     }
 }

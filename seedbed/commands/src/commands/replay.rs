@@ -4,18 +4,21 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use seedbed_reports::compare::verdict_name;
-use seedbed_scenarios::canonical;
 use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::failure::replay::{
+    RepeatedRun, Replay, replay_failure, run_twice, try_other_seeds,
+};
 use seedbed_scenarios::format::FileKind;
-use seedbed_scenarios::replay::{RepeatedRun, Replay, replay_failure, run_twice, try_other_seeds};
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::Verdict;
-use seedbed_scenarios::sweep::{Unit, trace_failure, write_failure};
+use seedbed_scenarios::sweep::{trace_failure, write_failure};
+use seedbed_scenarios::util::canonical;
 use serde_json::json;
 
 use crate::files::expect_kind;
 use crate::pages::write_pages;
 use crate::text::failure_block;
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 use super::cores;
 use super::run::exit_of;
@@ -49,13 +52,9 @@ fn read_digest(text: &str) -> Result<u64, String> {
 }
 
 impl ReplayArgs {
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let Some(seed) = self.seed else {
-            return self.replay_file(laboratory, console).or_else(|error| match self.bisect {
+            return self.replay_file(testbed, console).or_else(|error| match self.bisect {
                 // Tell `git bisect` to skip this commit. Others may be able to read the file.
                 true => {
                     error.report(console);
@@ -68,24 +67,20 @@ impl ReplayArgs {
             let message = "a failure file has its own seed and settings: omit --seed and --set";
             return Err(CommandError::new(Exit::CommandLine, message));
         }
-        let units = laboratory.load_units(console, &self.file, &self.set)?;
+        let units = testbed.load_units(console, &self.file, &self.set)?;
         if units.len() > 1 && self.digest.is_some() {
             let message = "the scenario has several protocols: choose one with --set protocol=NAME";
             return Err(CommandError::new(Exit::CommandLine, message));
         }
-        let runs = units.iter().map(|unit| run_twice(unit, seed, laboratory));
+        let runs = units.iter().map(|unit| run_twice(unit, seed, testbed));
         Ok(runs.fold(Exit::Success, |exit, twice| exit.or(self.compare(&twice, console))))
     }
 
-    fn replay_file(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
-        let failure = read_failure(laboratory, &self.file, "add --seed")?;
-        let unit = laboratory.unit_of_failure(&self.file, &failure)?;
-        let build = laboratory.build()?;
-        let replay = replay_failure(&failure, &unit, laboratory, &build, self.digest)
+    fn replay_file(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        let failure = read_failure(testbed, &self.file, "add --seed")?;
+        let unit = testbed.unit_of_failure(&self.file, &failure)?;
+        let build = testbed.build()?;
+        let replay = replay_failure(&failure, &unit, testbed, &build, self.digest)
             .map_err(|error| CommandError::bad_file(&self.file, error))?;
         let record = &replay.output.record;
         console.print_result(|| json!(record), || describe(console, &failure, &replay));
@@ -101,7 +96,7 @@ impl ReplayArgs {
             (true, _) if self.bisect => Exit::Skip,
             (true, _) => Exit::Nondeterministic,
             (false, true) => Exit::Violated,
-            (false, false) => self.search(&failure, &unit, laboratory, console)?,
+            (false, false) => self.search(&failure, &unit, testbed, console)?,
         })
     }
 
@@ -111,18 +106,18 @@ impl ReplayArgs {
         &self,
         failure: &Failure,
         unit: &Unit,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let records = try_other_seeds(failure, unit, laboratory, cores());
+        let records = try_other_seeds(failure, unit, testbed, cores());
         if let Some(found) = records.last().filter(|record| record.violates(&failure.property)) {
-            let (_, report) = trace_failure(laboratory, unit, found.seed, &laboratory.build()?);
+            let (_, report) = trace_failure(testbed, unit, found.seed, &testbed.build()?);
             let path = write_failure(Path::new("failures"), &unit.file_stem, &report.failure)
                 .map_err(|error| CommandError::new(Exit::Internal, error))?;
             let block = failure_block(console, &report, &unit.scenario.name, None, &path);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));
             console.conclude(format!("seed {} violates {}", found.seed, failure.property));
-            write_pages(laboratory, console, &[(&path, &report)], 1);
+            write_pages(testbed, console, &[(&path, &report)], 1);
             return Ok(Exit::Violated);
         }
         let count = |verdict| records.iter().filter(|record| record.verdict == verdict).count();
@@ -175,13 +170,9 @@ impl ReplayArgs {
 }
 
 /// Reads a failure file. If it is a scenario instead, the error ends with `help`.
-pub fn read_failure(
-    laboratory: &Laboratory,
-    path: &Path,
-    help: &str,
-) -> Result<Failure, CommandError> {
+pub fn read_failure(testbed: &Testbed, path: &Path, help: &str) -> Result<Failure, CommandError> {
     let names_scenario = || {
-        let kind = laboratory.locate(path).map(|found| laboratory.kind_of(&found));
+        let kind = testbed.locate(path).map(|found| testbed.kind_of(&found));
         matches!(kind, Ok(Some(FileKind::Scenario)))
     };
     Failure::read(path).map_err(|error| match names_scenario() {

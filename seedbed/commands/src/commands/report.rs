@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::replay::read_failure;
 use crate::files::{expect_kind, write_file};
 use crate::pages::explain_runs;
-use crate::{CommandError, Console, Exit, Laboratory, sweep_page};
+use crate::{CommandError, Console, Exit, Testbed, sweep_page};
 
 /// The arguments of `report`.
 #[derive(Debug, Args)]
@@ -46,11 +46,7 @@ pub struct ReportArgs {
 }
 
 impl ReportArgs {
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         for (file, ending) in [(&self.html, "html"), (&self.svg, "svg")] {
             // Checking the extension also prevents overwriting an input file by mistake.
             if let Some(file) = file
@@ -74,7 +70,7 @@ impl ReportArgs {
             [path] if path.is_dir() => {
                 "--svg needs a failure file; for results use --html or --plots"
             }
-            [path] => return self.report_failure(laboratory, console, path),
+            [path] => return self.report_failure(testbed, console, path),
             _ => "a page or picture shows one failure: give exactly one failure file",
         };
         Err(CommandError::new(Exit::CommandLine, problem))
@@ -82,22 +78,22 @@ impl ReportArgs {
 
     fn report_failure(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         path: &Path,
     ) -> Result<Exit, CommandError> {
         let mut failure =
-            read_failure(laboratory, path, "run it, then report the resulting failure file")?;
-        failure.scenario = Value::clone(&laboratory.unit_of_failure(path, &failure)?.json);
-        let runs = explain_runs(laboratory, &console.portable_program, path, &failure)?;
-        if runs.last().is_some_and(|run| run.explanation.output.record.digest != failure.digest) {
+            read_failure(testbed, path, "run it, then report the resulting failure file")?;
+        failure.scenario = Value::clone(&testbed.unit_of_failure(path, &failure)?.json);
+        let runs = explain_runs(testbed, &console.portable_program, path, &failure)?;
+        if runs.last().is_some_and(|run| run.explained.output.record.digest != failure.digest) {
             console.print_stderr("warning: this build makes a different run, which fails too\n");
         }
         if let Some(file) = &self.html {
             write_file(file, page(&runs).as_bytes())?;
         }
         if let Some(file) = &self.svg {
-            write_file(file, picture(&runs[0].explanation).as_bytes())?;
+            write_file(file, picture(&runs[0].explained).as_bytes())?;
         }
         let files = self.html.iter().chain(&self.svg).map(|file| format!("{}\n", file.display()));
         console.print_result(|| json!({ "html": self.html, "svg": self.svg }), || files.collect());
@@ -175,7 +171,7 @@ impl ReportArgs {
             counted.push(if source.is_summary { None } else { Some(recount(&source.file)?) });
         }
         let overviews = counted.iter().map(|counted| {
-            counted.as_ref().map(|(tallies, judgements)| Overview { tallies, judgements })
+            counted.as_ref().map(|(tallies, verdicts)| Overview { tallies, verdicts })
         });
         sweep_page::write(console, file, results, &overviews.collect::<Vec<_>>(), &self.scenario)
     }

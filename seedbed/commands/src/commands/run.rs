@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use clap::Args;
-use seedbed_scenarios::canonical;
 use seedbed_scenarios::format::Nanos;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{
     Interrupt, RUN_PANICKED, RunOptions, RunOutput, RunRecord, SeriesOptions, TraceLevel, Verdict,
 };
-use seedbed_scenarios::sweep::{Runner, Unit, trace_failure, write_failure};
-use seedbed_scenarios::text::format_measure;
+use seedbed_scenarios::sweep::{trace_failure, write_failure};
+use seedbed_scenarios::util::canonical;
+use seedbed_scenarios::util::text::format_measure;
 use seedbed_sim::{NODE_PANICKED, VecMap};
 use serde_json::json;
 
@@ -20,8 +22,10 @@ use crate::files::write_file;
 use crate::pages::write_pages;
 use crate::selection::{ScenarioOverrides, Selection};
 use crate::signals::{self, STOP};
-use crate::text::{describe_drawn, failure_block, glossary_hint, indented, push_field, seconds};
-use crate::{CommandError, Console, Exit, Format, Laboratory};
+use crate::text::{
+    describe_generated, failure_block, glossary_hint, indented, push_field, seconds,
+};
+use crate::{CommandError, Console, Exit, Format, Testbed};
 
 /// The arguments of `run`.
 #[derive(Debug, Args)]
@@ -69,14 +73,14 @@ pub struct RunArgs {
 impl RunArgs {
     pub(super) fn execute(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
     ) -> Result<Exit, CommandError> {
         if self.series && console.format != Format::Json {
             return Err(CommandError::new(Exit::CommandLine, "--series needs --format json"));
         }
         let Selection { paths, settings } = self.overrides.select(self.scenario.as_slice());
-        let templates = laboratory.load_units(console, &paths[0], &settings)?;
+        let templates = testbed.load_units(console, &paths[0], &settings)?;
         let units: Vec<Unit> =
             templates.iter().map(|unit| unit.for_seed(self.seed_of(unit))).collect();
         self.check_shown(&units)?;
@@ -84,12 +88,12 @@ impl RunArgs {
         let mut exit = Exit::Success;
         for (template, unit) in templates.iter().zip(&units) {
             if template.scenario.template.is_some() {
-                console.print_aside(&describe_drawn(&unit.json));
+                console.print_aside(&describe_generated(&unit.json));
             }
             exit = exit.or(if self.crash_points.is_requested {
-                self.crash_points.execute(laboratory, console, unit, self.seed_of(unit))?
+                self.crash_points.execute(testbed, console, unit, self.seed_of(unit))?
             } else {
-                self.run_unit(laboratory, console, unit, units.len() > 1)?
+                self.run_unit(testbed, console, unit, units.len() > 1)?
             });
         }
         Ok(exit)
@@ -114,7 +118,7 @@ impl RunArgs {
     /// Runs one protocol. If the scenario has several, output paths include the protocol name.
     fn run_unit(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         unit: &Unit,
         is_one_of_several: bool,
@@ -144,7 +148,7 @@ impl RunArgs {
             files: folder.is_some(),
             interrupt: Some(Interrupt(Arc::new(|| STOP.load(Ordering::Relaxed)))),
         };
-        let output = laboratory.run(unit, self.seed_of(unit), &options);
+        let output = testbed.run(unit, self.seed_of(unit), &options);
         let record = &output.record;
         if let (Some(path), Some(recording)) = (trace, &output.recording) {
             write_file(&path, recording.to_json_lines().as_bytes())?;
@@ -164,8 +168,7 @@ impl RunArgs {
         let mut kept = None;
         if record.verdict == Verdict::Fail {
             let failures = folder.unwrap_or_default().join("failures");
-            let (again, report) =
-                trace_failure(laboratory, unit, record.seed, &laboratory.build()?);
+            let (again, report) = trace_failure(testbed, unit, record.seed, &testbed.build()?);
             exit = exit.or(compare_runs(console, &options, record, &again.record));
             // A failure that occurs only with the options of this command gets no file.
             if again.record.verdict == Verdict::Fail {
@@ -192,7 +195,7 @@ impl RunArgs {
         console.conclude(conclusion(record, is_one_of_several));
         // The page takes several more runs, so the verdict comes first.
         if let Some((path, report)) = &kept {
-            write_pages(laboratory, console, &[(path, report)], 1);
+            write_pages(testbed, console, &[(path, report)], 1);
         }
         Ok(exit)
     }

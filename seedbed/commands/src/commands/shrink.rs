@@ -6,14 +6,16 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use seedbed_reports::align_columns;
-use seedbed_scenarios::canonical;
+use seedbed_scenarios::failure::shrink::{
+    Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of,
+};
 use seedbed_scenarios::format::Nanos;
-use seedbed_scenarios::shrink::{Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of};
+use seedbed_scenarios::util::canonical;
 use serde_json::{Value, json};
 
 use crate::pages::{ShrunkRun, write_page};
 use crate::text::{permissions, shell_path};
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 use super::cores;
 use super::replay::read_failure;
@@ -36,17 +38,13 @@ pub struct ShrinkArgs {
 }
 
 impl ShrinkArgs {
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let path = &self.file;
         let mut failure =
-            read_failure(laboratory, path, "run it, then shrink the resulting failure file")?;
+            read_failure(testbed, path, "run it, then shrink the resulting failure file")?;
         // Resolve the input paths now, so that shrinking reads only files that passed the access
         // check.
-        failure.scenario = Value::clone(&laboratory.unit_of_failure(path, &failure)?.json);
+        failure.scenario = Value::clone(&testbed.unit_of_failure(path, &failure)?.json);
         let output = self.output.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
         let jobs = self.jobs.map_or_else(cores, NonZeroUsize::get);
         let seconds = self.time.duration().as_secs_f64();
@@ -75,7 +73,7 @@ impl ShrinkArgs {
                 ));
             }
         };
-        let Some(shrunk) = shrink(laboratory, &failure, from, options, &mut keep) else {
+        let Some(shrunk) = shrink(testbed, &failure, from, options, &mut keep) else {
             let (name, property) = (path.display(), &failure.property);
             console.print(&format!("{name} no longer violates {property}: nothing to shrink\n"));
             return Ok(Exit::Unproven);
@@ -89,7 +87,7 @@ impl ShrinkArgs {
         let page = path.with_extension("html");
         let drawn = save(&ShrunkRun::beside(path), &shrunk.after).and_then(|()| {
             if page.exists() {
-                write_page(laboratory, &console.portable_program, path, &failure)?;
+                write_page(testbed, &console.portable_program, path, &failure)?;
                 console.print_stderr(&format!("{} now shows the shrunk run\n", page.display()));
             }
             Ok(())

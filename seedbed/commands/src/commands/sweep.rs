@@ -8,21 +8,24 @@ use std::time::Duration;
 
 use clap::Args;
 use seedbed_reports::results::Results;
-use seedbed_scenarios::canonical;
 use seedbed_scenarios::format::{Errors, Nanos, Study, StudyVariant, settings_at};
-use seedbed_scenarios::library::is_built_in;
+use seedbed_scenarios::load::Point;
+use seedbed_scenarios::load::ScenarioGrid;
+use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::load::library::is_built_in;
+use seedbed_scenarios::load::plan_units;
 use seedbed_scenarios::run::SeriesOptions;
-use seedbed_scenarios::study::load_study;
+use seedbed_scenarios::sweep::study::load_study;
 use seedbed_scenarios::sweep::{
-    Finding, Overview, Point, Row, ScenarioGrid, SeedRange, Seeds, Shard, SweepEnd, SweepOptions,
-    SweepOutcome, SweepPlan, SweepSettings, Unit, Vary, discard_results, first_seed_of,
-    grid_points, header_of, plan_units, read_header, read_rows, run_sweep,
+    Finding, Overview, Row, SeedRange, Seeds, Shard, SweepEnd, SweepOptions, SweepOutcome,
+    SweepPlan, SweepSettings, Vary, discard_results, first_seed_of, grid_points, header_of,
+    read_header, read_rows, run_sweep,
 };
+use seedbed_scenarios::util::canonical;
 use serde_json::{Value, json};
 
 use crate::console::entropy;
 use crate::files::{Files, find_files};
-use crate::laboratory::{describe_dropped, describe_skip, read_settings, require_unique_name};
 use crate::next_steps::suggest_next_steps;
 use crate::pages::write_pages;
 use crate::progress::Reporter;
@@ -30,7 +33,8 @@ use crate::selection::{ScenarioOverrides, Selection};
 use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
-use crate::{CommandError, Console, Exit, Format, Laboratory, canary, ci, regressions};
+use crate::testbed::{describe_dropped, describe_skip, read_settings, require_unique_name};
+use crate::{CommandError, Console, Exit, Format, Testbed, canary, ci, regressions};
 
 use super::{cores, determinism, sweep_text};
 
@@ -118,21 +122,17 @@ fn read_shard(text: &str) -> Result<ChosenShard, String> {
 
 impl SweepArgs {
     /// Runs the sweep, and writes its results.
-    pub fn execute(
-        &self,
-        laboratory: &Laboratory,
-        console: &Console,
-    ) -> Result<Exit, CommandError> {
-        let asked = self.read_scenarios(laboratory, console)?;
-        let (units, invalid) = asked.load_units(laboratory, console)?;
-        laboratory.require_consent(&units)?;
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        let asked = self.read_scenarios(testbed, console)?;
+        let (units, invalid) = asked.load_units(testbed, console)?;
+        testbed.require_consent(&units)?;
         let seeds = self.choose_seeds(asked.study.as_ref(), &units)?;
         let shard = self.announce_shard(console);
         let plan = SweepPlan::new(units, seeds, shard);
         if plan.total == Some(0) {
             return Err(CommandError::new(Exit::NothingRan, "no seeds to run"));
         }
-        let build = laboratory.build()?;
+        let build = testbed.build()?;
         let made = SweepSettings {
             set: &asked.set,
             vary: &asked.vary,
@@ -149,30 +149,22 @@ impl SweepArgs {
         let options = self.options();
         signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let reporter = Reporter::new(console, plan.total);
-        let (known, exit) =
-            regressions::replay_all(&laboratory.with_inputs_of(&plan.units), console)?;
+        let (known, exit) = regressions::replay_all(&testbed.with_inputs_of(&plan.units), console)?;
         let mut problems = SweepProblems::default();
         problems.add(exit, "a regression test did not pass");
         if asked.has_folder {
-            canary::check(laboratory)?;
+            canary::check(testbed)?;
         }
         self.warn_of_wider_bins(&plan, console);
         if let Some(out) = self.out.as_ref().filter(|_| self.overwrite) {
             discard_results(out)?;
         }
-        let outcome = run_sweep(
-            &plan,
-            &header,
-            &build,
-            laboratory,
-            &options,
-            &reporter,
-            self.check_determinism,
-        );
+        let outcome =
+            run_sweep(&plan, &header, &build, testbed, &options, &reporter, self.check_determinism);
         drop(reporter);
         let mut outcome = outcome?;
         if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
-            let exit = determinism::check(laboratory, &plan, &mut outcome, options.jobs)?;
+            let exit = determinism::check(testbed, &plan, &mut outcome, options.jobs)?;
             problems.add(exit, "the check of determinism was interrupted");
         }
 
@@ -186,10 +178,10 @@ impl SweepArgs {
             problems.add(exit, SweepProblems::INVALID_FILES);
         }
         // Write the pages last. If a CI job is killed meanwhile, the results are already out.
-        write_all_pages(laboratory, console, &plan, &outcome, &options, &problems);
-        let exit = problems.conclude(console, &outcome.judgements, &outcome.summary);
+        write_all_pages(testbed, console, &plan, &outcome, &options, &problems);
+        let exit = problems.conclude(console, &outcome.verdicts, &outcome.summary);
         if exit == Exit::Success && self.is_first_look(&asked) {
-            suggest_next_steps(laboratory, console, &plan.units[0].scenario.name);
+            suggest_next_steps(testbed, console, &plan.units[0].scenario.name);
         }
         Ok(exit)
     }
@@ -244,11 +236,11 @@ impl SweepArgs {
     /// Resolves the paths to scenario files. A study must be the only path.
     fn read_scenarios(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
     ) -> Result<SweepRequest, CommandError> {
         let Selection { paths, settings: set } = self.overrides.select(&self.paths);
-        let found = find_files(laboratory, &paths)?;
+        let found = find_files(testbed, &paths)?;
         found.report_skipped(console);
         let Files { scenarios: files, studies, named, .. } = found;
         let has_folder = named.len() < paths.len();
@@ -273,7 +265,7 @@ impl SweepArgs {
         } else if !self.vary.is_empty() {
             "it defines its own grid; omit --vary, or edit a copy of the file"
         } else {
-            let loaded = load_study(&laboratory.files, named, &laboratory.bench.catalog)?;
+            let loaded = load_study(&testbed.files, named, &testbed.bench.catalog)?;
             let (files, study) = (vec![loaded.scenario], Some(loaded.study));
             let (mut set, own) = (loaded.set, read_settings(&set)?);
             set.retain(|(path, _)| own.iter().all(|(other, _)| other != path));
@@ -394,7 +386,7 @@ impl SweepArgs {
 
 /// Writes a page for each group of failures, and the page of the sweep.
 fn write_all_pages(
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     console: &Console,
     plan: &SweepPlan,
     outcome: &SweepOutcome,
@@ -409,10 +401,10 @@ fn write_all_pages(
         outcome.ended != SweepEnd::TimeUp || sweep_text::is_unexpected(plan, failure)
     });
     let shown: Vec<_> = shown.map(|written| (written.path.as_path(), &written.report)).collect();
-    write_pages(laboratory, console, &shown, options.jobs);
+    write_pages(testbed, console, &shown, options.jobs);
     if let Some(out) = &options.out {
-        let SweepOutcome { tallies, judgements, .. } = outcome;
-        let overview = Overview { tallies, judgements };
+        let SweepOutcome { tallies, verdicts, .. } = outcome;
+        let overview = Overview { tallies, verdicts };
         write_index(console, out, overview, problems, is_complete(plan, outcome));
     }
 }
@@ -480,13 +472,13 @@ impl SweepRequest {
     /// the invalid ones.
     fn load_units(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
     ) -> Result<(Vec<Unit>, Vec<Errors>), CommandError> {
         let points = grid_points(&self.set, &self.vary);
         let points = points.map_err(|error| CommandError::new(Exit::CommandLine, error))?;
         let variants = self.study.as_ref().map_or(&[][..], |study| &study.variants);
-        let (scenarios, wrong) = load_all(&self.files, &points, variants, laboratory, console);
+        let (scenarios, wrong) = load_all(&self.files, &points, variants, testbed, console);
         if scenarios.is_empty() && wrong.is_empty() {
             let message = "none of these scenarios applies to the protocol";
             return Err(CommandError::new(Exit::NothingRan, message));
@@ -503,7 +495,7 @@ fn load_all(
     files: &[PathBuf],
     points: &[Point],
     variants: &[StudyVariant],
-    laboratory: &Laboratory,
+    testbed: &Testbed,
     console: &Console,
 ) -> (Vec<ScenarioGrid>, Vec<Errors>) {
     let (mut right, mut wrong) = (Vec::new(), Vec::new());
@@ -511,7 +503,7 @@ fn load_all(
     for file in files {
         let mut warnings = BTreeSet::new();
         let load = |point: &Point| {
-            let loaded = laboratory.load(file, &settings_at(point, variants))?;
+            let loaded = testbed.load(file, &settings_at(point, variants))?;
             require_unique_name(&loaded, file, &mut names)?;
             warnings.insert(describe_dropped(&loaded));
             let json = loaded.scenario.given.locate(loaded.document.value());

@@ -7,12 +7,14 @@ use std::path::Path;
 use seedbed_reports::align_columns;
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::format::units::Probability;
+use seedbed_scenarios::load::Point;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
-    DigestMismatch, Finding, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome,
-    SweepPlan, Unit, UnitInfo, WrittenFailure,
+    DigestMismatch, Finding, MergeOutcome, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo,
+    UnitVerdict, WrittenFailure,
 };
-use seedbed_scenarios::text::{abridge_around, count_of};
+use seedbed_scenarios::util::text::{abridge_around, count_of};
 use serde_json::{Value, json};
 
 use crate::pages::has_page;
@@ -28,8 +30,8 @@ const EXAMPLE_CHARS_MAX: usize = 200;
 const FAILURES_MAX: usize = 10;
 
 /// The exit code for a sweep's findings.
-pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
-    let findings = judgements.iter().flat_map(|judgement| &judgement.findings);
+pub fn exit_of(verdicts: &[UnitVerdict], summary: &Summary) -> Exit {
+    let findings = verdicts.iter().flat_map(|verdict| &verdict.findings);
     let exits = findings.map(|finding| match finding.is_violation {
         true => Exit::Violated,
         false => Exit::Unproven,
@@ -39,7 +41,7 @@ pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
 }
 
 pub fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
-    !plan.units[written.job.unit].standard.tolerates(&written.report.failure.signature)
+    !plan.units[written.job.unit].criteria.tolerates(&written.report.failure.signature)
 }
 
 /// Picks the shortest failure with this signature. Prefers unexpected failures to expected ones.
@@ -68,7 +70,7 @@ pub fn describe(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> 
 /// stays on the screen.
 pub fn describe_briefly(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut text = failure_blocks(console, plan, outcome);
-    if outcome.judgements.iter().any(|judgement| judgement.as_expected != Some(true)) {
+    if outcome.verdicts.iter().any(|verdict| verdict.as_expected != Some(true)) {
         text += &scenario_lines(console, plan, outcome);
     }
     text + &counts(&outcome.summary) + &uncovered_table(plan, outcome)
@@ -88,8 +90,12 @@ fn failure_blocks(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
             let name = unit_name(plan, &plan.units[written.job.unit]);
             let frequency = Some((signature.seeds, outcome.summary.seeds));
             text += &failure_block(console, &written.report, &name, frequency, &written.path);
-            if plan.units[written.job.unit].standard.is_drawn {
-                push_field(&mut text, "drawn", &summarize_drawn(&written.report.failure.scenario));
+            if plan.units[written.job.unit].criteria.is_generated {
+                push_field(
+                    &mut text,
+                    "generated",
+                    &summarize_generated(&written.report.failure.scenario),
+                );
             }
             text.push('\n');
         }
@@ -101,8 +107,8 @@ fn failure_blocks(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
     text
 }
 
-/// The hosts and the options of a drawn scenario. The failure file has all of it.
-fn summarize_drawn(scenario: &Value) -> String {
+/// The hosts and the options of a generated scenario. The failure file has all of it.
+fn summarize_generated(scenario: &Value) -> String {
     format!("nodes {}, params {}", scenario["nodes"], scenario["params"]).replace('"', "")
 }
 
@@ -149,14 +155,14 @@ pub fn report_unreached(console: &Console, findings: &[Finding]) -> Exit {
 /// The seeds that a sweep has not run because it stopped early.
 fn uncovered_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut rows = Vec::new();
-    for ((unit, count), judgement) in plan.units.iter().zip(&plan.counts).zip(&outcome.judgements) {
+    for ((unit, count), verdict) in plan.units.iter().zip(&plan.counts).zip(&outcome.verdicts) {
         let wanted = if plan.total.is_some() {
             *count
         } else {
-            plan.shard.count_of(unit.standard.own_seeds())
+            plan.shard.count_of(unit.criteria.own_seeds())
         };
-        if judgement.runs < wanted {
-            let missing = format!("{} of {wanted} seeds did not run", wanted - judgement.runs);
+        if verdict.runs < wanted {
+            let missing = format!("{} of {wanted} seeds did not run", wanted - verdict.runs);
             rows.push(vec![unit_name(plan, unit), missing]);
         }
     }
@@ -172,13 +178,13 @@ fn counts(summary: &Summary) -> String {
 
 /// Formats merged shards. Only the names of their scenarios are available.
 pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
-    let row = |judgement: &Judgement| {
-        let UnitInfo { scenario, protocol, point, .. } = &judgement.slot;
+    let row = |verdict: &UnitVerdict| {
+        let UnitInfo { scenario, protocol, point, .. } = &verdict.unit;
         let name = format!("{scenario} {protocol}{}", point_text(point));
-        vec![name, format!("{:>12}", count_of(judgement.runs, "seed"))]
+        vec![name, format!("{:>12}", count_of(verdict.runs, "seed"))]
     };
-    let rows: Vec<Vec<String>> = merged.judgements.iter().map(row).collect();
-    let mut text = judgement_lines(console, &rows, &merged.judgements, &|_| None);
+    let rows: Vec<Vec<String>> = merged.verdicts.iter().map(row).collect();
+    let mut text = verdict_lines(console, &rows, &merged.verdicts, &|_| None);
     for signature in &merged.summary.signatures {
         let seeds = count_of(signature.seeds, "seed");
         let _ = writeln!(text, "signature {}  in {seeds}", signature.signature);
@@ -189,38 +195,38 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     text + &counts(&merged.summary) + &unreached_line(&merged.summary, false)
 }
 
-/// Formats one line per judgement. Any unexpected findings and an example follow below that line.
+/// Formats one line per verdict. Any unexpected findings and an example follow below that line.
 /// `rows` may begin with a header.
-fn judgement_lines(
+fn verdict_lines(
     console: &Console,
     rows: &[Vec<String>],
-    judgements: &[Judgement],
+    verdicts: &[UnitVerdict],
     example_of: &dyn Fn(usize) -> Option<String>,
 ) -> String {
     let mut lines = align_columns(rows);
     let indent = rows.iter().map(|row| row[0].chars().count()).max().unwrap_or(0) + 2;
-    let header: Vec<String> = lines.drain(..rows.len() - judgements.len()).collect();
+    let header: Vec<String> = lines.drain(..rows.len() - verdicts.len()).collect();
     let mut text = indented(&header.join("\n"), 0);
-    for (index, (line, judgement)) in lines.iter().zip(judgements).enumerate() {
-        let is_violated = judgement.findings.iter().any(|finding| finding.is_violation);
-        let verdict = match judgement.as_expected {
+    for (index, (line, verdict)) in lines.iter().zip(verdicts).enumerate() {
+        let is_violated = verdict.findings.iter().any(|finding| finding.is_violation);
+        let word = match verdict.as_expected {
             Some(true) => console.green("as expected"),
             Some(false) if is_violated => console.red("NOT as expected"),
             Some(false) => console.yellow("not proven"),
             None => "not judged: too few seeds ran".to_owned(),
         };
-        let shown = judgement.shown.filter(|_| judgement.as_expected == Some(true));
-        let counted = match &judgement.slot.standard.expect {
-            Expect::Violation(expected) if expected.within_seeds < judgement.runs => {
+        let shown = verdict.shown.filter(|_| verdict.as_expected == Some(true));
+        let counted = match &verdict.unit.criteria.expect {
+            Expect::Violation(expected) if expected.within_seeds < verdict.runs => {
                 format!(" of the first {}", expected.within_seeds)
             }
             _ => String::new(),
         };
         let shown = shown
             .map(|(runs, first)| format!(": violated in {runs}{counted} (first seed {first})"));
-        let _ = writeln!(text, "{line}  {verdict}{}", shown.unwrap_or_default());
-        let findings = judgement.findings.iter().map(|finding| finding.text.clone());
-        for below in findings.chain(judgement.warnings.clone()).chain(example_of(index)) {
+        let _ = writeln!(text, "{line}  {word}{}", shown.unwrap_or_default());
+        let findings = verdict.findings.iter().map(|finding| finding.text.clone());
+        for below in findings.chain(verdict.warnings.clone()).chain(example_of(index)) {
             text += &indented(&below, indent);
         }
     }
@@ -229,7 +235,7 @@ fn judgement_lines(
 
 /// One line per scenario. If each scenario ran once, the line shows that run's statistics.
 fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
-    let each_ran_once = outcome.judgements.iter().all(|judgement| judgement.runs == 1);
+    let each_ran_once = outcome.verdicts.iter().all(|verdict| verdict.runs == 1);
     let mut rows = Vec::new();
     if each_ran_once {
         let head = ["", "virtual time", "real time", "hosts", "messages", "bytes", "operations"];
@@ -239,7 +245,7 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
         let (name, totals) = (unit_name(plan, unit), &outcome.tallies[index].totals);
         rows.push(match each_ran_once {
             false => {
-                vec![name, format!("{:>12}", count_of(outcome.judgements[index].runs, "seed"))]
+                vec![name, format!("{:>12}", count_of(outcome.verdicts[index].runs, "seed"))]
             }
             true => vec![
                 name,
@@ -257,8 +263,8 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
             drop(row.remove(2));
         }
     }
-    judgement_lines(console, &rows, &outcome.judgements, &|index| {
-        let Expect::Violation(expected) = &plan.units[index].standard.expect else { return None };
+    verdict_lines(console, &rows, &outcome.verdicts, &|index| {
+        let Expect::Violation(expected) = &plan.units[index].criteria.expect else { return None };
         let is_other = |written: &&WrittenFailure| {
             let failure = &written.report.failure;
             !expected.matches(&failure.property, &failure.message)
@@ -297,20 +303,20 @@ fn abridge_message(message: &str, key_words: &str) -> String {
 fn fault_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let summary = &outcome.summary;
     let mut runs: BTreeMap<&str, u64> = BTreeMap::new();
-    let results = outcome.judgements.iter().zip(&outcome.tallies);
-    for (unit, (judgement, tally)) in plan.units.iter().zip(results) {
-        if unit.standard.is_drawn {
+    let results = outcome.verdicts.iter().zip(&outcome.tallies);
+    for (unit, (verdict, tally)) in plan.units.iter().zip(results) {
+        if unit.criteria.is_generated {
             for kind in tally.faults.keys() {
-                *runs.entry(kind).or_default() += judgement.runs;
+                *runs.entry(kind).or_default() += verdict.runs;
             }
             continue;
         }
         for kind in unit.scenario.fault_kinds() {
-            *runs.entry(kind).or_default() += judgement.runs;
+            *runs.entry(kind).or_default() += verdict.runs;
         }
         if !unit.scenario.buggify.is_off() {
             for place in summary.faults.keys().filter(|kind| kind.starts_with("buggify:")) {
-                *runs.entry(place).or_default() += judgement.runs;
+                *runs.entry(place).or_default() += verdict.runs;
             }
         }
     }
@@ -325,10 +331,10 @@ fn fault_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
 /// For each required milestone, the number of seeds that reached it.
 fn milestone_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut reached: BTreeMap<&str, (u64, Probability, Probability)> = BTreeMap::new();
-    for (unit, judgement) in plan.units.iter().zip(&outcome.judgements) {
-        for (name, wanted) in &unit.standard.sometimes {
+    for (unit, verdict) in plan.units.iter().zip(&outcome.verdicts) {
+        for (name, wanted) in &unit.criteria.sometimes {
             let (of, least, most) = reached.entry(name).or_insert((0, *wanted, *wanted));
-            *of += judgement.runs;
+            *of += verdict.runs;
             (*least, *most) = ((*least).min(*wanted), (*most).max(*wanted));
         }
     }

@@ -13,7 +13,8 @@ use std::path::Path;
 
 use anyhow::Result;
 use clap::Args;
-use seedbed_scenarios::shrink::{Extent, RegistryRunner, ShrinkOptions, shrink, text_of};
+use seedbed_scenarios::failure::shrink::{Extent, ShrinkOptions, shrink, text_of};
+use seedbed_scenarios::load::RegistryRunner;
 use serde_json::Value;
 
 use super::scenarios::{bug_scenarios, first_failure};

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::format::{Expect, load};
+use seedbed_scenarios::load::RegistryRunner;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::run::RunOptions;
-use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
-use seedbed_scenarios::sweep::Runner;
 use walkdir::WalkDir;
 
 /// A scenario that plants a bug.

@@ -12,11 +12,11 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use clap::Args;
+use seedbed_scenarios::failure::shrink::{Case, ShrinkOptions, ShrinkOutcome, shrink, text_of};
+use seedbed_scenarios::load::RegistryRunner;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
-use seedbed_scenarios::shrink::{
-    Case, RegistryRunner, ScenarioLoader, ShrinkOptions, ShrinkOutcome, shrink, text_of,
-};
-use seedbed_scenarios::sweep::Runner;
 use serde_json::Value;
 
 use super::scenarios::{bug_scenarios, first_failure};

@@ -106,7 +106,7 @@ impl Protocol for Host {
     }
 
     /// The crate needs several hosts, and links that keep the order of messages.
-    fn drawn_fields(_: &()) -> seedbed::draw::Json {
+    fn generated_fields(_: &()) -> seedbed::generate::Json {
         json!({ "nodes": 3, "network": { "transport": "stream" } })
     }
 }

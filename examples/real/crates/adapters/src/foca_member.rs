@@ -5,7 +5,7 @@
 use std::fmt;
 
 use foca::{Codec, Foca, Header, Identity, Message as Kind, Notification, PostcardCodec, State};
-use seedbed::draw::{Json, between};
+use seedbed::generate::{Json, between};
 use seedbed::prelude::*;
 use seedbed::services::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
@@ -271,7 +271,7 @@ impl Protocol for FocaMember {
     const ABOUT: &'static str = "the crate foca 2.0.0, which implements SWIM";
     const OPTIONS: fn() -> Schema = FocaParams::schema;
 
-    fn drawn_fields(_: &FocaParams) -> Json {
+    fn generated_fields(_: &FocaParams) -> Json {
         // An identity that cannot renew needs an operator after each long partition.
         json!({ "nodes": between(2, 8), "params": { "renew": true } })
     }

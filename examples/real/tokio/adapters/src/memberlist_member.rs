@@ -10,7 +10,7 @@ use memberlist::delegate::{CompositeDelegate, EventDelegate, VoidDelegate};
 use memberlist::net::NetTransportOptions;
 use memberlist::proto::{MaybeResolvedAddress, NodeState};
 use memberlist::tokio::{TokioSocketAddrResolver, TokioTcpMemberlist};
-use seedbed::draw::{Json, between};
+use seedbed::generate::{Json, between};
 use seedbed::prelude::*;
 use seedbed::services::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
@@ -204,7 +204,7 @@ impl Protocol for MemberlistMember {
         })]
     }
 
-    fn drawn_fields(_: &MemberlistParams) -> Json {
+    fn generated_fields(_: &MemberlistParams) -> Json {
         json!({ "nodes": between(2, 6) })
     }
 

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
-use seedbed_scenarios::sweep::Runner;
+use seedbed_scenarios::load::RegistryRunner;
+use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::Runner;
 use seedbed_tokio::{Host, programs};
 use serde_json::json;
 use tokio::net::UdpSocket;

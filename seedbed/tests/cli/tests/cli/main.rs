@@ -2,7 +2,7 @@
 
 mod codes;
 mod determinism;
-mod drawn;
+mod generated;
 mod golden;
 mod hosts;
 mod losses;

@@ -88,8 +88,8 @@ pub(crate) fn forge(lab: &TestDir, file: &str, change: impl FnOnce(&mut Value)) 
     let mut failure = lab.read_json(file);
     change(&mut failure);
     failure.as_object_mut().unwrap().remove("checksum");
-    let hash = seedbed_scenarios::canonical::hash_value(&failure);
-    failure["checksum"] = json!(seedbed_scenarios::canonical::hex(hash));
+    let hash = seedbed_scenarios::util::canonical::hash_value(&failure);
+    failure["checksum"] = json!(seedbed_scenarios::util::canonical::hex(hash));
     lab.write("forged.json", &failure.to_string());
 }
 

@@ -1,4 +1,4 @@
-//! Finds each planted bug with drawn scenarios, as `sweep --protocol NAME --set params.bug=BUG`
+//! Finds each planted bug with generated scenarios, as `sweep --protocol NAME --set params.bug=BUG`
 //! would, and writes `docs/reference/planted-bugs.md`.
 //!
 //! The results are stored in `planted-bugs.jsonl` beside the page, so that a part can be measured
@@ -13,9 +13,11 @@ use anyhow::{Result, ensure};
 use clap::Args;
 use seedbed::prelude::BugInfo;
 use seedbed_scenarios::Registry;
+use seedbed_scenarios::load::RegistryRunner;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
-use seedbed_scenarios::sweep::{Runner, Unit};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -118,10 +120,11 @@ fn distinct_bugs(registry: &Registry) -> Vec<DistinctBug> {
     bugs
 }
 
-fn drawn_unit(runner: &RegistryRunner, protocol: &str, bug: Option<&str>) -> Unit {
+fn generated_unit(runner: &RegistryRunner, protocol: &str, bug: Option<&str>) -> Unit {
     let params = bug.map_or_else(|| json!({}), |bug| json!({ "bug": bug }));
     let scenario = json!({
-        "format_version": 1, "name": "drawn", "protocol": protocol, "draw": true, "params": params,
+        "format_version": 1, "name": "generated", "protocol": protocol, "generate": true,
+        "params": params,
     });
     runner.prepare(&scenario, protocol).expect("a valid scenario")
 }
@@ -130,7 +133,10 @@ fn drawn_unit(runner: &RegistryRunner, protocol: &str, bug: Option<&str>) -> Uni
 /// bug, they share the seeds.
 fn search(runner: &RegistryRunner, bug: &DistinctBug) -> BugSearch {
     let with_control = |protocol: &&str| {
-        (drawn_unit(runner, protocol, Some(bug.info.name)), drawn_unit(runner, protocol, None))
+        (
+            generated_unit(runner, protocol, Some(bug.info.name)),
+            generated_unit(runner, protocol, None),
+        )
     };
     let units: Vec<(Unit, Unit)> = bug.protocols.iter().map(with_control).collect();
     #[expect(clippy::disallowed_types, reason = "this task measures time")]

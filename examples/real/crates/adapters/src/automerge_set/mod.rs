@@ -6,7 +6,7 @@ use std::fmt;
 
 use automerge::sync::{self, SyncDoc};
 use automerge::{ActorId, AutoCommit, ROOT, ReadDoc, hydrate};
-use seedbed::draw::{Json, between};
+use seedbed::generate::{Json, between};
 use seedbed::parts::journal::JournalFile;
 use seedbed::prelude::*;
 use seedbed::services::set::{Set, SetOp, SetRet};
@@ -254,7 +254,7 @@ impl Protocol for AutomergeSet {
         ]
     }
 
-    fn drawn_fields(_: &AutomergeParams) -> Json {
+    fn generated_fields(_: &AutomergeParams) -> Json {
         json!({
             "nodes": between(2, 4),
             "params": { "durable": true },

@@ -4,9 +4,9 @@ use omnipaxos::ServerConfig;
 use omnipaxos::messages::Message::{BLE, SequencePaxos};
 use omnipaxos::messages::ballot_leader_election::{BLEMessage, HeartbeatMsg};
 use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg};
-use seedbed::draw::{Json, between};
+use seedbed::generate::{Json, between};
 use seedbed::prelude::*;
-use seedbed::services::log::drawn_with_operator;
+use seedbed::services::log::generated_with_operator;
 
 use super::{Configuration, Entry, OmniPaxosLog, Paxos};
 
@@ -101,8 +101,8 @@ impl Protocol for OmniPaxosLog {
         Ok(())
     }
 
-    fn drawn_fields(_: &PaxosParams) -> Json {
-        let mut fields = drawn_with_operator();
+    fn generated_fields(_: &PaxosParams) -> Json {
+        let mut fields = generated_with_operator();
         // The crate needs at least two hosts.
         fields["nodes"] = between(2, 5);
         // The paper assumes links that keep the order of messages (Ng et al. 2023, section 3).

@@ -1,9 +1,9 @@
 //! The options of the adapter, and what it tells seedbed about the crate.
 
 use raft::{RawNode, ReadOnlyOption, StateRole};
-use seedbed::draw::Json;
+use seedbed::generate::Json;
 use seedbed::prelude::*;
-use seedbed::services::log::drawn_with_operator;
+use seedbed::services::log::generated_with_operator;
 
 use super::{RaftRs, RaftStorage};
 
@@ -103,11 +103,11 @@ impl Protocol for RaftRs {
         Ok(())
     }
 
-    fn drawn_fields(params: &RaftParams) -> Json {
-        let mut fields = drawn_with_operator();
+    fn generated_fields(params: &RaftParams) -> Json {
+        let mut fields = generated_with_operator();
         // A lease counts ticks. A host that pauses or is slow misses some, like a slow clock.
         if params.lease_reads {
-            fields["draw_without"] = json!(["pause", "slow"]);
+            fields["generate_without"] = json!(["pause", "slow"]);
         }
         fields
     }

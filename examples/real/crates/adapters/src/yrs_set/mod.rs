@@ -7,7 +7,7 @@ mod document;
 
 use std::fmt;
 
-use seedbed::draw::{Json, between};
+use seedbed::generate::{Json, between};
 use seedbed::parts::journal::JournalFile;
 use seedbed::prelude::*;
 use seedbed::services::set::{Set, SetOp, SetRet};
@@ -228,7 +228,7 @@ impl Protocol for YrsSet {
         })]
     }
 
-    fn drawn_fields(_: &YrsParams) -> Json {
+    fn generated_fields(_: &YrsParams) -> Json {
         json!({ "nodes": between(2, 5), "params": { "durable": true, "check_clock": true } })
     }
 

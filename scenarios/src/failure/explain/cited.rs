@@ -1,0 +1,111 @@
+//! The client operations that a violation cites, and the event at which it happens.
+
+use std::collections::BTreeSet;
+
+use super::graph::{EventGraph, Operation};
+use super::read::OPERATORS;
+use super::topic::identifiers;
+use crate::run::ViolationPoint;
+use crate::util::text::{abridge, count_of};
+
+/// The preferred maximum length of a title.
+const TITLE_MAX: usize = 120;
+/// A rejected reply to a script is shown with this many of the script's operations.
+const SCRIPT_OPERATIONS_MAX: usize = 4;
+/// A script notices a reply within this time.
+const POLL_NS: u64 = 1_000_000;
+
+/// The place of a violation in the graph.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Citation {
+    /// The cited operations, in order of invocation.
+    pub(super) operations: Vec<usize>,
+    /// The operation whose result the message calls impossible, if it names one.
+    pub(super) culprit: Option<usize>,
+    /// The violating event. For a failed check of the history, this is the end of an operation.
+    /// `None` for a failure of liveness or a missed bound.
+    pub(super) event: Option<usize>,
+}
+
+impl Citation {
+    pub(super) fn new(graph: &EventGraph, point: &ViolationPoint, message: &str) -> Citation {
+        let is_cited = |index: &usize| point.subject.items.contains(&graph.operations[*index].id);
+        let cited: Vec<usize> = (0..graph.operations.len()).filter(is_cited).collect();
+        if point.is_invariant {
+            let first = graph.events.partition_point(|event| event.number < point.event);
+            let event = (first..graph.events.len())
+                .take_while(|index| graph.events[*index].number == point.event)
+                .find(|index| !graph.lanes[graph.events[*index].lane].is_client);
+            return Citation { operations: cited, culprit: None, event };
+        }
+        let mut operations: Vec<usize> = match cited.is_empty() {
+            true => rejected_by_script(graph, point),
+            false => cited.iter().flat_map(|first| transaction(graph, *first)).collect(),
+        };
+        operations.sort_unstable();
+        operations.dedup();
+        // If no cited operation got a result, the failure is one of liveness.
+        let answered = operations.iter().filter(|index| graph.operations[**index].outcome == "ok");
+        let line = message.lines().next().unwrap_or_default();
+        let quote = line.rsplit('`').nth(1).unwrap_or_default();
+        let named = answered.clone().filter(|index| is_quoted(&graph.operations[**index], quote));
+        // A write and a read of one value have the same identifiers, but another first word.
+        let has_verb = |index: usize| {
+            graph.operations[index].request.split(' ').next() == quote.split(' ').next()
+        };
+        let culprit = named.copied().max_by_key(|index| (has_verb(*index), *index));
+        let culprit = culprit.filter(|_| line.len() > TITLE_MAX && operations.len() > 1);
+        let event = match culprit {
+            Some(culprit) => graph.operations[culprit].ended,
+            None => answered.filter_map(|index| graph.operations[*index].ended).max(),
+        };
+        Citation { operations, culprit, event }
+    }
+
+    /// The first line of the message. If a checker's line is too long, describes the operation that
+    /// it blames instead.
+    pub(super) fn title(&self, graph: &EventGraph, property: &str, message: &str) -> String {
+        if let Some(culprit) = self.culprit.map(|index| &graph.operations[index]) {
+            let others = count_of(self.operations.len() as u64 - 1, "other operation");
+            let (name, phrase) = (graph.actor(culprit.invoked), culprit.phrase());
+            return format!("{name}'s {phrase}, which contradicts {others}");
+        }
+        let line = message.lines().next().unwrap_or_default();
+        // A checker's message starts with the name of its rule.
+        let is_checker = message.lines().nth(1).is_some() && !self.operations.is_empty();
+        let sentence = line.split_once(": ").filter(|(rule, _)| is_checker || *rule == property);
+        abridge(sentence.map_or(line, |(_, sentence)| sentence), 2 * TITLE_MAX)
+    }
+}
+
+/// Whether a quoted operation has exactly the identifiers of this request and its result.
+fn is_quoted(operation: &Operation, quote: &str) -> bool {
+    let own: BTreeSet<String> =
+        identifiers(&operation.request).into_iter().chain(identifiers(&operation.result)).collect();
+    !own.is_empty() && own == identifiers(quote).into_iter().collect()
+}
+
+/// A checker cites an interactive transaction by its first operation, which is a single word and
+/// returns no data. The transaction lasts until its client sends that word again.
+fn transaction(graph: &EventGraph, first: usize) -> Vec<usize> {
+    let lane = |index: usize| graph.events[graph.operations[index].invoked].lane;
+    let Operation { request, result, .. } = &graph.operations[first];
+    if request.contains(' ') || result.contains(|letter: char| !letter.is_alphabetic()) {
+        return vec![first];
+    }
+    let later = (first + 1..graph.operations.len()).filter(|index| lane(*index) == lane(first));
+    let rest = later.take_while(|index| graph.operations[*index].request != *request);
+    [first].into_iter().chain(rest).collect()
+}
+
+/// The last operations of the script, if the run failed as soon as the last one had its result.
+fn rejected_by_script(graph: &EventGraph, point: &ViolationPoint) -> Vec<usize> {
+    let is_scripted = |index: &usize| graph.actor(graph.operations[*index].invoked) == OPERATORS;
+    let scripted = (0..graph.operations.len()).rev().filter(is_scripted);
+    let latest: Vec<usize> = scripted.take(SCRIPT_OPERATIONS_MAX).collect();
+    let is_rejected = latest.first().map(|index| &graph.operations[*index]).is_some_and(|last| {
+        let ended_ns = last.ended.map(|event| graph.events[event].time_ns);
+        last.outcome == "ok" && ended_ns.is_some_and(|ended_ns| point.time_ns <= ended_ns + POLL_NS)
+    });
+    if is_rejected { latest } else { Vec::new() }
+}

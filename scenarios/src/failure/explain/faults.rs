@@ -1,0 +1,229 @@
+//! Finds the faults that a failure needs, by repeating the run without them.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::FaultRemoval;
+use super::graph::{EventGraph, Fate, FaultSpan};
+use super::read::OPERATORS;
+use crate::load::ScenarioLoader;
+use crate::load::Unit;
+use crate::run::{FaultSource, RunOptions, RunOutput, Verdict};
+use crate::util::text::{count_of, seconds};
+
+/// The maximum number of faults to test one by one. Earlier faults are tested together.
+const REMOVALS_MAX: u64 = 16;
+/// If no single fault is needed, the explanation lists this many of the latest faults.
+const LATEST_FAULTS_MAX: usize = 3;
+/// The maximum number of lines in [`Explanation::script`](super::Explanation::script).
+const SCRIPT_LINES_MAX: usize = 16;
+
+/// How much work goes into the runs that each omit one fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effort {
+    /// For a page that is written automatically.
+    Quick,
+    /// For an explanation that the user asked for.
+    Thorough,
+}
+
+impl Effort {
+    /// The total event budget of those runs. The latest fault and the group of all others are
+    /// tested even without a budget.
+    fn events_max(self, output: &RunOutput) -> u64 {
+        // An event of an external program costs about a hundred times as much as one of a node.
+        let has_programs = !output.footprint.files.is_empty();
+        match self {
+            Effort::Quick if has_programs => 0,
+            Effort::Quick => 400_000,
+            Effort::Thorough => 2_000_000,
+        }
+    }
+}
+
+/// Tests the faults that started by `time_ns`, and sets [`FaultSpan::is_needed`].
+pub(super) fn test(
+    loader: &dyn ScenarioLoader,
+    unit: &Unit,
+    output: &RunOutput,
+    graph: &mut EventGraph,
+    time_ns: u64,
+    effort: Effort,
+) -> Vec<FaultRemoval> {
+    // The violation ended the original run early. A run without the fault could take much longer,
+    // so limit its events.
+    let events_max = 3 * output.record.events + 20_000;
+    let violated = |scenario: &Value| {
+        let mut unit = loader.prepare(scenario, &unit.protocol)?;
+        let limits = &mut Arc::make_mut(&mut unit.scenario).limits;
+        limits.events = limits.events.min(events_max);
+        let record = loader.run(&unit, output.record.seed, &RunOptions::default()).record;
+        Some(record.property.filter(|_| record.verdict == Verdict::Fail))
+    };
+    let mut sources = Vec::new();
+    for fault in graph.earlier_faults(time_ns).rev() {
+        sources.extend(fault.source.filter(|source| !sources.contains(source)));
+    }
+    let count = (effort.events_max(output) / events_max).clamp(1, REMOVALS_MAX) as usize;
+    // A group of one fault would cost as much as a test of that fault.
+    let count = if sources.len() > count + 1 { count } else { sources.len() };
+    let (latest, earlier) = sources.split_at(count);
+    let mut removals = Vec::new();
+    for source in latest.iter().rev() {
+        let mut scenario = Value::clone(&unit.json);
+        if let Some(fault) = omit(&mut scenario, *source, output, graph)
+            && let Some(violated) = violated(&scenario)
+        {
+            removals.push(FaultRemoval { fault, source: *source, violated });
+        }
+    }
+    let mut scenario = Value::clone(&unit.json);
+    let mut group = earlier.to_vec();
+    // Removing an entry shifts the later ones, so start at the end.
+    group.sort_by_key(|source| std::cmp::Reverse(source.entry));
+    group.retain(|source| omit(&mut scenario, *source, output, graph).is_some());
+    let is_group_needed = (!group.is_empty()).then(|| violated(&scenario)).flatten();
+    let is_group_needed = is_group_needed.map(|violated| violated != output.record.property);
+    for fault in graph.faults.iter_mut().filter(|fault| fault.from_ns <= time_ns) {
+        let removal = removals.iter().find(|removal| Some(removal.source) == fault.source);
+        fault.is_needed = removal.map(|removal| removal.violated != output.record.property);
+        if fault.source.is_some_and(|source| group.contains(&source)) {
+            fault.is_in_needed_group = is_group_needed == Some(true);
+            fault.is_needed = is_group_needed.filter(|is_needed| !is_needed);
+        }
+    }
+    removals
+}
+
+/// Removes a fault from a scenario, and returns it. An omitted random fault still consumes its
+/// random numbers, so the other faults do not change.
+fn omit(
+    scenario: &mut Value,
+    source: FaultSource,
+    output: &RunOutput,
+    graph: &EventGraph,
+) -> Option<Value> {
+    if source.in_script {
+        let spans = graph.faults.iter().filter(|fault| fault.source == Some(source));
+        let kinds: Vec<&str> = spans.map(|fault| fault.kind.as_str()).collect();
+        let step = scenario.get_mut("script")?.get_mut(source.entry)?;
+        let original = step.clone();
+        disarm(step, &kinds);
+        return Some(original);
+    }
+    let faults = scenario["faults"].as_array_mut().filter(|faults| source.entry < faults.len())?;
+    let Some(draw) = source.draw else { return Some(faults.remove(source.entry)) };
+    let mut drawn = output.decisions.iter().filter(|decision| decision.fault == source.entry);
+    let only = &mut faults[source.entry]["random"]["only"];
+    let allowed: Vec<Value> = match only.as_array() {
+        Some(allowed) => allowed.clone(),
+        None => drawn.clone().map(|decision| json!(decision.number)).collect(),
+    };
+    *only = allowed.into_iter().filter(|number| *number != json!(draw)).collect();
+    let placed = drawn.find(|decision| decision.number == draw)?.placed.first().cloned();
+    Some(placed.unwrap_or_else(|| json!({ "random": { "only": [draw] } })))
+}
+
+/// Replaces a step of a script by a wait that takes almost no time, so the other steps keep their
+/// numbers. If the step contains other steps, replaces only the faults of these kinds among them.
+fn disarm(step: &mut Value, kinds: &[&str]) {
+    let bodies = step.as_object_mut().into_iter().flat_map(|fields| fields.values_mut());
+    let fields = bodies.filter_map(Value::as_object_mut).flatten();
+    let lists = fields.filter(|(name, _)| ["steps", "then", "else"].contains(&name.as_str()));
+    let mut is_compound = false;
+    for inner in lists.filter_map(|(_, list)| list.as_array_mut()).flatten() {
+        is_compound = true;
+        let text = inner.to_string();
+        if kinds.iter().any(|kind| text.contains(&format!("{{\"{kind}\":"))) {
+            disarm(inner, kinds);
+        }
+    }
+    if !is_compound {
+        *step = json!({ "wait": "1ns" });
+    }
+}
+
+fn describe(fault: &FaultSpan) -> String {
+    format!("{} at {}", fault.text, seconds(fault.from_ns))
+}
+
+impl EventGraph {
+    /// The faults that started by `time_ns`, without heals.
+    fn earlier_faults(&self, time_ns: u64) -> impl DoubleEndedIterator<Item = &FaultSpan> {
+        self.faults.iter().filter(move |fault| fault.from_ns <= time_ns && fault.kind != "heal")
+    }
+
+    /// The lines of [`Explanation::faults`](super::Explanation::faults).
+    pub(super) fn needed_faults(&self, time_ns: u64) -> Vec<String> {
+        // The latest fault is the most likely cause, so it comes first.
+        let faults: Vec<&FaultSpan> = self.earlier_faults(time_ns).rev().collect();
+        if faults.is_empty() {
+            let is_lossy = self.messages.iter().any(|message| message.fate == Fate::Lost);
+            let loss = if is_lossy { ", but the network loses messages" } else { "" };
+            return vec![format!("none was injected before the violation{loss}")];
+        }
+        let mut lines = Vec::new();
+        for (index, fault) in faults.iter().enumerate() {
+            let is_same = |other: &&&FaultSpan| other.source == fault.source;
+            if fault.is_needed == Some(true) && !faults[..index].iter().any(|other| is_same(&other))
+            {
+                lines.push(match faults.iter().filter(is_same).count() {
+                    1 => describe(fault),
+                    count => format!("{} (the last of {count})", describe(fault)),
+                });
+            }
+        }
+        if let [only] = faults[..]
+            && only.is_needed == Some(false)
+        {
+            lines.push(format!("none: the run also fails without {}", describe(only)));
+        } else if lines.is_empty() && faults.iter().any(|fault| fault.is_needed == Some(false)) {
+            lines.push("no single fault: the run still fails when any one is removed".to_owned());
+            let latest = faults.iter().take(LATEST_FAULTS_MAX).map(|fault| describe(fault));
+            lines.push(format!("the latest: {}", latest.collect::<Vec<String>>().join("; ")));
+        }
+        let grouped: Vec<_> = faults.iter().filter(|fault| fault.is_in_needed_group).collect();
+        if let Some(last) = grouped.first() {
+            let count = count_of(grouped.len() as u64, "earlier fault");
+            lines.push(format!("at least one of {count}, up to {}", describe(last)));
+        }
+        // The scenario is invalid without such a fault, for example because a later step names it.
+        let fixed =
+            faults.iter().find(|fault| fault.is_needed.is_none() && !fault.is_in_needed_group);
+        lines.extend(fixed.map(|fault| format!("cannot be removed: {}", describe(fault))));
+        lines
+    }
+
+    /// The lines of [`Explanation::script`](super::Explanation::script).
+    pub(super) fn script_lines(&self, time_ns: u64) -> Vec<String> {
+        let mut lines: Vec<(u64, String)> = Vec::new();
+        let is_scripted = |fault: &&FaultSpan| fault.source.is_some_and(|source| source.in_script);
+        for fault in self.faults.iter().filter(is_scripted) {
+            lines.push((fault.from_ns, format!("fault: {}", fault.text)));
+        }
+        for operation in &self.operations {
+            if self.actor(operation.invoked) == OPERATORS {
+                let ended = operation.ended.map(|event| seconds(self.events[event].time_ns));
+                let ended = ended.map(|time| format!(" at {time}")).unwrap_or_default();
+                let text = format!("{} {}{ended}", operation.id, operation.phrase());
+                lines.push((self.events[operation.invoked].time_ns, text));
+            }
+        }
+        // A script can also submit a request without waiting for its result.
+        let mut submitted: Vec<&str> = Vec::new();
+        for message in self.messages.iter().filter(|message| message.operation.is_none()) {
+            let request = message.text.split_once(' ').map_or("", |(_, request)| request);
+            if self.lanes[message.from].name == OPERATORS && submitted.last() != Some(&request) {
+                submitted.push(request);
+                let text =
+                    format!("{} is submitted to {}", message.text, self.lanes[message.to].name);
+                lines.push((self.events[message.sent].time_ns, text));
+            }
+        }
+        lines.retain(|(from_ns, _)| *from_ns <= time_ns);
+        lines.sort_by_key(|(from_ns, _)| *from_ns);
+        let latest = &lines[lines.len().saturating_sub(SCRIPT_LINES_MAX)..];
+        latest.iter().map(|(from_ns, text)| format!("{} {text}", seconds(*from_ns))).collect()
+    }
+}

@@ -1,0 +1,338 @@
+//! A trace as a graph of events and messages. Explanations, diagrams and exports all read this
+//! form.
+//!
+//! Fields of type `usize` are indices into the lists of [`EventGraph`]. Times are virtual
+//! nanoseconds.
+
+use std::sync::Arc;
+
+use super::envelope::UsualValues;
+use seedbed_sim::LogLevel;
+use serde::Serialize;
+
+use crate::run::{Change, FaultSource, Omission, Status};
+
+/// Everything that happened in a run.
+#[derive(Clone, Debug, Default)]
+pub struct EventGraph {
+    /// The hosts in order, then the clients in order of appearance. All operators share one lane.
+    pub lanes: Vec<Lane>,
+    /// The events in order.
+    pub events: Vec<Event>,
+    /// The messages between different lanes, in order of departure.
+    pub messages: Vec<Message>,
+    /// The client operations, in order of invocation.
+    pub operations: Vec<Operation>,
+    /// The faults and heals, in order of their start.
+    pub faults: Vec<FaultSpan>,
+    /// The end of the run.
+    pub end_ns: u64,
+    /// The idle stretch of which the graph has only a few events, if any.
+    pub omission: Option<Omission>,
+}
+
+/// A host or a client.
+#[derive(Clone, Debug, Default)]
+pub struct Lane {
+    /// Its name, such as `n1` or `c1`.
+    pub name: String,
+    /// Its role in the scenario, if hosts have roles.
+    pub role: Option<String>,
+    /// Whether it is a client or the operators' lane.
+    pub is_client: bool,
+    /// Its events in order.
+    pub events: Vec<usize>,
+}
+
+/// The kind of input or fault that started an event.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Trigger {
+    /// The host boots for the first time. It is down until then.
+    Boot,
+    /// The host boots again.
+    Restart,
+    /// The host loses power.
+    PowerFailure,
+    /// The node resets its machine.
+    Reboot,
+    /// Only the host's process crashes.
+    ProcessCrash,
+    /// The host stops gracefully.
+    Stop,
+    /// The host is paused.
+    Pause,
+    /// The host resumes.
+    Resume,
+    /// A message arrives, possibly from the host itself.
+    Message,
+    /// A timer fires.
+    Timer,
+    /// A sync completes.
+    Durable,
+    /// The node learns that a sync has completed.
+    Synced,
+    /// A sync fails, or the node learns of it.
+    DiskError,
+    /// A stream breaks.
+    Disconnect,
+    /// A connection opens, has room again, ends or fails.
+    Connection,
+    /// A client invokes an operation.
+    Invoke,
+    /// A slow step ends, or a client retries or times out.
+    #[default]
+    Continue,
+}
+
+impl Trigger {
+    /// Whether the host is down from this event until it restarts.
+    #[must_use]
+    pub fn takes_host_down(self) -> bool {
+        matches!(self, Self::PowerFailure | Self::Reboot | Self::ProcessCrash | Self::Stop)
+    }
+}
+
+/// One step of a host or client.
+#[derive(Clone, Debug, Default)]
+pub struct Event {
+    /// The event number in the trace. If a fault affects several hosts, their events share one
+    /// number.
+    pub number: u64,
+    /// The time.
+    pub time_ns: u64,
+    /// The host or client.
+    pub lane: usize,
+    /// The kind of event.
+    pub trigger: Trigger,
+    /// A description of the trigger: the timer, the error, the data lost in a crash, or a message
+    /// that the host sent to itself.
+    pub text: String,
+    /// The kind of the message, if the host sent it to itself.
+    pub own_kind: String,
+    /// The message that arrived from another lane.
+    pub received: Option<usize>,
+    /// The event that sent the message, set the timer or started the sync.
+    pub cause: Option<usize>,
+    /// The previous event of the same lane.
+    pub previous: Option<usize>,
+    /// The messages that this event produced. They may have left later.
+    pub produced: Vec<usize>,
+    /// The node's notes, followed by its delivered items. Each is a phrase without a subject.
+    pub notes: Vec<String>,
+    /// How many of the first entries in `notes` the node wrote itself.
+    pub written: usize,
+    /// The node's log lines. An explanation never quotes them.
+    pub log: Vec<LogEntry>,
+    /// The operation that ended.
+    pub ended: Option<usize>,
+    /// The new status, if it changed. A boot resets the status to the default.
+    pub status: Option<Box<Status>>,
+    /// The changes of the node's state. For a restart, they are relative to the state before the
+    /// crash.
+    pub changes: Vec<Change>,
+    /// Whether this is the lane's first recorded state, or its first after an omission. `changes`
+    /// then includes the effects of earlier events.
+    pub is_snapshot: bool,
+}
+
+/// A log line of a node.
+#[derive(Clone, Debug)]
+pub struct LogEntry {
+    /// The level, such as `warn`.
+    pub level: String,
+    /// The text, which may have several lines.
+    pub text: String,
+}
+
+impl LogEntry {
+    /// Whether the level is `debug` or `trace`.
+    #[must_use]
+    pub fn is_detail(&self) -> bool {
+        [LogLevel::Debug, LogLevel::Trace].iter().any(|level| level.name() == self.level)
+    }
+}
+
+/// The outcome of a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fate {
+    /// The receiver handled it.
+    Delivered,
+    /// The network lost it.
+    Lost,
+    /// A partition blocked it.
+    Cut,
+    /// It arrived at a host that was down.
+    HostDown,
+    /// A queue was full, or the receiver could not decode it.
+    Dropped,
+    /// It was still on its way when the run ended.
+    #[default]
+    InFlight,
+}
+
+impl Fate {
+    /// The outcome as a phrase, such as `cut by a partition`.
+    #[must_use]
+    pub fn phrase(self) -> &'static str {
+        match self {
+            Fate::Delivered => "delivered",
+            Fate::Lost => "lost",
+            Fate::Cut => "cut by a partition",
+            Fate::HostDown => "host is down",
+            Fate::Dropped => "dropped",
+            Fate::InFlight => "still in flight",
+        }
+    }
+
+    /// Whether the message can no longer arrive.
+    #[must_use]
+    pub fn is_loss(self) -> bool {
+        !matches!(self, Fate::Delivered | Fate::InFlight)
+    }
+}
+
+/// A message between two lanes.
+#[derive(Clone, Debug, Default)]
+pub struct Message {
+    /// The sender's lane.
+    pub from: usize,
+    /// The receiver's lane.
+    pub to: usize,
+    /// The kind, such as `raft/vote-reply`.
+    pub kind: String,
+    /// The content.
+    pub text: String,
+    /// The values that most messages of the run share. An explanation omits them from a long
+    /// content.
+    pub usual_values: Arc<UsualValues>,
+    /// The event whose handler produced it.
+    pub producer: usize,
+    /// The event in which the message left its host. If the message waited for a sync, this is
+    /// later than the event that produced it.
+    pub sent: usize,
+    /// The event that handled it.
+    pub handled: Option<usize>,
+    /// The time at which it was handled or dropped. `None` if the network lost or cut it at once.
+    pub arrived_ns: Option<u64>,
+    /// The outcome.
+    pub fate: Fate,
+    /// Whether the network made it as a duplicate.
+    pub is_copy: bool,
+    /// Whether the network changed its content or its receiver.
+    pub is_damaged: bool,
+    /// The request that this message answers. A message from A to B counts as a reply if A produced
+    /// it while handling a message from B.
+    pub reply_to: Option<usize>,
+    /// Whether it is a reply whose receiver has restarted or changed its term since the request.
+    pub is_late: bool,
+    /// The operation of a client request or reply.
+    pub operation: Option<usize>,
+}
+
+/// A client operation.
+#[derive(Clone, Debug, Default)]
+pub struct Operation {
+    /// Its id, such as `c1#7`.
+    pub id: String,
+    /// The request.
+    pub request: String,
+    /// `ok`, `fail`, `info`, or empty if it never ended.
+    pub outcome: String,
+    /// The returned value.
+    pub result: String,
+    /// The event of its invocation.
+    pub invoked: usize,
+    /// The event in which it ended.
+    pub ended: Option<usize>,
+    /// Its requests and replies.
+    pub messages: Vec<usize>,
+}
+
+/// A fault or a heal.
+#[derive(Clone, Debug, Default)]
+pub struct FaultSpan {
+    /// Its kind in scenario files, such as `partition`.
+    pub kind: String,
+    /// Its description, such as `partition {n1}|{n2 n3} for 2s`.
+    pub text: String,
+    /// The affected lanes. For a partition, these are the lanes outside its largest side. Empty if
+    /// the fault affects all lanes.
+    pub lanes: Vec<usize>,
+    /// The start.
+    pub from_ns: u64,
+    /// The end. It equals the start for an instantaneous fault.
+    pub until_ns: u64,
+    /// The part of the scenario that caused it.
+    pub source: Option<FaultSource>,
+    /// Whether the failure disappears without it. `None` if that was not tested alone.
+    pub is_needed: Option<bool>,
+    /// Whether it was removed together with other faults, and the failure disappeared.
+    pub is_in_needed_group: bool,
+}
+
+impl EventGraph {
+    /// Marks each event that is in the causal past of an event in `ends` (Lamport 1978).
+    #[must_use]
+    pub fn past(&self, ends: &[usize]) -> Vec<bool> {
+        let mut past = vec![false; self.events.len()];
+        let mut open = ends.to_vec();
+        while let Some(index) = open.pop() {
+            if !std::mem::replace(&mut past[index], true) {
+                open.extend(
+                    [self.events[index].cause, self.events[index].previous].iter().flatten(),
+                );
+            }
+        }
+        past
+    }
+
+    /// The name of the lane of an event.
+    #[must_use]
+    pub fn actor(&self, event: usize) -> &str {
+        &self.lanes[self.events[event].lane].name
+    }
+
+    /// Whether an event belongs to a client or an operator.
+    pub(super) fn is_client(&self, event: usize) -> bool {
+        self.lanes[self.events[event].lane].is_client
+    }
+
+    /// The start of the first fault, apart from those that are active from the beginning.
+    pub(super) fn first_fault_ns(&self) -> Option<u64> {
+        self.faults.iter().map(|fault| fault.from_ns).find(|from_ns| *from_ns > 0)
+    }
+
+    /// The number of the scenario's faults that the failure needs.
+    pub(super) fn needed_sources(&self) -> usize {
+        let needed = self.faults.iter().filter(|fault| fault.is_needed == Some(true));
+        let mut sources: Vec<_> = needed.map(|fault| fault.source).collect();
+        sources.dedup();
+        sources.len()
+    }
+
+    /// The events of a lane up to and including `until`, latest first.
+    pub(super) fn history(&self, lane: usize, until: usize) -> impl Iterator<Item = usize> + Clone {
+        let events = &self.lanes[lane].events;
+        events[..events.partition_point(|event| *event <= until)].iter().rev().copied()
+    }
+
+    /// The status of a lane after `event`, and the event that set it.
+    pub(super) fn status(&self, lane: usize, event: usize) -> Option<(usize, &Status)> {
+        self.history(lane, event)
+            .find_map(|index| Some((index, self.events[index].status.as_deref()?)))
+    }
+
+    /// The message that an event handled.
+    pub(super) fn received(&self, event: usize) -> Option<&Message> {
+        Some(&self.messages[self.events[event].received?])
+    }
+
+    /// The event that ran the handler. If `event` only completes a sync or a slow step, this is an
+    /// earlier event. Otherwise it is `event` itself.
+    pub(super) fn handler(&self, event: usize) -> usize {
+        let Event { trigger, cause, .. } = self.events[event];
+        cause.filter(|_| matches!(trigger, Trigger::Durable | Trigger::Continue)).unwrap_or(event)
+    }
+}

@@ -1,0 +1,337 @@
+//! Failure files: one JSON object with everything needed to reproduce a failure.
+//!
+//! A seed is not enough, because any change to the scenario gives a different run. So the file also
+//! contains the scenario, digests of the run, and the identity of the build.
+
+use std::path::Path;
+
+use seedbed_sim::VecMap;
+use seedbed_sim::rng::{STREAM_LAYOUT, hash_name};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::format::{LoadedInputs, read_regular};
+use crate::load::Unit;
+use crate::run::programs::ExternalInputs;
+use crate::run::{Recording, RunOutput, TraceWindow};
+use crate::util::canonical::{self, hex};
+
+/// The version of the file's layout that this build writes and reads.
+pub const FAILURE_VERSION: u32 = 1;
+/// The maximum number of checkpoints in a file.
+pub const CHECKPOINTS_MAX: usize = 256;
+/// A file stores a digest for each of the run's last events, up to this many.
+pub const TAIL_MAX: usize = 4096;
+
+/// The identity of a build of the program.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Build {
+    /// The version of seedbed.
+    pub version: String,
+    /// The commit that it was built from; `unknown` outside of a repository.
+    pub commit: String,
+    /// The version of the layout of random streams.
+    pub stream_layout: u32,
+    /// A hash of the executable file, 16 hex digits.
+    pub executable: String,
+}
+
+impl Build {
+    /// The running program. `version` and `commit` are those of the binary.
+    ///
+    /// # Errors
+    /// Fails if the executable cannot be read.
+    pub fn current(version: &str, commit: &str) -> std::io::Result<Build> {
+        let executable = canonical::hash_file(&std::env::current_exe()?)?;
+        Ok(Build {
+            version: version.to_owned(),
+            commit: commit.to_owned(),
+            stream_layout: STREAM_LAYOUT,
+            executable: hex(executable),
+        })
+    }
+}
+
+/// A run that violated a property, with everything needed to reproduce it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Failure {
+    /// [`FAILURE_VERSION`].
+    pub format_version: u32,
+    /// The scenario, with `extends` and command-line overrides applied.
+    pub scenario: Value,
+    /// The protocol that ran: a scenario may name several.
+    pub protocol: String,
+    /// The seed.
+    #[serde(with = "crate::run::seed")]
+    pub seed: u64,
+    /// The values of `--set` and `--vary`. They are already applied to `scenario`.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub point: VecMap<String, Value>,
+    /// The property that was violated.
+    pub property: String,
+    /// The description of the violation.
+    pub message: String,
+    /// The number of the violating event, from 1.
+    pub event: u64,
+    /// The virtual time of the violation, in nanoseconds.
+    pub virtual_time_ns: u64,
+    /// The group of the failure: see [`signature`].
+    pub signature: String,
+    /// The digest when the run stopped.
+    pub digest: String,
+    /// Evenly spaced digests, as `[event, digest]`.
+    pub checkpoints: Vec<(u64, String)>,
+    /// The digests of the last events, in order.
+    pub tail: Vec<String>,
+    /// The hash of each input file, by its path from the working directory.
+    pub inputs: VecMap<String, String>,
+    /// The inputs of the scenario's external programs, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub external: Option<ExternalInputs>,
+    /// The program that made the run.
+    pub build: Build,
+}
+
+/// A failure, with extra details for terminal output.
+#[derive(Clone, Debug)]
+pub struct FailureReport {
+    /// The content of the failure file.
+    pub failure: Failure,
+    /// The number of events in the whole run.
+    pub events: u64,
+    /// The parts of the run that its page shows. `None` if the run panicked outside a handler.
+    pub window: Option<TraceWindow>,
+    /// The host that handled the violating event.
+    pub host: Option<String>,
+    /// The faults that were active when the run stopped.
+    pub faults_active: Vec<String>,
+    /// Other facts that may explain the failure.
+    pub conditions: Vec<String>,
+}
+
+impl FailureReport {
+    /// Describes a failing run whose digests were recorded.
+    #[must_use]
+    pub fn of(unit: &Unit, seed: u64, output: &RunOutput, build: &Build) -> FailureReport {
+        let record = &output.record;
+        let property = record.property.clone().unwrap_or_default();
+        let nothing = Recording::default();
+        let recording = output.recording.as_ref().unwrap_or(&nothing);
+        let at = output.violation.as_ref();
+        let unit = &unit.for_seed(seed);
+        let scenario = Value::clone(&unit.json);
+        let inputs =
+            unit.scenario.given.read_files().map(|(path, bytes)| {
+                (path.display().to_string(), hex(canonical::hash_content(bytes)))
+            });
+        let failure = Failure {
+            format_version: FAILURE_VERSION,
+            scenario,
+            protocol: unit.protocol.clone(),
+            seed,
+            point: unit.point.clone(),
+            signature: signature(&property, record.message.as_deref().unwrap_or_default()),
+            property,
+            message: record.message.clone().unwrap_or_default(),
+            event: at.map_or(record.events, |at| at.event),
+            virtual_time_ns: at.map_or(record.virtual_time_ns, |at| at.time_ns),
+            digest: record.digest.clone(),
+            checkpoints: checkpoints(&recording.digests),
+            tail: tail(&recording.digests),
+            inputs: inputs.collect(),
+            external: ExternalInputs::of(&output.programs, &output.footprint),
+            build: build.clone(),
+        };
+        FailureReport {
+            failure,
+            events: record.events,
+            window: TraceWindow::of(output, unit.scenario.nodes.count()),
+            host: at.and_then(|at| at.host.clone()),
+            faults_active: output.faults_active.clone(),
+            conditions: output.conditions.clone(),
+        }
+    }
+}
+
+/// The group of a failure: its property, and a hash of the first line of its message.
+///
+/// The hash ignores punctuation and every word with a digit, such as hosts, numbers and times. It
+/// also ignores `and` and a plural `s`, so that the length of a list does not matter.
+/// For a panic it includes the place, because all `unwrap`s share one message.
+#[must_use]
+pub fn signature(property: &str, message: &str) -> String {
+    let line = message.lines().next().unwrap_or_default();
+    let words = line.split(|letter: char| !letter.is_alphanumeric());
+    let words = words.filter(|word| *word != "and" && !word.contains(char::is_numeric));
+    let mut text: String = words.map(|word| word.trim_end_matches('s')).collect();
+    if property == seedbed_sim::NODE_PANICKED {
+        text += crate::run::stable_location(message).unwrap_or_default();
+    }
+    format!("{property}/{:08x}", hash_name(&text) >> 32)
+}
+
+/// Selects evenly spaced digests. Always includes the last event, because its number determines the
+/// event numbers of [`Failure::tail`].
+fn checkpoints(digests: &[u64]) -> Vec<(u64, String)> {
+    let stride = digests.len().div_ceil(CHECKPOINTS_MAX).max(1) as u64;
+    let last = digests.len() as u64;
+    let numbered = (1_u64..).zip(digests);
+    let kept = numbered.filter(|(event, _)| (last - event).is_multiple_of(stride));
+    kept.map(|(event, digest)| (event, hex(*digest))).collect()
+}
+
+fn tail(digests: &[u64]) -> Vec<String> {
+    let start = digests.len().saturating_sub(TAIL_MAX);
+    digests[start..].iter().map(|digest| hex(*digest)).collect()
+}
+
+impl Failure {
+    /// The stored digests, by event number.
+    ///
+    /// # Errors
+    /// Fails if a digest or an event number is invalid.
+    pub fn known_digests(&self) -> Result<VecMap<u64, u64>, String> {
+        let mut known = VecMap::new();
+        for (index, (event, digest)) in self.checkpoints.iter().enumerate() {
+            known.insert(*event, read_digest(digest, || format!("checkpoints[{index}][1]"))?);
+        }
+        let last = self.checkpoints.last().map_or(0, |(event, _)| *event);
+        if last >= 1 << 40 {
+            return Err(format!(
+                "checkpoints: event {last} is out of range: a run has fewer than 2^40"
+            ));
+        }
+        let before_tail = last.checked_sub(self.tail.len() as u64).ok_or_else(|| {
+            let count = self.tail.len();
+            format!("tail: holds {count} digests, but the run had {last} events")
+        })?;
+        for (index, (event, digest)) in (before_tail + 1..).zip(&self.tail).enumerate() {
+            known.insert(event, read_digest(digest, || format!("tail[{index}]"))?);
+        }
+        Ok(known)
+    }
+
+    /// The text of the file, with one field per line for readable diffs.
+    ///
+    /// # Panics
+    /// Never: every field has a JSON form.
+    #[must_use]
+    pub fn to_text(&self) -> String {
+        let mut value = serde_json::to_value(self).expect("a failure is plain data");
+        value["checksum"] = json!(hex(canonical::hash_value(&value)));
+        let sorted = canonical::sorted(&value);
+        let fields = sorted.as_object().into_iter().flatten();
+        let lines = fields.map(|(name, value)| field_text(name, value));
+        format!("{{\n{}\n}}\n", lines.collect::<Vec<String>>().join(",\n"))
+    }
+
+    /// Reads and validates a failure file.
+    ///
+    /// # Errors
+    /// Fails if the file is unreadable or invalid.
+    pub fn read(path: &Path) -> Result<Failure, String> {
+        let bytes = read_regular(path).map_err(|error| format!("cannot read it: {error}"))?;
+        Failure::parse(&String::from_utf8_lossy(&bytes))
+    }
+
+    /// Parses a failure file. Checks the version first, then the checksum, then every field.
+    ///
+    /// # Errors
+    /// Describes the first check that fails.
+    pub fn parse(text: &str) -> Result<Failure, String> {
+        let value: Value = serde_json::from_str(text).map_err(|error| {
+            let problem = if error.is_eof() {
+                "the failure file is truncated".to_owned()
+            } else {
+                format!("invalid JSON: {}", bare_problem(&error))
+            };
+            let (line, column) = (error.line(), error.column());
+            format!("line {line}, column {column}: {problem}")
+        })?;
+        let Value::Object(mut fields) = value else {
+            return Err("a failure file must be one JSON object".to_owned());
+        };
+        match fields.get("format_version") {
+            Some(version) if version.as_u64() == Some(u64::from(FAILURE_VERSION)) => {}
+            Some(version) => {
+                return Err(format!(
+                    "this failure file has format_version {version}; this seedbed reads \
+                     {FAILURE_VERSION}: replay it with the seedbed that wrote it"
+                ));
+            }
+            None => {
+                let problem = "this field is missing: is this a failure file?";
+                return Err(format!("format_version: {problem}"));
+            }
+        }
+        let stated = match fields.remove("checksum") {
+            Some(Value::String(stated)) => stated,
+            Some(_) => return Err("checksum: expected 16 hex digits".to_owned()),
+            None => return Err("checksum: this field is missing".to_owned()),
+        };
+        let value = Value::Object(fields);
+        let actual = hex(canonical::hash_value(&value));
+        if stated != actual {
+            return Err(format!(
+                "the checksum does not match: the file says {stated}, its content has {actual}; \
+                 it was edited or damaged"
+            ));
+        }
+        let failure: Failure = seedbed_interface::decode(&value).map_err(|error| {
+            let path = error.path.to_string();
+            let path = if path.is_empty() { "the file" } else { &path };
+            format!("{path}: {}", error.kind)
+        })?;
+        failure.known_digests()?;
+        read_digest(&failure.digest, || "digest".to_owned())?;
+        Ok(failure)
+    }
+
+    /// Compares the input files that the scenario reads now with those of the failing run.
+    ///
+    /// # Errors
+    /// Names the first file that is missing or has changed.
+    pub fn check_inputs(&self, given: &LoadedInputs) -> Result<(), String> {
+        let files: Vec<_> =
+            given.read_files().map(|(path, bytes)| (path.file_name(), bytes)).collect();
+        for (path, stated) in &self.inputs {
+            let name = Path::new(path).file_name();
+            let Some((_, bytes)) = files.iter().find(|(file, _)| *file == name) else {
+                return Err(format!("inputs: `{path}` is not among the scenario's input files"));
+            };
+            if hex(canonical::hash_content(bytes)) != *stated {
+                return Err(format!("inputs: `{path}` has changed since the failure"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The message of `serde_json` without its ` at line 1 column 2`.
+fn bare_problem(error: &serde_json::Error) -> String {
+    let text = error.to_string();
+    let place = format!(" at line {} column {}", error.line(), error.column());
+    text.strip_suffix(&place).unwrap_or(&text).to_owned()
+}
+
+fn read_digest(text: &str, path: impl Fn() -> String) -> Result<u64, String> {
+    canonical::parse_hex(text)
+        .ok_or_else(|| format!("{}: invalid digest `{text}`: expected 16 hex digits", path()))
+}
+
+/// Formats one field. Only the scenario spans several lines.
+fn field_text(name: &str, value: &Value) -> String {
+    let text = if name == "scenario" {
+        let pretty = serde_json::to_string_pretty(value).unwrap_or_else(|_| value.to_string());
+        pretty.replace('\n', "\n  ")
+    } else {
+        value.to_string()
+    };
+    format!("  {}: {text}", Value::from(name))
+}
+
+#[cfg(test)]
+#[path = "file_tests.rs"]
+mod tests;

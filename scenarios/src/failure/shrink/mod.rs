@@ -1,0 +1,364 @@
+//! Shrinks a failing scenario to a small one that fails the same way.
+//!
+//! Shrinking removes or simplifies one part at a time, and keeps the change if the run still fails
+//! the same way. This is delta debugging (Zeller and Hildebrandt, IEEE TSE 2002).
+//!
+//! The same violation can have another cause: a correct protocol also gets stuck if its hosts never
+//! restart. Three rules keep the cause, and none of them knows the protocol or its bug:
+//!
+//! 1. A reduction never makes the scenario harsher, and never changes an option.
+//! 2. A candidate fails with the same message, apart from numbers, and is not longer in events.
+//! 3. Without its faults, a candidate does no worse than the current scenario.
+//!
+//! ```text
+//! reductions.rs  lists the reductions, which are in the next six files
+//! faults.rs      removes and narrows faults
+//! noise.rs       removes loss, drift and similar settings
+//! losses.rs      replaces random loss by explicit faults
+//! script.rs      shortens the script
+//! hosts.rs       removes hosts
+//! values.rs      lowers the load, and heals earlier
+//! edit.rs        edits scenarios as JSON
+//! control.rs     describes the run without faults
+//! trials.rs      runs candidates in parallel
+//! ```
+//!
+//! Runs are cheap, so a candidate that passes with the current seed is also tried with other seeds.
+//! The result is a scenario and the lowest failing seed that was found.
+
+mod control;
+mod edit;
+mod faults;
+mod hosts;
+mod losses;
+mod noise;
+mod reductions;
+mod script;
+mod trials;
+mod values;
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use self::control::Control;
+use self::reductions::{REDUCTIONS, UNROLL};
+use self::trials::Trials;
+use crate::failure::Failure;
+use crate::format::Scenario;
+use crate::format::{Expect, ExpectedViolation};
+use crate::load::ScenarioLoader;
+use crate::load::reference::pretty;
+use crate::run::{CLIENTS_FINISHED, Decision, RunRecord};
+
+/// The number of extra seeds per candidate, in each successive pass.
+const SEEDS: [u64; 3] = [0, 12, 100];
+/// With more lost messages than this, a loss rate is easier to read than explicit faults.
+const NAMED_MAX: usize = 12;
+/// With more firings than this, a schedule is easier to read than single faults.
+const UNROLLED_MAX: usize = 5;
+/// The search for the lowest failing seed tries this many seeds.
+const LOWEST_MAX: u64 = 500;
+
+/// The fields that do not affect a run.
+const SWEEP_FIELDS: [&str; 8] = [
+    "$schema",
+    "$comment",
+    "about",
+    "sometimes",
+    "unreachable",
+    "default_seed",
+    "seeds",
+    "extends",
+];
+
+/// The order of fields in a written scenario.
+const ORDER: &str = "$schema format_version extends name about protocol params nodes spare zones \
+                     hosts network boot_spread contract inputs workloads script faults end checks \
+                     sometimes unreachable measures limits swarm reseeds \
+                     default_seed seeds expect";
+
+/// The budget for shrinking.
+#[derive(Clone, Copy, Debug)]
+pub struct ShrinkOptions {
+    /// The time limit, in seconds.
+    pub seconds: f64,
+    /// The approximate limit on runs. Unlike the time limit, it gives reproducible results.
+    pub runs: u64,
+    /// The number of threads.
+    pub jobs: usize,
+}
+
+/// A scenario that fails with a seed.
+#[derive(Clone, Debug)]
+pub struct Case {
+    /// The scenario.
+    pub scenario: Value,
+    /// The seed.
+    pub seed: u64,
+    /// The record of the run.
+    pub record: RunRecord,
+    /// When the property was violated, in nanoseconds.
+    pub violated_ns: u64,
+    /// Whether an event violated the property. False for deadlines and history checks.
+    is_invariant: bool,
+    /// The random faults of the run.
+    decisions: Vec<Decision>,
+    /// The scenario, as the runner has read it.
+    parsed: Arc<Scenario>,
+    /// How many hosts may be down at once, if the protocol says so.
+    crashes_tolerated: Option<usize>,
+    /// The result of the scenario without its faults.
+    control: Control,
+}
+
+/// The size of a failing scenario and its run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct Extent {
+    /// Events until the violation.
+    pub events: u64,
+    /// Virtual time until the violation, in nanoseconds.
+    pub virtual_time_ns: u64,
+    /// Hosts.
+    pub hosts: u64,
+    /// Faults that took effect.
+    pub faults: u64,
+    /// Operations of clients.
+    pub operations: u64,
+    /// Lines of the scenario.
+    pub lines: usize,
+}
+
+impl Case {
+    /// Measures the size of the case.
+    #[must_use]
+    pub fn extent(&self) -> Extent {
+        let record = &self.record;
+        let counts = record.operations;
+        Extent {
+            events: record.events,
+            virtual_time_ns: self.violated_ns,
+            hosts: self.parsed.nodes.count(),
+            faults: record.faults.values().sum(),
+            operations: counts.ok + counts.fail + counts.info,
+            lines: text_of(&self.scenario).lines().count(),
+        }
+    }
+
+    fn expectations(&self) -> Vec<String> {
+        control::expectations(&self.scenario, &self.parsed)
+    }
+
+    /// Whether faults outside a core outlast the heal.
+    fn has_lasting_faults(&self) -> bool {
+        self.parsed.end.as_ref().is_some_and(|end| end.core_only)
+    }
+
+    /// Whether a step of the script has failed.
+    fn fails_in_script(&self) -> bool {
+        script::assertions(&self.scenario).iter().any(|property| self.record.violates(property))
+    }
+
+    /// Whether the violated property must hold in every scenario, as an invariant does.
+    fn is_safety_failure(&self) -> bool {
+        let is_expected = self.expectations().iter().any(|name| self.record.violates(name));
+        !is_expected && !self.record.violates(CLIENTS_FINISHED)
+    }
+}
+
+/// The result of shrinking.
+#[derive(Clone, Debug)]
+pub struct ShrinkOutcome {
+    /// The original failure.
+    pub before: Case,
+    /// The smallest failure found.
+    pub after: Case,
+    /// The number of runs used.
+    pub runs: u64,
+    /// Whether shrinking finished within its budget.
+    pub is_done: bool,
+}
+
+/// Shrinks a failure. Returns `None` if the original run no longer fails.
+///
+/// `watch` receives every improvement, so that the caller can save progress. To resume, pass a
+/// saved scenario and seed as `from`. Shrinking ignores a saved scenario that no longer fails.
+pub fn shrink(
+    loader: &dyn ScenarioLoader,
+    failure: &Failure,
+    from: Option<(Value, u64)>,
+    options: ShrinkOptions,
+    watch: &mut dyn FnMut(&Case),
+) -> Option<ShrinkOutcome> {
+    let own = single_protocol(&failure.scenario, &failure.protocol);
+    let (trials, before) = Trials::start(loader, failure, &own, options)?;
+    let bare = || {
+        let bare = strip_sweep_fields(&own, &failure.property);
+        // A bound in `checks` may need one of the `measures`.
+        let candidates = [edit::without(&bare, &["/measures".to_owned()]), bare];
+        trials.first(&before, &candidates, &[before.seed])
+    };
+    let step = from.and_then(|(scenario, seed)| trials.beginning(&scenario, seed));
+    let case = step.or_else(bare).unwrap_or_else(|| before.clone());
+    let mut shrinker = Shrinker { trials, case, watch };
+    shrinker.work();
+    let Shrinker { trials, case, .. } = shrinker;
+    let after = titled(&case);
+    Some(ShrinkOutcome { before, after, runs: trials.runs(), is_done: !trials.is_over() })
+}
+
+struct Shrinker<'a> {
+    trials: Trials<'a>,
+    case: Case,
+    watch: &'a mut dyn FnMut(&Case),
+}
+
+impl Shrinker<'_> {
+    fn work(&mut self) {
+        // Start without extra seeds: a failure with the same seed most likely has the same cause.
+        for seeds in SEEDS {
+            while self.reduce(seeds) {}
+            self.unroll_repeats();
+            if seeds > 0 {
+                self.make_losses_explicit();
+            }
+        }
+        // A lower seed must not make the run longer.
+        self.trials.events_max = self.case.record.events;
+        let lower: Vec<u64> = (0..self.case.seed.min(LOWEST_MAX)).collect();
+        let same = std::slice::from_ref(&self.case.scenario);
+        if let Some(case) = self.trials.first(&self.case, same, &lower) {
+            self.accept(case);
+        }
+    }
+
+    /// Replaces a repeated fault by single firings, if only a few are needed.
+    fn unroll_repeats(&mut self) {
+        let unroll = |trials: &Trials<'_>, case: &Case| {
+            trials.first(case, &UNROLL.propose(case), &[case.seed])
+        };
+        while let Some(case) = unroll(&self.trials, &self.case) {
+            let case = self.with_fewest_faults(case);
+            let count = |case: &Case| edit::items(&case.scenario, "/faults").len();
+            if count(&case) < count(&self.case) + UNROLLED_MAX {
+                self.accept(case);
+                while self.reduce(0) {}
+            }
+        }
+    }
+
+    /// Replaces random loss by explicit faults, if only a few are needed.
+    fn make_losses_explicit(&mut self) {
+        let Some(case) = losses::named(&self.case, &self.trials) else { return };
+        let case = self.with_fewest_faults(case);
+        if losses::count(&case.scenario) <= NAMED_MAX {
+            self.accept(case);
+            while self.reduce(0) {}
+        }
+    }
+
+    fn with_fewest_faults(&self, mut case: Case) -> Case {
+        while let Some(fewer) = self.trials.first(&case, &faults::fewer_faults(&case), &[case.seed])
+        {
+            case = fewer;
+        }
+        case
+    }
+
+    /// Applies the reductions until none shrinks the scenario further. Returns whether any
+    /// succeeded.
+    fn reduce(&mut self, more_seeds: u64) -> bool {
+        let mut has_helped = false;
+        for reduction in REDUCTIONS {
+            loop {
+                let others = (0..more_seeds).filter(|seed| *seed != self.case.seed);
+                let seeds: Vec<u64> = std::iter::once(self.case.seed).chain(others).collect();
+                let candidates = reduction.propose(&self.case);
+                let Some(case) = self.trials.first(&self.case, &candidates, &seeds) else { break };
+                self.accept(case);
+                has_helped = true;
+            }
+        }
+        has_helped && !self.trials.is_over()
+    }
+
+    fn accept(&mut self, case: Case) {
+        (self.watch)(&titled(&case));
+        self.case = case;
+    }
+}
+
+/// Restricts the scenario to one of its protocols.
+fn single_protocol(scenario: &Value, protocol: &str) -> Value {
+    let mut scenario = scenario.clone();
+    if scenario["protocol"].is_array() {
+        scenario["protocol"] = json!(protocol);
+        if let Some(params) = scenario.get("params").and_then(|params| params.get(protocol)) {
+            scenario["params"] = params.clone();
+        } else if let Some(fields) = scenario.as_object_mut() {
+            fields.remove("params");
+        }
+    }
+    scenario
+}
+
+/// Removes the fields that only sweeps and reports use.
+fn strip_sweep_fields(scenario: &Value, property: &str) -> Value {
+    let mut bare = scenario.clone();
+    if let Some(fields) = bare.as_object_mut() {
+        for name in SWEEP_FIELDS {
+            fields.remove(name);
+        }
+    }
+    edit::remove_empty_fields(&mut bare);
+    bare["expect"] = expectation(property, 1, expected_text(scenario));
+    bare
+}
+
+/// The `message_contains` of a scenario.
+fn expected_text(scenario: &Value) -> Option<&str> {
+    scenario["expect"]["violation"]["message_contains"].as_str()
+}
+
+/// The value of the field `expect`.
+fn expectation(property: &str, within_seeds: u64, text: Option<&str>) -> Value {
+    json!(Expect::Violation(ExpectedViolation {
+        property: property.to_owned(),
+        within_seeds,
+        message_contains: text.map(str::to_owned),
+    }))
+}
+
+/// Sets `name`, `about`, `default_seed` and `expect` of the shrunk scenario.
+fn titled(case: &Case) -> Case {
+    let mut scenario = case.scenario.clone();
+    let message = case.record.message.as_deref().unwrap_or_default();
+    let sentence = message.lines().next().unwrap_or_default();
+    let name = scenario["name"].as_str().unwrap_or("failure").to_owned();
+    scenario["name"] = json!(format!("{}-shrunk", name.trim_end_matches("-shrunk")));
+    scenario["about"] = json!(format!("With seed {}: {sentence}.", case.seed));
+    scenario["default_seed"] = json!(case.seed);
+    let within = case.seed.saturating_add(1);
+    let property = case.record.property.as_deref().unwrap_or_default();
+    // Beyond the contract, only `expect` turns the check of the property on.
+    if within <= LOWEST_MAX || scenario["contract"] == "beyond" {
+        let text = expected_text(&case.scenario).filter(|text| message.contains(text));
+        scenario["expect"] = expectation(property, within, text);
+    } else if let Some(fields) = scenario.as_object_mut() {
+        fields.remove("expect");
+    }
+    Case { scenario, ..case.clone() }
+}
+
+/// Formats a scenario file, with its fields in the conventional order.
+#[must_use]
+pub fn text_of(scenario: &Value) -> String {
+    let Some(fields) = scenario.as_object() else { return format!("{scenario}\n") };
+    let place = |name: &str| ORDER.split(' ').position(|known| known == name).unwrap_or(usize::MAX);
+    let mut names: Vec<&String> = fields.keys().collect();
+    names.sort_by_key(|name| place(name));
+    let fields =
+        names.into_iter().map(|name| format!("{}: {}", Value::from(&**name), fields[name]));
+    let text = format!("{{{}}}", fields.collect::<Vec<String>>().join(", "));
+    format!("{}\n", pretty(&text))
+}

@@ -1,0 +1,250 @@
+//! Runs shrinking candidates in parallel.
+#![expect(clippy::disallowed_types, reason = "shrinking has a real-time limit")]
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+use seedbed_sim::{NODE_PANICKED, VecMap, VecSet};
+use serde_json::Value;
+
+use super::control::{Control, expectations, without_faults};
+use super::{Case, ScenarioLoader, ShrinkOptions, hosts};
+use crate::failure::{Failure, signature};
+use crate::load::Unit;
+use crate::run::{
+    CLIENTS_FINISHED, RUN_PANICKED, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
+};
+use crate::util::canonical;
+use crate::util::threads::parallel_for;
+
+/// The number of further seeds with which a control run may meet the expectations.
+const CONTROL_SEEDS: u64 = 8;
+/// A control run goes on after violations, so it needs a limit. It may have this many events more
+/// than the original failure.
+const CONTROL_EVENTS: u64 = 1_000_000;
+/// The event limit also counts the steps of a script, so a trial gets this many events more.
+const SCRIPT_STEPS: u64 = 1_000;
+
+/// Runs candidates and checks whether they fail the same way.
+pub(super) struct Trials<'a> {
+    loader: &'a dyn ScenarioLoader,
+    failure: &'a Failure,
+    options: ShrinkOptions,
+    begun: Instant,
+    runs: AtomicU64,
+    /// The hash and seed of each candidate that has passed or was already accepted.
+    known: Mutex<VecSet<(u64, u64)>>,
+    /// The results of control runs, by hash and seed.
+    controls: Mutex<VecMap<(u64, u64), Control>>,
+    /// The [`signature`] of the original failure.
+    signature: String,
+    /// The most events that a candidate may have.
+    pub(super) events_max: u64,
+}
+
+/// A scenario and a seed.
+type Trial<'a> = (&'a Value, u64);
+
+impl<'a> Trials<'a> {
+    /// Repeats the original failure. Returns `None` if it no longer violates its property.
+    pub(super) fn start(
+        loader: &'a dyn ScenarioLoader,
+        failure: &'a Failure,
+        scenario: &Value,
+        options: ShrinkOptions,
+    ) -> Option<(Trials<'a>, Case)> {
+        let begun = Instant::now();
+        let unit = loader.prepare(scenario, &failure.protocol)?;
+        let output = loader.run(&unit, failure.seed, &RunOptions::default());
+        let record = &output.record;
+        if record.verdict != Verdict::Fail || record.property.as_ref() != Some(&failure.property) {
+            return None;
+        }
+        let trials = Trials {
+            loader,
+            failure,
+            options,
+            begun,
+            runs: AtomicU64::new(1),
+            known: Mutex::default(),
+            controls: Mutex::default(),
+            signature: signature_of(record),
+            events_max: record.events,
+        };
+        let case = trials.case((scenario, failure.seed), &unit, output);
+        trials.mark_tried((canonical::hash_value(scenario), failure.seed));
+        Some((trials, case))
+    }
+
+    pub(super) fn runs(&self) -> u64 {
+        self.runs.load(Ordering::Relaxed)
+    }
+
+    /// Whether the budget is exhausted.
+    pub(super) fn is_over(&self) -> bool {
+        self.runs() >= self.options.runs
+            || self.begun.elapsed().as_secs_f64() >= self.options.seconds
+    }
+
+    /// Runs the scenario that shrinking starts from. Ignores the budget, so that saved progress is
+    /// never lost.
+    pub(super) fn beginning(&self, scenario: &Value, seed: u64) -> Option<Case> {
+        let case = self.fails((scenario, seed))?;
+        self.mark_tried((canonical::hash_value(scenario), seed));
+        Some(case)
+    }
+
+    /// Finds the first scenario that still fails like `current`. Tries all scenarios with the first
+    /// seed before it tries other seeds.
+    pub(super) fn first(&self, current: &Case, scenarios: &[Value], seeds: &[u64]) -> Option<Case> {
+        let (own, others) = seeds.split_first()?;
+        let tasks: Vec<Trial<'_>> = scenarios.iter().map(|scenario| (scenario, *own)).collect();
+        let with_others = || {
+            let task = |scenario| others.iter().map(move |seed| (scenario, *seed));
+            self.first_of(current, &scenarios.iter().flat_map(task).collect::<Vec<Trial<'_>>>())
+        };
+        self.first_of(current, &tasks).or_else(with_others)
+    }
+
+    /// The first failing trial in list order, so the result does not depend on the thread count.
+    fn first_of(&self, current: &Case, tasks: &[Trial<'_>]) -> Option<Case> {
+        let best: Mutex<Option<(usize, Case)>> = Mutex::new(None);
+        let is_late = |index: usize| {
+            let best = best.lock().expect("the lock is not poisoned");
+            best.as_ref().is_some_and(|(found, _)| *found < index)
+        };
+        parallel_for(self.options.jobs, tasks.len(), &|index| {
+            if self.is_over() || is_late(index) {
+                return false;
+            }
+            if let Some(case) = self.fails(tasks[index]).filter(|case| keeps_cause(case, current)) {
+                let mut best = best.lock().expect("the lock is not poisoned");
+                if best.as_ref().is_none_or(|(found, _)| index < *found) {
+                    *best = Some((index, case));
+                }
+            }
+            true
+        });
+        let found = best.into_inner().expect("the lock is not poisoned").map(|(_, case)| case);
+        if let Some(case) = &found {
+            self.mark_tried((canonical::hash_value(&case.scenario), case.seed));
+        }
+        found
+    }
+
+    fn mark_tried(&self, run: (u64, u64)) {
+        self.known.lock().expect("the lock is not poisoned").insert(run);
+    }
+
+    fn fails(&self, trial @ (scenario, seed): Trial<'_>) -> Option<Case> {
+        let run = (canonical::hash_value(scenario), seed);
+        if self.known.lock().expect("the lock is not poisoned").contains(&run) {
+            return None;
+        }
+        let case = self.run_trial(trial);
+        if case.is_none() {
+            self.mark_tried(run);
+        }
+        case
+    }
+
+    fn run_trial(&self, trial @ (scenario, seed): Trial<'_>) -> Option<Case> {
+        let unit = self.loader.prepare(scenario, &self.failure.protocol)?;
+        // A longer run would be discarded, so stop it early.
+        let limited = with_event_limit(&unit, self.events_max + SCRIPT_STEPS);
+        let output = self.run(&limited, seed, &RunOptions::default());
+        let record = &output.record;
+        let is_same = record.verdict == Verdict::Fail && signature_of(record) == self.signature;
+        (is_same && record.events <= self.events_max).then(|| self.case(trial, &unit, output))
+    }
+
+    fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
+        self.runs.fetch_add(1, Ordering::Relaxed);
+        self.loader.run(unit, seed, options)
+    }
+
+    fn case(&self, trial @ (scenario, seed): Trial<'_>, unit: &Unit, output: RunOutput) -> Case {
+        Case {
+            scenario: scenario.clone(),
+            seed,
+            violated_ns: output.violation.as_ref().map_or(0, |at| at.time_ns),
+            is_invariant: output.violation.is_some_and(|at| at.is_invariant),
+            record: output.record,
+            decisions: output.decisions,
+            parsed: Arc::clone(&unit.scenario),
+            crashes_tolerated: self.loader.crashes_tolerated(unit),
+            control: self.control(trial, &expectations(scenario, &unit.scenario)),
+        }
+    }
+
+    /// The result of a trial without its faults. Candidates that differ only in faults share it.
+    fn control(&self, (scenario, seed): Trial<'_>, expectations: &[String]) -> Control {
+        let calm = without_faults(scenario);
+        let hash = canonical::hash_value(&calm);
+        let controls = || self.controls.lock().expect("the lock is not poisoned");
+        if let Some(control) = controls().get(&(hash, seed)) {
+            return *control;
+        }
+        let unit = self.loader.prepare(&calm, &self.failure.protocol);
+        let unit = unit.map(|unit| with_event_limit(&unit, self.events_max + CONTROL_EVENTS));
+        let options = RunOptions { keep_going: true, ..RunOptions::default() };
+        let run = |seed| Some(self.run(unit.as_ref()?, seed, &options).record);
+        // A run that is invalid or reaches a limit shows nothing.
+        let holds = |record: &Option<RunRecord>, property: &str| {
+            record.as_ref().is_some_and(|record| {
+                !record.violates(property) && record.property.as_deref() != Some("limits")
+            })
+        };
+        let meets = |record: &_| expectations.iter().all(|property| holds(record, property));
+        let record = run(seed);
+        let control = Control {
+            hash,
+            violates: !holds(&record, &self.failure.property),
+            is_live: holds(&record, CLIENTS_FINISHED),
+            meets_expectations: meets(&record) || (0..CONTROL_SEEDS).any(|seed| meets(&run(seed))),
+        };
+        controls().insert((hash, seed), control);
+        control
+    }
+
+    /// Runs a case with a full trace.
+    pub(super) fn traced(&self, case: &Case) -> Option<RunOutput> {
+        let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
+        let unit = self.loader.prepare(&case.scenario, &self.failure.protocol)?;
+        Some(self.loader.run(&unit, case.seed, &options))
+    }
+}
+
+/// Whether nothing suggests that `candidate` fails for another reason than `current`.
+fn keeps_cause(candidate: &Case, current: &Case) -> bool {
+    let hosts = candidate.parsed.nodes.hosts();
+    let is_smaller = (hosts.len() as u64) < current.parsed.nodes.count();
+    let crashed = || hosts::crashed(candidate, &Vec::from_iter(&hosts));
+    let is_too_small =
+        is_smaller && candidate.crashes_tolerated.is_some_and(|tolerated| tolerated < crashed());
+    !is_too_small && !candidate.control.is_worse_than(current.control, current.is_safety_failure())
+}
+
+/// Two failures are the same if a sweep would put them in one group. Panics must also have the same
+/// location, because all `unwrap`s share one message.
+fn signature_of(record: &RunRecord) -> String {
+    let property = record.property.as_deref().unwrap_or_default();
+    let message = record.message.as_deref().unwrap_or_default();
+    let mut signature = signature(property, message);
+    if [NODE_PANICKED, RUN_PANICKED].contains(&property) {
+        signature.extend(message.lines().skip(1).last());
+    }
+    signature
+}
+
+/// A copy of `unit` that stops after at most `events` events.
+fn with_event_limit(unit: &Unit, events: u64) -> Unit {
+    let mut unit = unit.clone();
+    // A search plans its schedule in longer simulations, which have the same limits.
+    if unit.scenario.search.is_empty() {
+        let limits = &mut Arc::make_mut(&mut unit.scenario).limits;
+        limits.events = limits.events.min(events);
+    }
+    unit
+}

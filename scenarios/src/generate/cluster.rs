@@ -1,0 +1,159 @@
+//! Generates the hosts and the healthy network.
+//!
+//! These settings last beyond the heal, so they are mild: the protocol must make progress with
+//! them. Slow networks and disks come from faults.
+
+use seedbed_interface::AnyParams;
+use seedbed_sim::TransportNeeds;
+use serde_json::{Map, Value, json};
+
+use super::{Draft, Generator, chance, merge_missing, pick};
+use crate::format::generate::{GeneratorStreams, draw_between};
+use crate::format::{Nanos, SignedNanos};
+
+/// Generated faults name single hosts and links, which suits only clusters up to this size.
+pub(super) const HOSTS_MAX: u64 = 100;
+/// Most bugs need only three hosts, and small clusters run fastest.
+const HOST_COUNTS: [u64; 12] = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7];
+const ROLE_COUNTS: [u64; 6] = [1, 1, 1, 2, 3, 4];
+/// The seed generates the roles at most this often, until the protocol accepts them.
+const ATTEMPTS_MAX: u64 = 200;
+/// The longest mean latency of a healthy network.
+const LATENCY_MAX: u64 = 20_000_000;
+
+/// Adds `nodes`, and the fields that go with them.
+pub(super) fn add_nodes(
+    scenario: &mut Value,
+    generator: &Generator,
+    params: &dyn AnyParams,
+    declared: &Map<String, Value>,
+    streams: GeneratorStreams,
+) {
+    let mut generated = json!({});
+    if let Some(inputs) = declared.get("inputs") {
+        generated["inputs"] = inputs.clone();
+    }
+    if scenario.get("nodes").is_none() {
+        let mut nodes = match declared.get("nodes") {
+            Some(nodes) => nodes.clone(),
+            None => generate_nodes(generator, params, streams),
+        };
+        if let Some(roles) = nodes.as_object_mut() {
+            roles.retain(|_, hosts| *hosts != 0);
+        }
+        let zones = declared.get("zones").cloned().or_else(|| generate_zones(&nodes, streams));
+        if let Some(zones) = zones.filter(|zones| *zones != json!({})) {
+            generated["zones"] = zones;
+        }
+        if let Some(spare) = declared.get("spare").filter(|spare| **spare != 0) {
+            generated["spare"] = spare.clone();
+        }
+        generated["nodes"] = nodes;
+    }
+    if scenario.get("zones").is_some() {
+        generated.as_object_mut().and_then(|fields| fields.remove("zones"));
+    }
+    merge_missing(scenario, generated);
+}
+
+fn generate_nodes(
+    generator: &Generator,
+    params: &dyn AnyParams,
+    streams: GeneratorStreams,
+) -> Value {
+    let roles = &generator.words.roles;
+    let mut rng = streams.open("nodes");
+    if roles.is_empty() {
+        return json!(pick(&mut rng, &HOST_COUNTS));
+    }
+    let mut nodes = json!({});
+    for _ in 0..ATTEMPTS_MAX {
+        for (role, _) in roles {
+            nodes[*role] = json!(pick(&mut rng, &ROLE_COUNTS));
+        }
+        if params.check_roles(&|role| nodes[role].as_u64().unwrap_or(0)).is_ok() {
+            break;
+        }
+    }
+    nodes
+}
+
+/// A quarter of the clusters spread their hosts over two or three zones.
+fn generate_zones(nodes: &Value, streams: GeneratorStreams) -> Option<Value> {
+    let hosts = match nodes.as_object() {
+        Some(roles) => roles.values().map(Value::as_u64).sum::<Option<u64>>()?,
+        None => nodes.as_u64()?,
+    };
+    let mut rng = streams.open("zones");
+    if hosts < 2 || !chance(&mut rng, 1, 4) {
+        return None;
+    }
+    let count = rng.range(2..4).min(hosts);
+    let mut zones = json!({});
+    for (name, first) in ["east", "west", "north"].into_iter().zip(1..=count) {
+        let members = (first..=hosts).step_by(count as usize);
+        zones[name] = members.map(|number| format!("n{number}")).collect();
+    }
+    Some(zones)
+}
+
+impl Draft<'_> {
+    /// The value of `hosts`: the latency of the disks, and the offsets of the clocks.
+    pub(super) fn host_settings(&self) -> Value {
+        let mut rng = self.streams.open("hosts");
+        let slowest = (self.pace.shortest / 5).min(LATENCY_MAX);
+        let sync = draw_between(&mut rng, slowest / 50, slowest);
+        let latency = json!({ "uniform": [Nanos(sync / 10), Nanos(sync)] });
+        let mut settings = vec![json!({ "select": "all", "disk": { "latency": latency } })];
+
+        if self.params.tolerance(self.hosts.len()).clocks && chance(&mut rng, 1, 3) {
+            for host in &self.hosts {
+                let offset = draw_between(&mut rng, 0, self.pace.bound) as i64;
+                let offset = SignedNanos(if chance(&mut rng, 1, 2) { offset } else { -offset });
+                settings.push(json!({ "select": host, "clock": { "offset": offset } }));
+            }
+        }
+        settings.extend(self.declared("hosts").as_array().into_iter().flatten().cloned());
+        Value::from(settings)
+    }
+
+    /// The value of `network`. If `is_calm`, the network loses and delays nothing by itself.
+    pub(super) fn network(&self, is_calm: bool) -> Value {
+        let mut rng = self.streams.open("network");
+        let slowest = (self.pace.shortest / 10).min(LATENCY_MAX);
+        let mean = draw_between(&mut rng, slowest / 10, slowest);
+        let is_calm = is_calm || self.params.tolerance(self.hosts.len()).needs_synchrony;
+        let latency = if is_calm || chance(&mut rng, 1, 2) {
+            json!({ "uniform": [Nanos(mean / 5), Nanos(2 * mean)] })
+        } else {
+            json!({ "exponential": { "mean": Nanos(mean), "min": Nanos(mean / 5) } })
+        };
+        let mut generated = json!({ "latency": latency });
+
+        let mut sometimes = |field: &str, percent_max: u64| {
+            if !is_calm && chance(&mut rng, 1, 2) {
+                generated[field] = json!(format!("{}%", rng.range(1..percent_max + 1)));
+            }
+        };
+        sometimes("loss", 2);
+        sometimes("reorder", 5);
+        if self.can_duplicate() {
+            sometimes("duplicate", 5);
+        }
+        // These priorities end at the heal.
+        if !is_calm && self.hosts.len() > 2 && chance(&mut rng, 1, 8) {
+            generated["priorities"] = json!(rng.range(1..4));
+        }
+        let mut network = self.declared.get("network").cloned().unwrap_or_else(|| json!({}));
+        merge_missing(&mut network, generated);
+        network
+    }
+
+    /// Streams never duplicate a message.
+    pub(super) fn can_duplicate(&self) -> bool {
+        let needs = self.generator.words.transport;
+        let has_streams = needs.contains(TransportNeeds::STREAMS)
+            || self.declared("network")["transport"] == "stream";
+        !has_streams || needs.contains(TransportNeeds::DATAGRAMS)
+    }
+}

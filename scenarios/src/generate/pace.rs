@@ -1,0 +1,83 @@
+//! The time scale of a generated scenario.
+//!
+//! One protocol reacts within milliseconds and another within minutes. So every generated time is a
+//! multiple of the protocol's bounds, or of one of its options.
+
+use seedbed_interface::AnyParams;
+use seedbed_sim::Rng;
+
+use super::{chance, pick};
+use crate::format::Nanos;
+use crate::format::generate::draw_between;
+
+const MILLISECOND: u64 = 1_000_000;
+/// The cost of options is estimated for this many hosts.
+const TYPICAL_HOSTS: usize = 5;
+/// Options with at most this cost are always acceptable.
+const COST_MAX: u64 = 600;
+
+/// The times of one scenario, in nanoseconds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pace {
+    /// The time that the protocol needs to recover: the sum of its two bounds.
+    pub(super) bound: u64,
+    /// Its shortest period or timeout. Without faults, messages and syncs take much less.
+    pub(super) shortest: u64,
+    /// The period or timeout at which the faults of this scenario aim.
+    pub(super) scale: u64,
+    /// The time of the earliest fault.
+    pub(super) faults_from: u64,
+    /// Invariant: `faults_from < heal_at`.
+    pub(super) heal_at: u64,
+}
+
+impl Pace {
+    /// `times` are the protocol's options that are times. `heal_at` is that of the scenario.
+    pub(super) fn generate(
+        params: &dyn AnyParams,
+        hosts: usize,
+        times: &[u64],
+        heal_at: Option<Nanos>,
+        rng: &mut Rng,
+    ) -> Pace {
+        let bound = bound_of(params, hosts);
+        let shortest = shortest_of(times, bound);
+        let mut scales: Vec<u64> = times.to_vec();
+        scales.retain(|time| (shortest..=bound).contains(time));
+        scales.push(bound / 16);
+        let scale = pick(rng, &scales);
+
+        let length = draw_between(rng, 10 * scale, 60 * scale).clamp(bound / 4, 2 * bound);
+        let heal_at = heal_at.map_or(length, |given| given.0).max(2);
+        // Most runs begin calmly, so that clients store something that faults can lose.
+        let earliest = if chance(rng, 1, 8) { 0 } else { heal_at / 12 };
+        let faults_from = draw_between(rng, earliest, heal_at / 4);
+        Pace { bound, shortest, scale, faults_from, heal_at }
+    }
+}
+
+fn bound_of(params: &dyn AnyParams, hosts: usize) -> u64 {
+    let bound = params.convergence_bound(hosts) + params.liveness_bound(hosts);
+    // The upper limit keeps all multiples of the bound within the range of a duration.
+    let bound = u64::try_from(bound.as_nanos()).unwrap_or(u64::MAX);
+    bound.clamp(10 * MILLISECOND, 1_000_000_000 * MILLISECOND)
+}
+
+/// Times below a millisecond are resolutions and costs, not periods.
+fn shortest_of(times: &[u64], bound: u64) -> u64 {
+    let periods = times.iter().copied().filter(|time| *time >= MILLISECOND);
+    periods.fold(bound / 50, u64::min)
+}
+
+/// Estimates the length of a run with these options, in shortest periods.
+pub(super) fn cost(params: &dyn AnyParams, times: &[u64]) -> u64 {
+    let bound = bound_of(params, TYPICAL_HOSTS);
+    bound / shortest_of(times, bound)
+}
+
+/// Whether a scenario may have options with this cost. Most bugs show in short runs, so only a few
+/// seeds get expensive ones.
+pub(super) fn is_affordable(cost: u64, default_cost: u64, rng: &mut Rng) -> bool {
+    let rare_max = default_cost.max(COST_MAX).saturating_mul(2);
+    cost <= COST_MAX || (cost <= rare_max && chance(rng, COST_MAX, cost.saturating_mul(2)))
+}

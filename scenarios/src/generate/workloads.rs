@@ -1,0 +1,122 @@
+//! Generates the clients and the checks.
+
+use seedbed_interface::{STABLE_LEADER, STEADY_TRAFFIC};
+use serde_json::{Value, json};
+
+use super::options::OptionTree;
+use super::{Draft, chance};
+use crate::format::generate::{Magnitude, draw_between};
+use crate::format::{Nanos, PROMISED};
+use crate::run::promised_checks;
+
+/// The least and the most operations of a workload. With the fewest, clients are mostly silent.
+const OPERATIONS: (u64, u64) = (25, 400);
+const DENSE_OPERATIONS: (u64, u64) = (400, 1_500);
+/// A milestone must follow the heal within this many times the protocol's bounds, which are only
+/// estimates.
+const PATIENCE: u64 = 10;
+
+impl Draft<'_> {
+    /// The value of `workloads`. With `only_first`, it omits further workloads, such as an
+    /// operator.
+    pub(super) fn workloads(&self, only_first: bool) -> Value {
+        let declared = self.declared("workloads").as_array().cloned();
+        let is_declared = declared.is_some();
+        let mut workloads = declared.unwrap_or_else(|| self.some_workloads());
+        if only_first {
+            workloads.truncate(1);
+        }
+        for (index, workload) in workloads.iter_mut().enumerate() {
+            for (name, tree) in &self.generator.workloads {
+                let Some(options) = workload.get_mut(name) else { continue };
+                let stream = format!("workloads[{index}]");
+                self.add_load(options, tree, &stream);
+                if !is_declared {
+                    let service = self.generator.protocol.service();
+                    let is_valid =
+                        |options: &Value| matches!(service.plan(name, options), Some(Ok(_)));
+                    *options = tree.generate(options.take(), &stream, self.streams, &is_valid);
+                }
+                if let Some(fields) = options.as_object_mut() {
+                    fields.retain(|_, value| !value.is_null());
+                }
+            }
+        }
+        Value::from(workloads)
+    }
+
+    /// At least one of the service's workloads, if it has any.
+    fn some_workloads(&self) -> Vec<Value> {
+        let all = &self.generator.workloads;
+        let mut rng = self.streams.open("workloads");
+        let certain = rng.below(all.len().max(1) as u64) as usize;
+        let chosen = all.iter().enumerate();
+        let chosen = chosen.filter(|(index, _)| chance(&mut rng, 1, 2) || *index == certain);
+        chosen.map(|(_, (name, _))| json!({ *name: {} })).collect()
+    }
+
+    /// Sets the options that most workloads share, to suit the length of the run.
+    fn add_load(&self, options: &mut Value, tree: &OptionTree, stream: &str) {
+        let pace = self.pace;
+        let mut rng = self.streams.open(&format!("{stream} load"));
+        // Races need operations that overlap, which is rare at a low rate.
+        let is_dense = chance(&mut rng, 1, 6);
+        let clients = if is_dense { rng.range(3..7) } else { draw_between(&mut rng, 1, 5) };
+        let (least, most) = if is_dense { DENSE_OPERATIONS } else { OPERATIONS };
+        let operations = draw_between(&mut rng, least, most);
+        let rate = Magnitude::rate(operations, pace.heal_at).amount;
+        // Without further attempts, one lost request blocks a client for its whole timeout. With
+        // them, a long timeout leaves few outcomes unknown, which keeps the checkers fast.
+        let longest = pace.heal_at / if tree.field("attempt_timeout").is_some() { 2 } else { 8 };
+        let timeout = draw_between(&mut rng, longest / 5, longest).max(4 * pace.shortest);
+        for (name, amount) in [("clients", clients), ("rate", rate), ("timeout", timeout)] {
+            if options.get(name).is_none()
+                && let Some(value) = tree.field(name).and_then(|field| field.nearest(amount))
+            {
+                options[name] = value;
+            }
+        }
+    }
+
+    /// The value of `checks`. The declared checks apply only if `has_declared_world`.
+    pub(super) fn checks(&self, has_declared_world: bool, tests_leader: bool) -> Value {
+        let declared = self.declared("checks").as_array().filter(|_| has_declared_world);
+        let mut checks = declared.cloned().unwrap_or_else(|| vec![json!(PROMISED)]);
+        if promised_checks(self.generator.protocol, &*self.params).is_empty() {
+            checks.retain(|check| check != PROMISED);
+        }
+
+        // A declaration can name a milestone, which must then hold after the heal.
+        let milestones = &self.generator.words.milestones;
+        for check in &mut checks {
+            if milestones.iter().any(|(name, _)| check == name) {
+                let within = Nanos(PATIENCE * self.pace.bound);
+                *check =
+                    json!({ "milestone": { "name": check, "after": "heal", "within": within } });
+            }
+        }
+        if tests_leader {
+            checks.push(json!(STABLE_LEADER));
+        }
+        // This check makes a run longer.
+        if self.guarantees(STEADY_TRAFFIC) && chance(&mut self.streams.open("traffic"), 1, 8) {
+            checks.push(json!(STEADY_TRAFFIC));
+        }
+        Value::from(checks)
+    }
+
+    /// Whether this scenario has only faults of followers, which must not replace the leader.
+    pub(super) fn tests_stable_leader(&self) -> bool {
+        let has_selectors = self.has_selector("leader") && self.has_selector("follower");
+        let is_possible = self.guarantees(STABLE_LEADER) && has_selectors && self.hosts.len() >= 3;
+        is_possible && chance(&mut self.streams.open(STABLE_LEADER), 1, 16)
+    }
+
+    fn guarantees(&self, property: &str) -> bool {
+        self.params.guarantees().contains(&property)
+    }
+
+    pub(super) fn has_selector(&self, selector: &str) -> bool {
+        self.generator.words.selectors.iter().any(|(name, _)| *name == selector)
+    }
+}

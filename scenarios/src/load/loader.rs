@@ -1,0 +1,72 @@
+//! Runs scenarios that are given as JSON values.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::Registry;
+use crate::format::{Catalog, Document, load_document};
+use crate::load::{Point, Reachable, Runner, Unit, plan_units};
+use crate::run::{RunOptions, RunOutput};
+
+/// A runner that can also load scenarios from JSON values.
+pub trait ScenarioLoader: Runner {
+    /// Loads a scenario. Returns `None` if it is invalid.
+    ///
+    /// This does not check whether the scenario may read its input files. Derive `scenario` from a
+    /// scenario that has passed that check.
+    fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit>;
+
+    /// How many hosts of a unit may be down at once, if its protocol says so. A loader that wraps
+    /// another must forward this call.
+    fn crashes_tolerated(&self, _unit: &Unit) -> Option<usize> {
+        None
+    }
+}
+
+/// A runner for the protocols of a registry.
+#[derive(Clone, Debug)]
+pub struct RegistryRunner {
+    /// The protocols.
+    pub registry: Registry,
+    /// The names that scenarios may use.
+    pub catalog: Catalog,
+}
+
+impl RegistryRunner {
+    /// Creates a runner.
+    #[must_use]
+    pub fn new(registry: Registry) -> RegistryRunner {
+        RegistryRunner { catalog: registry.catalog(), registry }
+    }
+}
+
+impl Runner for RegistryRunner {
+    fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
+        let output = self.registry.run(&unit.scenario, &unit.protocol, seed, options);
+        output.expect("a validated scenario names only known protocols")
+    }
+
+    fn reachable(&self, protocol: &str) -> Option<Reachable> {
+        self.registry.reachable(protocol)
+    }
+}
+
+impl ScenarioLoader for RegistryRunner {
+    fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
+        let text = scenario.to_string();
+        let files = self.registry.files(vec!["/".into()]);
+        let document = Document::from_bytes(&files, Path::new("shrunk"), text.as_bytes(), &[]);
+        let loaded = load_document(&files, document.ok()?, &self.catalog).ok()?;
+        self.registry.plans(&loaded.scenario).ok()?;
+        let json = loaded.scenario.given.locate(loaded.document.value());
+        let units = plan_units(vec![vec![(Point::new(), loaded.scenario, json)]]).ok()?;
+        units.into_iter().find(|unit| unit.protocol == protocol)
+    }
+
+    fn crashes_tolerated(&self, unit: &Unit) -> Option<usize> {
+        let tolerance = self.catalog.protocols.get(&unit.protocol)?.tolerance.as_ref()?;
+        let scenario = &unit.scenario;
+        Some((tolerance.0)(scenario.params_of(&unit.protocol), scenario.nodes.count()).crashes)
+    }
+}

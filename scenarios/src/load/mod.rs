@@ -1,0 +1,13 @@
+//! Pairs scenarios with the protocols of a program, so that they are ready to run.
+
+pub mod library;
+mod loader;
+pub mod reference;
+mod registry;
+pub mod trial;
+mod unit;
+
+pub use loader::{RegistryRunner, ScenarioLoader};
+pub use registry::{Registry, RunPlan};
+pub use unit::{Convergence, Criteria, Point, Reachable, Runner, ScenarioGrid, Unit, plan_units};
+pub(crate) use unit::{file_stem, point_plants_bug};

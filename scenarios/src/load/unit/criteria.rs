@@ -1,0 +1,122 @@
+//! The pass criteria of a scenario.
+
+use seedbed_sim::{VecMap, VecSet};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::format::{Check, Expect, KnownBug, Measure, Probability, Scenario};
+use crate::run::RUN_PANICKED;
+
+/// The pass criteria of a scenario. They are stored in the results header, so that `merge` does not
+/// need the scenario file.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Criteria {
+    /// The required number of seeds. With fewer, `sometimes` and `measures` are not checked.
+    pub seeds: u64,
+    /// The expected result.
+    pub expect: Expect,
+    /// Milestones that must be reached in a share of the seeds.
+    pub sometimes: VecMap<String, Probability>,
+    /// Milestones and message kinds that the scenario need not reach.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreachable: Vec<String>,
+    /// Bounds on statistics of measures.
+    pub measures: Vec<Measure>,
+    /// Whether a bug is planted. If so, `sometimes` is not checked.
+    pub planted: bool,
+    /// The milestones that `checks` names, for reports. `None` in older results.
+    #[serde(default)]
+    pub checked: Option<Vec<String>>,
+    /// The kinds of faults that the scenario names, for reports. Empty in older results.
+    #[serde(default)]
+    pub faults: Vec<String>,
+    /// The known bugs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub known: Vec<KnownBug>,
+    /// Whether each seed generates its own scenario.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(alias = "is_drawn")]
+    pub is_generated: bool,
+}
+
+impl Criteria {
+    /// The criteria of a scenario.
+    #[must_use]
+    pub fn of(scenario: &Scenario) -> Criteria {
+        let checked = scenario.checks.iter().filter_map(|check| match check {
+            Check::Milestone(check) => Some(check.name.clone()),
+            Check::Checker(_) | Check::Without(_) => None,
+        });
+        // The faults of one seed say little about those of the others.
+        let is_generated = scenario.template.is_some();
+        let faults = if is_generated { VecSet::new() } else { scenario.fault_kinds() };
+        Criteria {
+            seeds: scenario.seeds,
+            expect: scenario.expect.clone(),
+            sometimes: scenario.sometimes.clone(),
+            unreachable: scenario.unreachable.clone(),
+            measures: scenario.measures.clone(),
+            planted: plants_bug(&scenario.params),
+            checked: Some(checked.collect()),
+            faults: faults.into_iter().map(str::to_owned).collect(),
+            known: scenario.known.clone(),
+            is_generated,
+        }
+    }
+
+    /// The milestones that `checks` and `sometimes` name, in alphabetical order.
+    #[must_use]
+    pub fn milestones(&self) -> Vec<&str> {
+        let names = self.checked.iter().flatten().chain(self.sometimes.keys());
+        names.map(String::as_str).collect::<VecSet<&str>>().into_iter().collect()
+    }
+
+    /// Whether a failure with this signature counts as expected. A planted bug can violate other
+    /// properties before the one that `expect` names.
+    #[must_use]
+    pub fn tolerates(&self, signature: &str) -> bool {
+        let has_panicked = signature.split('/').next() == Some(RUN_PANICKED);
+        (self.expects_violation() && !has_panicked) || self.is_known(signature)
+    }
+
+    /// Whether `known` lists failures with this signature.
+    #[must_use]
+    pub fn is_known(&self, signature: &str) -> bool {
+        self.known.iter().any(|known| known.matches(signature))
+    }
+
+    /// The default number of seeds.
+    #[must_use]
+    pub fn own_seeds(&self) -> u64 {
+        match &self.expect {
+            Expect::Pass => self.seeds,
+            Expect::Violation(violation) => violation.within_seeds,
+        }
+    }
+
+    /// Whether the scenario is expected to fail.
+    #[must_use]
+    pub fn expects_violation(&self) -> bool {
+        self.expect != Expect::Pass
+    }
+}
+
+/// Whether `params` plant a bug, either directly or in an embedded protocol.
+fn plants_bug(params: &Value) -> bool {
+    match params {
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(key, value)| (key == "bug" && !value.is_null()) || plants_bug(value)),
+        Value::Array(items) => items.iter().any(plants_bug),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
+    }
+}
+
+/// Whether a point plants a bug: `--set params.raft.bug=vote-twice`.
+pub(crate) fn point_plants_bug(point: &VecMap<String, Value>) -> bool {
+    point.iter().any(|(path, value)| {
+        let sets_bug = path == "bug" || path.ends_with(".bug");
+        (sets_bug && !value.is_null()) || (path.starts_with("params") && plants_bug(value))
+    })
+}

@@ -1,0 +1,149 @@
+//! Fires a fault: resolves its hosts and links, and records whether it took effect.
+
+use std::collections::BTreeSet;
+
+use seedbed_sim::rng::Rng;
+use seedbed_sim::{Links, NodeId};
+
+use super::holds::{hosts_of_links, list};
+use super::hosts::{once, step_clocks, target_pause, target_slow};
+use super::network::target_clog;
+use super::plan::FaultState;
+use super::select::Resolver;
+use super::{FaultInjector, FireResult, Firing};
+use crate::format::{Fault, Heal, Partition};
+use crate::run::world::World;
+
+impl FaultInjector {
+    pub(crate) fn resolver<'a>(&'a self, world: &'a World, rng: &'a mut Rng) -> Resolver<'a> {
+        Resolver { injector: self, world, rng, taken: BTreeSet::new() }
+    }
+
+    /// Fires a fault; false if one of its selectors matches no host now.
+    pub(crate) fn fire(&mut self, fault_id: usize, world: &mut World) -> bool {
+        self.faults[fault_id].reached += 1;
+        let mut own = self.faults[fault_id].clone();
+        if own.switched_off {
+            return true;
+        }
+        let (kind, lasts) = (own.fault.key(), own.fault.duration());
+        let firing = Firing { fault_id, number: own.reached, kind, lasts, is_drawn: false };
+        let (activated, spans) = (self.activated, self.spans.len());
+        let fired = self.fire_fault(&mut own, &firing, world);
+        self.faults[fault_id].rng = own.rng;
+        // Make the repair optional, because swarm testing may have disabled the fault to repair.
+        if own.fault.repairs() && !self.swarm_off.is_empty() {
+            self.faults[fault_id].optional = true;
+        }
+        if fired == Some(FireResult::Effective) {
+            if let Fault::Partition(Partition { flap: Some(flap), .. }) = own.fault {
+                self.begin_flapping(flap, &firing, world);
+            }
+            self.count(&firing);
+            if self.activated == activated {
+                self.mark(kind, world);
+            }
+        }
+        self.attribute(spans, fault_id, None);
+        fired.is_some()
+    }
+
+    /// Injects one fault. Returns `None` if one of its selectors matches no host.
+    fn fire_fault(
+        &mut self,
+        own: &mut FaultState,
+        firing: &Firing,
+        world: &mut World,
+    ) -> Option<FireResult> {
+        let FaultState { fault, rng, .. } = own;
+        let mut resolver = self.resolver(world, rng);
+        let target = match fault {
+            Fault::Partition(f) => resolver.target_partition(f)?,
+            Fault::Crash(f) => return self.fire_crash(f, firing, rng, world),
+            Fault::Restart(f) => return self.fire_restart(f, rng, world),
+            Fault::RollingRestart(f) => {
+                return Some(self.roll(*firing, resolver.hosts(&f.select)?.into(), world));
+            }
+            Fault::Leave(f) => {
+                let hosts = resolver.hosts(&f.select)?;
+                return Some(once(("leave", "leave"), &hosts, seedbed_sim::Fault::Leave, world));
+            }
+            Fault::Join(f) => {
+                let hosts = resolver.hosts(&f.select)?;
+                return Some(once(("join", "join"), &hosts, seedbed_sim::Fault::Join, world));
+            }
+            Fault::Heal(f) => return self.fire_heal(f, rng, world),
+            Fault::SwizzleClog(f) => {
+                let hosts = resolver.swizzled(f.select.as_ref())?;
+                return Some(self.swizzle(&hosts, f.duration, rng, world));
+            }
+            Fault::Unclog(f) => {
+                let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
+                return Some(self.fire_unclog(links, &text, world));
+            }
+            Fault::Clog(f) => {
+                let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
+                target_clog(links, &text)
+            }
+            Fault::Pause(f) => target_pause(&resolver.hosts(&f.select)?),
+            Fault::Slow(f) => target_slow(&resolver.hosts(&f.select)?, f),
+            Fault::ClockStep(f) => {
+                return Some(step_clocks(f.by.0, &resolver.hosts(&f.select)?, world));
+            }
+            Fault::ClockDrift(_) | Fault::ClockStrobe(_) | Fault::ClockFreeze(_) => {
+                resolver.target_clock(fault)?
+            }
+            Fault::LostWrites(_)
+            | Fault::TornWrites(_)
+            | Fault::MisdirectedWrites(_)
+            | Fault::BitRot(_)
+            | Fault::ReadErrors(_)
+            | Fault::WriteErrors(_)
+            | Fault::FailedSync(_)
+            | Fault::DiskFull(_)
+            | Fault::DiskSlow(_)
+            | Fault::DiskStuck(_) => resolver.target_disks(fault)?,
+            Fault::Loss(_)
+            | Fault::Duplicate(_)
+            | Fault::Reorder(_)
+            | Fault::Delay(_)
+            | Fault::Corrupt(_)
+            | Fault::Misdirect(_) => resolver.target_shaping(fault)?,
+            Fault::Bandwidth(f) => resolver.target_bandwidth(f)?,
+            Fault::Message(f) => resolver.target_rule(f)?,
+            // The faults inside these two kinds fire individually.
+            Fault::Sequence(_) | Fault::Random(_) => return Some(FireResult::Idle),
+        };
+        Some(self.take(firing, target, world))
+    }
+
+    fn fire_unclog(&mut self, links: Links, text: &str, world: &mut World) -> FireResult {
+        let is_traced = world.fault_hosts.is_some();
+        let hosts = is_traced.then(|| hosts_of_links(&links, &self.topology.members));
+        repaired("unclog", &hosts.unwrap_or_default(), text, self.unclog(links, world), world)
+    }
+
+    fn fire_heal(&mut self, heal: &Heal, rng: &mut Rng, world: &mut World) -> Option<FireResult> {
+        let hosts = match &heal.select {
+            Some(select) => Some(self.resolver(world, rng).targets(select)?),
+            None => None,
+        };
+        let any = self.heal(hosts.as_deref(), &|kind| heal.ends(kind), world);
+        let text = hosts.as_deref().map_or("all".to_owned(), list);
+        Some(repaired("heal", &hosts.unwrap_or_default(), &text, any, world))
+    }
+}
+
+pub(super) fn repaired(
+    kind: &str,
+    hosts: &[NodeId],
+    text: &str,
+    any: bool,
+    world: &mut World,
+) -> FireResult {
+    if !any {
+        return FireResult::Idle;
+    }
+    world.trace_fault(kind, hosts, &format!("{kind} {text}"));
+    FireResult::Effective
+}

@@ -1,0 +1,388 @@
+//! Schedules, injects and heals the faults of a scenario, and records which of them took effect.
+//!
+//! The fault injector only uses [`World`], so it is compiled once for all protocols. It acts only
+//! at wake-ups and triggers, which the kernel delivers in event order. This keeps runs
+//! deterministic.
+
+mod decisions;
+mod disks;
+mod fire;
+mod holds;
+mod hosts;
+mod network;
+mod partitions;
+mod phases;
+mod plan;
+mod priorities;
+mod random;
+mod select;
+mod waiting;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use seedbed_interface::{CLIENTS_FINISHED, FaultClass, Tolerance};
+use seedbed_sim::rng::{Purpose, Streams};
+use seedbed_sim::{Condition, HoldId, NodeId, SimTime, VecMap, VecSet};
+
+pub use self::decisions::Decision;
+use self::holds::ActiveFault;
+pub(crate) use self::holds::{Span, join_cut, list};
+use self::plan::FaultState;
+use self::random::Draw;
+use self::waiting::PendingFault;
+use super::setup::build::{RunSetup, duration};
+use super::setup::topology::Topology;
+use super::world::World;
+use crate::format::{
+    self, Contract, EndShape, Every, Fault, MilestoneCheck, Nanos, Placement, Scenario,
+    SequenceStep,
+};
+
+/// The time that a fault waits for its selector to match a host.
+pub(crate) const SELECTOR_TIMEOUT: Duration = Duration::from_secs(5);
+/// The interval at which the selector is retried.
+pub(crate) const POLL: Duration = Duration::from_millis(10);
+
+/// The result of firing a fault whose selectors matched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FireResult {
+    /// It took effect.
+    Effective,
+    /// It had no effect, like a crash of a host that is already down.
+    Idle,
+    /// It takes effect later, and the kernel will report that.
+    Pending,
+    /// Its effect is only known at the heal or at the end of the run.
+    Open,
+}
+
+/// One firing of an explicit or random fault.
+#[derive(Clone, Copy, Debug)]
+struct Firing {
+    fault_id: usize,
+    /// The number of attempts to fire the fault, including this one.
+    number: u64,
+    kind: &'static str,
+    lasts: Option<Nanos>,
+    is_drawn: bool,
+}
+
+/// A scheduled action.
+#[derive(Clone, Debug)]
+enum Action {
+    /// Fire a fault. Its selector is retried until `deadline`.
+    Fire { fault_id: usize, deadline: SimTime },
+    /// The next firing of a repeated fault.
+    Repeat { fault_id: usize, every: Every, fired: u64 },
+    /// The next step of a sequence.
+    Step { fault_id: usize, step: usize, deadline: Option<SimTime> },
+    /// Fire a random fault.
+    Draw { draw: usize, deadline: SimTime },
+    /// End a fault whose duration is over.
+    Release { active: u64 },
+    /// Stop waiting for a crash point.
+    GiveUp { hold: HoldId },
+    /// Restart the next host of a rolling restart.
+    Roll { firing: Firing, hosts: VecDeque<NodeId> },
+    /// Start the next phase of a fault.
+    Phases { active: u64 },
+    /// Assign link priorities. Assignments are numbered from 0.
+    Prioritize(u32),
+    /// The final heal.
+    Heal,
+    /// Return a reminder to the driver.
+    Reminder(Reminder),
+}
+
+/// Work that the driver must do at a wake-up.
+#[derive(Clone, Debug)]
+pub(crate) enum Reminder {
+    Nothing,
+    /// The final heal has happened.
+    Healed,
+    /// The deadline of a milestone check.
+    Milestone(MilestoneCheck),
+    /// The clients should have finished.
+    Clients,
+    /// The milestone that ends the run must have been reached.
+    EndMilestone,
+    /// Switch to another seed.
+    Reseed(u64),
+}
+
+/// The fault scheduler of one run.
+#[derive(Default)]
+pub(crate) struct FaultInjector {
+    /// The random streams of the current seed.
+    pub(crate) streams: Streams,
+    pub(crate) topology: Topology,
+    faults: Vec<FaultState>,
+    agenda: BTreeMap<u64, Action>,
+    tags: u64,
+    /// Pending triggers: the fault id and the delay, by watch id.
+    watched: VecMap<u64, (usize, Duration)>,
+    draws: Vec<Draw>,
+    active: BTreeMap<u64, ActiveFault>,
+    activated: u64,
+    /// The key in `active` of the current link priorities.
+    link_priorities: Option<u64>,
+    /// The active intervals of all faults, ordered by start.
+    pub(crate) spans: Vec<Span>,
+    /// Injected faults whose effect is not counted yet. The host is set for disk faults and `None`
+    /// for message faults.
+    open: Vec<(HoldId, Option<NodeId>, Firing)>,
+    /// Faults that take effect later, by hold.
+    waiting: BTreeMap<HoldId, PendingFault>,
+    /// The pending fault that was counted last, as `(fault id, firing number)`.
+    counted: Option<(usize, u64)>,
+    /// How often each kind took effect.
+    pub(crate) effects: VecMap<&'static str, u64>,
+    pub(crate) swarm_off: VecSet<&'static str>,
+    pub(crate) drawn: Vec<String>,
+    /// The random faults injected so far.
+    pub(crate) decisions: Vec<Decision>,
+    /// The hosts that the script has bound to names.
+    pub(crate) bound: VecMap<String, Vec<NodeId>>,
+    pub(crate) healed: bool,
+    pub(crate) heal_at: Option<SimTime>,
+    /// The limits of the contract. `None` if the scenario goes beyond the contract.
+    tolerance: Option<Tolerance>,
+    /// Whether more crashes than the contract allows can do lasting harm.
+    are_crashes_unsafe: bool,
+    /// The hosts to heal. `None` means all.
+    core: Option<Vec<NodeId>>,
+}
+
+impl FaultInjector {
+    pub(crate) fn new(scenario: &Scenario, seed: u64, built: &RunSetup) -> FaultInjector {
+        let (streams, topology) = (Streams::new(seed), built.topology.clone());
+        let heal_at = scenario.end.as_ref().and_then(|end| match end.shape() {
+            EndShape::Heal { at, .. } => Some(SimTime::from_nanos(at.0)),
+            EndShape::Milestone { .. } => None,
+        });
+        let tolerance = built.params.tolerance(topology.members.len());
+        let mut swarm_off = VecSet::new();
+        if scenario.swarm {
+            swarm_off = plan::draw_swarm(&streams, &scenario.faults);
+        }
+        let mut core = None;
+        if scenario.end.as_ref().is_some_and(|end| end.core_only) {
+            // No fault uses this stream, so the choice is independent of the faults.
+            let mut rng = streams.open_named(Purpose::Fault, u64::MAX, "core");
+            core = built.params.liveness_core(&topology.with_roles(), &mut rng);
+        }
+        let off = swarm_off.iter().map(|kind| format!("swarm switched `{kind}` off"));
+        let healed = core.iter().map(|core| format!("core {}", list(core)));
+        FaultInjector {
+            drawn: off.chain(healed).collect(),
+            streams,
+            topology,
+            swarm_off,
+            heal_at,
+            tolerance: Some(tolerance).filter(|_| scenario.contract == Contract::Within),
+            are_crashes_unsafe: !built
+                .params
+                .holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED),
+            core,
+            ..FaultInjector::default()
+        }
+    }
+
+    /// Schedules all faults. The heal is scheduled first, so that it precedes faults at the same
+    /// time.
+    pub(crate) fn start(&mut self, scenario: &Scenario, world: &mut World) {
+        if let Some(at) = self.heal_at {
+            self.schedule(world, at, Action::Heal);
+        }
+        if let Some(times) = scenario.network.priorities {
+            self.schedule_priorities(times, world);
+        }
+        for (index, fault) in scenario.faults.iter().enumerate() {
+            let fault_id = self.add_fault(fault, format!("faults[{index}].{}", fault.key()), false);
+            self.place(fault_id, fault, world);
+        }
+    }
+
+    fn place(&mut self, fault_id: usize, fault: &Fault, world: &mut World) {
+        if let Fault::Random(random) = fault {
+            return self.draw_random(fault_id, random, world);
+        }
+        let placement = fault.common().map_or(Placement::Inline, |common| common.placement());
+        match placement {
+            Placement::Inline => self.fire_at(fault_id, world.now(), world),
+            Placement::At(at) => self.fire_at(fault_id, SimTime::from_nanos(at.0), world),
+            Placement::When { condition, after } => {
+                self.faults[fault_id].awaits_condition = true;
+                if let Some(condition) = condition_in(&condition, world) {
+                    self.watched.insert(world.watch(condition), (fault_id, duration(after)));
+                }
+            }
+            Placement::Every(every) => {
+                let first = every.from.unwrap_or(every.period);
+                let action = Action::Repeat { fault_id, every, fired: 0 };
+                self.schedule(world, SimTime::from_nanos(first.0), action);
+            }
+        }
+    }
+
+    fn fire_at(&mut self, fault_id: usize, at: SimTime, world: &mut World) {
+        let action = match &self.faults[fault_id].fault {
+            Fault::Sequence(_) => Action::Step { fault_id, step: 0, deadline: None },
+            _ => Action::Fire { fault_id, deadline: at + SELECTOR_TIMEOUT },
+        };
+        self.schedule(world, at, action);
+    }
+
+    fn schedule(&mut self, world: &mut World, at: SimTime, action: Action) {
+        self.tags += 1;
+        self.agenda.insert(self.tags, action);
+        world.wake_at(at, self.tags);
+    }
+
+    /// Makes [`FaultInjector::on_wake`] return `due` at time `at`.
+    pub(crate) fn remind_at(&mut self, world: &mut World, at: SimTime, due: Reminder) {
+        self.schedule(world, at, Action::Reminder(due));
+    }
+
+    /// Executes the action scheduled under `tag`.
+    pub(crate) fn on_wake(&mut self, tag: u64, world: &mut World) -> Reminder {
+        match self.agenda.remove(&tag) {
+            None => {}
+            Some(Action::Heal) => {
+                self.heal_everything(world);
+                return Reminder::Healed;
+            }
+            Some(Action::Reminder(due)) => return due,
+            // After the final heal, no fault starts or ends.
+            Some(_) if self.healed => {}
+            Some(Action::Prioritize(number)) => self.assign_priorities(number, world),
+            Some(Action::Release { active }) => self.release(active, world),
+            Some(Action::GiveUp { hold }) => self.give_up(hold, world),
+            Some(Action::Phases { active }) => self.next_phase(active, world),
+            Some(Action::Fire { fault_id, deadline }) => {
+                self.fire_or_wait(fault_id, deadline, world)
+            }
+            Some(Action::Repeat { fault_id, every, fired }) => {
+                self.repeat(fault_id, every, fired, world)
+            }
+            Some(Action::Step { fault_id, step, deadline }) => {
+                self.step(fault_id, step, deadline, world)
+            }
+            Some(Action::Draw { draw, deadline }) => {
+                let spans = self.spans.len();
+                self.draw_or_wait(draw, deadline, world);
+                self.attribute(spans, self.draws[draw].fault_id, Some(self.draws[draw].number));
+            }
+            Some(Action::Roll { firing, hosts }) => {
+                let spans = self.spans.len();
+                self.roll(firing, hosts, world);
+                self.attribute(spans, firing.fault_id, None);
+            }
+        }
+        Reminder::Nothing
+    }
+
+    /// Schedules the fault whose trigger has fired.
+    pub(crate) fn on_condition(&mut self, watch: u64, world: &mut World) {
+        if let Some((fault_id, after)) = self.watched.remove(&watch)
+            && !self.healed
+        {
+            self.faults[fault_id].awaits_condition = false;
+            self.fire_at(fault_id, world.now() + after, world);
+        }
+    }
+
+    fn fire_or_wait(&mut self, fault_id: usize, deadline: SimTime, world: &mut World) {
+        if !self.fire(fault_id, world) && world.now() < deadline {
+            self.schedule(world, world.now() + POLL, Action::Fire { fault_id, deadline });
+        }
+    }
+
+    fn repeat(&mut self, fault_id: usize, every: Every, fired: u64, world: &mut World) {
+        let now = world.now();
+        let over = every.until.is_some_and(|until| now >= SimTime::from_nanos(until.0))
+            || every.times.is_some_and(|times| fired >= times);
+        if over {
+            return;
+        }
+        match &self.faults[fault_id].fault {
+            Fault::Sequence(_) => self.step(fault_id, 0, None, world),
+            _ => self.fire_or_wait(fault_id, now + SELECTOR_TIMEOUT, world),
+        }
+        let action = Action::Repeat { fault_id, every, fired: fired + 1 };
+        self.schedule(world, now + duration(every.period), action);
+    }
+
+    /// Continues a sequence until it has to wait.
+    fn step(
+        &mut self,
+        fault_id: usize,
+        from: usize,
+        mut deadline: Option<SimTime>,
+        world: &mut World,
+    ) {
+        let Fault::Sequence(sequence) = self.faults[fault_id].fault.clone() else { return };
+        self.faults[fault_id].reached += 1;
+        // The ids of the nested faults follow the id of the sequence.
+        let mut inner = fault_id;
+        for (step, what) in sequence.steps.iter().enumerate() {
+            let now = world.now();
+            inner += usize::from(matches!(what, SequenceStep::Fault(_)));
+            match what {
+                _ if step < from => {}
+                SequenceStep::Wait(time) => {
+                    let action = Action::Step { fault_id, step: step + 1, deadline: None };
+                    return self.schedule(world, now + duration(*time), action);
+                }
+                SequenceStep::Fault(_) => {
+                    let patient = deadline.is_none_or(|deadline| now < deadline);
+                    if !self.fire(inner, world) && patient {
+                        let deadline = Some(deadline.unwrap_or(now + SELECTOR_TIMEOUT));
+                        let action = Action::Step { fault_id, step, deadline };
+                        return self.schedule(world, now + POLL, action);
+                    }
+                    deadline = None;
+                }
+            }
+        }
+    }
+
+    /// Performs the final heal. Releases all holds and cancels pending triggers. If there is a
+    /// core, releases only the core's holds.
+    fn heal_everything(&mut self, world: &mut World) {
+        self.count_open(world);
+        for (watch, _) in std::mem::take(&mut self.watched) {
+            world.unwatch(watch);
+        }
+
+        self.cancel_pending(world);
+        self.healed = true;
+        let core = self.core.take();
+        self.keep_outside(core.as_deref(), world.now());
+        match core {
+            None => {
+                world.trace_fault("heal", &[], "heal everything");
+                world.heal();
+                world.finish_clients(&self.topology.members);
+            }
+            Some(core) => {
+                world.trace_fault("heal", &core, &format!("heal core {}", list(&core)));
+                world.heal_core(&core);
+                world.finish_clients(&core);
+            }
+        }
+        self.mark("heal", world);
+    }
+}
+
+/// Translates a trigger for the kernel. Returns `None` for an unknown milestone or message kind.
+fn condition_in(condition: &format::Condition, world: &World) -> Option<Condition> {
+    Some(match condition {
+        format::Condition::Milestone(name) => Condition::Milestone(world.milestone_index(name)?),
+        format::Condition::Operations(count) => Condition::Operations(*count),
+        format::Condition::Sent(sent) => {
+            Condition::Sent { kind: Some(world.kind_index(&sent.kind)?), count: sent.count }
+        }
+    })
+}

@@ -1,0 +1,133 @@
+//! The faults of a scenario: their random streams, and whether each has taken effect.
+
+use seedbed_sim::rng::{Purpose, Rng, Streams};
+use seedbed_sim::{SimTime, VecSet};
+
+use super::FaultInjector;
+use crate::format::Fault;
+use crate::run::FaultSource;
+
+/// The state of one fault of the scenario, across all its firings.
+#[derive(Clone, Debug)]
+pub(super) struct FaultState {
+    pub(super) fault: Fault,
+    /// The path in the scenario, such as `faults[0].partition`.
+    pub(super) path: String,
+    pub(super) rng: Rng,
+    /// Whether the run can pass even if the fault never takes effect.
+    pub(super) optional: bool,
+    /// Whether swarm testing disabled its kind.
+    pub(super) switched_off: bool,
+    /// Whether its trigger has yet to fire.
+    pub(super) awaits_condition: bool,
+    /// The number of attempts to fire it.
+    pub(super) reached: u64,
+    /// The number of times it took effect.
+    pub(super) took: u64,
+    /// For a `random` with `stable`: the earliest time of its next fault.
+    pub(super) quiet_until: SimTime,
+}
+
+impl FaultState {
+    /// The index of its entry in the scenario's `faults`. `None` for a fault of the script.
+    pub(super) fn entry(&self) -> Option<usize> {
+        self.path.strip_prefix("faults[")?.split(']').next()?.parse().ok()
+    }
+
+    /// Its position in the scenario. `draw` is its number in a `random` entry.
+    pub(super) fn source(&self, draw: Option<u32>) -> Option<FaultSource> {
+        let (list, rest) = self.path.split_once('[')?;
+        let entry = rest.split(']').next()?.parse().ok()?;
+        Some(FaultSource { entry, in_script: list == "script", draw })
+    }
+
+    /// The reason why this fault makes the run vacuous, if it does.
+    fn vacuous(&self) -> Option<&'static str> {
+        if self.optional || self.switched_off {
+            return None;
+        }
+        if self.awaits_condition {
+            return Some("waited for a condition that was never met");
+        }
+        match self.fault {
+            // The steps of a sequence are checked separately.
+            Fault::Sequence(_) => None,
+            Fault::Random(_) if self.took == 0 => Some("generated no fault that took effect"),
+            _ if self.reached > 0 && self.took == 0 => Some("never took effect"),
+            _ => None,
+        }
+    }
+}
+
+impl FaultInjector {
+    /// Registers a fault and returns its id. The steps of a sequence get the following ids.
+    pub(super) fn add_fault(&mut self, fault: &Fault, path: String, optional: bool) -> usize {
+        let optional = optional || fault.optional().is_some();
+        let fault_id = self.faults.len();
+        self.faults.push(FaultState {
+            rng: self.streams.open_named(Purpose::Fault, 0, fault.name().unwrap_or(&path)),
+            fault: fault.clone(),
+            path: path.clone(),
+            optional,
+            switched_off: is_off(fault, &self.swarm_off),
+            awaits_condition: false,
+            reached: 0,
+            took: 0,
+            quiet_until: SimTime::ZERO,
+        });
+        for (index, inner) in fault.inner() {
+            self.add_fault(inner, format!("{path}.steps[{index}].{}", inner.key()), optional);
+        }
+        fault_id
+    }
+
+    /// Registers a fault of the script.
+    pub(crate) fn add_script_fault(&mut self, fault: &Fault, path: String) -> usize {
+        let first = self.add_fault(fault, path, false);
+        // Swarm testing does not disable the faults of a script.
+        for fault_id in &mut self.faults[first..] {
+            fault_id.switched_off = false;
+        }
+        first
+    }
+
+    /// Finds the first required fault that never took effect. Returns its path and an explanation.
+    pub(crate) fn vacuous(&self) -> Option<(String, String)> {
+        self.faults.iter().find_map(|fault_id| {
+            let why = fault_id.vacuous()?;
+            Some((fault_id.path.clone(), format!("{} {why}", fault_id.path)))
+        })
+    }
+}
+
+/// Collects the kinds that swarm testing may disable. Repairs are never disabled.
+fn kinds_of(fault: &Fault, kinds: &mut VecSet<&'static str>) {
+    match fault {
+        Fault::Sequence(_) => fault.inner().for_each(|(_, inner)| kinds_of(inner, kinds)),
+        Fault::Random(random) => kinds.extend(random.kinds.iter().map(|kind| kind.key())),
+        other if other.repairs() => {}
+        other => {
+            kinds.insert(other.key());
+        }
+    }
+}
+
+/// Whether swarm testing disabled the fault's kind, or the kinds of all its nested faults.
+fn is_off(fault: &Fault, off: &VecSet<&'static str>) -> bool {
+    let mut kinds = VecSet::new();
+    kinds_of(fault, &mut kinds);
+    !kinds.is_empty() && kinds.iter().all(|kind| off.contains(kind))
+}
+
+/// Chooses the kinds to disable: each with probability 1/2, except one that always stays enabled.
+pub(super) fn draw_swarm(streams: &Streams, faults: &[Fault]) -> VecSet<&'static str> {
+    let mut kinds = VecSet::new();
+    for fault in faults.iter() {
+        kinds_of(fault, &mut kinds);
+    }
+    // No fault shares this stream, because faults use smaller stream numbers.
+    let mut rng = streams.open_named(Purpose::Fault, u64::MAX, "swarm");
+    let kinds: Vec<&'static str> = kinds.into_iter().collect();
+    let kept = rng.pick(&kinds).copied();
+    kinds.into_iter().filter(|kind| rng.next() >> 63 == 0 && Some(*kind) != kept).collect()
+}

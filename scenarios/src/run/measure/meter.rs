@@ -1,0 +1,241 @@
+//! Collects time series in bins of virtual time.
+//!
+//! The run pauses at the end of each bin, between events, and the meter reads the kernel's
+//! counters. So series cost nothing unless they are requested, and they never change a run.
+
+use seedbed_interface::timing::Latency;
+use seedbed_interface::{AnyRun, ClientHistory};
+use seedbed_sim::{
+    CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, NodeId, SimTime, VecMap, VecSet,
+};
+
+use super::latency::Demand;
+use super::series::{LatencyByBin, Series, SeriesOptions, bins_together};
+use crate::format::{EndShape, Scenario};
+use crate::run::faults::Span;
+use crate::run::verdict::checks::open_operations;
+use crate::util::quantile::percentile;
+
+/// When a run reaches this number of bins, the bins are widened.
+const BINS_MAX: usize = 200;
+/// The limit that applies instead of [`BINS_MAX`] if the user chose the bin width.
+const CHOSEN_BINS_MAX: usize = 10_000;
+/// The smallest automatic bin width.
+const NARROWEST_NS: u64 = 1_000_000;
+
+/// Reads the kernel's counts at the end of each bin.
+#[derive(Debug)]
+pub(crate) struct Meter {
+    pub(crate) bins: Bins,
+    bins_max: usize,
+    before: MessageCounts,
+    /// One row per message kind, followed by client requests, client replies and bytes.
+    rows: Vec<Vec<u64>>,
+    flows: Vec<FlowRow>,
+}
+
+/// The bytes transferred in one of the protocol's data flows.
+#[derive(Debug, Default)]
+struct FlowRow {
+    name: &'static str,
+    /// The counter of each host at the previous reading.
+    before: VecMap<NodeId, u64>,
+    bins: Vec<u64>,
+}
+
+impl FlowRow {
+    fn read(&mut self, moved: Vec<(NodeId, u64)>) {
+        let mut sum = 0;
+        for (host, now) in moved {
+            let before = self.before.insert(host, now).unwrap_or(0);
+            // A host's counter resets to zero when the host restarts.
+            sum += now.checked_sub(before).unwrap_or(now);
+        }
+        self.bins.push(sum);
+    }
+}
+
+/// The time bins of a series. They are widened when a run needs too many.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Bins {
+    width_ns: u64,
+    closed: usize,
+}
+
+impl Bins {
+    fn factor(&self) -> usize {
+        bins_together(self.width_ns) as usize
+    }
+
+    fn widen(&mut self) {
+        let factor = self.factor();
+        self.width_ns = self.width_ns.saturating_mul(factor as u64);
+        self.closed /= factor;
+    }
+
+    /// The last instant of the current bin.
+    pub(crate) fn last(&self) -> SimTime {
+        let end = (self.closed as u64 + 1).saturating_mul(self.width_ns);
+        SimTime::from_nanos(end - 1)
+    }
+}
+
+impl SeriesOptions {
+    fn bins_max(self) -> usize {
+        if self.bin_ns.is_some() { CHOSEN_BINS_MAX } else { BINS_MAX }
+    }
+
+    fn bins_for(self, scenario: &Scenario) -> Bins {
+        // The command line rejects zero. This guards the division below for other callers.
+        let width_ns = self.bin_ns.unwrap_or(NARROWEST_NS).max(1);
+        let mut bins = Bins { width_ns, closed: 0 };
+        let length_ns = match scenario.end.as_ref().map(|end| end.shape()) {
+            Some(EndShape::Heal { at, settle }) => at.0.saturating_add(settle.0),
+            // The length of the run is unknown.
+            Some(EndShape::Milestone { .. }) | None => 0,
+        };
+        while length_ns / bins.width_ns >= self.bins_max() as u64 {
+            bins.widen();
+        }
+        bins
+    }
+
+    /// The initial bin width for a scenario. It exceeds the requested width if that would give too
+    /// many bins.
+    #[must_use]
+    pub fn width_ns(self, scenario: &Scenario) -> u64 {
+        self.bins_for(scenario).width_ns
+    }
+}
+
+impl Meter {
+    pub(crate) fn new(scenario: &Scenario, options: SeriesOptions, run: &dyn AnyRun) -> Meter {
+        let counts = run.kernel().counts();
+        let (bins, bins_max) = (options.bins_for(scenario), options.bins_max());
+        let rows = vec![Vec::new(); counts.by_kind.len() + 3];
+        let flow = |(name, _)| FlowRow { name, ..FlowRow::default() };
+        let flows = run.flows().into_iter().map(flow).collect();
+        Meter { bins, bins_max, before: counts.clone(), rows, flows }
+    }
+
+    pub(crate) fn close_bin(&mut self, run: &dyn AnyRun) {
+        self.read(run);
+        self.bins.closed += 1;
+        if self.bins.closed == self.bins_max {
+            let factor = self.bins.factor();
+            let flows = self.flows.iter_mut().map(|flow| &mut flow.bins);
+            for row in self.rows.iter_mut().chain(flows) {
+                *row = row.chunks(factor).map(|chunk| chunk.iter().sum()).collect();
+            }
+            self.bins.widen();
+        }
+    }
+
+    fn read(&mut self, run: &dyn AnyRun) {
+        let counts = run.kernel().counts();
+        let (now, before) = (numbers_of(counts), numbers_of(&self.before));
+        for ((row, now), before) in self.rows.iter_mut().zip(now).zip(before) {
+            row.push(now - before);
+        }
+        self.before = counts.clone();
+        for (row, (_, moved)) in self.flows.iter_mut().zip(run.flows()) {
+            row.read(moved);
+        }
+    }
+
+    /// Builds the series at the end of the run.
+    pub(crate) fn finish(mut self, run: &dyn AnyRun, spans: &[Span]) -> Series {
+        self.read(run);
+        self.rows.iter_mut().for_each(trim);
+        for flow in self.flows.iter_mut() {
+            trim(&mut flow.bins);
+        }
+        let (sim, width_ns) = (run.kernel(), self.bins.width_ns);
+        let bytes = self.rows.pop().unwrap_or_default();
+        let kinds = sim.kinds().iter().map(|kind| kind.to_string());
+        let kinds = kinds.chain([CLIENT_REQUEST, CLIENT_REPLY].map(str::to_owned));
+        let mut sent: VecMap<String, Vec<u64>> = kinds.zip(self.rows).collect();
+        sent.retain(|_, row| !row.is_empty());
+        let host_times = sim.host_times();
+        // Include hosts that reached a milestone and then left.
+        let mut hosts: VecSet<NodeId> = sim.members().iter().copied().collect();
+        hosts.extend(host_times.iter().flat_map(|(_, times)| times).map(|(host, _)| *host));
+        let host_milestones = host_times.iter().map(|(name, times)| {
+            let times = times.iter().map(|(host, at)| (host.to_string(), at.nanos()));
+            // Sort by name first, because a `VecMap` fills quickly only in key order. The order of
+            // host names differs from that of host numbers.
+            let mut times: Vec<(String, u64)> = times.collect();
+            times.sort_unstable();
+            ((*name).to_owned(), times.into_iter().collect())
+        });
+        let took = Demand::of(sim).latencies();
+        Series {
+            bin_ns: width_ns,
+            sent,
+            bytes,
+            flows: self.flows.into_iter().map(|row| (row.name.to_owned(), row.bins)).collect(),
+            operations: ended(sim.records(), width_ns, sim.now()),
+            latency: took.iter().map(|latency| latency.total.as_nanos() as u64).collect(),
+            latency_by_bin: latency_by_bin(&took, width_ns),
+            faults: spans.iter().map(|span| span.interval(sim.now())).collect(),
+            host_milestones: host_milestones.collect(),
+            hosts: hosts.len() as u64,
+        }
+    }
+}
+
+/// The counters, in the order of `Meter::rows`.
+fn numbers_of(counts: &MessageCounts) -> impl Iterator<Item = u64> + '_ {
+    let others = [counts.client_requests, counts.client_replies, counts.bytes];
+    counts.by_kind.iter().copied().chain(others)
+}
+
+fn trim(row: &mut Vec<u64>) {
+    row.truncate(row.iter().rposition(|count| *count > 0).map_or(0, |last| last + 1));
+}
+
+fn bin_of(time: SimTime, width_ns: u64) -> usize {
+    (time.nanos() / width_ns) as usize
+}
+
+/// Counts operations by outcome and bin. As in the record, incomplete operations count as `info` at
+/// the end of the run.
+fn ended(records: &ClientHistory, width_ns: u64, end: SimTime) -> VecMap<String, Vec<u64>> {
+    let mut rows: VecMap<String, Vec<u64>> = VecMap::new();
+    let mut count = |outcome: &str, at: SimTime, times: u64| {
+        let row = rows.entry(outcome.to_owned()).or_default();
+        let bin = bin_of(at, width_ns);
+        row.resize(row.len().max(bin + 1), 0);
+        row[bin] += times;
+    };
+    for record in records {
+        match record.event {
+            HistoryEvent::Invoke { .. } => {}
+            HistoryEvent::Ok(_) => count("ok", record.time, 1),
+            HistoryEvent::Fail => count("fail", record.time, 1),
+            HistoryEvent::Info => count("info", record.time, 1),
+        }
+    }
+    let open = open_operations(records);
+    if open > 0 {
+        count("info", end, open);
+    }
+    rows
+}
+
+/// Computes latency quantiles per bin. An operation belongs to the bin in which it ended.
+fn latency_by_bin(took: &[Latency], width_ns: u64) -> LatencyByBin {
+    let mut bins: Vec<Vec<u64>> = Vec::new();
+    for latency in took {
+        let bin = bin_of(latency.ended, width_ns);
+        bins.resize(bins.len().max(bin + 1), Vec::new());
+        bins[bin].push(latency.total.as_nanos() as u64);
+    }
+    for bin in bins.iter_mut() {
+        bin.sort_unstable();
+    }
+    let of = |percent: u64| {
+        bins.iter().map(|bin| percentile(bin, percent).unwrap_or_default()).collect()
+    };
+    LatencyByBin { p50: of(50), p99: of(99), max: of(100) }
+}

@@ -1,0 +1,174 @@
+//! External programs: the user's consent to start them, and the inputs that a replay depends on.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::time::UNIX_EPOCH;
+
+use seedbed_sim::{Footprint, VecMap};
+use serde::{Deserialize, Serialize};
+
+use crate::util::canonical::{hash_bytes, hash_file, hex};
+
+/// The property of a run that would have started a program without consent. Its verdict is unknown.
+pub const NOT_ALLOWED: &str = "not-allowed";
+
+/// The programs that the command line allows. A file can name a program, but never allow it.
+#[derive(Clone, Debug, Default)]
+pub struct AllowedPrograms(pub Vec<String>);
+
+impl AllowedPrograms {
+    /// Checks that all `programs` are allowed.
+    ///
+    /// # Errors
+    /// Names the first program that is not allowed, and the option that allows it.
+    pub fn check<'a>(&self, programs: impl IntoIterator<Item = &'a String>) -> Result<(), String> {
+        let is_allowed = |program: &str| self.0.iter().any(|other| is_same(program, other));
+        let Some(program) = programs.into_iter().find(|program| !is_allowed(program)) else {
+            return Ok(());
+        };
+        let word = shlex::try_quote(program).unwrap_or_default();
+        Err(format!(
+            "this scenario starts the program `{program}`. If you trust the program and the \
+             arguments in the file, add `--allow-run {word}`"
+        ))
+    }
+}
+
+/// A name without a slash is looked up in `PATH`, so it equals only itself.
+fn is_same(program: &str, allowed: &str) -> bool {
+    if program == allowed {
+        return true;
+    }
+    let are_paths = program.contains('/') && allowed.contains('/');
+    let [program, allowed] = [program, allowed].map(|path| fs::canonicalize(path).ok());
+    are_paths && program.is_some() && program == allowed
+}
+
+/// The inputs of a run's external programs, as a failure file stores them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ExternalInputs {
+    /// The programs, as the scenario names them.
+    pub programs: Vec<String>,
+    /// The hash of each file that the programs have read, and after `@` the time of its last
+    /// change. For a folder, the hash of its names.
+    pub files: VecMap<String, String>,
+    /// The CPU, the kernel and the environment variables.
+    pub settings: VecMap<String, String>,
+    /// The system calls that were refused.
+    pub refused_calls: Vec<String>,
+}
+
+impl ExternalInputs {
+    /// Hashes the files of a footprint. Returns `None` if the run had no external program.
+    #[must_use]
+    pub fn of(programs: &[String], footprint: &Footprint) -> Option<ExternalInputs> {
+        if programs.is_empty() {
+            return None;
+        }
+        let hashed = |path: &String| Some((path.clone(), hash_path(Path::new(path)).ok()?));
+        Some(ExternalInputs {
+            programs: programs.to_vec(),
+            files: footprint.files.iter().filter_map(hashed).collect(),
+            settings: footprint.settings.clone().into_iter().collect(),
+            refused_calls: footprint.refused_calls.iter().cloned().collect(),
+        })
+    }
+
+    /// Describes each input that differs now. `footprint` is that of a new run.
+    #[must_use]
+    pub fn changes(&self, footprint: &Footprint) -> Vec<String> {
+        let mut changes = Vec::new();
+        for (name, before) in &self.settings {
+            if let Some(now) = footprint.settings.get(name).filter(|now| *now != before) {
+                changes.push(format!("{name} was `{before}`, and is now `{now}`"));
+            }
+        }
+        for (path, before) in &self.files {
+            // A failure file must not make seedbed read a file that its programs do not read.
+            if !footprint.files.contains(path) {
+                if !footprint.files.is_empty() && !Path::new(path).exists() {
+                    changes.push(format!("{path} no longer exists"));
+                }
+                continue;
+            }
+            match hash_path(Path::new(path)) {
+                Ok(now) if now == *before => {}
+                Ok(_) if Path::new(path).is_dir() => {
+                    changes.push(format!("the folder {path} has other entries"));
+                }
+                Ok(now) if now.split('@').next() == before.split('@').next() => {
+                    changes.push(format!("{path} has another modification time"));
+                }
+                Ok(_) => changes.push(format!("{path} has another content")),
+                Err(error) => changes.push(format!("{path} cannot be read: {error}")),
+            }
+        }
+        changes
+    }
+}
+
+/// The hash of a regular file's content, or of the names in a folder.
+fn hash_path(path: &Path) -> io::Result<String> {
+    let metadata = fs::metadata(path)?;
+    if metadata.is_file() {
+        let modified = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+        return Ok(format!("{}@{}", hex(hash_file(path)?), modified.as_secs()));
+    }
+    let mut names = Vec::new();
+    for entry in fs::read_dir(path)? {
+        names.push(entry?.file_name().to_string_lossy().into_owned());
+    }
+    names.sort();
+    Ok(hex(hash_bytes(names.join("/").as_bytes())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_is_allowed_under_any_of_its_paths() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name: &str| format!("{}/{name}", folder.path().display());
+        fs::write(path("node"), "").unwrap();
+        fs::write(path("other"), "").unwrap();
+        let allowed = AllowedPrograms(vec![path("node"), "python3".to_owned()]);
+        for program in [path("node"), path("./node"), "python3".to_owned()] {
+            assert_eq!(allowed.check([&program]), Ok(()));
+        }
+        for program in [path("other"), path("missing"), "node".to_owned(), "./python3".to_owned()] {
+            let error = allowed.check([&program]).unwrap_err();
+            assert!(error.ends_with(&format!("add `--allow-run {program}`")), "{error}");
+        }
+    }
+
+    #[test]
+    fn changes_name_files_folders_and_settings() {
+        let folder = tempfile::tempdir().unwrap();
+        let (root, script) = (folder.path(), folder.path().join("node.py"));
+        fs::write(&script, "one").unwrap();
+        let mut footprint = Footprint {
+            files: [root, &script].map(|path| path.display().to_string()).into(),
+            settings: [("kernel".to_owned(), "6.1".to_owned())].into(),
+            ..Footprint::default()
+        };
+        let inputs = ExternalInputs::of(&["node.py".to_owned()], &footprint).unwrap();
+        assert_eq!(inputs.changes(&footprint), [""; 0]);
+
+        fs::File::options().write(true).open(&script).unwrap().set_modified(UNIX_EPOCH).unwrap();
+        let touched = format!("{} has another modification time", script.display());
+        assert_eq!(inputs.changes(&footprint), [touched]);
+
+        fs::write(&script, "two").unwrap();
+        fs::write(root.join("json.py"), "").unwrap();
+        footprint.settings.insert("kernel".to_owned(), "6.8".to_owned());
+        let expected = [
+            "kernel was `6.1`, and is now `6.8`".to_owned(),
+            format!("the folder {} has other entries", root.display()),
+            format!("{} has another content", script.display()),
+        ];
+        assert_eq!(inputs.changes(&footprint), expected);
+    }
+}

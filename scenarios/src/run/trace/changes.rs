@@ -1,0 +1,161 @@
+//! The differences between two states of a node.
+
+use std::collections::VecDeque;
+
+use seedbed_interface::{Part, PartKey};
+use serde_json::Value;
+
+use super::recording::Change;
+use crate::util::text::{abridge, abridge_difference};
+
+/// A trace keeps only this many items from the end of each list and map. Without a limit, the cost
+/// of a trace would grow with the square of a log's length.
+pub(crate) const ITEMS_MAX: usize = 32;
+/// The maximum number of characters in a value.
+const VALUE_MAX: usize = 160;
+
+/// A field whose old and new values differ. A missing value means that the field is new or gone.
+struct ChangedField<'a> {
+    key: PartKey<'a>,
+    old: Option<Part<'a>>,
+    new: Option<Part<'a>>,
+}
+
+/// The fields that differ between two states.
+pub(crate) fn diff(old: Option<Part<'_>>, new: Option<Part<'_>>) -> Vec<Change> {
+    let mut changes = Vec::new();
+    if old != new {
+        descend(&mut String::new(), old, new, &mut changes);
+    }
+    changes
+}
+
+/// Appends the changes at and below `path`, where `old` and `new` differ.
+fn descend(path: &mut String, old: Option<Part<'_>>, new: Option<Part<'_>>, out: &mut Vec<Change>) {
+    let (old_fields, new_fields) = (fields_of(old), fields_of(new));
+    let before = old.filter(|_| old_fields.is_empty()).map(Part::to_json);
+    let after = new.filter(|_| new_fields.is_empty()).map(Part::to_json);
+    // Compare the whole values, because long ones may differ only in the part that is cut.
+    if before != after {
+        let (before, after) = (before.map(text_of), after.map(text_of));
+        out.push(Change {
+            path: path.clone(),
+            before: before.as_ref().map(|text| shorten(text, after.as_deref())),
+            after: after.as_ref().map(|text| shorten(text, before.as_deref())),
+        });
+    }
+    let changed = changed_fields(old_fields, new_fields).into_iter();
+    let mut named: Vec<_> = changed.map(|field| (field.key.text(), field)).collect();
+    // Removed fields come last. A list stays in order, and other fields are sorted by name.
+    named.sort_by(|(one_name, one), (other_name, other)| {
+        let by_name = match (one.key, other.key) {
+            (PartKey::Index(one), PartKey::Index(other)) => one.cmp(&other),
+            _ => one_name.cmp(other_name),
+        };
+        one.new.is_none().cmp(&other.new.is_none()).then(by_name)
+    });
+    let length = path.len();
+    for (name, field) in named {
+        if length > 0 {
+            path.push('.');
+        }
+        path.push_str(&name);
+        descend(path, field.old, field.new, out);
+        path.truncate(length);
+    }
+}
+
+type FieldValues<'a> = Vec<(PartKey<'a>, Part<'a>)>;
+
+/// The fields of a value. It has none if it is shown as a whole, like the list `[n1 n3]`.
+fn fields_of(value: Option<Part<'_>>) -> FieldValues<'_> {
+    let Some(value) = value.filter(|value| !value.is_scalar()) else { return Vec::new() };
+    let mut fields = value.children();
+    if value.is_whole_list() && fields.iter().all(|(_, item)| item.is_scalar()) {
+        fields.clear();
+    }
+    fields
+}
+
+/// Pairs the old and the new fields by their keys, and keeps the pairs that differ.
+fn changed_fields<'a>(old: FieldValues<'a>, new: FieldValues<'a>) -> Vec<ChangedField<'a>> {
+    let mut unpaired = VecDeque::from(old);
+    let mut changed = Vec::new();
+    for (key, new) in new {
+        // Keys keep their order, so the search almost always ends at the first one.
+        let position = unpaired.iter().position(|(old_key, _)| *old_key == key);
+        let old = position.and_then(|position| unpaired.remove(position)).map(|(_, old)| old);
+        if old != Some(new) {
+            changed.push(ChangedField { key, old, new: Some(new) });
+        }
+    }
+    for (key, old) in unpaired {
+        changed.push(ChangedField { key, old: Some(old), new: None });
+    }
+    changed
+}
+
+fn text_of(value: Value) -> String {
+    match value {
+        Value::Null => "none".to_owned(),
+        Value::String(text) if !text.is_empty() => text,
+        Value::Array(items) => {
+            format!("[{}]", items.into_iter().map(text_of).collect::<Vec<_>>().join(" "))
+        }
+        other => other.to_string(),
+    }
+}
+
+/// Shortens a long value. If the field has or had another value, keeps the part that differs.
+fn shorten(text: &str, other: Option<&str>) -> String {
+    match other {
+        Some(other) => abridge_difference(text, other, VALUE_MAX),
+        None => abridge(text, VALUE_MAX),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use seedbed_interface::Snapshot;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Each change as `[path, before, after]`. Lists and maps keep three items.
+    fn rows(old: &Value, new: &Value) -> Value {
+        let [old, new] = [old, new].map(|value| {
+            let mut snapshot = Snapshot::readable(3);
+            snapshot.take(value);
+            snapshot
+        });
+        let changes = diff(old.root(), new.root());
+        changes.iter().map(|change| json!([change.path, change.before, change.after])).collect()
+    }
+
+    #[test]
+    fn a_long_list_shows_its_last_items_and_its_length() {
+        let expected = json!([["4", null, "14"], ["length", "4", "5"], ["1", "11", null]]);
+        assert_eq!(rows(&json!([10, 11, 12, 13]), &json!([10, 11, 12, 13, 14])), expected);
+    }
+
+    #[test]
+    fn a_change_in_the_middle_of_a_long_value_is_listed() {
+        let [old, new] = ["a", "b"].map(|middle| json!(format!("{middle:-^400}")));
+        let rows = rows(&old, &new);
+        assert_eq!(rows.as_array().map(Vec::len), Some(1));
+        assert!(rows[0][2].as_str().is_some_and(|after| after.contains("-b-")), "{rows}");
+    }
+
+    #[test]
+    fn changed_added_and_removed_fields_are_listed() {
+        let old = json!({ "log": [{ "term": 1 }], "role": { "votes": ["n1"] }, "vote": null });
+        let new = json!({ "log": [{ "term": 1 }, { "term": 2 }], "role": "idle", "vote": "n2" });
+        let expected = json!([
+            ["log.1.term", null, "2"],
+            ["role", null, "idle"],
+            ["role.votes", "[n1]", null],
+            ["vote", "none", "n2"]
+        ]);
+        assert_eq!(rows(&old, &new), expected);
+    }
+}

@@ -1,0 +1,171 @@
+//! The trace of a run, and its per-event digests for `replay`.
+
+use std::fmt;
+use std::ops::Range;
+
+use seedbed_interface::Status;
+use seedbed_sim::OpId;
+use serde::{Deserialize, Serialize};
+
+use crate::util::text::{count_of, seconds};
+
+/// The amount of detail that a run records.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TraceLevel {
+    /// Only the final digest and the counters.
+    #[default]
+    Off,
+    /// The digest after each event.
+    Digests,
+    /// Digests and trace lines.
+    Full,
+}
+
+/// The recorded digests and trace of a run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Recording {
+    /// The digest after each event: `digests[0]` is that of event 1.
+    pub digests: Vec<u64>,
+    /// Everything that happened, in order; empty unless the level was [`TraceLevel::Full`].
+    pub lines: Vec<TraceLine>,
+    /// The operations that ended with `ok`, in order.
+    pub successes: Vec<Success>,
+    /// The longest stretch of events without progress: no fault starts or ends, no milestone is
+    /// reached, no operation succeeds, and no item is delivered.
+    pub idle: Range<u64>,
+    /// The events that `lines` omits, if any.
+    pub omission: Option<Omission>,
+}
+
+/// The end of a successful operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Success {
+    /// The operation.
+    pub operation: OpId,
+    /// The event in which it ended.
+    pub event: u64,
+}
+
+/// A stretch of which a trace has only the crashes, boots, pauses, statuses and operations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Omission {
+    /// The numbers of the events.
+    pub events: Range<u64>,
+    /// The time of the first event, in nanoseconds.
+    pub from_ns: u64,
+    /// The time of the last event, in nanoseconds.
+    pub until_ns: u64,
+}
+
+impl fmt::Display for Omission {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "The run made no progress from {} to {}. The messages and states of these {} are not \
+             shown or counted; `run --trace FILE` writes them.",
+            seconds(self.from_ns),
+            seconds(self.until_ns),
+            count_of(self.events.end - self.events.start, "event")
+        )
+    }
+}
+
+impl Recording {
+    /// The trace as JSON Lines.
+    #[must_use]
+    pub fn to_json_lines(&self) -> String {
+        let mut bytes = Vec::new();
+        for line in &self.lines {
+            serde_json::to_writer(&mut bytes, line).expect("a trace line has only text keys");
+            bytes.push(b'\n');
+        }
+        String::from_utf8(bytes).expect("JSON is UTF-8")
+    }
+}
+
+/// One line of `run --trace FILE`. `docs/reference/trace.md` describes the format.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TraceLine {
+    /// The event number, from 1. It is 0 before the first event.
+    pub event: u64,
+    /// The virtual time, in nanoseconds.
+    pub time_ns: u64,
+    /// The host or client, such as `n1` or `c1`. `None` for global events.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// The type of the line: `boot`, `sent`, `handled`, `timer-fired`, ...
+    pub what: String,
+    /// The kind of the message or fault, the name of the milestone or property, or the level of the
+    /// log line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kind: Option<String>,
+    /// The other end of a message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub peer: Option<String>,
+    /// The event that caused this one: it sent the message, set the timer or started the sync.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<u64>,
+    /// The details.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub text: String,
+    /// For a boot: the incarnation of the host, from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<u32>,
+    /// The number of the message, from 1. It is unique in the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<u64>,
+    /// For a duplicate: the number of the original.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy_of: Option<u64>,
+    /// For a sent message, what the network did with it. For a dropped message, why it was dropped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fate: Option<String>,
+    /// The client operation, such as `c1#7`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
+    /// For a `status` line: the new status.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<Box<Status>>,
+    /// For a `state` line: the differences from the host's previous recorded state.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changed: Vec<Change>,
+    /// For a fault: the affected hosts. Empty if it affects the whole network.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<String>,
+    /// The end and the origin of a fault. Only the fault's first line has this field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub span: Option<Box<FaultInterval>>,
+}
+
+/// A changed field of a node's state. Values are texts for people.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// The field, such as `log.entries.3.term`.
+    pub path: String,
+    /// The old value. `None` if the field is new.
+    pub before: Option<String>,
+    /// The new value. `None` if the field is gone.
+    pub after: Option<String>,
+}
+
+/// The end and the origin of a fault.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultInterval {
+    /// The virtual time of its end. `None` if it was active when the run ended.
+    pub until_ns: Option<u64>,
+    /// The fault's position in the scenario. `None` for the final heal.
+    pub source: Option<FaultSource>,
+}
+
+/// The part of a scenario that caused a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultSource {
+    /// The index in `faults`, or in `script`.
+    pub entry: usize,
+    /// Whether the fault is a step of the script, or is nested in one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub in_script: bool,
+    /// For a `random` entry: the number of the fault, as used by `only`.
+    pub draw: Option<u32>,
+}

@@ -1,0 +1,448 @@
+//! Records the trace lines of a run with their causes, and the digest after each event.
+
+use std::any::Any;
+use std::cell::RefCell;
+use std::mem::{swap, take};
+use std::ops::Range;
+use std::rc::Rc;
+
+use seedbed_interface::{AnyProtocol, Snapshot, Status};
+use seedbed_sim::{NodeId, TraceEntry, TraceEvent, Tracer, VecMap};
+
+use super::changes::{ITEMS_MAX, diff};
+use super::recording::{Omission, Recording, Success, TraceLevel, TraceLine};
+use crate::run::RunOptions;
+use crate::util::text::{count_of, shorten_durations};
+
+/// Collects a [`Recording`]. Shared, because the simulation owns its tracer.
+pub(crate) struct Recorder {
+    protocol: &'static dyn AnyProtocol,
+    level: TraceLevel,
+    states: Range<u64>,
+    omitted: Range<u64>,
+    /// The last event that made progress, as [`Recording::idle`] defines it.
+    last_progress: u64,
+    recording: Recording,
+    /// The number of messages so far.
+    messages: u64,
+    /// The number and the sending event of each message in flight.
+    in_flight: Vec<Option<(u64, u64)>>,
+    /// Indexed by [`slot_of`].
+    nodes: Vec<Option<Box<NodeTrace>>>,
+    /// The host of each event, by event number.
+    hosts: Vec<Option<NodeId>>,
+    /// The host, number and time of the current event, if it ran a handler.
+    step: Option<(NodeId, u64, u64)>,
+    /// The memory for the next state. It is then swapped with the previous state of the host.
+    next_state: Snapshot,
+}
+
+/// The recorder's data about one host or client.
+#[derive(Default)]
+struct NodeTrace {
+    /// The last event in which the node ran a handler or crashed.
+    last_step: Option<u64>,
+    /// The last event in which a sync completed, a sync failed or the host resumed. Only such
+    /// events release messages that wait for a sync.
+    last_release: Option<u64>,
+    /// The events in which syncs failed, in order. An entry is removed when the node learns of the
+    /// failure.
+    failed_syncs: Vec<u64>,
+    /// The event that invoked each open operation.
+    operations: VecMap<u64, u64>,
+    /// The event that set each timer.
+    timers: VecMap<u64, u64>,
+    /// The event that started each pending sync.
+    syncs: VecMap<u64, u64>,
+    /// Maps each unsent message to the event that produced it. Entries can be stale, because
+    /// discarded messages stay here and ids are reused. An entry is therefore used only if the
+    /// message leaves in the event stored in `last_release`.
+    queued: VecMap<u64, u64>,
+    status: Option<Status>,
+    /// The last recorded state. It survives a crash, so that the next boot can show what was lost.
+    state: Snapshot,
+}
+
+/// The table entry for a node id or a message id. Ids are small apart from their two top bits, so
+/// rotating those bits to the bottom keeps the table small.
+fn slot_of<T: Default>(table: &mut Vec<T>, id: u32) -> &mut T {
+    let index = id.rotate_left(2) as usize;
+    if table.len() <= index {
+        table.resize_with(index + 1, T::default);
+    }
+    &mut table[index]
+}
+
+/// A shared handle to the recorder. The simulation owns this handle as its tracer.
+pub(crate) struct SharedRecorder(pub(crate) Rc<RefCell<Recorder>>);
+
+impl Tracer for SharedRecorder {
+    fn record(&mut self, entry: &TraceEntry<'_>) {
+        self.0.borrow_mut().record(entry);
+    }
+
+    fn event_over(&mut self, event: u64, digest: u64) {
+        self.0.borrow_mut().recording.digests.resize(event as usize, digest);
+    }
+
+    fn inspect<'a>(&mut self, node_of: &dyn Fn(NodeId) -> Option<&'a dyn Any>) {
+        let recorder = &mut *self.0.borrow_mut();
+        if let Some((host, event, time_ns)) = recorder.step.take()
+            && let Some(node) = node_of(host)
+        {
+            recorder.record_node(host, node, event, time_ns);
+        }
+    }
+
+    fn wants_text(&self) -> bool {
+        self.0.borrow().level == TraceLevel::Full
+    }
+}
+
+impl Recorder {
+    pub(crate) fn new(protocol: &'static dyn AnyProtocol, options: &RunOptions) -> Recorder {
+        Recorder {
+            protocol,
+            level: options.trace,
+            states: options.states.clone(),
+            omitted: options.omitted.clone(),
+            last_progress: 0,
+            recording: Recording::default(),
+            messages: 0,
+            in_flight: Vec::new(),
+            nodes: Vec::new(),
+            hosts: Vec::new(),
+            step: None,
+            next_state: Snapshot::default(),
+        }
+    }
+
+    fn record(&mut self, entry: &TraceEntry<'_>) {
+        use TraceEvent as E;
+        let is_step = matches!(
+            entry.what,
+            E::Boot { .. }
+                | E::Handled { .. }
+                | E::Disconnected { .. }
+                | E::Connection { .. }
+                | E::TimerFired { .. }
+                | E::DiskError
+                | E::Synced
+        );
+        let is_first = self.hosts.len() <= entry.event as usize;
+        if is_first && (is_step || matches!(entry.what, E::Durable { .. } | E::Invoke { .. })) {
+            self.hosts.resize(entry.event as usize, None);
+            self.hosts.push(entry.host);
+        }
+        self.watch_progress(entry);
+        if self.level != TraceLevel::Full {
+            return;
+        }
+        if !self.omit(entry) {
+            self.add_line(entry);
+        }
+        if let Some(host) = entry.host {
+            if is_step
+                || matches!(entry.what, E::Crash { .. } | E::ProcessCrash { .. } | E::Stopped)
+            {
+                slot_of(&mut self.nodes, host.number()).get_or_insert_default().last_step =
+                    Some(entry.event);
+            }
+            if is_step && !host.is_client() {
+                self.step = Some((host, entry.event, entry.time.nanos()));
+            }
+        }
+    }
+
+    fn watch_progress(&mut self, entry: &TraceEntry<'_>) {
+        match entry.what {
+            TraceEvent::Ended { operation, outcome: "ok" } => {
+                self.recording.successes.push(Success { operation, event: entry.event });
+            }
+            TraceEvent::Fault { .. } | TraceEvent::Milestone { .. } | TraceEvent::Delivered => {}
+            _ => return,
+        }
+        self.end_idle_stretch(entry.event);
+    }
+
+    fn end_idle_stretch(&mut self, event: u64) {
+        let longest = &mut self.recording.idle;
+        if event.saturating_sub(self.last_progress) > longest.end - longest.start {
+            *longest = self.last_progress..event;
+        }
+        self.last_progress = event;
+    }
+
+    /// Decides whether an entry gets no line, and extends [`Recording::omission`].
+    fn omit(&mut self, entry: &TraceEntry<'_>) -> bool {
+        use TraceEvent as E;
+        if !self.omitted.contains(&entry.event) {
+            return false;
+        }
+        let (events, now_ns) = (self.omitted.clone(), entry.time.nanos());
+        let omission = Omission { events, from_ns: now_ns, until_ns: now_ns };
+        self.recording.omission.get_or_insert(omission).until_ns = now_ns;
+        match entry.what {
+            // The id may still stand for an earlier message that the network lost.
+            E::Sent { message_id, .. } | E::Copied { copy: message_id, .. } => {
+                *slot_of(&mut self.in_flight, message_id) = None;
+                true
+            }
+            // A message whose departure has a line keeps the line of its arrival.
+            E::Handled { from, .. } if from.is_operator() => false,
+            E::Handled { from, .. } if Some(from) == entry.host => true,
+            E::Handled { message_id, .. } | E::Dropped { message_id, .. } => {
+                slot_of(&mut self.in_flight, message_id).is_none()
+            }
+            E::Crash { .. } | E::ProcessCrash { .. } => false,
+            E::Boot { .. } | E::Stopped | E::Pause | E::Resume => false,
+            E::Invoke { .. } | E::Ended { .. } | E::Fault { .. } | E::Violation { .. } => false,
+            _ => true,
+        }
+    }
+
+    fn add_line(&mut self, entry: &TraceEntry<'_>) {
+        let (what, kind, peer, more) = describe(&entry.what);
+        let mut text = entry.text.to_string();
+        // People search their own logs for the exact words.
+        if !matches!(entry.what, TraceEvent::Log { .. }) {
+            text = shorten_durations(&text);
+        }
+        let mut line = TraceLine {
+            event: entry.event,
+            time_ns: entry.time.nanos(),
+            host: entry.host.map(|host| host.to_string()),
+            what: what.to_owned(),
+            kind: kind.map(str::to_owned),
+            peer: peer.map(|peer| peer.to_string()),
+            text: match more {
+                None => text,
+                Some(more) if text.is_empty() => more,
+                Some(more) if what == "crash" => format!("{more}: {text}"),
+                Some(more) => format!("{text} ({more})"),
+            },
+            ..TraceLine::default()
+        };
+        if let Some(host) = entry.host {
+            self.link_locally(host, entry.what, &mut line);
+            self.link_message(entry.what, &mut line);
+            self.link_operation(host, entry.what, &mut line);
+        }
+        if !matches!(entry.what, TraceEvent::Queued { .. }) {
+            self.recording.lines.push(line);
+        }
+    }
+
+    /// Finds the cause of a line among the earlier events of its host.
+    fn link_locally(&mut self, host: NodeId, what: TraceEvent<'_>, line: &mut TraceLine) {
+        let node = slot_of(&mut self.nodes, host.number()).get_or_insert_default();
+        // The effects of a slow handler appear in a later event.
+        let step = node.last_step.unwrap_or(line.event);
+        if let TraceEvent::Durable { .. } | TraceEvent::SyncFailed { .. } | TraceEvent::Resume =
+            what
+        {
+            node.last_release = Some(line.event);
+        }
+        let is_release = node.last_release == Some(line.event);
+        let cause = match what {
+            TraceEvent::Boot { incarnation } => {
+                line.incarnation = Some(incarnation);
+                **node = NodeTrace { state: take(&mut node.state), ..NodeTrace::default() };
+                Some(step)
+            }
+            TraceEvent::Queued { message_id } => {
+                // A message to oneself is queued a second time when its sync completes.
+                if !is_release || !node.queued.contains_key(&message_id.into()) {
+                    node.queued.insert(message_id.into(), step);
+                }
+                None
+            }
+            TraceEvent::Sent { message_id, .. } => {
+                let producer = node.queued.remove(&message_id.into());
+                producer.filter(|_| is_release).or(Some(step))
+            }
+            TraceEvent::Handled { from, message_id, .. } if from == host => {
+                node.queued.remove(&message_id.into())
+            }
+            TraceEvent::TimerSet { timer, .. } => {
+                node.timers.insert(timer.into(), step);
+                Some(step)
+            }
+            TraceEvent::TimerFired { timer } => node.timers.get(&timer.into()).copied(),
+            TraceEvent::SyncStarted { sync } => {
+                node.syncs.insert(sync, step);
+                Some(step)
+            }
+            TraceEvent::Durable { sync } => node.syncs.remove(&sync),
+            TraceEvent::SyncFailed { sync } => {
+                node.failed_syncs.push(line.event);
+                node.syncs.get(&sync).copied()
+            }
+            TraceEvent::DiskError if !node.failed_syncs.is_empty() => {
+                Some(node.failed_syncs.remove(0))
+            }
+            TraceEvent::Synced => node.last_release,
+            TraceEvent::Note | TraceEvent::Log { .. } | TraceEvent::Delivered => Some(step),
+            TraceEvent::ConnectionCall { .. } if !is_release => Some(step),
+            _ => None,
+        };
+        line.cause = cause.filter(|cause| *cause != line.event);
+    }
+
+    /// Sets an operation's invocation as the cause of its requests and of its end. The client's
+    /// previous event would be wrong, because it may belong to another operation.
+    fn link_operation(&mut self, host: NodeId, what: TraceEvent<'_>, line: &mut TraceLine) {
+        let (TraceEvent::Invoke { operation }
+        | TraceEvent::Ended { operation, .. }
+        | TraceEvent::Sent { operation: Some(operation), .. }
+        | TraceEvent::Handled { operation: Some(operation), .. }) = what
+        else {
+            return;
+        };
+        line.operation = Some(operation.to_string());
+        let client = slot_of(&mut self.nodes, operation.client.number()).get_or_insert_default();
+        let (open, number) = (&mut client.operations, operation.number);
+        let cause = match what {
+            TraceEvent::Invoke { .. } => open.insert(number, line.event),
+            TraceEvent::Ended { .. } => open.remove(&number),
+            TraceEvent::Sent { .. } if host == operation.client => open.get(&number).copied(),
+            TraceEvent::Handled { from, .. } if from.is_operator() => open.get(&number).copied(),
+            _ => return,
+        };
+        line.cause = cause.filter(|cause| *cause != line.event);
+    }
+
+    /// Numbers the messages, and links each arrival to its departure.
+    fn link_message(&mut self, what: TraceEvent<'_>, line: &mut TraceLine) {
+        let in_flight = &mut self.in_flight;
+        match what {
+            TraceEvent::Sent { message_id, fate, .. } => {
+                self.messages += 1;
+                line.message = Some(self.messages);
+                line.fate = Some(fate.to_owned());
+                *slot_of(in_flight, message_id) = Some((self.messages, line.event));
+            }
+            // The original left in an omitted event, so the copy has no number either.
+            TraceEvent::Copied { message_id, copy } if slot_of(in_flight, message_id).is_none() => {
+                *slot_of(in_flight, copy) = None;
+            }
+            TraceEvent::Copied { message_id, copy } => {
+                self.messages += 1;
+                line.message = Some(self.messages);
+                line.copy_of = slot_of(in_flight, message_id).map(|(number, _)| number);
+                *slot_of(in_flight, copy) = Some((self.messages, line.event));
+            }
+            TraceEvent::Corrupted { message_id } | TraceEvent::Misdirected { message_id, .. } => {
+                line.message = slot_of(in_flight, message_id).map(|(number, _)| number);
+            }
+            // Messages from an operator or to oneself bypass the network.
+            TraceEvent::Handled { from, message_id, .. }
+                if !from.is_operator() && line.cause.is_none() =>
+            {
+                (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
+            }
+            TraceEvent::Dropped { message_id, why, .. } => {
+                line.fate = Some(why.to_owned());
+                (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
+            }
+            _ => {}
+        }
+    }
+
+    /// Records how a step changed the status and the state of its node.
+    fn record_node(&mut self, host: NodeId, node: &dyn Any, event: u64, time_ns: u64) {
+        let line = |what: &str| TraceLine {
+            event,
+            time_ns,
+            host: Some(host.to_string()),
+            what: what.to_owned(),
+            ..TraceLine::default()
+        };
+        let (known, lines) = (
+            slot_of(&mut self.nodes, host.number()).get_or_insert_default(),
+            &mut self.recording.lines,
+        );
+        let status = self.protocol.status(node);
+        if known.status.replace(status.clone()).unwrap_or_default() != status {
+            let status = Some(Box::new(status));
+            lines.push(TraceLine { status, ..line("status") });
+        }
+        if self.states.contains(&event) && !self.omitted.contains(&event) {
+            if self.next_state.root().is_none() {
+                self.next_state = Snapshot::readable(ITEMS_MAX);
+            }
+            self.protocol.snapshot(node, &mut self.next_state);
+            let changed = diff(known.state.root(), self.next_state.root());
+            swap(&mut known.state, &mut self.next_state);
+            if !changed.is_empty() {
+                lines.push(TraceLine { changed, ..line("state") });
+            }
+        }
+    }
+
+    /// The host that handled an event.
+    pub(crate) fn host_of(&self, event: u64) -> Option<String> {
+        Some((*self.hosts.get(event as usize)?)?.to_string())
+    }
+
+    pub(crate) fn finish(&mut self) -> Recording {
+        self.end_idle_stretch(self.recording.digests.len() as u64);
+        take(&mut self.recording)
+    }
+}
+
+/// The type, kind, peer and extra text of a trace line.
+fn describe<'a>(
+    what: &TraceEvent<'a>,
+) -> (&'static str, Option<&'a str>, Option<NodeId>, Option<String>) {
+    match *what {
+        TraceEvent::Boot { incarnation } => {
+            ("boot", None, None, Some(format!("incarnation {incarnation}")))
+        }
+        TraceEvent::Crash { operations_lost, bytes_lost, is_reboot } => {
+            let lost = (operations_lost > 0).then(|| {
+                let operations = count_of(operations_lost, "disk operation");
+                format!("{operations}, {} lost", count_of(bytes_lost, "byte"))
+            });
+            ("crash", is_reboot.then_some("reboot"), None, lost)
+        }
+        TraceEvent::ProcessCrash { operations_unsynced } => {
+            let operations = count_of(operations_unsynced, "unsynced disk operation");
+            let kept = (operations_unsynced > 0).then(|| format!("{operations} in the page cache"));
+            ("process-crash", None, None, kept)
+        }
+        TraceEvent::Stopped => ("stopped", None, None, None),
+        TraceEvent::Pause => ("pause", None, None, None),
+        TraceEvent::Resume => ("resume", None, None, None),
+        TraceEvent::Sent { to, kind, .. } => ("sent", Some(kind), Some(to), None),
+        TraceEvent::Copied { .. } => ("copied", None, None, None),
+        TraceEvent::Corrupted { .. } => ("corrupted", None, None, None),
+        TraceEvent::Misdirected { meant, to, .. } => {
+            ("misdirected", None, Some(to), Some(format!("meant for {meant}")))
+        }
+        TraceEvent::Handled { from, kind, .. } => ("handled", Some(kind), Some(from), None),
+        TraceEvent::Dropped { from, kind, why, .. } => {
+            ("dropped", Some(kind), Some(from), Some(why.to_owned()))
+        }
+        TraceEvent::Disconnected { peer } => ("disconnected", None, Some(peer), None),
+        TraceEvent::Connection { peer } => ("connection", None, Some(peer), None),
+        TraceEvent::ConnectionCall { peer } => ("connection-call", None, Some(peer), None),
+        TraceEvent::TimerSet { at, .. } => ("timer-set", None, None, Some(format!("for {at}"))),
+        TraceEvent::TimerFired { .. } => ("timer-fired", None, None, None),
+        TraceEvent::SyncStarted { .. } => ("sync", None, None, None),
+        TraceEvent::Durable { .. } => ("durable", None, None, None),
+        TraceEvent::SyncFailed { .. } => ("sync-failed", None, None, None),
+        TraceEvent::DiskError => ("disk-error", None, None, None),
+        TraceEvent::Synced => ("synced", None, None, None),
+        TraceEvent::Note => ("note", None, None, None),
+        TraceEvent::Log { level } => ("log", Some(level.name()), None, None),
+        TraceEvent::Milestone { name } => ("milestone", Some(name), None, None),
+        TraceEvent::Fault { kind } => ("fault", Some(kind), None, None),
+        TraceEvent::Invoke { .. } => ("invoke", None, None, None),
+        TraceEvent::Ended { outcome, .. } => ("ended", Some(outcome), None, None),
+        TraceEvent::Delivered => ("delivered", None, None, None),
+        TraceEvent::Violation { property } => ("violation", Some(property), None, None),
+        // The enum is non-exhaustive.
+        _ => ("other", None, None, None),
+    }
+}

@@ -1,0 +1,137 @@
+//! Chooses the parts of a failing run that its explanation traces.
+//!
+//! A traced event costs several times a plain one, and its state changes cost as much again. A
+//! stuck system repeats itself until its deadline, and may spend most of its events that way.
+
+use std::ops::Range;
+
+use crate::run::{RunOptions, RunOutput, TraceLevel};
+
+/// States are recorded for this many events before the violation, and a tenth as many after it.
+const STATES_MAX: u64 = 10_000;
+/// Each end of a stretch without progress keeps at least this many events.
+const MARGIN_MIN: u64 = 5_000;
+/// In a large cluster, each end keeps this many events per host.
+const MARGIN_PER_HOST: u64 = 10;
+/// The start of such a stretch keeps a tenth of its events, up to this number. That tenth reaches
+/// the time by which the protocol should have recovered.
+const HEAD_MAX: u64 = 30_000;
+
+/// The parts of a failing run that its explanation traces.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TraceWindow {
+    /// The event that shows the violation.
+    focus: u64,
+    /// The longest stretch of events without progress.
+    idle: Range<u64>,
+    /// The number of events to keep at each end of `idle`.
+    margin: u64,
+    /// The number of events in the run.
+    events: u64,
+}
+
+impl TraceWindow {
+    /// The window for a run on this many hosts, whose digests were recorded. `None` if the run has
+    /// no violating event or deadline.
+    #[must_use]
+    pub fn of(output: &RunOutput, hosts: u64) -> Option<TraceWindow> {
+        let (point, recording) = (output.violation.as_ref()?, output.recording.as_ref()?);
+        // A check of the history fails at the end of the run, but the operations that it cites may
+        // be much earlier.
+        let cited = if point.is_invariant { &[][..] } else { &point.subject.items };
+        let mut successes = recording.successes.iter().rev();
+        let last_cited = match cited {
+            [] => None,
+            _ => successes.find(|success| cited.contains(&success.operation.to_string())),
+        };
+        Some(TraceWindow {
+            focus: last_cited.map_or(point.event, |success| success.event),
+            idle: recording.idle.clone(),
+            margin: MARGIN_MIN.max(hosts.saturating_mul(MARGIN_PER_HOST)),
+            events: output.record.events,
+        })
+    }
+
+    /// The same window, but it omits no event.
+    #[must_use]
+    pub fn without_omissions(self) -> TraceWindow {
+        TraceWindow { idle: 0..0, ..self }
+    }
+
+    /// A window around another event. `None` if this window already has the states before it.
+    pub(crate) fn moved_to(&self, focus: u64) -> Option<TraceWindow> {
+        let states = self.states();
+        let is_covered = states.start <= focus.saturating_sub(STATES_MAX / 2)
+            && focus < states.end
+            && !self.omitted().contains(&focus);
+        (!is_covered).then(|| TraceWindow { focus, ..self.clone() })
+    }
+
+    /// The middle of the idle stretch, if it is long enough to be worth omitting.
+    fn omitted(&self) -> Range<u64> {
+        let Range { start, mut end } = self.idle;
+        if self.idle.contains(&self.focus) {
+            end = self.focus;
+        }
+        let head = ((end - start) / 10).min(HEAD_MAX).max(self.margin);
+        let middle = start + head..end.saturating_sub(self.margin);
+        if middle.start + self.margin <= middle.end { middle } else { 0..0 }
+    }
+
+    fn states(&self) -> Range<u64> {
+        let mut start = self.focus.saturating_sub(STATES_MAX);
+        // If the violation follows an idle stretch, its cause lies at the start of that stretch.
+        if self.idle.contains(&start) {
+            start = self.idle.start.saturating_sub(STATES_MAX / 2);
+        }
+        start..self.focus + STATES_MAX / 10
+    }
+
+    /// The number of events that the trace has.
+    #[must_use]
+    pub fn traced_events(&self) -> u64 {
+        let omitted = self.omitted();
+        self.events - (omitted.end - omitted.start)
+    }
+
+    /// The options of the traced run.
+    pub(crate) fn options(&self) -> RunOptions {
+        RunOptions {
+            trace: TraceLevel::Full,
+            states: self.states(),
+            omitted: self.omitted(),
+            ..RunOptions::default()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn window(focus: u64, idle: Range<u64>, events: u64) -> TraceWindow {
+        TraceWindow { focus, idle, margin: MARGIN_MIN, events }
+    }
+
+    #[test]
+    fn a_busy_run_is_traced_completely() {
+        let options = window(80_000, 100..900, 80_000).options();
+        assert_eq!((options.states, options.omitted), (70_000..81_000, 0..0));
+    }
+
+    #[test]
+    fn a_stuck_run_keeps_both_ends_of_its_idle_stretch() {
+        let stuck = window(120_000, 20_000..120_000, 120_000);
+        let options = stuck.options();
+        assert_eq!((options.states, options.omitted), (15_000..121_000, 30_000..115_000));
+        assert_eq!(stuck.traced_events(), 35_000);
+        assert_eq!(window(9_000_000, 20_000..9_000_000, 9_000_000).traced_events(), 55_000);
+    }
+
+    #[test]
+    fn the_events_before_the_violation_are_never_omitted() {
+        let moved = window(120_000, 20_000..120_000, 120_000).moved_to(60_000).expect("omitted");
+        assert_eq!(moved.omitted(), 25_000..55_000);
+        assert_eq!(moved.moved_to(58_000), None);
+    }
+}

@@ -1,0 +1,228 @@
+//! Repeats a run with a crash at each of its crash points.
+//!
+//! A first run numbers the points of all hosts. Each further run is an ordinary scenario with one
+//! more `crash`, which names its point. If the host then recovers, a second round crashes it again
+//! at each point of that recovery.
+
+use std::sync::{Mutex, PoisonError};
+
+use seedbed_interface::{CLIENTS_FINISHED, FaultClass, STABLE_LEADER};
+use seedbed_sim::rng::{Purpose, Streams};
+use seedbed_sim::{NodeId, PassedPoint};
+use serde_json::{Value, json};
+
+use crate::format::CrashLoss;
+use crate::generate;
+use crate::load::{RegistryRunner, ScenarioLoader};
+use crate::load::{Runner, Unit};
+use crate::run::{RunOptions, RunOutput, RunRecord, Verdict};
+use crate::util::threads::parallel_for;
+
+/// The time for which a crashed host stays down.
+const DOWNTIME: &str = "100ms";
+/// A point that no run reaches. A crash that waits for it only makes the kernel number the points.
+const UNREACHABLE_POINT: u64 = 1_000_000_000_000;
+
+/// One crash at a numbered point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PointCrash {
+    /// The host.
+    pub host: NodeId,
+    /// The number of the host's point.
+    pub point: u64,
+    /// The fate of its unsynced writes.
+    pub lose: CrashLoss,
+}
+
+/// The crashes of one run, in order: one, or a second one during the recovery from the first.
+pub type CrashCase = Vec<PointCrash>;
+
+/// The cases of one round.
+#[derive(Clone, Debug, Default)]
+pub struct CrashRound {
+    /// The cases, in a fixed random order. Any prefix is therefore a fair sample.
+    pub cases: Vec<CrashCase>,
+    /// The number of points that were left out, because each equals the point before it.
+    pub skipped: u64,
+}
+
+/// The result of a round.
+#[derive(Clone, Debug, Default)]
+pub struct RoundResult {
+    /// The number of cases that ran.
+    pub tried: u64,
+    /// The cases without a verdict, earliest point first.
+    pub unknown: Vec<(CrashCase, RunRecord)>,
+    /// The failing cases, earliest point first.
+    pub failures: Vec<(CrashCase, RunRecord)>,
+    /// The cases that crash the hosts of the passing cases again, while they recover.
+    pub recoveries: CrashRound,
+}
+
+/// The crash points of one run.
+#[derive(Debug)]
+pub struct CrashPoints<'a> {
+    runner: &'a RegistryRunner,
+    unit: Unit,
+    seed: u64,
+    /// The time of the heal, after which no host crashes.
+    heal_ns: u64,
+}
+
+impl<'a> CrashPoints<'a> {
+    /// Prepares the runs of a unit with this seed.
+    ///
+    /// # Errors
+    /// Says why an extra crash would make the scenario unfair to its protocol.
+    pub fn new(runner: &'a RegistryRunner, unit: &Unit, seed: u64) -> Result<Self, String> {
+        let is_generated = unit.scenario.template.is_some();
+        let unit = unit.for_seed(seed);
+        let scenario = &unit.scenario;
+        let heal_at = scenario.end.as_ref().and_then(|end| end.heal_at);
+        let is_plain = scenario.script.is_empty() && scenario.search.is_empty();
+        if !is_plain {
+            return Err("crash points need a scenario without a script or a search, whose steps \
+                        do not expect another crash"
+                .to_owned());
+        }
+        let Some(heal_at) = heal_at.filter(|heal_at| heal_at.0 > 0) else {
+            return Err("crash points need a scenario with `heal_at` after 0s".to_owned());
+        };
+        if unit.json["checks"].as_array().is_some_and(|all| all.contains(&json!(STABLE_LEADER))) {
+            return Err(format!("a crash of the leader would violate the check `{STABLE_LEADER}`"));
+        }
+
+        let plans = runner.registry.plans(scenario).map_err(|error| error.to_string())?;
+        let index = scenario.protocol.names().position(|name| name == unit.protocol);
+        let params = plans[index.unwrap_or(0)].params();
+        let tolerance = params.tolerance(scenario.nodes.count() as usize);
+        let survives_all = !tolerance.amnesia
+            && params.holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED);
+        let has_crashes = scenario.fault_classes().contains(&FaultClass::Crashes);
+        let protocol = &unit.protocol;
+        let excludes_crashes = is_generated && generate::excludes_crashes(&*params, seed);
+        if excludes_crashes || tolerance.lacks_recovery || (tolerance.crashes == 0 && !survives_all)
+        {
+            return Err(format!("`{protocol}` tolerates no crash in this scenario"));
+        }
+        if has_crashes && !survives_all {
+            return Err(format!(
+                "another crash could exceed the tolerance of `{protocol}`: remove the scenario's \
+                 crashes, for example with --set faults=[]"
+            ));
+        }
+        Ok(CrashPoints { runner, heal_ns: heal_at.0, unit, seed })
+    }
+
+    /// Runs the scenario without a further crash, and lists its points.
+    ///
+    /// # Errors
+    /// Returns the record of that run if it fails or has no verdict.
+    pub fn first_round(&self) -> Result<CrashRound, Box<RunRecord>> {
+        let number = self.unit.scenario.nodes.hosts()[0].number;
+        let host = NodeId::host(number - 1);
+        let output =
+            self.run(&[PointCrash { host, point: UNREACHABLE_POINT, lose: CrashLoss::Torn }]);
+        if output.record.verdict >= Verdict::Unknown {
+            return Err(Box::new(output.record));
+        }
+        let mut round = CrashRound::default();
+        for point in &output.crash_points {
+            self.add_cases(&mut round, &[], point);
+        }
+        Ok(self.shuffled(round))
+    }
+
+    /// Runs the cases on `jobs` threads. It calls `goes_on` after each, and stops if that is false.
+    pub fn run_round(
+        &self,
+        round: &CrashRound,
+        jobs: usize,
+        goes_on: &(dyn Fn() -> bool + Sync),
+    ) -> RoundResult {
+        let result = Mutex::new(RoundResult::default());
+        parallel_for(jobs, round.cases.len(), &|index| {
+            let case = &round.cases[index];
+            let output = self.run(case);
+            let mut result = result.lock().unwrap_or_else(PoisonError::into_inner);
+            result.tried += 1;
+            match (output.record.verdict, &case[..]) {
+                (Verdict::Fail, _) => result.failures.push((case.clone(), output.record)),
+                (Verdict::Unknown, _) => result.unknown.push((case.clone(), output.record)),
+                (Verdict::Pass | Verdict::Vacuous, [first]) => {
+                    let later = output.crash_points.iter();
+                    let later = later
+                        .filter(|point| point.host == first.host && point.number > first.point);
+                    for point in later.take_while(|point| point.is_recovery) {
+                        self.add_cases(&mut result.recoveries, case, point);
+                    }
+                }
+                (Verdict::Pass | Verdict::Vacuous, _) => {}
+            }
+            goes_on()
+        });
+        let mut result = result.into_inner().unwrap_or_else(PoisonError::into_inner);
+        result.failures.sort_by_key(|(case, _)| order_of(case));
+        result.unknown.sort_by_key(|(case, _)| order_of(case));
+        result.recoveries = self.shuffled(result.recoveries);
+        result
+    }
+
+    /// The unit whose scenario has the crashes of a case.
+    ///
+    /// # Panics
+    /// Never: [`CrashPoints::new`] has checked that the scenario allows them.
+    #[must_use]
+    pub fn unit_of(&self, case: &[PointCrash]) -> Unit {
+        let mut scenario = Value::clone(&self.unit.json);
+        let mut faults = scenario["faults"].as_array().cloned().unwrap_or_default();
+        for PointCrash { host, point, lose } in case {
+            faults.push(json!({ "crash": {
+                "at": "0s",
+                "select": host.to_string(),
+                "point": point,
+                "lose": lose,
+                "for": DOWNTIME,
+            }}));
+        }
+        scenario["faults"] = Value::from(faults);
+        let unit = self.runner.prepare(&scenario, &self.unit.protocol).expect("a valid scenario");
+        let points = case.iter().map(|crash| format!("-{}-{}", crash.host, crash.point));
+        Unit { file_stem: self.unit.file_stem.clone() + &points.collect::<String>(), ..unit }
+    }
+
+    fn run(&self, case: &[PointCrash]) -> RunOutput {
+        self.runner.run(&self.unit_of(case), self.seed, &RunOptions::default())
+    }
+
+    /// Adds the cases that crash a host at `point`, after the `earlier` crashes.
+    fn add_cases(&self, round: &mut CrashRound, earlier: &[PointCrash], point: &PassedPoint) {
+        if point.time.nanos() >= self.heal_ns {
+            return;
+        }
+        if !point.is_distinct {
+            round.skipped += 1;
+            return;
+        }
+        // Unsynced writes may be lost, kept in the page cache, or torn.
+        let models: &[CrashLoss] = match point.has_unsynced_writes {
+            true => &[CrashLoss::Strict, CrashLoss::Nothing, CrashLoss::Torn],
+            false => &[CrashLoss::Strict],
+        };
+        for &lose in models {
+            let crash = PointCrash { host: point.host, point: point.number, lose };
+            round.cases.push([earlier, &[crash]].concat());
+        }
+    }
+
+    fn shuffled(&self, mut round: CrashRound) -> CrashRound {
+        // Threads add the cases in any order.
+        round.cases.sort_by_key(|case| order_of(case));
+        Streams::new(self.seed).open(Purpose::Scenario, 0).shuffle(&mut round.cases);
+        round
+    }
+}
+
+fn order_of(case: &[PointCrash]) -> Vec<(u64, NodeId, u8)> {
+    case.iter().map(|crash| (crash.point, crash.host, crash.lose as u8)).collect()
+}

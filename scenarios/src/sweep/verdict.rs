@@ -1,0 +1,232 @@
+//! Checks `expect`, `sometimes` and `measures` over all runs of a scenario.
+
+use super::plan::UnitInfo;
+use super::tally::{InconclusiveRun, UnitTally, WarningTally};
+use crate::format::{Expect, ExpectedViolation, Statistic};
+use crate::load::{Criteria, point_plants_bug};
+use crate::run::verdict::checks::describe_miss;
+use crate::run::{RUN_PANICKED, Warning};
+use crate::util::quantile::percentile;
+use crate::util::text::count_of;
+
+/// Some generated scenarios are too harsh for any operation to succeed, or too large for their
+/// limits. A sweep only warns of them while they stay below this share of its runs.
+const GENERATED_UNPROVEN_PERCENT: u64 = 2;
+
+/// The result of one unit of a sweep.
+#[derive(Clone, Debug, PartialEq)]
+pub struct UnitVerdict {
+    /// The unit.
+    pub unit: UnitInfo,
+    /// The number of runs.
+    pub runs: u64,
+    /// The unmet criteria.
+    pub findings: Vec<Finding>,
+    /// One line for each known bug, and for each kind of warning. They do not affect the result.
+    pub warnings: Vec<String>,
+    /// Whether all criteria are met. `None` if too few runs are available, as in a shard.
+    pub as_expected: Option<bool>,
+    /// For an expected violation: the number of seeds that found it, and the first such seed.
+    pub shown: Option<(u64, u64)>,
+}
+
+/// An unmet criterion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// A one-line description.
+    pub text: String,
+    /// True for a violation, false for missing evidence.
+    pub is_violation: bool,
+}
+
+fn violated(text: String) -> Finding {
+    Finding { text, is_violation: true }
+}
+
+fn not_shown(text: String) -> Finding {
+    Finding { text, is_violation: false }
+}
+
+/// Checks one unit. Criteria that need all seeds are skipped unless `whole` is set.
+#[must_use]
+pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict {
+    let criteria = &*unit.criteria;
+    let mut findings = Vec::new();
+    let mut warnings = describe_known(criteria, tally);
+    warnings.extend(describe_warnings(tally));
+    if !tally.refused_calls.is_empty() {
+        let calls: Vec<&str> = tally.refused_calls.iter().map(String::as_str).collect();
+        warnings.push(format!("system calls refused: {}", calls.join(", ")));
+    }
+    let mut shown = None;
+    match &criteria.expect {
+        Expect::Pass => check_runs(criteria, tally, &mut findings, &mut warnings),
+        Expect::Violation(expected) => {
+            shown = tally.shown.map(|(_, seed)| (tally.shown_count, seed));
+            let panic = tally.first_panic.as_ref().filter(|_| expected.property != RUN_PANICKED);
+            findings.extend(
+                panic.map(|record| violated(format!("seed {}: {}", record.seed, record.why))),
+            );
+            if whole && shown.is_none() {
+                findings.push(check_missing_violation(expected, tally));
+            }
+        }
+    }
+    let has_all_seeds = whole && tally.runs >= criteria.seeds;
+    // Skip the bounds if a run reached a limit, because its measures are incomplete.
+    if has_all_seeds && tally.unknown == 0 {
+        check_measures(criteria, tally, &mut findings);
+    } else if whole && tally.runs > 0 {
+        warnings.extend(describe_skipped_bounds(criteria));
+    }
+    let planted = criteria.planted || point_plants_bug(&unit.point);
+    if has_all_seeds && !planted && !criteria.expects_violation() {
+        check_sometimes(criteria, tally, &mut findings);
+    }
+    // A unit without runs and without findings stays undecided.
+    let decided =
+        !findings.is_empty() || (tally.runs > 0 && (whole || !criteria.expects_violation()));
+    UnitVerdict {
+        unit: unit.clone(),
+        runs: tally.runs,
+        as_expected: decided.then_some(findings.is_empty()),
+        findings,
+        warnings,
+        shown,
+    }
+}
+
+fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> Finding {
+    let property = match &expected.message_contains {
+        Some(text) => format!("`{}` with the message `{text}`", expected.property),
+        None => format!("`{}`", expected.property),
+    };
+    let seeds = count_of(expected.within_seeds, "seed");
+    let ran = tally.early;
+    if let Some(InconclusiveRun { seed, why, .. }) = &tally.first_unknown {
+        not_shown(format!("{property} was not violated; seed {seed} is unknown: {why}"))
+    } else if ran >= expected.within_seeds {
+        violated(format!("expected-violation-missing: {property} was not violated within {seeds}"))
+    } else {
+        not_shown(format!("{property} should be violated within {seeds}, but only {ran} ran"))
+    }
+}
+
+fn describe_skipped_bounds(criteria: &Criteria) -> Option<String> {
+    let has_bounds = criteria.measures.iter().any(|measure| measure.bounds().next().is_some());
+    let seeds = count_of(criteria.seeds, "seed");
+    has_bounds.then(|| {
+        format!("warning: `measures` was not checked; it needs {seeds}, and no unknown run")
+    })
+}
+
+fn describe_warnings(tally: &UnitTally) -> Vec<String> {
+    let describe = |(warning, WarningTally { runs, seed, message }): (&Warning, &WarningTally)| {
+        format!("warning: {warning} in {}; seed {seed}: {message}", count_of(*runs, "run"))
+    };
+    tally.warnings.iter().map(describe).collect()
+}
+
+/// The number of failing runs whose signature `is_wanted`.
+fn count_failures(tally: &UnitTally, is_wanted: &dyn Fn(&str) -> bool) -> u64 {
+    let groups = tally.failures.values().filter(|group| is_wanted(&group.signature));
+    groups.map(|group| group.runs).sum()
+}
+
+fn describe_known(criteria: &Criteria, tally: &UnitTally) -> Vec<String> {
+    let mut lines = Vec::new();
+    for known in &criteria.known {
+        let reason = &known.reason;
+        if let Some(failure) = &known.failure {
+            let runs =
+                count_of(count_failures(tally, &|signature| known.matches(signature)), "run");
+            lines.push(format!("known: {failure} in {runs} ({reason})"));
+        }
+        for (path, value) in known.pin.iter().flatten() {
+            lines.push(format!("pinned: {path}={value} ({reason})"));
+        }
+    }
+    lines
+}
+
+fn check_runs(
+    criteria: &Criteria,
+    tally: &UnitTally,
+    findings: &mut Vec<Finding>,
+    warnings: &mut Vec<String>,
+) {
+    let known = count_failures(tally, &|signature| criteria.is_known(signature));
+    if tally.fail > known {
+        findings.push(violated(format!("{} failed", count_of(tally.fail - known, "run"))));
+    } else if known > 0 && known == tally.runs {
+        findings.push(not_shown("every run ended at a known failure".to_owned()));
+    }
+    let defect = tally.first_defect.as_ref().filter(|_| criteria.is_generated);
+    let unproven = [
+        ("reached no verdict (unknown)", tally.unknown, defect.or(tally.first_unknown.as_ref())),
+        ("proved nothing (vacuous)", tally.vacuous, tally.first_vacuous.as_ref()),
+    ];
+    let allowance = (tally.runs - known) * GENERATED_UNPROVEN_PERCENT;
+    let is_rare = (tally.unknown + tally.vacuous) * 100 < allowance && defect.is_none();
+    for (what, runs, first) in unproven.into_iter().filter(|(_, runs, _)| *runs > 0) {
+        let first = first.map(|first| format!("; seed {}: {}", first.seed, first.why));
+        let text = format!("{} {what}{}", count_of(runs, "run"), first.unwrap_or_default());
+        if criteria.is_generated && is_rare {
+            warnings.push(format!("warning: {text}"));
+        } else {
+            findings.push(not_shown(text));
+        }
+    }
+}
+
+fn check_measures(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Finding>) {
+    for measure in &criteria.measures {
+        let name = &measure.name;
+        let Some(values) = tally.values.get(name).filter(|values| !values.is_empty()) else {
+            // A part may have no successful operation, such as a minority that never answers.
+            if measure.part.is_none() || measure.bounds().next().is_some() {
+                findings.push(not_shown(format!("no run measured `{name}`")));
+            }
+            continue;
+        };
+        let mut sorted = values.clone();
+        // The mean also needs sorted values. Otherwise the float sum would depend on the order in
+        // which runs finish.
+        sorted.sort_by(f64::total_cmp);
+        for (statistic, band) in measure.bounds() {
+            let (title, value) = statistic_of(statistic, &sorted);
+            if !band.contains(value) {
+                let text = format!("the {title} of {}", describe_miss(name, value, band));
+                findings.push(violated(text));
+            }
+        }
+    }
+}
+
+/// A statistic's title, and its value.
+fn statistic_of(statistic: Statistic, sorted: &[f64]) -> (&'static str, f64) {
+    let rank = |percent: u64| percentile(sorted, percent).expect("a judged measure has values");
+    match statistic {
+        Statistic::Mean => ("mean", sorted.iter().sum::<f64>() / sorted.len() as f64),
+        Statistic::P50 => ("median", rank(50)),
+        Statistic::P99 => ("99th percentile", rank(99)),
+        Statistic::Max => ("maximum", rank(100)),
+    }
+}
+
+fn check_sometimes(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Finding>) {
+    for (name, wanted) in &criteria.sometimes {
+        let reached = tally.reached(name);
+        // Probabilities are rounded to multiples of 2^-32. Without the tolerance, 30 % of 10 seeds
+        // would round up to 4.
+        let needed = (wanted.ratio() * tally.runs as f64 - 1e-6).ceil();
+        if (reached as f64) < needed {
+            findings.push(not_shown(format!(
+                "`{name}` was reached in {reached} of {} ({:.1} %), expected at least {:.1} %",
+                count_of(tally.runs, "seed"),
+                reached as f64 * 100.0 / tally.runs.max(1) as f64,
+                wanted.ratio() * 100.0
+            )));
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! Helpers that know nothing about runs.
+
+pub mod canonical;
+pub mod histogram;
+pub mod quantile;
+pub mod sample;
+pub mod text;
+pub mod threads;

@@ -1,0 +1,169 @@
+//! Cases from random scenarios: invalid ones, and those that a healthy protocol once failed.
+
+use serde_json::json;
+
+use crate::consensus::{passing, try_run};
+
+#[test]
+fn a_heartbeat_must_be_shorter_than_its_timeout() {
+    for (protocol, option) in [
+        ("raft", "heartbeat"),
+        ("kv", "raft.heartbeat"),
+        ("multi-paxos", "heartbeat"),
+        ("chubby", "raft.heartbeat"),
+        ("bigtable", "chubby.raft.heartbeat"),
+        ("colossus", "bigtable.gfs.heartbeat"),
+        ("sharded-kv", "groups.raft.heartbeat"),
+        ("spanner", "groups.raft.heartbeat"),
+        ("outbox", "groups.raft.heartbeat"),
+        ("kafka", "broker_heartbeat_interval"),
+    ] {
+        let settings = json!({ format!("params.{option}"): "5s" });
+        let result = try_run(&format!("{protocol}/quickstart"), settings, 0);
+        let error = result.map(drop).expect_err(protocol).to_string();
+        assert!(error.contains(option) && error.contains("must be shorter than"), "{error}");
+    }
+}
+
+#[test]
+fn paxos_commit_finishes_although_a_round_trip_exceeds_its_timeout() {
+    let settings = json!({ "network.latency": "60ms", "network.loss": "5%", "faults": [] });
+    for seed in 0..10 {
+        passing("paxos-commit/quickstart", settings.clone(), seed);
+    }
+}
+
+#[test]
+fn colossus_reads_from_slow_disks() {
+    let hosts = json!([{ "select": "all", "disk": { "latency": "10ms" } }]);
+    passing("colossus/quickstart", json!({ "hosts": hosts, "faults": [], "end.heal_at": "8s" }), 0);
+}
+
+/// Twelve final reads of 240 stripes each need much more disk time than a client's first timeout.
+#[test]
+fn colossus_finishes_many_reads_of_many_stripes() {
+    let settings = json!({
+        "params.data": 1, "params.parity": 1,
+        "nodes.d-server": ["n5", "n6"],
+        "hosts": [{ "select": "d-server", "disk": { "latency": "10ms" } }],
+        "workloads": [{ "appends": { "clients": 12, "rate": "20/s" } }],
+        "faults": [], "sometimes": {}, "end.heal_at": "12s", "checks": ["appends-kept"],
+    });
+    passing("colossus/quickstart", settings, 0);
+}
+
+/// In its first step after the pause, Chubby's master appends to Raft's log. Its own session
+/// expires too, so Bigtable calls Chubby again. The invariants must still see the append.
+#[test]
+fn invariants_see_all_of_a_step_that_calls_chubby_twice() {
+    let settings = json!({
+        "params.chubby.raft.check_quorum": false,
+        "hosts": [{ "select": "all", "disk": { "latency": "500us" } }],
+        "faults": [{ "pause": { "at": "4s", "select": "node", "for": "4s" } }],
+        "sometimes": {},
+    });
+    for seed in 0..20 {
+        passing("bigtable/quickstart", settings.clone(), seed);
+    }
+}
+
+/// A broker crashes at a disk error. Without syncs, too many such crashes lose records.
+#[test]
+fn random_disk_errors_count_as_crashes_where_crashes_lose_data() {
+    let settings = |replicas: u32| {
+        json!({ "params.replication_factor": replicas, "sometimes": {},
+            "faults[0].random.kinds": ["write_errors"],
+            "faults[0].random.optional": "one replica tolerates no crash",
+            "faults[1].random.optional": "one replica tolerates no crash" })
+    };
+    let errors = |replicas| {
+        let runs = (0..3).map(|seed| passing("kafka/quickstart", settings(replicas), seed));
+        runs.filter(|record| record.faults.get("write_errors") > Some(&0)).count()
+    };
+    assert_eq!(errors(1), 0);
+    assert!(errors(3) > 0);
+}
+
+#[test]
+fn a_protocol_without_recovery_tolerates_no_restart() {
+    let crash = json!({ "crash": { "at": "1s", "select": "n1", "for": "1s" } });
+    let roll = json!({ "rolling_restart": { "at": "1s", "select": "all" } });
+    for fault in [crash, roll] {
+        let result = try_run("ladder/causal", json!({ "faults": [fault] }), 0);
+        let error = result.map(drop).expect_err("a restart").to_string();
+        assert!(error.contains("does not tolerate hosts that are down"), "{error}");
+    }
+}
+
+/// The truncation that removes a partial write can fail like the write itself.
+#[test]
+fn a_directory_stays_readable_after_many_failed_writes() {
+    let errors = json!({ "at": "2s", "select": "all", "chance": "50%", "for": "4s" });
+    for seed in 0..5 {
+        passing("baselines/directory", json!({ "faults": [{ "write_errors": errors }] }), seed);
+    }
+}
+
+#[test]
+fn a_coordinator_recovers_a_job_with_a_split_size() {
+    let crash = json!({ "at": "500ms", "select": "coordinator", "for": "100ms" });
+    passing("mapreduce/splits", json!({ "faults": [{ "crash": crash }] }), 0);
+}
+
+#[test]
+fn a_counter_keeps_its_additions_after_many_failed_writes() {
+    let errors = json!({ "at": "1s", "select": "all", "chance": "50%", "for": "2s" });
+    let crash = json!({ "at": "5s", "select": "all", "for": "1s" });
+    let faults = json!([{ "write_errors": errors }, { "crash": crash }]);
+    for seed in 0..5 {
+        passing("crdt/quickstart", json!({ "faults": faults }), seed);
+    }
+}
+
+/// One acknowledgement confirms both a hint and a row of the same key.
+#[test]
+fn a_row_that_was_handed_off_is_not_lost() {
+    passing("cassandra/join-and-leave", json!({}), 179);
+}
+
+/// In these seeds, power failures in quick succession once lost both copies of a record.
+#[test]
+fn generated_power_failures_stay_within_the_contract_of_kafka() {
+    let settings = json!({
+        "protocol": "kafka", "params.acks": "all", "params.log_flush_interval_messages": null,
+        "params.replication_factor": 2, "params.min_insync_replicas": 2,
+    });
+    for seed in [403, 843, 953] {
+        passing("suites/generated.base", settings.clone(), seed);
+    }
+}
+
+/// A throttled clone of the commit log's chunk once blocked Bigtable for minutes.
+#[test]
+fn a_slow_clone_does_not_block_colossus() {
+    passing("suites/generated.base", json!({ "protocol": "colossus" }), 1134);
+}
+
+/// Each retry of a scan once read all its blocks again, until the disks never caught up.
+#[test]
+fn retries_do_not_overload_the_disks_of_colossus() {
+    passing("suites/generated.base", json!({ "protocol": "colossus" }), 3626);
+}
+
+/// Restarted hosts once kept gossiping a dead member, until another host had forgotten its death.
+#[test]
+fn restarts_do_not_revive_a_dead_member() {
+    passing("suites/generated.base", json!({ "protocol": "heartbeat" }), 20_816_000_164);
+}
+
+/// The low count of a restarted member reaches a host only after the member's next crash.
+#[test]
+fn a_forgotten_member_may_return_in_a_new_incarnation() {
+    passing("suites/generated.base", json!({ "protocol": "heartbeat" }), 20_816_008_988);
+}
+
+/// A late request once created a removed SSTable again, and the empty file caused a panic.
+#[test]
+fn an_sstable_that_was_created_again_counts_as_missing() {
+    passing("suites/generated.base", json!({ "protocol": "colossus" }), 5404);
+}
