@@ -33,22 +33,6 @@ impl Value {
         }
     }
 
-    /// The text, if it is one.
-    pub fn as_text(&self) -> Option<&str> {
-        match self {
-            Value::Text(text) => Some(text),
-            Value::Nil | Value::Bool(_) | Value::Int(_) | Value::List(_) => None,
-        }
-    }
-
-    /// The values of the list, if it is one.
-    pub fn as_list(&self) -> Option<&[Value]> {
-        match self {
-            Value::List(values) => Some(values),
-            Value::Nil | Value::Bool(_) | Value::Int(_) | Value::Text(_) => None,
-        }
-    }
-
     /// Whether this is [`Value::Nil`].
     pub fn is_nil(&self) -> bool {
         matches!(self, Value::Nil)

@@ -102,7 +102,7 @@
 //! - No selectors, schedules, random faults or verdicts. The caller chooses the faults and checks
 //!   the histories.
 
-// A folder imports only folders that come before it in this order, which `tests/layers.rs` checks:
+// A folder imports only folders that come before it in this order, which `xtask/tests/layers.rs` checks:
 // util, clock, disk, network, node, check, kernel.
 mod check;
 pub mod clock;
@@ -117,7 +117,7 @@ pub use check::invariant::{
     state_invariant, violation,
 };
 pub use check::lift::lift;
-pub use check::milestone::{HostValue, Milestone};
+pub use check::milestone::{HostValue, Milestone, MilestoneTimes};
 pub use check::observer::{Observer, ObserverEvent};
 pub use check::view::View;
 pub use disk::{
@@ -127,7 +127,7 @@ pub use disk::{
 pub use kernel::config::{Config, Cpu, DiskConfig, HostConfig, Limits};
 pub use kernel::counters::MessageCounts;
 pub use kernel::sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST};
-pub use kernel::trace::{TraceEntry, TraceEvent, Tracer};
+pub use kernel::trace::{MessageFate, OutcomeKind, TraceEntry, TraceEvent, Tracer};
 pub use kernel::{
     ClockFault, Condition, CrashPoint, CrashTiming, Fault, Input, InputEvent, Kernel,
     NODE_PANICKED, PassedPoint, Stop, Submission, Taken, TrafficSample, UnfinishedClient,

@@ -7,6 +7,8 @@ use seedbed_interface::AnyProtocol;
 use seedbed_interface::units::Nanos;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Expect, load_text};
+use seedbed_scenarios::run::TraceKind;
+use seedbed_scenarios::run::{MessageFate, OutcomeKind};
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, TraceLine, Verdict};
 use snapbox::data::Inline;
 use snapbox::{IntoData, assert_data_eq};
@@ -135,7 +137,7 @@ impl Conversation {
             if line.time_ns < self.since.0 || is_late {
                 continue;
             }
-            let is_submission = is_new_operation && line.what == "handled";
+            let is_submission = is_new_operation && line.what == TraceKind::Handled;
             let remark = if is_submission { Some(submission(line)) } else { self.remark(line) };
             let Some(remark) = remark else { continue };
             match remarks.last_mut() {
@@ -150,44 +152,45 @@ impl Conversation {
 
     fn remark(&self, line: &TraceLine) -> Option<Remark> {
         let kind = line.kind.as_deref().unwrap_or_default();
-        let peer = line.peer.as_deref().unwrap_or_default();
+        let peer = name_of(line.peer);
         let is_note_shown = !self.hidden_notes.iter().any(|text| line.text.contains(text));
-        let mut speaker = line.host.clone().unwrap_or_default();
+        let mut speaker = name_of(line.host);
         let mut receivers = Vec::new();
-        let text = match line.what.as_str() {
-            "sent" if self.shows(kind) => {
-                receivers.push(match line.fate.as_deref() {
-                    Some(fate @ ("lost" | "cut")) => format!("{peer} ({fate})"),
-                    _ => peer.to_owned(),
+        let text = match line.what {
+            TraceKind::Sent if self.shows(kind) => {
+                receivers.push(match line.fate {
+                    Some(fate @ (MessageFate::Lost | MessageFate::Cut)) => {
+                        format!("{peer} ({})", fate.name())
+                    }
+                    _ => peer,
                 });
                 message_text(kind, &line.text)
             }
             // A message to the host itself does not pass the network, so it has no line `sent`.
-            "handled" if line.peer == line.host && self.shows(kind) => {
-                receivers.push(peer.to_owned());
+            TraceKind::Handled if line.peer == line.host && self.shows(kind) => {
+                receivers.push(peer);
                 message_text(kind, &line.text)
             }
-            "dropped" if self.shows(kind) => format!("misses the {kind} of {peer}"),
-            "note" if is_note_shown => line.text.clone(),
-            "delivered" if is_note_shown => format!("reports {}", line.text),
-            "invoke" | "ended" => {
-                let (id, content) = line.text.split_once(' ').unwrap_or((&line.text, ""));
-                speaker = id.to_owned();
-                match kind {
-                    "ok" => format!("returns {content}"),
-                    "fail" => "fails".to_owned(),
-                    "info" => "ends with an unknown outcome".to_owned(),
-                    _ => format!("asks: {content}"),
+            TraceKind::Dropped if self.shows(kind) => format!("misses the {kind} of {peer}"),
+            TraceKind::Note if is_note_shown => line.text.clone(),
+            TraceKind::Delivered if is_note_shown => format!("reports {}", line.text),
+            TraceKind::Invoke | TraceKind::Ended => {
+                speaker = name_of(line.operation);
+                match line.outcome() {
+                    Some(OutcomeKind::Ok) => format!("returns {}", line.text),
+                    Some(OutcomeKind::Fail) => "fails".to_owned(),
+                    Some(OutcomeKind::Info) => "ends with an unknown outcome".to_owned(),
+                    None => format!("asks: {}", line.text),
                 }
             }
-            "fault" => {
+            TraceKind::Fault => {
                 speaker = "fault:".to_owned();
                 line.text.clone()
             }
-            "crash" => "crashes".to_owned(),
-            "process-crash" => "has a process crash".to_owned(),
-            "stopped" => "stops".to_owned(),
-            "boot" if line.incarnation != Some(1) => "restarts".to_owned(),
+            TraceKind::Crash => "crashes".to_owned(),
+            TraceKind::ProcessCrash => "has a process crash".to_owned(),
+            TraceKind::Stopped => "stops".to_owned(),
+            TraceKind::Boot if line.incarnation != Some(1) => "restarts".to_owned(),
             _ => return None,
         };
         Some(Remark { time_ns: line.time_ns, speaker, receivers, text })
@@ -225,8 +228,12 @@ impl Remark {
 
 fn submission(line: &TraceLine) -> Remark {
     let (id, op) = line.text.split_once(' ').unwrap_or_default();
-    let text = format!("submits to {}: {op}", line.host.as_deref().unwrap_or_default());
+    let text = format!("submits to {}: {op}", name_of(line.host));
     Remark { time_ns: line.time_ns, speaker: id.to_owned(), receivers: Vec::new(), text }
+}
+
+fn name_of(id: Option<impl ToString>) -> String {
+    id.map(|id| id.to_string()).unwrap_or_default()
 }
 
 fn message_text(kind: &str, content: &str) -> String {

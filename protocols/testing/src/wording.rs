@@ -1,6 +1,7 @@
 //! Finds `Debug` output in texts that are meant for people.
 
 use regex_lite::Regex;
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::TraceLine;
 
 /// The traces of `Debug`: a variant with fields, a name in camel case, or an absent option.
@@ -10,17 +11,24 @@ const DEBUG_OUTPUT: &str = r"\b[A-Z]\w*(\(| \{)|\b([A-Z][a-z]+){2,}\b|\bNone\b";
 const PROPER_NAMES: [&str; 3] = ["TrueTime", "MapReduce", "KeepAlive"];
 
 /// The lines whose text comes from the protocol or its service.
-const DESCRIBED: [&str; 7] =
-    ["sent", "handled", "timer-fired", "note", "invoke", "ended", "delivered"];
+const DESCRIBED: [TraceKind; 7] = [
+    TraceKind::Sent,
+    TraceKind::Handled,
+    TraceKind::TimerFired,
+    TraceKind::Note,
+    TraceKind::Invoke,
+    TraceKind::Ended,
+    TraceKind::Delivered,
+];
 
 /// Returns one example of `Debug` output for each type of line and kind of message.
 pub(crate) fn debug_output(lines: &[TraceLine]) -> Vec<String> {
     let pattern = Regex::new(DEBUG_OUTPUT).expect("a valid pattern");
     let mut examples: Vec<&TraceLine> = Vec::new();
-    for line in lines.iter().filter(|line| DESCRIBED.contains(&line.what.as_str())) {
+    for line in lines.iter().filter(|line| DESCRIBED.contains(&line.what)) {
         // A variant without fields has no other mark than its capital letter.
         let is_bare_variant =
-            line.what == "timer-fired" && line.text.starts_with(char::is_uppercase);
+            line.what == TraceKind::TimerFired && line.text.starts_with(char::is_uppercase);
         let is_known = examples.iter().any(|known| known.kind == line.kind);
         if !is_known && (is_bare_variant || has_debug_output(&pattern, &line.text)) {
             examples.push(line);

@@ -14,7 +14,7 @@ use seedbed_scenarios::run::{RunRecord, Verdict};
 use seedbed_scenarios::sweep::{Header, Row, StoreError, peek_header, read_rows};
 use seedbed_scenarios::util::canonical;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use self::bootstrap::{Samples, mean, median, ratios_of};
 
@@ -179,9 +179,7 @@ impl SweepResults {
 }
 
 fn varied_paths(header: &Header) -> BTreeSet<String> {
-    let vary = header.0.pointer("/grid/vary").and_then(Value::as_array);
-    let paths = vary.into_iter().flatten().filter_map(|pair| pair.get(0)?.as_str());
-    paths.map(str::to_owned).collect()
+    header.grid.vary.iter().map(|(path, _)| path.clone()).collect()
 }
 
 impl Key {

@@ -46,7 +46,7 @@ fn event_text(graph: &EventGraph, event: &Event) -> String {
     parts.extend(event.status.iter().map(|status| format!("now {status}")));
     parts.extend_from_slice(&event.notes);
     if let Some(operation) = event.ended.map(|index| &graph.operations[index]) {
-        parts.push(format!("{} ends with {}", operation.id, operation.outcome));
+        parts.push(format!("{} ends with {}", operation.id, operation.outcome_name()));
     }
     // An unhandled message has no receive event, so mention it at the sender.
     for message in event.produced.iter().map(|index| &graph.messages[*index]) {

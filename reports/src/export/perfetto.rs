@@ -118,7 +118,7 @@ fn faults(graph: &EventGraph) -> Vec<TrackSlice> {
         name: fault.text.clone(),
         from_ns: fault.from_ns,
         until_ns: fault.until_ns,
-        args: json!({ "kind": fault.kind, "needed": fault.is_needed }),
+        args: json!({ "kind": fault.kind.key(), "needed": fault.is_needed }),
     });
     slices.collect()
 }
@@ -132,7 +132,7 @@ fn operations(graph: &EventGraph, lane: usize) -> Vec<TrackSlice> {
         until_ns: operation.ended.map_or(graph.end_ns, |event| graph.events[event].time_ns),
         args: json!({
             "operation": operation.id,
-            "outcome": operation.outcome,
+            "outcome": operation.outcome_name(),
             "result": operation.result,
         }),
     });

@@ -192,7 +192,7 @@ impl<'a> Scene<'a> {
             let band = |lane, labels| Band { lane, from_ns, until_ns, class, labels };
             let row = (0..row_ends.len()).min_by_key(|row| row_ends[*row]).unwrap_or(0);
             row_ends[row] = row_ends[row].max(until_ns);
-            let labels = vec![abridge(&fault.text, 64), fault.kind.clone()];
+            let labels = vec![abridge(&fault.text, 64), fault.kind.to_string()];
             self.faults.insert(if is_needed { 0 } else { self.faults.len() }, band(row, labels));
             self.shades.extend(fault.lanes.iter().map(|lane| band(*lane, Vec::new())));
         }

@@ -1,7 +1,6 @@
 //! Reads results line by line and aggregates them in bounded memory.
 
 mod group;
-mod planned;
 mod read;
 
 pub use group::{Group, Quantity};

@@ -11,13 +11,12 @@ use seedbed_scenarios::load::Convergence;
 use seedbed_scenarios::load::Criteria;
 use seedbed_scenarios::load::Point;
 use seedbed_scenarios::run::{Messages, RunRecord, Series, Verdict};
-use seedbed_scenarios::sweep::Spread;
+use seedbed_scenarios::sweep::{Header, Spread};
 use seedbed_scenarios::util::sample::Precision;
-use serde::{Deserialize, Deserializer, de};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::group::Group;
-use super::planned::{self, PlannedScenario};
 
 /// The input data of a report.
 #[derive(Clone, Debug, PartialEq)]
@@ -80,6 +79,25 @@ impl Source {
             invalid_files: 0,
             problems: Vec::new(),
         }
+    }
+
+    fn add_header(&mut self, header: Header) {
+        self.planned = header.planned_runs();
+        self.invalid_files = header.invalid_files.unwrap_or(0);
+        if self.invalid_files > 0 {
+            let text = "some scenario files are invalid".to_owned();
+            self.problems.push(SweepProblem { text, is_error: true });
+        }
+        for (protocol, names) in header.reachable {
+            if let Some(convergence) = &names.convergence {
+                self.convergence.insert(protocol, convergence.clone());
+            }
+        }
+        for scenario in header.scenarios {
+            self.criteria.push((scenario.name, Criteria::clone(&scenario.criteria)));
+        }
+        self.vary = header.grid.vary;
+        self.study = header.study;
     }
 }
 
@@ -174,57 +192,15 @@ impl Line {
     }
 }
 
-/// The header fields that plots use.
-#[derive(Debug, Deserialize)]
-pub(super) struct HeaderLine {
-    format_version: u32,
-    #[serde(default)]
-    invalid_files: u64,
-    #[serde(default)]
-    pub grid: Grid,
-    #[serde(default)]
-    pub seeds: Option<Value>,
-    #[serde(default)]
-    pub scenarios: Option<Vec<PlannedScenario>>,
-    #[serde(default, deserialize_with = "read_study")]
-    study: Option<Study>,
-    #[serde(default)]
-    reachable: VecMap<String, ProtocolNames>,
-}
-
-/// The part of a protocol's entry in the header that plots use.
-#[derive(Debug, Deserialize)]
-struct ProtocolNames {
-    #[serde(default)]
-    convergence: Option<Convergence>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-pub(super) struct Grid {
-    #[serde(default)]
-    pub vary: Vec<(String, Vec<Value>)>,
-}
-
 /// The summary fields that plots use.
 #[derive(Debug, Deserialize)]
 struct SummaryFile {
     histograms: Vec<Spread>,
     #[serde(default)]
     convergence: VecMap<String, Convergence>,
-    #[serde(default, deserialize_with = "read_study")]
+    #[serde(default, deserialize_with = "Study::deserialize_optional")]
     study: Option<Study>,
 }
-
-/// Calls the existing reader of a study, so that this package does not compile another.
-fn read_study<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Study>, D::Error> {
-    match Option::<Value>::deserialize(deserializer)? {
-        Some(json) => Study::from_json(&json).map(Some).map_err(de::Error::custom),
-        None => Ok(None),
-    }
-}
-
-/// The supported `format_version`.
-const RESULTS_VERSION: u32 = 1;
 
 /// Reads result folders, `results.jsonl` and `summary.json` files.
 ///
@@ -346,27 +322,7 @@ fn read_lines(
             break;
         }
         if number == 1 {
-            let header: HeaderLine = serde_json::from_slice(&text)
-                .map_err(|error| damaged(1, format!("invalid results header: {error}")))?;
-            if header.format_version != RESULTS_VERSION {
-                let problem = format!("unsupported format_version: expected {RESULTS_VERSION}");
-                return Err(damaged(1, problem));
-            }
-            source.planned = planned::runs(&header);
-            source.invalid_files = header.invalid_files;
-            if header.invalid_files > 0 {
-                let text = "some scenario files are invalid".to_owned();
-                source.problems.push(SweepProblem { text, is_error: true });
-            }
-            for (protocol, names) in header.reachable {
-                if let Some(convergence) = names.convergence {
-                    source.convergence.insert(protocol, convergence);
-                }
-            }
-            let scenarios = header.scenarios.into_iter().flatten();
-            source.criteria =
-                scenarios.map(|scenario| (scenario.name, scenario.criteria)).collect();
-            (source.vary, source.study) = (header.grid.vary, header.study);
+            source.add_header(Header::parse(&text).map_err(|problem| damaged(1, problem))?);
             continue;
         }
         let line: Line =

@@ -4,6 +4,7 @@
 //! These readers are large. Functions without type parameters keep them in this package.
 
 use seedbed_interface::{DecodeError, decode};
+use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
 use crate::{Scenario, Study};
@@ -26,6 +27,17 @@ impl Scenario {
 }
 
 impl Study {
+    /// Reads an optional study inside another type, for `#[serde(deserialize_with)]`.
+    ///
+    /// # Errors
+    /// See [`Study::from_json`].
+    pub fn deserialize_optional<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<Study>, D::Error> {
+        let json = Option::<Value>::deserialize(deserializer)?;
+        json.as_ref().map(Study::from_json).transpose().map_err(de::Error::custom)
+    }
+
     /// Reads the study that a file of results contains.
     ///
     /// # Errors

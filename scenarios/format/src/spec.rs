@@ -14,6 +14,7 @@ use serde_with::skip_serializing_none;
 
 use super::end::{End, Limits};
 use super::expect::{Check, Contract, Expect, Measure};
+use super::faults::FaultKind;
 use super::faults::{Fault, RandomKind};
 use super::generate::{GeneratedFields, Template};
 use super::hosts::{HOSTS_MAX, HostSettings, Nodes};
@@ -253,9 +254,11 @@ impl Scenario {
     #[must_use]
     pub fn fault_classes(&self) -> VecSet<FaultClass> {
         let faults = self.all_faults().into_iter().flat_map(|(_, fault)| match fault {
-            Fault::Random(random) => {
-                random.kinds.iter().filter_map(|kind| kind.fault_class()).collect()
-            }
+            Fault::Random(random) => random
+                .kinds
+                .iter()
+                .filter_map(|kind| FaultKind::from(*kind).fault_class())
+                .collect(),
             other => other.fault_class().into_iter().collect::<Vec<_>>(),
         });
         let mut fault_classes: VecSet<FaultClass> = faults.collect();
@@ -264,15 +267,15 @@ impl Scenario {
         fault_classes
     }
 
-    /// The fault kinds that the scenario uses, named as in the counters of a run.
+    /// The fault kinds that the scenario uses.
     #[must_use]
-    pub fn fault_kinds(&self) -> VecSet<&'static str> {
+    pub fn fault_kinds(&self) -> VecSet<FaultKind> {
         let kinds = self.all_faults().into_iter().flat_map(|(_, fault)| match fault {
-            Fault::Random(random) => random.kinds.iter().map(|kind| kind.key()).collect(),
+            Fault::Random(random) => random.kinds.iter().copied().map(FaultKind::from).collect(),
             Fault::Sequence(_) => Vec::new(),
-            other => vec![other.key()],
+            other => vec![other.kind()],
         });
-        kinds.chain(self.network.priorities.map(|_| "priorities")).collect()
+        kinds.chain(self.network.priorities.map(|_| FaultKind::Priorities)).collect()
     }
 
     /// The numbers of the spare hosts: they follow the last host.

@@ -69,8 +69,14 @@ impl EventLog {
 
 /// A line such as `1.200s n1 sent vote n2: term 3`.
 fn describe(line: &TraceLine) -> String {
-    let words = [line.host.as_ref(), Some(&line.what), line.kind.as_ref(), line.peer.as_ref()];
-    let words: Vec<&str> = words.into_iter().flatten().map(String::as_str).collect();
+    let words = [
+        line.host.map(|host| host.to_string()),
+        Some(line.what.to_string()),
+        line.kind.clone(),
+        line.peer.map(|peer| peer.to_string()),
+        line.operation.map(|operation| operation.to_string()),
+    ];
+    let words: Vec<String> = words.into_iter().flatten().collect();
     let separator = if line.text.is_empty() { "" } else { ": " };
     format!("{} {}{separator}{}", seconds(line.time_ns), words.join(" "), line.text)
 }

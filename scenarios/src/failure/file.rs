@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::format::{LoadedInputs, read_regular};
 use crate::load::Unit;
+use crate::run::RunDigest;
 use crate::run::programs::ExternalInputs;
 use crate::run::{Recording, RunOutput, TraceWindow};
 use crate::util::canonical::{self, hex};
@@ -80,11 +81,11 @@ pub struct Failure {
     /// The group of the failure: see [`signature`].
     pub signature: String,
     /// The digest when the run stopped.
-    pub digest: String,
+    pub digest: RunDigest,
     /// Evenly spaced digests, as `[event, digest]`.
-    pub checkpoints: Vec<(u64, String)>,
+    pub checkpoints: Vec<(u64, RunDigest)>,
     /// The digests of the last events, in order.
-    pub tail: Vec<String>,
+    pub tail: Vec<RunDigest>,
     /// The hash of each input file, by its path from the working directory.
     pub inputs: VecMap<String, String>,
     /// The inputs of the scenario's external programs, if it has any.
@@ -137,7 +138,7 @@ impl FailureReport {
             message: record.message.clone().unwrap_or_default(),
             event: at.map_or(record.events, |at| at.event),
             virtual_time_ns: at.map_or(record.virtual_time_ns, |at| at.time_ns),
-            digest: record.digest.clone(),
+            digest: record.digest,
             checkpoints: checkpoints(&recording.digests),
             tail: tail(&recording.digests),
             inputs: inputs.collect(),
@@ -174,28 +175,28 @@ pub fn signature(property: &str, message: &str) -> String {
 
 /// Selects evenly spaced digests. Always includes the last event, because its number determines the
 /// event numbers of [`Failure::tail`].
-fn checkpoints(digests: &[u64]) -> Vec<(u64, String)> {
+fn checkpoints(digests: &[u64]) -> Vec<(u64, RunDigest)> {
     let stride = digests.len().div_ceil(CHECKPOINTS_MAX).max(1) as u64;
     let last = digests.len() as u64;
     let numbered = (1_u64..).zip(digests);
     let kept = numbered.filter(|(event, _)| (last - event).is_multiple_of(stride));
-    kept.map(|(event, digest)| (event, hex(*digest))).collect()
+    kept.map(|(event, digest)| (event, RunDigest(*digest))).collect()
 }
 
-fn tail(digests: &[u64]) -> Vec<String> {
+fn tail(digests: &[u64]) -> Vec<RunDigest> {
     let start = digests.len().saturating_sub(TAIL_MAX);
-    digests[start..].iter().map(|digest| hex(*digest)).collect()
+    digests[start..].iter().map(|digest| RunDigest(*digest)).collect()
 }
 
 impl Failure {
     /// The stored digests, by event number.
     ///
     /// # Errors
-    /// Fails if a digest or an event number is invalid.
+    /// Fails if an event number is invalid.
     pub fn known_digests(&self) -> Result<VecMap<u64, u64>, String> {
         let mut known = VecMap::new();
-        for (index, (event, digest)) in self.checkpoints.iter().enumerate() {
-            known.insert(*event, read_digest(digest, || format!("checkpoints[{index}][1]"))?);
+        for (event, digest) in self.checkpoints.iter() {
+            known.insert(*event, digest.0);
         }
         let last = self.checkpoints.last().map_or(0, |(event, _)| *event);
         if last >= 1 << 40 {
@@ -207,8 +208,8 @@ impl Failure {
             let count = self.tail.len();
             format!("tail: holds {count} digests, but the run had {last} events")
         })?;
-        for (index, (event, digest)) in (before_tail + 1..).zip(&self.tail).enumerate() {
-            known.insert(event, read_digest(digest, || format!("tail[{index}]"))?);
+        for (event, digest) in (before_tail + 1..).zip(&self.tail) {
+            known.insert(event, digest.0);
         }
         Ok(known)
     }
@@ -285,7 +286,6 @@ impl Failure {
             format!("{path}: {}", error.kind)
         })?;
         failure.known_digests()?;
-        read_digest(&failure.digest, || "digest".to_owned())?;
         Ok(failure)
     }
 
@@ -314,11 +314,6 @@ fn bare_problem(error: &serde_json::Error) -> String {
     let text = error.to_string();
     let place = format!(" at line {} column {}", error.line(), error.column());
     text.strip_suffix(&place).unwrap_or(&text).to_owned()
-}
-
-fn read_digest(text: &str, path: impl Fn() -> String) -> Result<u64, String> {
-    canonical::parse_hex(text)
-        .ok_or_else(|| format!("{}: invalid digest `{text}`: expected 16 hex digits", path()))
 }
 
 /// Formats one field. Only the scenario spans several lines.

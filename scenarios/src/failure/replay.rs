@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::failure::difference::{EventDifference, EventLog};
 use crate::failure::{Build, Failure};
 use crate::load::{Runner, Unit};
+use crate::run::RunDigest;
 use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
-use crate::util::canonical;
 use crate::util::threads::parallel_for;
 use seedbed_sim::VecMap;
 
@@ -46,7 +46,7 @@ pub struct RepeatedRun {
     /// The first run.
     pub output: RunOutput,
     /// The digest of the second run.
-    pub second_digest: String,
+    pub second_digest: RunDigest,
     /// The first event that differs, if there is one.
     pub difference: Option<EventDifference>,
 }
@@ -54,17 +54,17 @@ pub struct RepeatedRun {
 /// Replays a failure. If `digest` is given, the run must match it even with a different build.
 ///
 /// # Errors
-/// Fails if the file contains an invalid digest.
+/// Fails if the file contains an invalid event number.
 pub fn replay_failure(
     failure: &Failure,
     unit: &Unit,
     runs: &dyn Runner,
     build: &Build,
-    digest: Option<u64>,
+    digest: Option<RunDigest>,
 ) -> Result<Replay, String> {
     let known = failure.known_digests()?;
     let output = run_with_digests(runs, unit, failure.seed);
-    let wanted = digest.map_or_else(|| failure.digest.clone(), canonical::hex);
+    let wanted = digest.unwrap_or(failure.digest);
     let divergence = (output.record.digest != wanted)
         .then(|| diverges_from(&known, digests_of(&output)).unwrap_or(Divergence::AtTheEnd));
     let build_differences = differences(&failure.build, build);
@@ -96,15 +96,15 @@ pub fn try_other_seeds(
     jobs: usize,
 ) -> Vec<RunRecord> {
     let count = if failure.external.is_some() { OTHER_SEEDS_OF_PROGRAMS } else { OTHER_SEEDS };
-    let (slots, found) = (vec![OnceLock::new(); count], AtomicBool::new(false));
+    let (results, found) = (vec![OnceLock::new(); count], AtomicBool::new(false));
     parallel_for(jobs, count, &|index| {
         let seed = failure.seed.wrapping_add(index as u64 + 1);
         let record =
-            slots[index].get_or_init(|| runs.run(unit, seed, &RunOptions::default()).record);
+            results[index].get_or_init(|| runs.run(unit, seed, &RunOptions::default()).record);
         found.fetch_or(record.violates(&failure.property), Ordering::Relaxed);
         !found.load(Ordering::Relaxed)
     });
-    let mut records: Vec<RunRecord> = slots.into_iter().map_while(OnceLock::into_inner).collect();
+    let mut records: Vec<RunRecord> = results.into_iter().map_while(OnceLock::into_inner).collect();
     // Other threads may have finished later seeds. The result must not depend on that.
     let first = records.iter().position(|record| record.violates(&failure.property));
     records.truncate(first.map_or(count, |index| index + 1));

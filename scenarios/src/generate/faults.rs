@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::pace::Pace;
 use super::{Draft, chance, pick};
 use crate::format::generate::draw_between;
-use crate::format::{Fault, Nanos, RandomKind};
+use crate::format::{FaultKind, Nanos, RandomKind};
 
 /// The value of `optional`. A sweep counts the faults that took effect, over all seeds.
 const OPTIONAL: &str = "generated";
@@ -165,21 +165,45 @@ impl Draft<'_> {
 }
 
 fn is_tolerated(kind: RandomKind, tolerance: Tolerance) -> bool {
-    if tolerance.needs_synchrony && ![RandomKind::Crash, RandomKind::Duplicate].contains(&kind) {
+    if tolerance.needs_synchrony && !FaultKind::from(kind).keeps_synchrony() {
         return false;
     }
-    // A host usually crashes when its disk reports an error.
-    let needs_crash = matches!(
-        kind,
-        RandomKind::Crash
-            | RandomKind::DiskFull
-            | RandomKind::ReadErrors
-            | RandomKind::WriteErrors
-            | RandomKind::FailedSync
-    );
     let can_crash = tolerance.crashes > 0 && !tolerance.lacks_recovery;
-    let fault_class = Fault::manual(kind.key()).and_then(|manual| manual.fault_class);
-    (can_crash || !needs_crash) && fault_class.is_none_or(|class| tolerance.tolerates(class))
+    let fault_class = FaultKind::from(kind).fault_class();
+    (can_crash || !may_crash_host(kind))
+        && fault_class.is_none_or(|class| tolerance.tolerates(class))
+}
+
+/// Whether a protocol must tolerate crashes to get this kind of fault.
+fn may_crash_host(kind: RandomKind) -> bool {
+    use RandomKind as K;
+    match kind {
+        // A host usually crashes when its disk reports an error.
+        K::Crash | K::DiskFull | K::ReadErrors | K::WriteErrors | K::FailedSync => true,
+        K::Pause
+        | K::Slow
+        | K::ClockStep
+        | K::ClockDrift
+        | K::ClockStrobe
+        | K::ClockFreeze
+        | K::Partition
+        | K::PartialPartition
+        | K::Clog
+        | K::LostWrites
+        | K::TornWrites
+        | K::MisdirectedWrites
+        | K::BitRot
+        | K::DiskSlow
+        | K::DiskStuck
+        | K::SwizzleClog
+        | K::Loss
+        | K::Duplicate
+        | K::Reorder
+        | K::Delay
+        | K::Corrupt
+        | K::Misdirect
+        | K::Bandwidth => false,
+    }
 }
 
 /// Adds `fields` to the body of a fault.

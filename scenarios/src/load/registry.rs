@@ -20,6 +20,7 @@ use crate::format::{
 use crate::generate::Generator;
 use crate::load::Reachable;
 use crate::load::library::{DiskAndLibrary, Library};
+use crate::run::RunRequest;
 use crate::run::programs::AllowedPrograms;
 use crate::run::setup::build::build;
 use crate::run::setup::topology::NO_ROLE;
@@ -57,7 +58,10 @@ impl RunPlan {
     /// Runs the scenario. The same seed gives the same run, whatever `options` records.
     #[must_use]
     pub fn run(&self, seed: u64, options: &RunOptions) -> RunOutput {
-        execute::run(self.protocol, &self.scenario, seed, options, &self.allowed)
+        execute::run(
+            RunRequest { protocol: self.protocol, scenario: &self.scenario, seed, options },
+            &self.allowed,
+        )
     }
 
     /// The scenario's options for this protocol.
@@ -177,7 +181,10 @@ impl Registry {
         seed: u64,
         options: &RunOptions,
     ) -> Option<RunOutput> {
-        Some(execute::run(*self.known.get(protocol)?, scenario, seed, options, &self.allowed))
+        Some(execute::run(
+            RunRequest { protocol: *self.known.get(protocol)?, scenario, seed, options },
+            &self.allowed,
+        ))
     }
 
     /// One plan for each protocol of a validated scenario, in the order of the file.

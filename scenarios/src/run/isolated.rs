@@ -10,8 +10,7 @@ use seedbed_sim::{IsolatedJob, Isolation, IsolationError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::record::RunRecord;
-use super::{INTERRUPTED, RunOptions, RunOutput, execute};
+use super::{INTERRUPTED, Reason, RunOptions, RunOutput, RunRequest, execute, panics};
 use crate::format::Scenario;
 use crate::run::programs::AllowedPrograms;
 
@@ -26,17 +25,9 @@ struct IsolatedInput<'a> {
     options: Cow<'a, RunOptions>,
 }
 
-pub(super) fn run(
-    isolation: Isolation,
-    protocol: &'static dyn AnyProtocol,
-    scenario: &Scenario,
-    seed: u64,
-    options: &RunOptions,
-) -> RunOutput {
-    let unknown = |property: &str, message: String| RunOutput {
-        record: RunRecord::aborted(&scenario.name, protocol.name(), seed, property, message),
-        ..RunOutput::default()
-    };
+pub(super) fn run(isolation: Isolation, request: RunRequest<'_>) -> RunOutput {
+    let RunRequest { protocol, scenario, seed, options } = request;
+    let unknown = |property, message| request.aborted(Reason::new(property, message));
     let input = IsolatedInput {
         scenario: scenario.to_json(),
         files: Cow::Borrowed(&scenario.given.files),
@@ -64,14 +55,9 @@ fn run_in_new_process(protocol: Box<dyn Any>, input: &[u8]) -> Vec<u8> {
     let input: IsolatedInput<'_> = serde_json::from_slice(input).expect("an encoded input");
     let mut scenario = Scenario::from_json(&input.scenario).expect("an encoded scenario");
     scenario.given.files = input.files.into();
-    let output = execute::catching_panics(protocol, &scenario, input.seed, || {
-        execute::simulate(
-            protocol,
-            &scenario,
-            input.seed,
-            &input.options,
-            &AllowedPrograms::default(),
-        )
-    });
+    let request =
+        RunRequest { protocol, scenario: &scenario, seed: input.seed, options: &input.options };
+    let output =
+        panics::as_failure(request, || execute::simulate(request, &AllowedPrograms::default()));
     serde_json::to_vec(&output).expect("a result is JSON")
 }

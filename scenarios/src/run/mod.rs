@@ -1,9 +1,28 @@
 //! One run of one scenario with one seed.
 //!
-//! [`crate::RunPlan::run`] builds a simulation from the scenario and returns a [`RunOutput`].
-//! During the run, the *fault injector* injects faults and the *script* acts as an operator.
+//! `execute.rs` passes a seed through four stages. No stage imports a later one.
+//!
+//! ```text
+//! setup/    scenario and seed -> a simulation before its first event
+//! drive/    runs it to its end
+//! verdict/  the finished run -> pass, fail, unknown or vacuous
+//! record/   all of that -> a `RunOutput`
+//! ```
+//!
+//! The stages share these parts:
+//!
+//! ```text
+//! world.rs   the kernel together with its protocol
+//! faults/    the fault injector
+//! script/    acts as an operator
+//! search/    plans a schedule, which the run then follows
+//! checks.rs  history checks and bounds
+//! measure/   counters, measures and time series
+//! trace/     the events and their digests
+//! ```
 
-mod driver;
+mod checks;
+mod drive;
 pub(crate) mod execute;
 mod faults;
 mod isolated;
@@ -16,26 +35,33 @@ mod search;
 pub mod seed;
 pub(crate) mod setup;
 mod trace;
-pub(crate) mod verdict;
+mod verdict;
 mod world;
 
+use seedbed_interface::AnyProtocol;
 use seedbed_sim::{Footprint, PassedPoint, Subject};
 use serde::{Deserialize, Deserializer, Serialize, de};
 
+use crate::format::Scenario;
+
+pub(crate) use checks::describe_miss;
+pub(crate) use drive::qualities::QUALITY_CHECKS;
 pub use faults::Decision;
 pub(crate) use measure::received::add_received;
 pub use measure::received::{KindSet, Received};
 pub use measure::series::{LatencyByBin, Series, SeriesOptions, bins_together};
+pub use measure::standard::{OPERATIONS_COMMITTED, measure_names};
 pub(crate) use panics::stable_location;
-pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
+pub use record::digest::RunDigest;
+pub use record::run_record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
+pub use seedbed_sim::{MessageFate, OutcomeKind};
 pub use trace::recording::{
-    Change, FaultInterval, FaultSource, Omission, Recording, Success, TraceLevel, TraceLine,
+    Change, FaultInterval, FaultSource, Omission, Recording, Success, TraceKind, TraceLevel,
+    TraceLine,
 };
 pub use trace::window::TraceWindow;
-pub use verdict::checks::{OPERATIONS_COMMITTED, measure_names};
 pub use verdict::limits::{INTERRUPTED, Interrupt};
-pub(crate) use verdict::qualities::QUALITY_CHECKS;
 pub(crate) use world::promised_checks;
 
 /// The property that a run violates if it panics outside the handlers of nodes.
@@ -92,6 +118,37 @@ pub struct RunOptions {
     /// Lets the caller end the run early.
     #[serde(skip)]
     pub interrupt: Option<Interrupt>,
+}
+
+/// The input of a run.
+#[derive(Clone, Copy)]
+pub(crate) struct RunRequest<'a> {
+    pub(crate) protocol: &'static dyn AnyProtocol,
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) seed: u64,
+    pub(crate) options: &'a RunOptions,
+}
+
+impl RunRequest<'_> {
+    /// The output of a run that could not start or finish. Its verdict is unknown.
+    fn aborted(self, Reason { property, message }: Reason) -> RunOutput {
+        let (scenario, protocol) = (&self.scenario.name, self.protocol.name());
+        let record = RunRecord::aborted(scenario, protocol, self.seed, &property, message);
+        RunOutput { record, ..RunOutput::default() }
+    }
+}
+
+/// The reason why a run did not pass.
+pub(crate) struct Reason {
+    /// The violated property, or the limit or fault in question.
+    property: String,
+    message: String,
+}
+
+impl Reason {
+    fn new(property: &str, message: String) -> Reason {
+        Reason { property: property.to_owned(), message }
+    }
 }
 
 /// The result of a run.

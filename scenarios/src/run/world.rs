@@ -1,6 +1,7 @@
 //! The interface through which the fault injector and the script use the simulation. It combines
 //! the kernel with a type-erased protocol.
 
+use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
@@ -16,6 +17,8 @@ use serde_json::Value;
 use super::measure::meter::Meter;
 use super::setup::build::{RunSetup, read_params};
 use super::setup::topology::distinct;
+use super::trace::tracer::Recorder;
+use crate::format::FaultKind;
 use crate::format::Scenario;
 
 /// A host's reply to an operation of the script.
@@ -53,7 +56,12 @@ pub(crate) struct World {
     pub(crate) slowest_disk: Option<(NodeId, Duration)>,
     /// Collects time series, if requested.
     pub(crate) meter: Option<Box<Meter>>,
+    /// Collects the trace, if requested.
+    pub(crate) recorder: Option<Rc<RefCell<Recorder>>>,
+    /// The external programs that any host may start.
+    pub(crate) programs: Vec<String>,
     /// The hosts of each `fault` line of the trace. `None` in a run without a full trace.
+    /// Invariant: one entry for each such line, in the same order.
     pub(crate) fault_hosts: Option<Vec<Vec<NodeId>>>,
     pub(crate) protocol: &'static dyn AnyProtocol,
     selectors: Vec<&'static str>,
@@ -124,6 +132,8 @@ impl World {
             last_round: None,
             convergence: built.params.convergence_bound(built.topology.members.len()),
             meter: None,
+            recorder: None,
+            programs: built.programs.into_iter().collect(),
             fault_hosts: None,
             protocol,
             selectors: protocol.vocabulary().selectors.iter().map(|(name, _)| *name).collect(),
@@ -136,8 +146,8 @@ impl World {
     }
 
     /// Adds a `fault` line to the trace.
-    pub(crate) fn trace_fault(&mut self, kind: &str, hosts: &[NodeId], text: &str) {
-        self.run.kernel_mut().trace_fault(kind, text);
+    pub(crate) fn trace_fault(&mut self, kind: FaultKind, hosts: &[NodeId], text: &str) {
+        self.run.kernel_mut().trace_fault(kind.key(), text);
         if let Some(lines) = &mut self.fault_hosts {
             lines.push(hosts.to_vec());
         }

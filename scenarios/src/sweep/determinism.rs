@@ -18,6 +18,7 @@ use serde_json::Value;
 use crate::failure::difference::EventLog;
 use crate::load::Runner;
 use crate::load::ScenarioLoader;
+use crate::run::RunDigest;
 use crate::run::RunOptions;
 use crate::sweep::{DigestMismatch, Job, SweepPlan};
 use crate::util::threads::STACK_BYTES;
@@ -43,7 +44,7 @@ pub struct ChildLine {
     /// The index of the run in the task.
     pub run: usize,
     /// The final digest.
-    pub digest: String,
+    pub digest: RunDigest,
     /// All events, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<EventLog>,
@@ -68,7 +69,7 @@ pub enum CheckError {
 /// Fails if the child process cannot start or does not complete its task.
 pub fn check(
     plan: &SweepPlan,
-    digests: &[(Job, String)],
+    digests: &[(Job, RunDigest)],
     runs: &dyn Runner,
     threads: usize,
     command: &dyn Fn() -> io::Result<Command>,
@@ -90,9 +91,9 @@ pub fn check(
         let (made, wanted) = (lines.len(), reversed.len());
         return Err(CheckError::Child(format!("completed only {made} of {wanted} runs")));
     }
-    let others: BTreeMap<Job, &str> =
-        lines.iter().map(|line| (reversed[line.run], line.digest.as_str())).collect();
-    let differs = digests.iter().find(|(job, digest)| others.get(job) != Some(&digest.as_str()));
+    let others: BTreeMap<Job, RunDigest> =
+        lines.iter().map(|line| (reversed[line.run], line.digest)).collect();
+    let differs = digests.iter().find(|(job, digest)| others.get(job) != Some(digest));
     let Some((job, digest)) = differs else { return Ok(None) };
     // To find the first differing event, repeat the run with a trace, here and in two
     // child processes. The children use opposite orders, because earlier runs may leak state.
@@ -107,7 +108,7 @@ pub fn check(
     Ok(Some(DigestMismatch {
         unit: job.unit,
         seed: job.seed,
-        digests: (digest.clone(), others.get(job).copied().unwrap_or_default().to_owned()),
+        digests: (*digest, others.get(job).copied().unwrap_or(RunDigest::ABORTED)),
         difference: pairs.find_map(|(one, other)| all[one].first_difference(&all[other])),
     }))
 }

@@ -13,6 +13,7 @@ use super::*;
 use crate::failure::Build;
 use crate::format::Scenario;
 use crate::load::{Point, Runner, ScenarioGrid, Unit};
+use crate::run::RunDigest;
 use crate::run::{
     RECORD_VERSION, Recording, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
     ViolationPoint,
@@ -74,7 +75,7 @@ impl Runner for Fake {
         let digest = *digests.last().unwrap();
         let mut output = output_of(unit, seed, verdict, (!property.is_empty()).then_some(property));
         output.record.events = events;
-        output.record.digest = crate::util::canonical::hex(digest);
+        output.record.digest = RunDigest(digest);
         output.violation = failed.then(|| ViolationPoint {
             event: events,
             time_ns: 7,

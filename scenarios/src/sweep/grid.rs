@@ -1,14 +1,13 @@
 //! The points of a sweep: all combinations of the values of `--set` and `--vary`.
 
 use seedbed_sim::VecSet;
-use serde::Deserialize;
 use serde_json::Value;
 
 use crate::format::Path;
 use crate::load::Point;
 
-/// One `--vary path=a,b,c`. The results header stores it as `[path, values]`.
-#[derive(Clone, Debug, PartialEq, Deserialize)]
+/// One `--vary path=a,b,c`.
+#[derive(Clone, Debug, PartialEq)]
 pub struct Vary {
     /// The path of the varied field, as the user wrote it.
     pub path: String,

@@ -6,12 +6,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::failures::{ShortestFailures, remove_page};
+use super::header::Header;
 use super::outcome::{HostSummary, Summary, evaluate_all, write_summary};
 use super::plan::{Job, UnitInfo};
 use super::seeds::Seeds;
-use super::store::{
-    Header, Locator, PartStore, StoreError, holds_results, peek_header, results_of,
-};
+use super::store::{Locator, PartStore, StoreError, holds_results, peek_header, results_of};
 use super::tally::UnitTally;
 use super::verdict::UnitVerdict;
 use super::workers::SweepState;
@@ -59,7 +58,7 @@ pub fn merge(shards: &[PathBuf], out: &Path) -> Result<MergeOutcome, StoreError>
         let folder = shards[0].display();
         StoreError::Damaged(format!("{folder}:1: the header does not list the scenarios and seeds"))
     };
-    let (units, seeds) = header.unit_infos().zip(header.seeds()).ok_or_else(damaged)?;
+    let (units, seeds) = header.plan().ok_or_else(damaged)?;
     let mut collected = SweepState::new(&units);
     let locator = Locator::new(&units, &seeds);
     let files = shards.iter().flat_map(|folder| results_of(folder));
@@ -73,7 +72,7 @@ pub fn merge(shards: &[PathBuf], out: &Path) -> Result<MergeOutcome, StoreError>
     let summary = Summary::new(&collected.tally, &verdicts, HostSummary::default());
     write_summary(out, &summary)?;
     let missing = missing(&units, &seeds, &collected.known);
-    let invalid_files = header.0["invalid_files"].as_u64().unwrap_or(0);
+    let invalid_files = header.invalid_files.unwrap_or(0);
     Ok(MergeOutcome {
         summary,
         invalid_files,
@@ -91,8 +90,8 @@ fn common_header(shards: &[PathBuf]) -> Result<Header, StoreError> {
         |folder: &str| StoreError::Damaged(format!("`{folder}` contains no sweep results"));
     let mut common: Option<Header> = None;
     for folder in shards {
-        let header = results_of(folder).find_map(|path| peek_header(&path));
-        let header = header.ok_or_else(|| no_results(&folder.to_string_lossy()))?;
+        let path = results_of(folder).next();
+        let header = peek_header(&path.ok_or_else(|| no_results(&folder.to_string_lossy()))?)?;
         if let Some(what) = common.get_or_insert_with(|| header.clone()).difference(&header) {
             let (first, other) = (shards[0].display(), folder.display());
             return Err(StoreError::Refused(format!(

@@ -8,6 +8,7 @@
 //! shard.rs      shards
 //! workers.rs    worker threads and the watchdog
 //! store.rs      results.part.jsonl and results.jsonl
+//! header.rs     the first line of those files
 //! failures.rs   the shortest failures and their files
 //! tally.rs      running totals
 //! verdict.rs    `expect`, `sometimes` and `measures`
@@ -28,6 +29,7 @@ pub mod crash_points;
 pub mod determinism;
 mod failures;
 mod grid;
+mod header;
 mod merge;
 mod outcome;
 mod over_time;
@@ -48,6 +50,7 @@ mod workers;
 
 pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
 pub use grid::{Vary, grid_points};
+pub use header::{GridSettings, Header, PlannedScenario, SweepSettings, header_of};
 pub use merge::{MergeOutcome, merge};
 pub use outcome::{
     DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, run_sweep,
@@ -59,8 +62,7 @@ pub use seeds::{SeedRange, Seeds, first_seed_of};
 pub use shard::Shard;
 pub use spread::{Spread, ViolationSpread};
 pub use store::{
-    Header, Row, StoreError, SweepSettings, discard_results, header_of, holds_results, peek_header,
-    read_header, read_rows,
+    Row, StoreError, discard_results, holds_results, peek_header, read_header, read_rows,
 };
 pub use tally::{
     FailureGroup, FaultTally, InconclusiveRun, Tally, Totals, UnitTally, WarningTally,

@@ -12,11 +12,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::failures::{WrittenFailure, remove_displaced};
+use super::header::Header;
 use super::plan::{Job, SweepPlan, UnitInfo};
 use super::spread::Spread;
 use super::stopwatch::Stopwatch;
 use super::store::{
-    Header, Locator, PartStore, StoreError, holds_results, lock_folder, peek_header, results_of,
+    Locator, PartStore, StoreError, holds_results, lock_folder, peek_header, results_of,
 };
 use super::tally::{FaultTally, Tally, UnitTally};
 use super::turns::Turns;
@@ -26,6 +27,7 @@ use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::failure::Build;
 use crate::failure::difference::EventDifference;
 use crate::load::{Convergence, Runner};
+use crate::run::RunDigest;
 use crate::run::{RunRecord, Warning};
 use crate::util::canonical;
 
@@ -49,7 +51,7 @@ pub struct SweepOutcome {
     /// The reason why the sweep ended.
     pub ended: SweepEnd,
     /// The digest of every run, if requested.
-    pub digests: Option<Vec<(Job, String)>>,
+    pub digests: Option<Vec<(Job, RunDigest)>>,
 }
 
 /// A run that gave a different digest when it was repeated.
@@ -60,7 +62,7 @@ pub struct DigestMismatch {
     /// The seed.
     pub seed: u64,
     /// The two digests.
-    pub digests: (String, String),
+    pub digests: (RunDigest, RunDigest),
     /// The first event that differed, if it could be found.
     pub difference: Option<EventDifference>,
 }
@@ -97,7 +99,7 @@ pub fn run_sweep(
     }
     let header = &header.with_reachable(&units);
     let mut collected = SweepState::new(&units);
-    collected.tally.is_exact = header.study().is_some();
+    collected.tally.is_exact = header.study.is_some();
     collected.digests = keep_digests.then(Vec::new);
     // The lock is held until the last file is written.
     let _claim = options.out.as_deref().map(lock_folder).transpose()?;
@@ -169,7 +171,7 @@ fn resume(
     }
     for path in results_of(out) {
         // Check the header first, because that gives a clearer error than a mismatched row.
-        if let Some(what) = peek_header(&path).and_then(|other| header.difference(&other)) {
+        if let Some(what) = header.difference(&peek_header(&path)?) {
             let folder = out.display();
             return Err(StoreError::Refused(format!(
                 "`{folder}` cannot be resumed: it was made with {what}"
@@ -213,6 +215,7 @@ pub(super) fn evaluate_all(
         let is_open = tally.shown.is_none() && tally.runs < unit.criteria.own_seeds();
         evaluate(unit, tally, whole && !(stopped_early && is_open))
     };
+    assert_eq!(units.len(), tally.units.len(), "each unit gets a verdict");
     units.iter().zip(&tally.units).map(evaluate).collect()
 }
 

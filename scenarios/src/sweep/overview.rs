@@ -67,7 +67,7 @@ impl Overview<'_> {
 /// # Errors
 /// Fails if the file is unreadable or invalid.
 pub fn recount(file: &Path) -> Result<(Vec<UnitTally>, Vec<UnitVerdict>), StoreError> {
-    let plan = peek_header(file).and_then(|header| header.unit_infos().zip(header.seeds()));
+    let plan = peek_header(file)?.plan();
     let (units, seeds): (Vec<UnitInfo>, Seeds) = plan.ok_or_else(|| {
         let file = file.display();
         StoreError::Damaged(format!("{file}:1: the header does not list the scenarios and seeds"))

@@ -2,7 +2,7 @@
 
 use seedbed_sim::VecMap;
 use seedbed_sim::rng::mix;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::{Value, json};
 
 use crate::util::canonical;
@@ -28,7 +28,7 @@ pub enum SeedRange {
 
 /// The seeds of every unit of a sweep.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "lowercase", remote = "Self")]
 pub enum Seeds {
     /// Each scenario's own number of seeds.
     Own {
@@ -124,19 +124,22 @@ impl Seeds {
             Seeds::Picked(picked) => Some(picked.get(&unit).map_or(0, Vec::len) as u64),
         }
     }
+}
 
-    /// Serializes the seeds for the results header.
-    #[must_use]
-    pub fn to_json(&self) -> Value {
-        // Numbers become strings, because they may exceed 2^53.
-        each_leaf(json!(self), &|number| json!(number.to_string()))
+/// Wraps the derived form. Numbers become strings, because they may exceed 2^53.
+impl Serialize for Seeds {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let plain =
+            Seeds::serialize(self, serde_json::value::Serializer).map_err(ser::Error::custom)?;
+        each_leaf(plain, &|number| json!(number.to_string())).serialize(serializer)
     }
+}
 
-    /// Reads what [`Seeds::to_json`] wrote.
-    #[must_use]
-    pub fn from_json(value: &Value) -> Option<Seeds> {
+impl<'de> Deserialize<'de> for Seeds {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Seeds, D::Error> {
         let number = |text: Value| json!(text.as_str().and_then(|text| text.parse::<u64>().ok()));
-        serde_json::from_value(each_leaf(value.clone(), &number)).ok()
+        let plain = each_leaf(Value::deserialize(deserializer)?, &number);
+        Seeds::deserialize(plain).map_err(de::Error::custom)
     }
 }
 
@@ -176,7 +179,7 @@ mod tests {
             Seeds::Picked(VecMap::from([(2, vec![5, u64::MAX])])),
         ];
         for seeds in all {
-            assert_eq!(Seeds::from_json(&seeds.to_json()), Some(seeds));
+            assert_eq!(serde_json::from_value(json!(seeds)).ok(), Some(seeds));
         }
     }
 

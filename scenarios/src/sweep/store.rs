@@ -8,28 +8,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::grid::{Vary, grid_points};
-use super::plan::{Job, SweepPlan, UnitInfo};
+use super::header::Header;
+use super::plan::{Job, UnitInfo};
 use super::seeds::{RANDOM_MAX, Seeds};
-use crate::failure::{Build, Failure};
-use crate::format::{Study, open_regular};
-use crate::load::{Criteria, Point, Unit};
-use crate::run::{RunRecord, SeriesOptions};
-use crate::util::canonical;
+use crate::failure::Failure;
+use crate::format::open_regular;
+use crate::load::Point;
+use crate::run::{INVALID_SCENARIO, RunRecord};
+use crate::util::canonical::{self, to_json};
 
-/// The version of the layout of the header and of rows.
-const RESULTS_VERSION: u32 = 1;
 const RESULTS: &str = "results.jsonl";
 const PART: &str = "results.part.jsonl";
-
-/// The first line of a results file. It contains exactly the settings that determine the rows.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Header(pub Value);
 
 /// One run in a results file.
 #[derive(Clone, Debug, PartialEq)]
@@ -74,166 +66,13 @@ impl StoreError {
     }
 }
 
-/// The settings of a sweep, other than scenarios and seeds.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct SweepSettings<'a> {
-    /// The values of `--set`.
-    pub set: &'a [(String, Value)],
-    /// The values of `--vary`.
-    pub vary: &'a [Vary],
-    /// The series options, if rows contain series.
-    pub series: Option<SeriesOptions>,
-    /// The study, if the sweep runs one.
-    pub study: Option<&'a Study>,
-}
-
-/// The header of a plan's results.
-#[must_use]
-pub fn header_of(plan: &SweepPlan, build: &Build, made: &SweepSettings<'_>) -> Header {
-    let points = grid_points(made.set, made.vary).unwrap_or_default();
-    let mut scenarios: BTreeMap<&str, Vec<&Unit>> = BTreeMap::new();
-    for unit in &plan.units {
-        scenarios.entry(&unit.scenario.name).or_default().push(unit);
-    }
-    let scenarios = scenarios.values().map(|units| scenario_entry(units, &points));
-    let vary: Vec<Value> = made.vary.iter().map(|vary| json!([vary.path, vary.values])).collect();
-    let mut header = json!({
-        "format_version": RESULTS_VERSION,
-        "build": plain(build),
-        "scenarios": scenarios.collect::<Vec<Value>>(),
-        "seeds": plan.seeds.to_json(),
-        "grid": { "set": plain(made.set), "vary": vary },
-    });
-    // Unused options are omitted, so they do not change the header.
-    if let Some(series) = made.series {
-        header["series"] = json!({ "bin_ns": series.bin_ns });
-    }
-    if let Some(study) = made.study {
-        header["study"] = plain(study);
-    }
-    Header(canonical::sorted(&header))
-}
-
-/// The header's entry for the units of one scenario. `points` is the grid of the sweep.
-fn scenario_entry(units: &[&Unit], points: &[Point]) -> Value {
-    let mut points_by_protocol: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    for unit in units {
-        let index = points.iter().position(|point| *point == unit.point);
-        points_by_protocol.entry(&unit.protocol).or_default().extend(index);
-    }
-    let first = units[0];
-    let hash = canonical::hash_value(&first.scenario.given.identify(&first.json));
-    let mut entry = json!({
-        "name": first.scenario.name,
-        "hash": canonical::hex(hash),
-        "protocols": points_by_protocol.keys().collect::<Vec<_>>(),
-        "criteria": plain(&*first.criteria),
-    });
-    // If the grid varies the protocol, each protocol runs only at some of the points.
-    if units.len() < points_by_protocol.len() * points.len() {
-        entry["points"] = json!(points_by_protocol);
-    }
-    entry
-}
-
-fn plain<T: Serialize + ?Sized>(data: &T) -> Value {
-    // This cannot fail, because all map keys of these types are valid in JSON.
-    serde_json::to_value(data).unwrap_or(Value::Null)
-}
-
-impl Header {
-    /// The header's line.
-    #[must_use]
-    pub fn line(&self) -> String {
-        canonical::line(&self.0)
-    }
-
-    /// Adds the milestones and message kinds that each protocol should reach.
-    pub(super) fn with_reachable(&self, units: &[UnitInfo]) -> Header {
-        let mut header = self.0.clone();
-        for unit in units {
-            if let Some(reachable) = unit.reachable.as_deref() {
-                header["reachable"][&unit.protocol] = plain(reachable);
-            }
-        }
-        Header(header)
-    }
-
-    /// The study that the rows were made for.
-    #[must_use]
-    pub fn study(&self) -> Option<Study> {
-        Study::from_json(self.0.get("study")?).ok()
-    }
-
-    /// The units, in row order. `None` if the header is incomplete.
-    #[must_use]
-    pub fn unit_infos(&self) -> Option<Vec<UnitInfo>> {
-        let grid = self.0.get("grid")?;
-        let set: Vec<(String, Value)> = serde_json::from_value(grid.get("set")?.clone()).ok()?;
-        let vary: Vec<Vary> = serde_json::from_value(grid.get("vary")?.clone()).ok()?;
-        let points = grid_points(&set, &vary).ok()?;
-        let mut units = Vec::new();
-        for scenario in self.0.get("scenarios")?.as_array()? {
-            let name = scenario.get("name")?.as_str()?;
-            let criteria = serde_json::from_value(scenario.get("criteria")?.clone()).ok()?;
-            let criteria: Arc<Criteria> = Arc::new(criteria);
-            for protocol in scenario.get("protocols")?.as_array()? {
-                let protocol = protocol.as_str()?.to_owned();
-                let reachable = match self.0["reachable"].get(&protocol) {
-                    Some(names) => Some(Arc::new(serde_json::from_value(names.clone()).ok()?)),
-                    None => None,
-                };
-                let own_points: Vec<&Point> = match scenario["points"][&protocol].as_array() {
-                    None => points.iter().collect(),
-                    Some(indices) => {
-                        let point = |index: &Value| points.get(index.as_u64()? as usize);
-                        indices.iter().map(point).collect::<Option<_>>()?
-                    }
-                };
-                units.extend(own_points.into_iter().map(|point| UnitInfo {
-                    scenario: name.to_owned(),
-                    protocol: protocol.clone(),
-                    point: point.clone(),
-                    criteria: Arc::clone(&criteria),
-                    reachable: reachable.clone(),
-                }));
-            }
-        }
-        Some(units)
-    }
-
-    /// The seeds of the sweep.
-    #[must_use]
-    pub fn seeds(&self) -> Option<Seeds> {
-        Seeds::from_json(self.0.get("seeds")?)
-    }
-
-    /// Describes the first difference from another header, if any.
-    #[must_use]
-    pub fn difference(&self, other: &Header) -> Option<&'static str> {
-        let parts = [
-            ("format_version", "another version of the results"),
-            ("build", "another build of the program"),
-            ("scenarios", "other scenarios, or the scenario files have changed since"),
-            ("reachable", "other milestones or message kinds"),
-            ("seeds", "other seeds"),
-            ("grid", "other values of --set or --vary"),
-            ("series", "another --series or --bin"),
-            ("study", "another study file"),
-            ("strategy", "--strategy, which no longer exists"),
-        ];
-        let differs = |name: &str| self.0.get(name) != other.0.get(name);
-        parts.into_iter().find(|(name, _)| differs(name)).map(|(_, words)| words)
-    }
-}
-
 impl Row {
     /// The row's line.
     #[must_use]
     pub fn line(&self) -> String {
-        let mut value = plain(&self.record);
-        value["point"] = plain(&self.point);
-        value["signature"] = plain(&self.signature);
+        let mut value = to_json(&self.record);
+        value["point"] = to_json(&self.point);
+        value["signature"] = to_json(&self.signature);
         canonical::line(&value)
     }
 
@@ -244,7 +83,12 @@ impl Row {
         let point = serde_json::from_value(point).map_err(|error| format!("point: {error}"))?;
         let signature =
             serde_json::from_value(signature).map_err(|error| format!("signature: {error}"))?;
-        let record = seedbed_interface::decode(&value).map_err(|error| error.to_string())?;
+        let mut record: RunRecord =
+            seedbed_interface::decode(&value).map_err(|error| error.to_string())?;
+        // Older results have the former name of this property.
+        if record.property.as_deref() == Some("invalid-draw") {
+            record.property = Some(INVALID_SCENARIO.to_owned());
+        }
         Ok(Row { record, point, signature })
     }
 }
@@ -271,17 +115,8 @@ pub fn read_rows(
     let damaged = |line: usize, problem: String| {
         StoreError::Damaged(format!("{}:{line}: {problem}", path.display()))
     };
-    let mut reader = BufReader::new(open_regular(path).map_err(StoreError::io(path))?);
+    let (header, mut reader) = open_results(path)?;
     let mut line = Vec::new();
-    reader.read_until(b'\n', &mut line).map_err(StoreError::io(path))?;
-    let header: Option<Value> = serde_json::from_slice(&line).ok();
-    let header = header
-        .filter(Value::is_object)
-        .ok_or_else(|| damaged(1, "expected the header of a results.jsonl".into()))?;
-    if header.get("format_version").and_then(Value::as_u64) != Some(u64::from(RESULTS_VERSION)) {
-        let problem = format!("expected results of format_version {RESULTS_VERSION}");
-        return Err(damaged(1, problem));
-    }
     for number in 2.. {
         line.clear();
         reader.read_until(b'\n', &mut line).map_err(StoreError::io(path))?;
@@ -297,7 +132,7 @@ pub fn read_rows(
         };
         row.and_then(&mut take).map_err(|problem| damaged(number, problem))?;
     }
-    Ok(Header(header))
+    Ok(header)
 }
 
 /// The header of a folder's results, if it has any.
@@ -363,8 +198,17 @@ pub(super) struct PartStore {
     length: u64,
     /// The new lock, if the folder was deleted and recreated during the sweep.
     lock: Option<File>,
-    /// The unit, seed, offset and length of each row.
-    places: Vec<(usize, u64, u64, usize)>,
+    places: Vec<RowPlace>,
+}
+
+/// The position of a row in the part file. The derived order is that of `results.jsonl`.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RowPlace {
+    unit: usize,
+    seed: u64,
+    start: u64,
+    /// The number of bytes, with the line break.
+    length: usize,
 }
 
 impl PartStore {
@@ -428,7 +272,12 @@ impl PartStore {
     pub(super) fn append(&mut self, job: Job, line: &str) -> Result<(), StoreError> {
         let start = self.length;
         self.write_line(line)?;
-        self.places.push((job.unit, job.seed, start, line.len() + 1));
+        self.places.push(RowPlace {
+            unit: job.unit,
+            seed: job.seed,
+            start,
+            length: line.len() + 1,
+        });
         Ok(())
     }
 
@@ -458,7 +307,7 @@ impl PartStore {
         let mut output = BufWriter::new(File::create(new)?);
         writeln!(output, "{}", header.line())?;
         let mut row = Vec::new();
-        for (_, _, start, length) in &self.places {
+        for RowPlace { start, length, .. } in &self.places {
             row.resize(*length, 0);
             self.file.seek(SeekFrom::Start(*start))?;
             self.file.read_exact(&mut row)?;
@@ -476,12 +325,22 @@ fn create_part(folder: &Path) -> Result<File, StoreError> {
     file.map_err(StoreError::io(&path))
 }
 
-/// Reads only the header of a results file. Returns `None` if it is unreadable.
-#[must_use]
-pub fn peek_header(path: &Path) -> Option<Header> {
-    let mut line = String::new();
-    BufReader::new(open_regular(path).ok()?).read_line(&mut line).ok()?;
-    Some(Header(serde_json::from_str(&line).ok()?))
+/// Reads only the header of a results file.
+///
+/// # Errors
+/// Fails if the file is unreadable, or if its header is invalid.
+pub fn peek_header(path: &Path) -> Result<Header, StoreError> {
+    open_results(path).map(|(header, _)| header)
+}
+
+/// Returns the header of a results file, and a reader for its rows.
+fn open_results(path: &Path) -> Result<(Header, impl BufRead), StoreError> {
+    let mut reader = BufReader::new(open_regular(path).map_err(StoreError::io(path))?);
+    let mut line = Vec::new();
+    reader.read_until(b'\n', &mut line).map_err(StoreError::io(path))?;
+    let header = Header::parse(&line)
+        .map_err(|problem| StoreError::Damaged(format!("{}:1: {problem}", path.display())))?;
+    Ok((header, reader))
 }
 
 /// Finds the job of a row.
@@ -497,7 +356,7 @@ pub(super) struct Locator<'a> {
 impl<'a> Locator<'a> {
     pub(super) fn new(units: &'a [UnitInfo], seeds: &'a Seeds) -> Locator<'a> {
         let indices = (0..).zip(units).map(|(index, unit)| {
-            let point = canonical::line(&plain(&unit.point));
+            let point = canonical::line(&to_json(&unit.point));
             ((unit.scenario.as_str(), unit.protocol.as_str(), point), index)
         });
         let count = if let Seeds::Random { count, .. } = seeds { *count } else { 0 };
@@ -507,7 +366,7 @@ impl<'a> Locator<'a> {
     }
 
     pub(super) fn find(&self, row: &Row) -> Option<Job> {
-        let point = canonical::line(&plain(&row.point));
+        let point = canonical::line(&to_json(&row.point));
         let key = (row.record.scenario.as_str(), row.record.protocol.as_str(), point);
         let unit = *self.indices.get(&key)?;
         let seed = row.record.seed;

@@ -4,7 +4,7 @@ use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally, WarningTally};
 use crate::format::{Expect, ExpectedViolation, Statistic};
 use crate::load::{Criteria, point_plants_bug};
-use crate::run::verdict::checks::describe_miss;
+use crate::run::describe_miss;
 use crate::run::{RUN_PANICKED, Warning};
 use crate::util::quantile::percentile;
 use crate::util::text::count_of;

@@ -17,6 +17,7 @@ use super::turns::Turns;
 use crate::failure::difference::EventLog;
 use crate::failure::{Build, FailureReport};
 use crate::load::{Criteria, Runner};
+use crate::run::RunDigest;
 use crate::run::{Interrupt, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::util::threads::STACK_BYTES;
 
@@ -108,7 +109,7 @@ pub(super) struct SweepState {
     /// Runs that were resumed or have timed out.
     pub(super) known: BTreeSet<Job>,
     /// The digests of the runs, if requested.
-    pub(super) digests: Option<Vec<(Job, String)>>,
+    pub(super) digests: Option<Vec<(Job, RunDigest)>>,
     /// The number of unexpected failures.
     pub(super) failed: u64,
     pub(super) error: Option<StoreError>,
@@ -205,7 +206,7 @@ impl Work<'_> {
             self.begins(job);
             let (again, report) = trace_failure(self.runs, unit, job.seed, self.build);
             if again.record.digest != record.digest {
-                broken = Some(self.locate_mismatch(job, &record.digest, again));
+                broken = Some(self.locate_mismatch(job, record.digest, again));
             }
             failure_report = Some(Box::new(report));
         } else if !programs.is_empty() && self.plan.job(job.unit, 0) == Some(job) {
@@ -240,11 +241,11 @@ impl Work<'_> {
         self.begins(job);
         let again = self.runs.run(&self.plan.units[job.unit], job.seed, options);
         let differs = again.record.digest != first.digest && !again.record.is_interrupted();
-        differs.then(|| self.locate_mismatch(job, &first.digest, again))
+        differs.then(|| self.locate_mismatch(job, first.digest, again))
     }
 
     /// Runs a non-deterministic seed again to find the first differing event.
-    fn locate_mismatch(&self, job: Job, digest: &str, second: RunOutput) -> DigestMismatch {
+    fn locate_mismatch(&self, job: Job, digest: RunDigest, second: RunOutput) -> DigestMismatch {
         self.begins(job);
         let unit = &self.plan.units[job.unit];
         let trace = || EventLog::of(&self.runs.run(unit, job.seed, &EventLog::options()));
@@ -253,7 +254,7 @@ impl Work<'_> {
         let difference = third
             .first_difference(&trace())
             .or_else(|| third.first_difference(&EventLog::of(&second)));
-        let digests = (digest.to_owned(), second.record.digest);
+        let digests = (digest, second.record.digest);
         DigestMismatch { unit: job.unit, seed: job.seed, digests, difference }
     }
 
@@ -340,7 +341,7 @@ impl SweepState {
         // The determinism check must not repeat a run that never ends.
         let is_lost = row.record.property.as_deref() == Some(NEVER_ENDS);
         if let Some(digests) = self.digests.as_mut().filter(|_| !is_lost) {
-            digests.push((job, row.record.digest.clone()));
+            digests.push((job, row.record.digest));
         }
     }
 

@@ -9,9 +9,15 @@ use std::path::Path;
 
 use seedbed_sim::VecMap;
 use seedbed_sim::digest::Digest;
+use serde::Serialize;
 use serde_json::{Map, Value};
 
 const BLOCK_BYTES: u64 = 1 << 20;
+
+/// The JSON form of one of our own types.
+pub(crate) fn to_json<T: Serialize>(data: &T) -> Value {
+    serde_json::to_value(data).expect("all keys are texts or numbers")
+}
 
 /// The value with the keys of every object sorted.
 #[must_use]

@@ -1,6 +1,7 @@
 //! Checks that the generated reference pages are up to date and complete.
 
 use seedbed_scenarios::Registry;
+use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::format::{Area, Fault, Step};
 use seedbed_scenarios::load::reference::faults;
 
@@ -121,16 +122,9 @@ fn the_table_of_faults_and_bugs_has_every_row_and_column() {
     let (columns, rows) = rows(&reference("faults-and-bugs.md"));
     let columns: Vec<&str> = columns.iter().map(|cell| cell.trim_matches('`')).collect();
     let again = "cargo xtask bug-table";
-    let drawn = seedbed_scenarios::format::schema();
-    let drawn = drawn["$defs"]["RandomKind"]["oneOf"].as_array().expect("kinds").clone();
-    for kind in drawn.iter().filter_map(|kind| kind["const"].as_str()) {
-        assert!(columns.contains(&kind), "no column for `{kind}`: {again}");
-    }
-    for (kind, _) in Fault::MANUALS {
-        let is_repair = Fault::kind_repairs(kind);
-        let has_column = columns.contains(kind);
-        let is_composite = ["sequence", "random"].contains(kind);
-        assert!(has_column || is_repair || is_composite, "no column for `{kind}`: {again}");
+    for kind in FaultKind::ALL {
+        let is_exempt = kind.is_repair() || kind.is_composite() || *kind == FaultKind::Priorities;
+        assert!(is_exempt || columns.contains(&kind.key()), "no column for `{kind}`: {again}");
     }
     // Snapshot, membership and lease bugs have no row, because faults alone do not trigger them.
     let bugs = Registry::from_iter(seedbed_protocols::standard()).bugs("raft");

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use seedbed_common::Protocol;
 use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
 use seedbed_sim::{
@@ -152,7 +153,7 @@ pub(super) fn traced_storm() -> RunOutput {
 #[test]
 fn a_storm_draws_both_kinds_of_crash_at_each_moment() {
     let output = traced_storm();
-    let faults = lines(&output).iter().filter(|line| line.what == "fault");
+    let faults = lines(&output).iter().filter(|line| line.what == TraceKind::Fault);
     let texts: Vec<&str> = faults.map(|line| line.text.as_str()).collect();
     for verb in ["kill", "crash"] {
         for moment in ["for", "in a write takes effect", "between disk calls takes effect"] {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
 use serde_json::{Value, json};
 
@@ -129,7 +130,7 @@ fn a_lost_disk_is_blank() {
     ], "workloads": [{ "adds": { "clients": 1 } }] }));
     assert_eq!(output.record.faults["restart"], 1);
     let next = lines(&output).iter().find(|line| {
-        line.what == "sent" && line.time_ns > 1_100_000_000 && line.text.contains("Added")
+        line.what == TraceKind::Sent && line.time_ns > 1_100_000_000 && line.text.contains("Added")
     });
     assert!(next.is_some_and(|line| line.text.contains("index: 1,")), "{next:?}");
 }
@@ -200,7 +201,7 @@ fn a_crash_can_wait_for_a_write_send_or_step() {
     let added = |output: &RunOutput, ms: u64| {
         lines(output)
             .iter()
-            .filter(|line| line.what == "sent" && line.text.contains("Added"))
+            .filter(|line| line.what == TraceKind::Sent && line.text.contains("Added"))
             .filter(|line| line.time_ns / 1_000_000 == ms)
             .count()
     };

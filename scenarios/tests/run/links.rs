@@ -1,7 +1,9 @@
 //! Link bandwidth, queues and the stream transport, configured through scenarios.
 
 use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOutput, TraceLevel, Verdict};
+use seedbed_sim::MessageFate;
 use serde_json::{Value, json};
 
 use super::{RunOptions, fault_lines, lines, plan, run, ticks, traced};
@@ -40,7 +42,7 @@ fn a_throttled_link_queues_excess_messages() {
     assert!(
         lines(&output)
             .iter()
-            .any(|line| line.what == "sent" && line.fate.as_deref() == Some("queued"))
+            .any(|line| line.what == TraceKind::Sent && line.fate == Some(MessageFate::Queued))
     );
 }
 
@@ -83,7 +85,7 @@ fn a_random_throttle_takes_effect() {
     let output = traced(json!({ "faults": [ { "random": { "from": "100ms", "until": "1s",
         "kinds": ["bandwidth"], "times": [3, 3], "for": ["100ms", "500ms"] } } ] }));
     assert_eq!(output.record.faults["bandwidth"], 3);
-    assert!(lines(&output).iter().any(|line| line.fate.as_deref() == Some("queued")));
+    assert!(lines(&output).iter().any(|line| line.fate == Some(MessageFate::Queued)));
 }
 
 #[test]
@@ -110,7 +112,7 @@ fn streamed(over: Value) -> RunOutput {
 }
 
 fn disconnects(output: &RunOutput) -> Vec<(u64, String, String)> {
-    let events = lines(output).iter().filter(|line| line.what == "disconnected");
+    let events = lines(output).iter().filter(|line| line.what == TraceKind::Disconnected);
     events
         .map(|line| {
             let name = |name: &Option<String>| name.clone().unwrap_or_default();

@@ -41,6 +41,7 @@ mod vacuity;
 use std::path::Path;
 
 use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, TraceLevel, TraceLine};
 use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::{Value, json};
@@ -81,7 +82,7 @@ fn traced(overrides: Value) -> RunOutput {
 fn fault_lines(output: &RunOutput) -> Vec<(u64, String)> {
     lines(output)
         .iter()
-        .filter(|line| line.what == "fault")
+        .filter(|line| line.what == TraceKind::Fault)
         .map(|line| (line.time_ns / 1_000_000, line.text.clone()))
         .collect()
 }
@@ -93,7 +94,7 @@ fn lines(output: &RunOutput) -> &[TraceLine] {
 /// Counts the ticks on one link that the receiver handled in the interval `ms`.
 fn ticks(output: &RunOutput, from: &str, to: &str, ms: std::ops::Range<u64>) -> usize {
     let handled = lines(output).iter().filter(|line| {
-        line.what == "handled"
+        line.what == TraceKind::Handled
             && line.kind.as_deref() == Some("tick")
             && line.host.as_deref() == Some(to)
             && line.peer.as_deref() == Some(from)

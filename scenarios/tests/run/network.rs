@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOutput, Verdict};
 use serde_json::{Value, json};
 
@@ -27,7 +28,7 @@ fn latencies(output: &RunOutput, from: &str, to: &str) -> Vec<u64> {
     let times: BTreeMap<u64, u64> =
         lines(output).iter().map(|line| (line.event, line.time_ns)).collect();
     let handled = lines(output).iter().filter(|line| {
-        line.what == "handled"
+        line.what == TraceKind::Handled
             && line.kind.as_deref() == Some("tick")
             && line.host.as_deref() == Some(to)
             && line.peer.as_deref() == Some(from)
@@ -92,7 +93,7 @@ fn longest_silence(output: &RunOutput) -> u64 {
         let mut last = 0;
         for line in lines(output) {
             if line.kind.as_deref() == Some("tick")
-                && line.what == "handled"
+                && line.what == TraceKind::Handled
                 && line.host.as_deref() == Some(to)
                 && line.peer.as_deref() == Some(from)
             {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
 use serde_json::{Value, json};
 
@@ -109,7 +110,7 @@ fn halves_and_minorities_are_random() {
 fn a_client_partition_keeps_hosts_connected() {
     let received = |output: &RunOutput, client: &str| {
         let lines = super::lines(output).iter().filter(|line| {
-            line.what == "handled"
+            line.what == TraceKind::Handled
                 && line.host.as_deref() == Some("n1")
                 && line.peer.as_deref() == Some(client)
                 && (550..950).contains(&(line.time_ns / 1_000_000))
@@ -129,7 +130,7 @@ fn a_client_partition_keeps_hosts_connected() {
 fn a_partition_with_kinds_drops_only_those_kinds() {
     let added = |output: &RunOutput, host: &str, ms: std::ops::Range<u64>| {
         let lines = super::lines(output).iter().filter(|line| {
-            line.what == "handled"
+            line.what == TraceKind::Handled
                 && line.kind.as_deref() == Some("added")
                 && line.host.as_deref() == Some(host)
                 && ms.contains(&(line.time_ns / 1_000_000))

@@ -1,6 +1,7 @@
 //! When faults start, how they wait for their selectors, and how `random` and `swarm` choose them.
 
 use seedbed_scenarios::format::units::Nanos;
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
 use serde_json::{Value, json};
 
@@ -27,7 +28,7 @@ fn a_trigger_fires_once_after_its_delay() {
     assert_eq!(sent[0].0, 100);
     let output = traced(json!({ "workloads": [{ "adds": { "clients": 1 } }], "faults": [
         { "pause": { "when": { "operations": 5 }, "select": "n2", "for": "50ms" } } ] }));
-    let ended = super::lines(&output).iter().filter(|line| line.what == "ended");
+    let ended = super::lines(&output).iter().filter(|line| line.what == TraceKind::Ended);
     let fifth = ended.map(|line| line.time_ns / 1_000_000).nth(4);
     assert_eq!(Some(fault_lines(&output)[0].0), fifth);
 }

@@ -8,6 +8,7 @@ use seedbed_scenarios::failure::{Build, FailureReport};
 use seedbed_scenarios::load::RegistryRunner;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
 use serde_json::{Value, json};
 
@@ -57,7 +58,7 @@ fn latencies(output: &RunOutput, ms: std::ops::Range<u64>) -> BTreeMap<(&str, &s
     let mut found = BTreeMap::new();
     for line in lines(output).iter().filter(|line| line.kind.as_deref() == Some("tick")) {
         if let (Some(from), Some(to), Some(cause)) = (&line.peer, &line.host, line.cause)
-            && line.what == "handled"
+            && line.what == TraceKind::Handled
             && ms.contains(&(sent[&cause] / 1_000_000))
         {
             found.insert((&**from, &**to), (line.time_ns - sent[&cause]) / 1_000_000);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOutput, RunRecord, Verdict};
 use serde_json::{Value, json};
 
@@ -275,7 +276,7 @@ fn bind_waits_for_its_selector_and_times_out() {
 /// The trace text of each `added` message sent to n2, in order.
 fn numbers_added(output: &RunOutput) -> Vec<String> {
     let sent = super::lines(output).iter().filter(|line| {
-        line.what == "sent"
+        line.what == TraceKind::Sent
             && line.kind.as_deref() == Some("added")
             && line.peer.as_deref() == Some("n2")
     });

@@ -1,5 +1,6 @@
 //! Series. The tests recompute each value from the trace or from shorter runs.
 
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, RunOutput, Series, SeriesOptions, TraceLevel, TraceLine};
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
@@ -47,7 +48,7 @@ fn message_counts_match_the_trace() {
         let series = series_of(&output);
         // The run includes the instant 4 s, so 20 ms bins would exceed the limit of 200 bins.
         assert_eq!(series.bin_ns, bin_ns.unwrap_or(100_000_000).min(1_000_000_000));
-        let sent = super::lines(&output).iter().filter(|line| line.what == "sent");
+        let sent = super::lines(&output).iter().filter(|line| line.what == TraceKind::Sent);
         assert_eq!(series.sent, binned(sent, series.bin_ns));
         let by_kind = series.sent.iter();
         let totals: VecMap<String, u64> =
@@ -91,7 +92,7 @@ fn flows_add_up_to_the_input_size() {
 fn operations_and_latencies_match_the_trace() {
     let output = with_series(storm(), 5, Some(50_000_000), TraceLevel::Full);
     let series = series_of(&output);
-    let ended = super::lines(&output).iter().filter(|line| line.what == "ended");
+    let ended = super::lines(&output).iter().filter(|line| line.what == TraceKind::Ended);
     assert_eq!(series.operations, binned(ended, series.bin_ns));
     // The workload is a closed loop, so each operation starts at its intended time.
     let mut begun: VecMap<&str, u64> = VecMap::new();
@@ -99,9 +100,9 @@ fn operations_and_latencies_match_the_trace() {
     for line in super::lines(&output) {
         let (op, rest) = line.text.split_once(' ').unwrap_or((&line.text, ""));
         // Latencies exclude the final operation.
-        if line.what == "invoke" && rest != "7777" {
+        if line.what == TraceKind::Invoke && rest != "7777" {
             begun.insert(op, line.time_ns);
-        } else if line.what == "ended" && line.kind.as_deref() == Some("ok") {
+        } else if line.what == TraceKind::Ended && line.kind.as_deref() == Some("ok") {
             let Some(start) = begun.remove(op) else { continue };
             let bin = (line.time_ns / series.bin_ns) as usize;
             by_bin.entry(bin).or_default().push(line.time_ns - start);
@@ -155,13 +156,13 @@ fn host_milestone_times_match_the_trace() {
     let mut tenth: VecMap<String, u64> = VecMap::new();
     for line in super::lines(&output) {
         let host = line.host.clone().unwrap_or_default();
-        if line.what == "handled" && line.kind.as_deref() == Some("tick") {
+        if line.what == TraceKind::Handled && line.kind.as_deref() == Some("tick") {
             let count = heard.entry(host.clone()).or_default();
             *count += 1;
             if *count == 10 {
                 tenth.entry(host).or_insert(line.time_ns);
             }
-        } else if line.what == "boot" {
+        } else if line.what == TraceKind::Boot {
             heard.insert(host, 0);
         }
     }
@@ -196,7 +197,7 @@ fn bins_grow_when_the_duration_is_unknown() {
         let series = series_of(&output);
         assert_eq!(series.bin_ns, bin_ms * 1_000_000, "{wait}");
         assert!(series.bytes.len() <= 200);
-        let sent = super::lines(&output).iter().filter(|line| line.what == "sent");
+        let sent = super::lines(&output).iter().filter(|line| line.what == TraceKind::Sent);
         assert_eq!(series.sent, binned(sent, series.bin_ns), "{wait}");
     }
 }

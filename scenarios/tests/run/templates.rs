@@ -98,7 +98,10 @@ fn only_tolerated_and_allowed_faults_are_generated() {
     let runner = runner();
     let kinds = |protocol, fields| -> BTreeSet<&str> {
         let unit = unit(&runner, protocol, fields);
-        (0..200).flat_map(|seed| unit.for_seed(seed).scenario.fault_kinds()).collect()
+        (0..200)
+            .flat_map(|seed| unit.for_seed(seed).scenario.fault_kinds())
+            .map(|kind| kind.key())
+            .collect()
     };
     let all = kinds("raft", json!({ "generate": true }));
     assert!(

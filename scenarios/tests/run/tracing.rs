@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RoleKind, RunOptions, RunOutput, TraceLevel, TraceLine};
 use serde_json::{Value, json};
 
@@ -50,7 +51,7 @@ fn moving_a_fault_by_a_microsecond_changes_the_digest() {
 fn a_violation_names_its_host() {
     let output = traced(json!({ "params": { "calm": 50 } }));
     let point = output.violation.expect("a violation");
-    let handled = |line: &&TraceLine| line.event == point.event && line.what == "handled";
+    let handled = |line: &&TraceLine| line.event == point.event && line.what == TraceKind::Handled;
     let lines = output.recording.expect("a trace").lines;
     assert_eq!(lines.iter().find(handled).expect("a tick").host, point.host);
 }
@@ -59,7 +60,7 @@ fn a_violation_names_its_host() {
 fn a_missed_milestone_has_a_violation_line() {
     let output = traced(json!({ "checks": [
         { "milestone": { "name": "never", "within": "1s" } }] }));
-    let found = lines(&output).iter().find(|line| line.what == "violation");
+    let found = lines(&output).iter().find(|line| line.what == TraceKind::Violation);
     let found = found.expect("a violation");
     assert_eq!((found.kind.as_deref(), found.time_ns), (Some("never"), 1_000_000_000));
     assert_eq!(found.text, "`never` was not reached within 1s of the start");
@@ -139,7 +140,7 @@ fn each_message_and_duplicate_has_its_own_number_and_arrives_at_most_once() {
             } else if matches!(&*line.what, "handled" | "dropped") {
                 let sent = in_flight[number].take().expect("a message in flight");
                 assert_eq!((line.cause, &line.peer), (Some(sent.event), &sent.host));
-                assert!(line.what == "dropped" || line.text == sent.text, "{line:?}");
+                assert!(line.what == TraceKind::Dropped || line.text == sent.text, "{line:?}");
             }
         }
     }
@@ -149,8 +150,9 @@ fn each_message_and_duplicate_has_its_own_number_and_arrives_at_most_once() {
 #[test]
 fn a_timer_is_caused_by_the_handler_that_last_set_it() {
     for (line, before) in raft_lines("timer-fired") {
-        let mut sets =
-            before.iter().filter(|other| other.what == "timer-set" && other.host == line.host);
+        let mut sets = before
+            .iter()
+            .filter(|other| other.what == TraceKind::TimerSet && other.host == line.host);
         let set = sets.rfind(|other| other.text.starts_with(&line.text)).expect("a set timer");
         assert_eq!(line.cause, Some(producer(set)));
     }
@@ -159,8 +161,10 @@ fn a_timer_is_caused_by_the_handler_that_last_set_it() {
 #[test]
 fn sync_results_disk_errors_and_restarts_name_their_causes() {
     for (line, before) in [raft_lines("durable"), raft_lines("sync-failed")].concat() {
-        let mut syncs =
-            before.iter().rev().filter(|other| other.what == "sync" && other.host == line.host);
+        let mut syncs = before
+            .iter()
+            .rev()
+            .filter(|other| other.what == TraceKind::Sync && other.host == line.host);
         assert!(syncs.any(|other| Some(producer(other)) == line.cause), "{line:?}");
     }
     for (what, causes) in [("disk-error", &["sync-failed"][..]), ("boot", &["crash", "stopped"])] {
@@ -184,7 +188,7 @@ fn a_message_is_caused_by_its_handler_after_a_sync_or_a_slow_step() {
         { "failed_sync": { "at": "500ms", "select": "n1", "chance": "20%", "for": "1s" } }] }));
     let own = || lines(&output).iter().filter(|line| line.host.as_deref() == Some("n1"));
     let mut waited = 0;
-    for line in own().filter(|line| line.what == "sent") {
+    for line in own().filter(|line| line.what == TraceKind::Sent) {
         let handler = own().find(|other| other.event == producer(line)).expect("a handler");
         if line.kind.as_deref() == Some("tick") {
             assert_eq!(handler.what, "timer-fired", "{line:?}");
@@ -203,8 +207,10 @@ fn a_message_to_oneself_has_a_cause_but_no_number() {
     own.retain(|(line, _)| line.host == line.peer);
     assert!(own.len() > 20);
     for (line, before) in own {
-        let mut syncs =
-            before.iter().rev().filter(|other| other.what == "sync" && other.host == line.host);
+        let mut syncs = before
+            .iter()
+            .rev()
+            .filter(|other| other.what == TraceKind::Sync && other.host == line.host);
         assert!(syncs.any(|other| Some(producer(other)) == line.cause), "{line:?}");
         assert_eq!(line.message, None);
     }
@@ -217,7 +223,7 @@ fn the_requests_and_the_end_of_an_operation_are_caused_by_its_invocation() {
     for (line, before) in [requests, raft_lines("ended")].concat() {
         let invoked = before
             .iter()
-            .rfind(|other| other.what == "invoke" && other.operation == line.operation);
+            .rfind(|other| other.what == TraceKind::Invoke && other.operation == line.operation);
         assert_eq!(producer(line), invoked.expect("an invocation").event);
     }
 }
@@ -328,7 +334,7 @@ fn every_random_fault_names_its_draw() {
     let output = traced(json!({ "nodes": 9, "faults": [{ "random": { "from": "100ms",
         "until": "1500ms", "kinds": ["crash", "clock_step"], "times": [20, 20],
         "for": ["5ms", "9ms"] } }] }));
-    let faults = || lines(&output).iter().filter(|line| line.what == "fault");
+    let faults = || lines(&output).iter().filter(|line| line.what == TraceKind::Fault);
     for text in ["in a write", "clock step"] {
         assert!(faults().any(|line| line.text.contains(text)), "{text}");
     }

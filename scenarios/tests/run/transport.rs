@@ -5,6 +5,7 @@ use std::path::Path;
 use seedbed_common::Protocol;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel};
 use seedbed_sim::{ConnectionEvent, ConnectionId, Context, Message, Node, NodeId, TransportNeeds};
 use serde::{Deserialize, Serialize};
@@ -83,7 +84,7 @@ fn a_scenario_without_a_transport_gets_streams_and_can_set_their_timeouts() {
     }))
     .expect("a valid scenario");
     assert_eq!(output.record.milestones["stream-broken"], 400_000_000);
-    let failures = lines(&output).iter().filter(|line| line.what == "connection");
+    let failures = lines(&output).iter().filter(|line| line.what == TraceKind::Connection);
     let failures: Vec<_> = failures.map(|line| (line.time_ns, line.text.as_str())).collect();
     let expected = [
         (100_000_000, "gets an error on its connection to n1:80 (refused)"),

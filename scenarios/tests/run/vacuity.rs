@@ -1,5 +1,6 @@
 //! Each condition that makes a run vacuous, and the message that reports it.
 
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::Verdict;
 use serde_json::{Value, json};
 
@@ -184,7 +185,7 @@ fn every_placement_fires_on_time() {
     // Operations are counted as they end.
     let output = super::traced(json!({ "workloads": [{ "adds": { "clients": 1 } }],
         "faults": [pause(json!({ "when": { "operations": 5 }, "after": "40ms" }))] }));
-    let ended = super::lines(&output).iter().filter(|line| line.what == "ended");
+    let ended = super::lines(&output).iter().filter(|line| line.what == TraceKind::Ended);
     let fifth = ended.map(|line| line.time_ns / 1_000_000).nth(4).expect("five operations");
     assert_eq!(super::fault_lines(&output)[0].0, fifth + 40);
 }

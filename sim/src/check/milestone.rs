@@ -8,6 +8,7 @@ use crate::check::view::View;
 use crate::node::Node;
 use crate::node::embedded::Embeds;
 use crate::util::id::NodeId;
+use crate::util::time::SimTime;
 
 /// A state that a run may reach. The kernel records when it first holds, and when it first holds
 /// after the heal.
@@ -183,4 +184,15 @@ impl<N: Node> Milestone<N> {
         };
         Milestone { name: self.name, about: self.about, rule, is_convergence: self.is_convergence }
     }
+}
+
+/// When a run reached a milestone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MilestoneTimes {
+    /// The name of the milestone.
+    pub name: &'static str,
+    /// The first time. `None` if the run has not reached it.
+    pub first: Option<SimTime>,
+    /// The first time since the heal.
+    pub after_heal: Option<SimTime>,
 }

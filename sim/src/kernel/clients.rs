@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use super::trace::OutcomeKind;
 use crate::kernel::Kernel;
 use crate::kernel::core::InternalEvent;
 use crate::kernel::final_operations::{FinalProgress, FinalStep};
@@ -541,15 +542,15 @@ impl Kernel {
         let ended = |outcome| TraceEvent::Ended { operation: op, outcome };
         let what = match event {
             HistoryEvent::Invoke { .. } => TraceEvent::Invoke { operation: op },
-            HistoryEvent::Ok(_) => ended("ok"),
-            HistoryEvent::Fail => ended("fail"),
-            HistoryEvent::Info => ended("info"),
+            HistoryEvent::Ok(_) => ended(OutcomeKind::Ok),
+            HistoryEvent::Fail => ended(OutcomeKind::Fail),
+            HistoryEvent::Info => ended(OutcomeKind::Info),
         };
         let text = match event {
             _ if !self.core.shared.tracing => String::new(),
-            HistoryEvent::Invoke { op: asked, .. } => format!("{op} {}", self.nodes.op_text(asked)),
-            HistoryEvent::Ok(ret) => format!("{op} {}", self.nodes.ret_text(ret)),
-            HistoryEvent::Fail | HistoryEvent::Info => op.to_string(),
+            HistoryEvent::Invoke { op: asked, .. } => self.nodes.op_text(asked),
+            HistoryEvent::Ok(ret) => self.nodes.ret_text(ret),
+            HistoryEvent::Fail | HistoryEvent::Info => String::new(),
         };
         self.core.trace(Some(op.client), what, &text);
     }

@@ -1,5 +1,6 @@
 //! Host crashes and the cleanup of their pending work.
 
+use super::trace::MessageFate;
 use crate::disk::{CrashLoss, CrashModel};
 use crate::kernel::Kernel;
 use crate::kernel::core::{InternalEvent, Slot};
@@ -135,7 +136,7 @@ impl Kernel {
         }
         self.drop_effects(step.unwrap_or_default());
         for raw in inbox {
-            self.drop_arrival(Slot::unpack(raw), "host_down");
+            self.drop_arrival(Slot::unpack(raw), MessageFate::HostDown);
         }
     }
 

@@ -1,8 +1,9 @@
 //! Queueing and transmission on links with limited bandwidth.
 
+use super::trace::MessageFate;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
-use crate::kernel::messages::{InFlight, delivery_name};
+use crate::kernel::messages::{InFlight, fate_of};
 use crate::network::{BusyPeriod, Capacity, Cargo, Delivery, Packet};
 use crate::util::id::NodeId;
 
@@ -38,7 +39,7 @@ impl Kernel {
         {
             route.fate = Delivery::Queued(at.nanos() - now.nanos());
         }
-        self.trace_sent(slot, delivery_name(route.fate));
+        self.trace_sent(slot, fate_of(route.fate));
         if let Delivery::Lost | Delivery::Cut = route.fate {
             self.core.occupy_link(from, to, size);
         }
@@ -53,7 +54,7 @@ impl Kernel {
             let packet = Packet { cargo: Cargo::Datagram(slot), size, delay_ns };
             self.core.transmit_packet(from, to, packet);
         } else {
-            self.drop_arrival(Slot::Message(slot), "queue_dropped");
+            self.drop_arrival(Slot::Message(slot), MessageFate::QueueDropped);
         }
     }
 

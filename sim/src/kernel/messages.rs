@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 
+use super::trace::MessageFate;
 use crate::check::invariant::Watch;
 use crate::check::observer::ObserverEvent;
 use crate::disk::SyncId;
@@ -378,11 +379,11 @@ impl Kernel {
             self.core.show(&ObserverEvent::Sent { from, to, kind, size });
         }
         if route.fate != Delivery::SlowPath {
-            self.trace_sent(slot, delivery_name(route.fate));
+            self.trace_sent(slot, fate_of(route.fate));
         }
     }
 
-    pub(super) fn trace_sent(&mut self, slot: u32, fate: &'static str) {
+    pub(super) fn trace_sent(&mut self, slot: u32, fate: MessageFate) {
         if self.core.tracer.is_some() {
             let (InFlight { from, to, .. }, kind, text) = self.describe(slot);
             let message_id = self.core.message_id(slot);
@@ -416,7 +417,7 @@ impl Kernel {
 
     /// Drops an event that cannot be delivered. Network messages are counted under `why`.
     #[cold]
-    pub(super) fn drop_arrival(&mut self, slot: Slot, why: &'static str) {
+    pub(super) fn drop_arrival(&mut self, slot: Slot, why: MessageFate) {
         let slot = match slot {
             Slot::Message(slot) => slot,
             Slot::InternalEvent(slot) => {
@@ -426,11 +427,15 @@ impl Kernel {
         };
         let counts = &mut self.core.counts;
         let count = match why {
-            "host_down" => &mut counts.host_down,
-            "lost" => &mut counts.lost,
-            "cut" => &mut counts.cut,
-            "undecodable" => &mut counts.undecodable,
-            _ => &mut counts.queue_dropped,
+            MessageFate::HostDown => &mut counts.host_down,
+            MessageFate::Lost => &mut counts.lost,
+            MessageFate::Cut => &mut counts.cut,
+            MessageFate::Undecodable => &mut counts.undecodable,
+            MessageFate::QueueDropped => &mut counts.queue_dropped,
+            MessageFate::Arrives
+            | MessageFate::Clogged
+            | MessageFate::Queued
+            | MessageFate::Streams => unreachable!("{why:?} is not a reason to drop a message"),
         };
         let InFlight { from, to, kind, on_network, .. } = *self.core.messages.get(slot);
         *count += u64::from(on_network);
@@ -465,13 +470,13 @@ pub(super) fn copy_delivery(fate: Delivery, at: SimTime, now: SimTime) -> Delive
     }
 }
 
-pub(super) fn delivery_name(fate: Delivery) -> &'static str {
+pub(super) fn fate_of(fate: Delivery) -> MessageFate {
     match fate {
-        Delivery::Arrives(_) => "arrives",
-        Delivery::Clogged(_) => "clogged",
-        Delivery::Lost => "lost",
-        Delivery::Cut => "cut",
-        Delivery::Queued(_) => "queued",
-        Delivery::SlowPath => "detour",
+        Delivery::Arrives(_) => MessageFate::Arrives,
+        Delivery::Clogged(_) => MessageFate::Clogged,
+        Delivery::Lost => MessageFate::Lost,
+        Delivery::Cut => MessageFate::Cut,
+        Delivery::Queued(_) => MessageFate::Queued,
+        Delivery::SlowPath => unreachable!("the slow path decides the fate before it is traced"),
     }
 }

@@ -40,6 +40,7 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use crate::check::invariant::{InvariantError, Subject};
+use crate::check::milestone::MilestoneTimes;
 use crate::check::observer::Observer;
 use crate::kernel::config::{Config, Cpu};
 use crate::kernel::counters::MessageCounts;
@@ -455,15 +456,13 @@ impl Kernel {
         &self.core.kinds
     }
 
-    /// Returns each milestone's name and two times: when the run first reached it, and when the run
-    /// first reached it after the heal.
-    pub fn milestones(
-        &self,
-    ) -> impl Iterator<Item = (&'static str, Option<SimTime>, Option<SimTime>)> + '_ {
-        self.core
-            .milestones
-            .iter()
-            .map(|milestone| (milestone.name, milestone.first, milestone.after_heal))
+    /// When the run reached each milestone.
+    pub fn milestones(&self) -> impl Iterator<Item = MilestoneTimes> + '_ {
+        self.core.milestones.iter().map(|milestone| MilestoneTimes {
+            name: milestone.name,
+            first: milestone.first,
+            after_heal: milestone.after_heal,
+        })
     }
 
     /// The index of a milestone, for [`Condition::Milestone`].

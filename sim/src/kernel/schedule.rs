@@ -5,6 +5,7 @@
 //! changes the state of one host only. Disks and handlers take no time, so only the caller
 //! advances the clock. The search over schedules relies on both.
 
+use super::trace::MessageFate;
 use crate::disk::CrashModel;
 use crate::kernel::core::Slot;
 use crate::kernel::messages::{Body, InFlight};
@@ -100,7 +101,7 @@ impl Kernel {
             let InFlight { from, to, kind, word, .. } = *self.core.messages.get(slot);
             let route = self.core.network.route(from, to, kind, word, now);
             if let Delivery::Lost = route.fate {
-                self.drop_arrival(Slot::Message(slot), "lost");
+                self.drop_arrival(Slot::Message(slot), MessageFate::Lost);
             } else {
                 self.take_route(slot, (from, to), route);
             }
@@ -124,7 +125,7 @@ impl Kernel {
     pub(super) fn hold_for_schedule(&mut self, slot: u32) {
         let now = self.core.now;
         self.scheduled().held.push((slot, now));
-        self.trace_sent(slot, "arrives");
+        self.trace_sent(slot, MessageFate::Arrives);
     }
 
     #[cold]
@@ -156,7 +157,7 @@ impl Kernel {
     /// Loses all messages in flight.
     pub fn lose_in_flight(&mut self) {
         for (slot, _) in std::mem::take(&mut self.scheduled().held) {
-            self.drop_arrival(Slot::Message(slot), "lost");
+            self.drop_arrival(Slot::Message(slot), MessageFate::Lost);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::trace::MessageFate;
 use crate::check::invariant::Watch;
 use crate::check::observer::ObserverEvent;
 use crate::disk::SyncId;
@@ -455,13 +456,13 @@ impl Kernel {
     #[cold]
     pub(super) fn postpone(&mut self, id: NodeId, slot: Slot) {
         if !self.core.hosts[id.index()].is_up {
-            return self.drop_arrival(slot, "host_down");
+            return self.drop_arrival(slot, MessageFate::HostDown);
         }
         let limit = self.config.inbox;
         let arrived = self.came_by_network(slot);
         let cold = self.core.hosts[id.index()].cold();
         if arrived && cold.inbox_messages >= limit {
-            return self.drop_arrival(slot, "queue_dropped");
+            return self.drop_arrival(slot, MessageFate::QueueDropped);
         }
         cold.inbox_messages += usize::from(arrived);
         cold.inbox.push_back(slot.pack());

@@ -1,5 +1,6 @@
 //! Corrupted and misdirected messages. Kept out of the fast path of other messages.
 
+use super::trace::MessageFate;
 use crate::kernel::Kernel;
 use crate::kernel::core::Slot;
 use crate::kernel::messages::{InFlight, copy_delivery};
@@ -29,7 +30,7 @@ impl Kernel {
             let was_cut = fate == Delivery::Cut;
             (link, fate) = self.misdirect(slot, fate, word);
             if fate == Delivery::Cut && !was_cut {
-                return self.drop_arrival(Slot::Message(slot), "cut");
+                return self.drop_arrival(Slot::Message(slot), MessageFate::Cut);
             }
         }
         if let Delivery::Arrives(_) | Delivery::Clogged(_) | Delivery::Queued(_) = fate {
@@ -38,7 +39,7 @@ impl Kernel {
             if (tampering.corrupted && !self.corrupt(slot, word)) || refused {
                 let size = self.core.messages.get(slot).size;
                 self.core.occupy_link(meant.0, meant.1, size);
-                return self.drop_arrival(Slot::Message(slot), "undecodable");
+                return self.drop_arrival(Slot::Message(slot), MessageFate::Undecodable);
             }
         }
         self.depart(slot, link, fate);

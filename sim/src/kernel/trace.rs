@@ -4,6 +4,8 @@
 use std::any::Any;
 use std::fmt::{self, Display, Write};
 
+use serde::{Deserialize, Serialize};
+
 use crate::node::logs::LogLevel;
 use crate::util::id::{NodeId, OpId};
 use crate::util::time::SimTime;
@@ -49,7 +51,6 @@ impl std::fmt::Debug for TraceEntry<'_> {
 /// The kind of a trace entry. A `message_id` identifies a message while it is in flight, and is
 /// reused afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum TraceEvent<'a> {
     /// A host booted or restarted.
     Boot {
@@ -89,9 +90,8 @@ pub enum TraceEvent<'a> {
         kind: &'a str,
         /// The message's id.
         message_id: u32,
-        /// The routing outcome: `arrives`, `clogged`, `lost` or `cut`. A limited link also reports
-        /// `queued`, and a connection reports `streams`.
-        fate: &'a str,
+        /// The network's decision.
+        fate: MessageFate,
         /// The operation of a client request or reply.
         operation: Option<OpId>,
     },
@@ -135,9 +135,8 @@ pub enum TraceEvent<'a> {
         kind: &'a str,
         /// The message's id.
         message_id: u32,
-        /// The reason: `host_down`, `queue_dropped` or `undecodable`. A failed connection reports
-        /// `lost` or `cut`.
-        why: &'a str,
+        /// The reason.
+        why: MessageFate,
     },
     /// A host was notified of a broken stream.
     Disconnected {
@@ -213,8 +212,8 @@ pub enum TraceEvent<'a> {
     Ended {
         /// The operation's id.
         operation: OpId,
-        /// One of `ok`, `fail` and `info`.
-        outcome: &'a str,
+        /// How it ended.
+        outcome: OutcomeKind,
     },
     /// An item was delivered upward.
     Delivered,
@@ -223,6 +222,70 @@ pub enum TraceEvent<'a> {
         /// The property's name.
         property: &'a str,
     },
+}
+
+/// The network's decision about a sent message, or the reason why a message was dropped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MessageFate {
+    /// The message is in flight.
+    Arrives,
+    /// It waits until its link is unclogged.
+    Clogged,
+    /// It waits for a link with limited bandwidth.
+    Queued,
+    /// It enters a connection.
+    Streams,
+    /// The network lost it, or its connection broke.
+    Lost,
+    /// A partition blocked it.
+    Cut,
+    /// The receiver is down, or crashed before it handled the message.
+    HostDown,
+    /// The link's queue or the receiver's inbox is full.
+    QueueDropped,
+    /// The receiver rejects a corrupted or misdirected message.
+    Undecodable,
+}
+
+impl MessageFate {
+    /// The name in a trace file.
+    pub fn name(self) -> &'static str {
+        match self {
+            MessageFate::Arrives => "arrives",
+            MessageFate::Clogged => "clogged",
+            MessageFate::Queued => "queued",
+            MessageFate::Streams => "streams",
+            MessageFate::Lost => "lost",
+            MessageFate::Cut => "cut",
+            MessageFate::HostDown => "host_down",
+            MessageFate::QueueDropped => "queue_dropped",
+            MessageFate::Undecodable => "undecodable",
+        }
+    }
+}
+
+/// An [`Outcome`](crate::Outcome) without its result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OutcomeKind {
+    /// The operation took effect.
+    Ok,
+    /// It did not take effect.
+    Fail,
+    /// It may have taken effect.
+    Info,
+}
+
+impl OutcomeKind {
+    /// The name in a trace file.
+    pub fn name(self) -> &'static str {
+        match self {
+            OutcomeKind::Ok => "ok",
+            OutcomeKind::Fail => "fail",
+            OutcomeKind::Info => "info",
+        }
+    }
 }
 
 /// The maximum length of an entry's text. A reply may contain a whole log, and a trace may have

@@ -205,7 +205,9 @@ fn a_stopping_host_can_be_released_or_crashed() {
     world.until(40);
     assert!(world.sim.is_up(N1));
     assert_eq!(world.log.take(), ["21ms n2 has 1 of n1"]);
-    let boots = |world: &World| world.sim.milestones().find(|one| one.0 == "restarted").unwrap().1;
+    let boots = |world: &World| {
+        world.sim.milestones().find(|times| times.name == "restarted").unwrap().first
+    };
     assert_eq!(boots(&world), Some(at(30)));
 
     let mut world = writers(Duration::ZERO);

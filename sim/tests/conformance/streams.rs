@@ -175,7 +175,7 @@ fn a_short_cut_only_delays() {
 }
 
 fn reached(world: &World) -> Option<u64> {
-    let broken = world.sim.milestones().find(|(name, ..)| *name == STREAM_BROKEN);
+    let broken = world.sim.milestones().find(|times| times.name == STREAM_BROKEN);
     broken.unwrap().1.map(|time| time.nanos() / MILLISECOND)
 }
 
@@ -368,7 +368,7 @@ fn a_datagram_is_never_reported_lost() {
     world.say(11, LINK, 1, 1, 10);
     world.inject(20_000, Fault::Crash(N2, None));
     assert_eq!(world.log_lines(60_000), ["1ms n2 has 0"]);
-    assert!(world.sim.milestones().all(|(name, ..)| name != STREAM_BROKEN));
+    assert!(world.sim.milestones().all(|times| times.name != STREAM_BROKEN));
 }
 
 /// A full queue causes backpressure instead of loss.

@@ -4,7 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use seedbed_sim::{Config, Fault, MessageCounts, NodeId, SimTime, TraceEntry, TraceEvent, Tracer};
+use seedbed_sim::{
+    Config, Fault, MessageCounts, MessageFate, NodeId, SimTime, TraceEntry, TraceEvent, Tracer,
+};
 
 use crate::puppet::{Event, N1, N2, Word, World};
 
@@ -57,7 +59,7 @@ impl Ledger {
         match entry.what {
             TraceEvent::Sent { message_id, fate, to: N2, .. } if entry.host == Some(N1) => {
                 self.by_id.insert(message_id, (self.outcomes.len(), false, entry.time));
-                self.outcomes.push(Outcome { fate: fate.to_owned(), ..Outcome::default() });
+                self.outcomes.push(Outcome { fate: fate.name().to_owned(), ..Outcome::default() });
             }
             TraceEvent::Copied { message_id, copy } => {
                 if let Some(&(index, _, sent)) = self.by_id.get(&message_id) {
@@ -71,7 +73,7 @@ impl Ledger {
             TraceEvent::Misdirected { message_id, to, .. } => {
                 self.update(message_id, |outcome| outcome.misdirected_to = Some(to));
             }
-            TraceEvent::Dropped { message_id, why: "undecodable", .. } => {
+            TraceEvent::Dropped { message_id, why: MessageFate::Undecodable, .. } => {
                 self.update(message_id, |outcome| outcome.undecodable = true);
             }
             TraceEvent::Handled { message_id, .. } => {

@@ -195,7 +195,7 @@ fn supervisor_restarts_a_host_that_crashes_itself() {
     world.until(1005);
     assert!(world.sim.is_up(N1));
     assert_eq!(world.log.take(), ["6ms n2 has 1 of n1"]);
-    let restarted = world.sim.milestones().find(|(name, ..)| *name == RESTARTED).unwrap();
+    let restarted = world.sim.milestones().find(|times| times.name == RESTARTED).unwrap();
     assert_eq!(restarted.1, Some(at(1005)));
 }
 
@@ -238,7 +238,7 @@ fn losing_unsynced_data_reaches_a_builtin_milestone() {
         });
         world.order_at(1, N1, 0);
         crash(&mut world, 5, CrashModel::Strict);
-        let milestone = world.sim.milestones().find(|(name, ..)| *name == UNSYNCED_DATA_LOST);
+        let milestone = world.sim.milestones().find(|times| times.name == UNSYNCED_DATA_LOST);
         assert_eq!(milestone.unwrap().1, lost);
         assert_eq!(world.sim.run(at(9)), Stop::Idle);
     }

@@ -28,7 +28,7 @@ fn states(count: u32) -> World {
 type Times = (Option<SimTime>, Option<SimTime>);
 
 fn times(world: &World, name: &str) -> Times {
-    let found = world.sim.milestones().find(|(known, ..)| *known == name).unwrap();
+    let found = world.sim.milestones().find(|times| times.name == name).unwrap();
     (found.1, found.2)
 }
 

@@ -279,7 +279,7 @@ fn embedded_protocol_has_its_own_directory_and_milestones() {
             assert_eq!(view.disk(N1).len("own"), None);
         },
     );
-    let times: Vec<_> = sim.milestones().skip(3).map(|(name, time, _)| (name, time)).collect();
+    let times: Vec<_> = sim.milestones().skip(3).map(|times| (times.name, times.first)).collect();
     assert_eq!(times, [("settled", Some(at(20))), ("written", Some(at(5))), ("all", None)]);
 }
 

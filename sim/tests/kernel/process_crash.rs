@@ -76,7 +76,7 @@ fn unsynced_writes_survive_a_process_crash_but_not_the_next_power_failure() {
     host.crash_at(20, KILL);
     host.crash_at(30, POWER_FAILURE);
     assert_eq!(host.read_back(), ["abc", "abc", ""]);
-    let reached_at = |wanted| host.world.sim.milestones().find(|(name, ..)| *name == wanted)?.1;
+    let reached_at = |wanted| host.world.sim.milestones().find(|times| times.name == wanted)?.first;
     assert_eq!(reached_at(UNSYNCED_DATA_KEPT), Some(at(10)));
     assert_eq!(reached_at(UNSYNCED_DATA_LOST), Some(at(30)));
 }

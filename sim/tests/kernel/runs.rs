@@ -85,7 +85,9 @@ impl Tracer for RecordingTracer {
     fn record(&mut self, entry: &TraceEntry<'_>) {
         let place = entry.host.map_or("all".to_owned(), |host| host.to_string());
         let what = match entry.what {
-            TraceEvent::Sent { to, kind, fate, .. } => format!("sent {kind} to {to} {fate}"),
+            TraceEvent::Sent { to, kind, fate, .. } => {
+                format!("sent {kind} to {to} {}", fate.name())
+            }
             TraceEvent::Handled { from, kind, .. } => format!("handled {kind} of {from}"),
             TraceEvent::Note => "note".to_owned(),
             TraceEvent::Boot { incarnation } => format!("boot {incarnation}"),

@@ -116,7 +116,10 @@ fn measure(part: &str) -> Result<Digests> {
         &plans,
         |plan| plan.run(0, &RunOptions::default()).record,
         |_, record| {
-            digests.insert(format!("{} {}", record.scenario, record.protocol), record.digest);
+            digests.insert(
+                format!("{} {}", record.scenario, record.protocol),
+                record.digest.to_string(),
+            );
         },
     );
     Ok(digests)

@@ -250,7 +250,7 @@ impl Run {
             }
             (None, None) => None,
         };
-        let reached = self.sim.milestones().filter(|(_, first, _)| first.is_some());
+        let reached = self.sim.milestones().filter(|times| times.first.is_some());
         RunResult {
             violation,
             clauses: clauses.into_iter().map(|found| found.clause).collect(),

@@ -119,7 +119,7 @@ fn an_embedded_raft_elects_commits_and_recovers() {
     sim.release(hold);
     run_for(&mut sim, 1000);
     assert_eq!(sim.view().node(first).map(|wrapper| wrapper.raft.commit()), Some(3));
-    let reached = sim.milestones().filter(|(_, first, _)| first.is_some());
+    let reached = sim.milestones().filter(|times| times.first.is_some());
     let reached: Vec<_> = reached.map(|(name, _, _)| name).collect();
     assert!(reached.contains(&"leader-elected") && reached.contains(&"commit-after-restart"));
     assert_eq!(sim.violations(), []);

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use seedbed_raft::{Message, Raft};
 use seedbed_services::log::{Command, LogRet};
 use seedbed_sim::{
-    Answer, Invariant, InvariantResult, Message as _, NodeId, Observation, OpId, TraceEntry,
-    TraceEvent, Tracer, View, Watch,
+    Answer, Invariant, InvariantResult, Message as _, MessageFate, NodeId, Observation, OpId,
+    TraceEntry, TraceEvent, Tracer, View, Watch,
 };
 
 /// The lines since the last command.
@@ -84,7 +84,8 @@ impl Tracer for EventRecorder {
     fn record(&mut self, entry: &TraceEntry<'_>) {
         let mut transcript = self.0.borrow_mut();
         match (entry.what, entry.host) {
-            (TraceEvent::Sent { fate, .. }, _) if fate != "arrives" => {
+            (TraceEvent::Sent { fate, .. }, _) if fate != MessageFate::Arrives => {
+                let fate = fate.name();
                 let sent = transcript.last_mut().expect("the send was recorded");
                 sent.push_str(&format!(" ({fate})"));
             }

@@ -3,7 +3,7 @@
 use seedbed_interface::FaultClass;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 
-use super::kind::{Area, FaultKind, fault};
+use super::declare::{Area, FaultSettings, fault};
 use crate::latency::Latency;
 use crate::selector::{Selector, Targets};
 use crate::units::{Probability, ProbabilitySchema};
@@ -110,7 +110,7 @@ shaping_fault! {
     evidence: "`messages.lost`.",
 }
 
-impl FaultKind for Loss {
+impl FaultSettings for Loss {
     fn check(&self, at: &Cursor<'_>) {
         check_kinds(self.kinds.as_ref(), at);
         check_chance(self.chance, at);
@@ -132,7 +132,7 @@ shaping_fault! {
     evidence: "`messages.duplicated`.",
 }
 
-impl FaultKind for Duplicate {
+impl FaultSettings for Duplicate {
     fn check(&self, at: &Cursor<'_>) {
         check_kinds(self.kinds.as_ref(), at);
         check_chance(self.chance, at);
@@ -156,7 +156,7 @@ shaping_fault! {
     evidence: "The trace shows later messages of a link arriving before earlier ones.",
 }
 
-impl FaultKind for Reorder {
+impl FaultSettings for Reorder {
     fn check(&self, at: &Cursor<'_>) {
         check_kinds(self.kinds.as_ref(), at);
         check_chance(self.chance, at);
@@ -177,7 +177,7 @@ shaping_fault! {
     evidence: "The trace shows longer delivery times on the link.",
 }
 
-impl FaultKind for Delay {
+impl FaultSettings for Delay {
     fn check(&self, at: &Cursor<'_>) {
         check_kinds(self.kinds.as_ref(), at);
         check_delay(&self.by, &at.key("by"));
@@ -200,7 +200,7 @@ shaping_fault! {
     fault_class: FaultClass::Corruption,
 }
 
-impl FaultKind for Corrupt {
+impl FaultSettings for Corrupt {
     fn check(&self, at: &Cursor<'_>) {
         check_kinds(self.kinds.as_ref(), at);
         check_chance(self.chance, at);
@@ -222,7 +222,7 @@ shaping_fault! {
     fault_class: FaultClass::Misdirection,
 }
 
-impl FaultKind for Misdirect {
+impl FaultSettings for Misdirect {
     fn check(&self, at: &Cursor<'_>) {
         check_kinds(self.kinds.as_ref(), at);
         check_chance(self.chance, at);

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 use serde::{Deserialize, Serialize};
 
-use super::kind::{Area, FaultKind, fault};
+use super::declare::{Area, FaultSettings, fault};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
 use crate::units::{Drift, Nanos, SignedNanos};
@@ -32,7 +32,7 @@ fault! {
     fault_class: FaultClass::Clocks,
 }
 
-impl FaultKind for ClockStep {
+impl FaultSettings for ClockStep {
     fn check(&self, at: &Cursor<'_>) {
         at.key("by").error_if(self.by.0 == 0, "`by` must not be 0");
     }
@@ -58,7 +58,7 @@ fault! {
     fault_class: FaultClass::Clocks,
 }
 
-impl FaultKind for ClockDrift {
+impl FaultSettings for ClockDrift {
     fn fault_class(&self) -> Option<FaultClass> {
         (self.drift.ppm.abs() > GOOD_DRIFT_PPM).then_some(FaultClass::Clocks)
     }
@@ -89,7 +89,7 @@ fault! {
     fault_class: FaultClass::Clocks,
 }
 
-impl FaultKind for ClockStrobe {
+impl FaultSettings for ClockStrobe {
     fn check(&self, at: &Cursor<'_>) {
         at.key("by").error_if(self.by.0 == 0, "`by` must not be 0");
         let at = at.key("period");
@@ -116,7 +116,7 @@ fault! {
     fault_class: FaultClass::Clocks,
 }
 
-impl FaultKind for ClockFreeze {}
+impl FaultSettings for ClockFreeze {}
 
 /// The clocks to freeze.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

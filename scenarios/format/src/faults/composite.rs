@@ -8,8 +8,8 @@ use serde::de::{self, MapAccess};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
-use super::kind::{Area, CommonFields, FaultDeclaration, FaultKind, Manual, fault, manual};
-use super::{CrashLoss, CrashMoment, Fault, RandomKind};
+use super::declare::{Area, CommonFields, FaultDeclaration, FaultSettings, Manual, fault, manual};
+use super::{CrashLoss, CrashMoment, Fault, FaultKind, RandomKind};
 use crate::notation::{Notations, deserialize_by_notations, only_key};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
@@ -30,7 +30,7 @@ fault! {
     evidence: "Each step is counted under its own kind.",
 }
 
-impl FaultKind for Sequence {
+impl FaultSettings for Sequence {
     fn check(&self, at: &Cursor<'_>) {
         at.key("steps").error_if(self.steps.is_empty(), "`steps` must not be empty");
     }
@@ -93,8 +93,9 @@ pub struct RandomFaults {
 /// The keys that a step of a sequence can have. `sequence` and `random` need their own timing, so
 /// they cannot be steps.
 static STEP_NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
-    let faults = Fault::NAMES.iter().filter(|kind| !["sequence", "random"].contains(kind));
-    iter::once("wait").chain(faults.copied()).collect()
+    let faults =
+        FaultKind::ALL.iter().filter(|kind| kind.manual().is_some() && !kind.is_composite());
+    iter::once("wait").chain(faults.map(|kind| kind.key())).collect()
 });
 
 impl Notations for SequenceStep {
@@ -135,7 +136,7 @@ impl FaultDeclaration for RandomFaults {
     }
 }
 
-impl FaultKind for RandomFaults {
+impl FaultSettings for RandomFaults {
     fn check(&self, at: &Cursor<'_>) {
         check_random(self, at);
     }

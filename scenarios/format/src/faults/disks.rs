@@ -6,7 +6,7 @@
 use seedbed_interface::FaultClass;
 
 use super::chances::check_chance;
-use super::kind::{Area, FaultKind, fault};
+use super::declare::{Area, FaultSettings, fault};
 use crate::notation::{is_one, one};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
@@ -41,7 +41,7 @@ macro_rules! disk_operation_fault {
             $($manual)+
         }
 
-        impl FaultKind for $name {
+        impl FaultSettings for $name {
             fn check(&self, at: &Cursor<'_>) {
                 check_chance(self.chance, at);
                 check_files(self.files.as_ref(), at);
@@ -153,7 +153,7 @@ fault! {
     fault_class: FaultClass::Rot,
 }
 
-impl FaultKind for BitRot {
+impl FaultSettings for BitRot {
     fn check(&self, at: &Cursor<'_>) {
         check_files(self.files.as_ref(), at);
         if let Some((start, end)) = self.bytes
@@ -184,7 +184,7 @@ fault! {
     evidence: "The milestone `restarted`: a Raft host crashes when a write does not fit.",
 }
 
-impl FaultKind for DiskFull {
+impl FaultSettings for DiskFull {
     fn check(&self, at: &Cursor<'_>) {
         if self.free.is_some() == self.capacity.is_some() {
             let help = "`free` is the remaining space, and `capacity` is the total size";
@@ -211,7 +211,7 @@ fault! {
     evidence: "The counter `faults.disk_slow`. Operations take longer.",
 }
 
-impl FaultKind for DiskSlow {
+impl FaultSettings for DiskSlow {
     fn check(&self, at: &Cursor<'_>) {
         let factor = self.factor.is_none_or(|factor| factor == 1.0);
         if factor && self.by.is_none_or(|by| by == Nanos::ZERO) {
@@ -233,7 +233,7 @@ fault! {
     evidence: "The counter `faults.disk_stuck`. Messages that wait for a sync are not sent.",
 }
 
-impl FaultKind for DiskStuck {}
+impl FaultSettings for DiskStuck {}
 
 fn check_files(files: Option<&String>, at: &Cursor<'_>) {
     if files.is_some_and(String::is_empty) {

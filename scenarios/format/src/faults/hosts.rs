@@ -5,7 +5,8 @@ use seedbed_interface::FaultClass;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::kind::{Area, FaultKind, fault};
+use super::FaultKind;
+use super::declare::{Area, FaultSettings, fault};
 use super::{Fault, RandomKind};
 use crate::notation::is_default;
 use crate::path::Path;
@@ -54,7 +55,7 @@ fault! {
     fault_class: FaultClass::Crashes,
 }
 
-impl FaultKind for Crash {
+impl FaultSettings for Crash {
     fn fault_class(&self) -> Option<FaultClass> {
         let blank = self.lose == CrashLoss::Everything;
         Some(if blank { FaultClass::Amnesia } else { FaultClass::Crashes })
@@ -90,10 +91,9 @@ fault! {
     example: r#"{ "crash": { "at": "2s", "select": "n1" } }, { "restart": { "at": "3s", "select":
         "n1" } }"#,
     evidence: "The counter `faults.restart`. The trace shows the boot.",
-    repairs: true,
 }
 
-impl FaultKind for Restart {
+impl FaultSettings for Restart {
     fn params(&self) -> Option<&Value> {
         self.params.as_ref()
     }
@@ -125,7 +125,7 @@ fault! {
     evidence: "`faults.slow` counts the fault once it has delayed a handler. Latencies rise.",
 }
 
-impl FaultKind for Slow {
+impl FaultSettings for Slow {
     fn check(&self, at: &Cursor<'_>) {
         if self.factor == Speed::FULL && self.step == Nanos::ZERO {
             let help = "set `step` (the time per handler call), or `factor` below 1";
@@ -147,7 +147,7 @@ fault! {
     fault_class: FaultClass::Crashes,
 }
 
-impl FaultKind for Leave {}
+impl FaultSettings for Leave {}
 
 fault! {
     /// Boots spare hosts, or hosts that have left.
@@ -160,10 +160,9 @@ fault! {
     example: r#"{ "join": { "at": "2s", "select": "n6" } }"#,
     needs: "\"spare\": 1",
     evidence: "The counter `faults.join`. The trace shows the boot.",
-    repairs: true,
 }
 
-impl FaultKind for Join {
+impl FaultSettings for Join {
     fn check(&self, at: &Cursor<'_>) {
         let (at, scenario) = (at.key("select"), at.scenario);
         let leaves = |(_, fault): &(Path, &Fault)| matches!(fault, Fault::Leave(_));
@@ -212,7 +211,7 @@ fn default_gap() -> Nanos {
     Nanos::from_secs(2)
 }
 
-impl FaultKind for RollingRestart {
+impl FaultSettings for RollingRestart {
     fn params(&self) -> Option<&Value> {
         self.params.as_ref()
     }
@@ -231,10 +230,9 @@ fault! {
     example: r#"{ "pause": { "at": "2s", "select": "n1" } }, { "heal": { "at": "4s", "select": "n1"
         } }"#,
     evidence: "`faults.heal` counts the heals that ended a fault.",
-    repairs: true,
 }
 
-impl FaultKind for Heal {
+impl FaultSettings for Heal {
     fn check(&self, at: &Cursor<'_>) {
         if self.kinds.as_ref().is_some_and(Vec::is_empty) {
             let help = "omit it to heal all kinds";
@@ -255,7 +253,7 @@ fault! {
     evidence: "The trace shows pause and resume; timers of the host fire late.",
 }
 
-impl FaultKind for Pause {}
+impl FaultSettings for Pause {}
 
 /// The crash model: which unsynced writes survive a crash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -308,7 +306,9 @@ pub enum RestartDisk {
 impl Heal {
     /// Whether it ends faults of this kind.
     #[must_use]
-    pub fn ends(&self, kind: &str) -> bool {
-        self.kinds.as_ref().is_none_or(|kinds| kinds.iter().any(|known| known.key() == kind))
+    pub fn ends(&self, kind: FaultKind) -> bool {
+        self.kinds
+            .as_ref()
+            .is_none_or(|kinds| kinds.iter().any(|known| kind.as_random() == Some(*known)))
     }
 }

@@ -1,243 +1,160 @@
-//! The traits, metadata and macros shared by all fault kinds.
+//! The properties of each kind of fault.
+//!
+//! The matches here have no wildcard, so that the compiler asks about each new kind.
+
+use std::cmp::Ordering;
+use std::fmt;
 
 use seedbed_interface::FaultClass;
-use serde_json::Value;
 
-use crate::placement::{Condition, Every, Placement};
-use crate::ranges::Ranges;
-use crate::units::Nanos;
-use crate::validate::Cursor;
+use super::{FaultKind, RandomKind};
 
-/// The methods that [`fault!`] generates for a fault kind.
-pub(crate) trait FaultDeclaration {
-    /// Its entry in the catalogue of faults.
-    fn manual(&self) -> Manual;
-
-    /// The fields that all kinds have.
-    fn common(&self) -> CommonFields<'_>;
-}
-
-/// The methods that each fault kind implements by hand.
-pub(crate) trait FaultKind: FaultDeclaration {
-    /// The duration, if the file sets one.
-    fn duration(&self) -> Option<Nanos> {
-        self.common().duration
-    }
-
-    /// The class of fault that a protocol must tolerate. `None` if the fault is no worse than a
-    /// slow and lossy network. Ignores the faults inside `sequence` and `random`.
-    fn fault_class(&self) -> Option<FaultClass> {
-        self.manual().fault_class
-    }
-
-    /// The `params` overrides that this fault applies to hosts.
-    fn params(&self) -> Option<&Value> {
-        None
-    }
-
-    /// Validates the fields specific to this kind. Placement and selectors are validated elsewhere.
-    fn check(&self, at: &Cursor<'_>) {
-        let _ = at;
-    }
-}
-
-/// The catalogue entry of a fault kind. It supplements the docs of the type and its fields.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Manual {
-    /// The real-world failure that it models.
-    pub models: &'static str,
-    /// Example JSON for `faults`, including any other fault that it depends on.
-    pub example: &'static str,
-    /// Other scenario fields that the example needs (`"spare": 1`). May be empty.
-    pub needs: &'static str,
-    /// How its effect appears in a run's record or trace.
-    pub evidence: &'static str,
-    /// The part of the world that it affects.
-    pub area: Area,
-    /// The class of fault that a protocol must tolerate. Some kinds override this based on their
-    /// fields.
-    pub fault_class: Option<FaultClass>,
-    /// Whether it ends other faults. `swarm` never switches off such a kind.
-    pub repairs: bool,
-}
-
-/// A section of the fault catalogue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Area {
-    /// Messages between hosts that can reach each other.
-    Network,
-    /// Connectivity between hosts.
-    Partitions,
-    /// Hosts and their processes.
-    Hosts,
-    /// Host clocks.
-    Clocks,
-    /// Host disks.
-    Disks,
-    /// Faults made of other faults.
-    Composite,
-}
-
-impl Area {
-    /// Every area, in the order of the catalogue.
-    pub const ALL: [Area; 6] =
-        [Area::Network, Area::Partitions, Area::Hosts, Area::Clocks, Area::Disks, Area::Composite];
-
-    /// The lowercase name.
+impl FaultKind {
+    /// The kind with this name.
     #[must_use]
-    pub fn name(self) -> &'static str {
+    pub fn from_key(key: &str) -> Option<FaultKind> {
+        FaultKind::ALL.iter().copied().find(|kind| kind.key() == key)
+    }
+
+    /// The repairs that may end a fault of this kind. The shrinker removes a repair only together
+    /// with the faults that it may end.
+    #[must_use]
+    pub fn ended_by(self) -> &'static [FaultKind] {
+        use FaultKind as K;
         match self {
-            Area::Network => "network",
-            Area::Partitions => "partitions",
-            Area::Hosts => "hosts",
-            Area::Clocks => "clocks",
-            Area::Disks => "disks",
-            Area::Composite => "composite",
+            K::Crash | K::RollingRestart => &[K::Heal, K::Restart],
+            K::Leave => &[K::Join, K::Restart],
+            K::Clog | K::SwizzleClog => &[K::Heal, K::Unclog],
+            K::Random => &[K::Heal, K::Restart, K::Unclog],
+            // The steps of a sequence have kinds of their own.
+            K::Heal | K::Restart | K::Unclog | K::Join | K::Sequence => &[],
+            K::Partition
+            | K::Pause
+            | K::Slow
+            | K::ClockStep
+            | K::ClockDrift
+            | K::ClockStrobe
+            | K::ClockFreeze
+            | K::LostWrites
+            | K::TornWrites
+            | K::MisdirectedWrites
+            | K::BitRot
+            | K::ReadErrors
+            | K::WriteErrors
+            | K::FailedSync
+            | K::DiskFull
+            | K::DiskSlow
+            | K::DiskStuck
+            | K::Loss
+            | K::Duplicate
+            | K::Reorder
+            | K::Delay
+            | K::Corrupt
+            | K::Misdirect
+            | K::Bandwidth
+            | K::Message
+            | K::PartialPartition
+            | K::Priorities => &[K::Heal],
         }
     }
-}
 
-/// The fields shared by all fault kinds. `random` chooses its own times, so it has only `name` and
-/// `optional`.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct CommonFields<'a> {
-    /// The time at which it fires.
-    pub at: Option<Nanos>,
-    /// The trigger.
-    pub when: Option<&'a Condition>,
-    /// The delay after `when`.
-    pub after: Option<Nanos>,
-    /// The repeating schedule.
-    pub every: Option<Every>,
-    /// How long it lasts.
-    pub duration: Option<Nanos>,
-    /// A name for reports. It also selects the fault's random stream.
-    pub name: Option<&'a str>,
-    /// If set, the fault may have no effect without making the run vacuous. The text gives the
-    /// reason.
-    pub optional: Option<&'a str>,
-}
-
-impl CommonFields<'_> {
-    /// When the fault fires. Validation allows only one of `at`, `when` and `every`. If several are
-    /// set, the first in that order applies.
+    /// The name under which `random` and generated scenarios choose this kind. Return `None` only
+    /// if they cannot choose its settings. Otherwise add a variant to [`RandomKind`].
     #[must_use]
-    pub fn placement(&self) -> Placement {
-        match (self.at, self.when, self.every) {
-            (Some(at), _, _) => Placement::At(at),
-            (None, Some(condition), _) => Placement::When {
-                condition: condition.clone(),
-                after: self.after.unwrap_or_default(),
-            },
-            (None, None, Some(every)) => Placement::Every(every),
-            (None, None, None) => Placement::Inline,
+    pub fn as_random(self) -> Option<RandomKind> {
+        use FaultKind as K;
+        match self {
+            K::Crash => Some(RandomKind::Crash),
+            K::Pause => Some(RandomKind::Pause),
+            K::Slow => Some(RandomKind::Slow),
+            K::ClockStep => Some(RandomKind::ClockStep),
+            K::ClockDrift => Some(RandomKind::ClockDrift),
+            K::ClockStrobe => Some(RandomKind::ClockStrobe),
+            K::ClockFreeze => Some(RandomKind::ClockFreeze),
+            K::Partition => Some(RandomKind::Partition),
+            K::PartialPartition => Some(RandomKind::PartialPartition),
+            K::Clog => Some(RandomKind::Clog),
+            K::LostWrites => Some(RandomKind::LostWrites),
+            K::TornWrites => Some(RandomKind::TornWrites),
+            K::MisdirectedWrites => Some(RandomKind::MisdirectedWrites),
+            K::BitRot => Some(RandomKind::BitRot),
+            K::ReadErrors => Some(RandomKind::ReadErrors),
+            K::WriteErrors => Some(RandomKind::WriteErrors),
+            K::FailedSync => Some(RandomKind::FailedSync),
+            K::DiskFull => Some(RandomKind::DiskFull),
+            K::DiskSlow => Some(RandomKind::DiskSlow),
+            K::DiskStuck => Some(RandomKind::DiskStuck),
+            K::SwizzleClog => Some(RandomKind::SwizzleClog),
+            K::Loss => Some(RandomKind::Loss),
+            K::Duplicate => Some(RandomKind::Duplicate),
+            K::Reorder => Some(RandomKind::Reorder),
+            K::Delay => Some(RandomKind::Delay),
+            K::Corrupt => Some(RandomKind::Corrupt),
+            K::Misdirect => Some(RandomKind::Misdirect),
+            K::Bandwidth => Some(RandomKind::Bandwidth),
+            K::Unclog
+            | K::Heal
+            | K::Restart
+            | K::Leave
+            | K::Join
+            | K::RollingRestart
+            | K::Message
+            | K::Sequence
+            | K::Random
+            | K::Priorities => None,
         }
+    }
+
+    /// Whether it ends other faults. Swarm testing never switches off such a kind.
+    #[must_use]
+    pub fn is_repair(self) -> bool {
+        FaultKind::ALL.iter().any(|other| other.ended_by().contains(&self))
+    }
+
+    /// Whether it only injects other faults.
+    #[must_use]
+    pub fn is_composite(self) -> bool {
+        matches!(self, FaultKind::Sequence | FaultKind::Random)
+    }
+
+    /// Whether all messages between running hosts still arrive in time. A protocol that needs
+    /// synchrony tolerates only these kinds.
+    #[must_use]
+    pub fn keeps_synchrony(self) -> bool {
+        use FaultKind as K;
+        matches!(self, K::Crash | K::Restart | K::RollingRestart | K::Heal | K::Duplicate)
+    }
+
+    /// The class of fault that a protocol must tolerate, with the default settings of this kind.
+    #[must_use]
+    pub fn fault_class(self) -> Option<FaultClass> {
+        self.manual()?.fault_class
     }
 }
 
-/// The ranges of a fault's `for`.
-pub(super) const DURATION_RANGES: Ranges = Ranges { valid: "1ns..87600h", usual: "1us..24h" };
-
-/// Builds the catalogue entry of a fault kind. The calling file must define the constant `AREA`.
-macro_rules! manual {
-    (
-        models: $models:literal,
-        example: $example:literal,
-        $(needs: $needs:literal,)?
-        evidence: $evidence:literal,
-        $(fault_class: $fault_class:expr,)?
-        $(repairs: $repairs:literal,)?
-    ) => {
-        $crate::faults::Manual {
-            $(needs: $needs,)?
-            $(fault_class: Some($fault_class),)?
-            $(repairs: $repairs,)?
-            ..$crate::faults::Manual {
-                models: $models,
-                example: $example,
-                needs: "",
-                evidence: $evidence,
-                area: AREA,
-                fault_class: None,
-                repairs: false,
-            }
-        }
-    };
+impl From<RandomKind> for FaultKind {
+    fn from(random: RandomKind) -> FaultKind {
+        let found = FaultKind::ALL.iter().find(|kind| kind.as_random() == Some(random));
+        *found.expect("`FaultKind::as_random` returns every `RandomKind`")
+    }
 }
 
-/// Declares the struct and the catalogue entry of a fault kind. The optional argument `lasts` adds
-/// a `for` field and supplies its documentation.
-///
-/// The macro appends the common fields, because `#[serde(flatten)]` would lose the location of
-/// errors and accept unknown keys.
-macro_rules! fault {
-    (
-        $(#[$about:meta])+
-        pub struct $name:ident { $($own_fields:tt)* }
-        $(lasts: $lasts:literal,)?
-        models: $($manual:tt)+
-    ) => {
-        $(#[$about])+
-        #[serde_with::skip_serializing_none]
-        #[derive(Clone, Debug, PartialEq)]
-        #[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
-        #[serde(deny_unknown_fields)]
-        pub struct $name {
-            $($own_fields)*
-            $(
-                #[doc = $lasts]
-                #[serde(rename = "for")]
-                #[schemars(extend("range" = $crate::faults::kind::DURATION_RANGES))]
-                pub duration: Option<$crate::units::Nanos>,
-            )?
-            /// The time at which the fault fires.
-            pub at: Option<$crate::units::Nanos>,
-            /// The condition that triggers the fault.
-            pub when: Option<$crate::placement::Condition>,
-            /// The delay between `when` and the fault.
-            pub after: Option<$crate::units::Nanos>,
-            /// Repeats the fault periodically.
-            pub every: Option<$crate::placement::Every>,
-            /// A name for reports. It also selects the fault's random stream.
-            pub name: Option<String>,
-            /// Allows this fault to have no effect without making the run vacuous. The text gives
-            /// the reason.
-            pub optional: Option<String>,
-        }
-
-        impl $name {
-            pub(crate) const MANUAL: $crate::faults::Manual =
-                $crate::faults::kind::manual!(models: $($manual)+);
-        }
-
-        impl $crate::faults::kind::FaultDeclaration for $name {
-            fn manual(&self) -> $crate::faults::Manual {
-                $name::MANUAL
-            }
-
-            fn common(&self) -> $crate::faults::CommonFields<'_> {
-                $crate::faults::CommonFields {
-                    at: self.at,
-                    when: self.when.as_ref(),
-                    after: self.after,
-                    every: self.every,
-                    duration: $crate::faults::kind::duration!(self $($lasts)?),
-                    name: self.name.as_deref(),
-                    optional: self.optional.as_deref(),
-                }
-            }
-        }
-    };
+impl fmt::Display for FaultKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.key())
+    }
 }
 
-/// Expands to the fault's `for` field, or to `None` if it has no such field.
-macro_rules! duration {
-    ($fault:ident) => {
-        None
-    };
-    ($fault:ident $lasts:literal) => {
-        $fault.duration
-    };
+/// Swarm testing draws one number for each kind in this order. So the order of the declarations
+/// does not affect any run.
+impl Ord for FaultKind {
+    fn cmp(&self, other: &FaultKind) -> Ordering {
+        self.key().cmp(other.key())
+    }
 }
 
-pub(super) use {duration, fault, manual};
+impl PartialOrd for FaultKind {
+    fn partial_cmp(&self, other: &FaultKind) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}

@@ -2,17 +2,18 @@
 //!
 //! # Adding a fault kind
 //!
-//! 1. Write its struct inside `fault!`, in the file of its area, and implement `FaultKind`. The
+//! 1. Write its struct inside `fault!`, in the file of its area, and implement `FaultSettings`. The
 //!    fields take the attributes of serde and schemars. The macro adds the derives, and the fields
 //!    that all faults have, such as `at`.
-//! 2. Add it to [`Fault`] below, and to [`RandomKind`] if it needs no settings.
-//! 3. Implement its effect in the fault injector. The compiler reports the missing match arm.
+//! 2. Add it to `faults!` below. The compiler then reports each place that must know the kind.
+//!    ARCHITECTURE.md lists them.
 //!
 //! The doc comments of structs and fields appear in the schema and in the fault catalogue.
 
 mod chances;
 mod clocks;
 mod composite;
+mod declare;
 mod disks;
 mod hosts;
 mod kind;
@@ -29,10 +30,10 @@ use strum::IntoStaticStr;
 pub use self::chances::*;
 pub use self::clocks::*;
 pub use self::composite::*;
+use self::declare::FaultSettings;
+pub use self::declare::{Area, CommonFields, Manual};
 pub use self::disks::*;
 pub use self::hosts::*;
-use self::kind::FaultKind;
-pub use self::kind::{Area, CommonFields, Manual};
 pub use self::network::*;
 pub use self::partitions::*;
 use super::units::Nanos;
@@ -48,6 +49,41 @@ macro_rules! faults {
             $($(#[doc = $doc])+ #[serde(rename = $name)] $variant($type),)+
         }
 
+        /// A kind of fault, without its settings. Kinds are ordered by their keys.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum FaultKind {
+            $($(#[doc = $doc])+ $variant,)+
+            /// A bridge, ring or one-way partition that `random` has chosen. It is not a [`Fault`].
+            PartialPartition,
+            /// The delays of `network.priorities`. They are not a [`Fault`].
+            Priorities,
+        }
+
+        impl FaultKind {
+            /// All kinds, in the order in which the documentation lists them.
+            pub const ALL: &'static [FaultKind] =
+                &[$(FaultKind::$variant,)+ FaultKind::PartialPartition, FaultKind::Priorities];
+
+            /// The name in scenarios, records and traces.
+            #[must_use]
+            pub fn key(self) -> &'static str {
+                match self {
+                    $(FaultKind::$variant => $name,)+
+                    FaultKind::PartialPartition => "partial_partition",
+                    FaultKind::Priorities => "priorities",
+                }
+            }
+
+            /// The entry in the catalogue. `None` for a kind that is not a [`Fault`].
+            #[must_use]
+            pub fn manual(self) -> Option<Manual> {
+                match self {
+                    $(FaultKind::$variant => Some($type::MANUAL),)+
+                    FaultKind::PartialPartition | FaultKind::Priorities => None,
+                }
+            }
+        }
+
         impl Fault {
             /// The keys, in the order in which the documentation lists them.
             pub const NAMES: &'static [&'static str] = &[$($name),+];
@@ -55,10 +91,10 @@ macro_rules! faults {
             /// The catalogue entry of each kind.
             pub const MANUALS: &'static [(&'static str, Manual)] = &[$(($name, $type::MANUAL)),+];
 
-            /// The JSON key of this fault.
+            /// The kind of this fault.
             #[must_use]
-            pub fn key(&self) -> &'static str {
-                match self { $(Fault::$variant(_) => $name,)+ }
+            pub fn kind(&self) -> FaultKind {
+                match self { $(Fault::$variant(_) => FaultKind::$variant,)+ }
             }
 
             /// Reads a fault from an object whose key, `kind`, has already been read.
@@ -72,7 +108,7 @@ macro_rules! faults {
                 }
             }
 
-            fn kind(&self) -> &dyn FaultKind {
+            fn settings(&self) -> &dyn FaultSettings {
                 match self { $(Fault::$variant(fault) => fault,)+ }
             }
         }
@@ -247,41 +283,18 @@ impl RandomKind {
     pub fn key(self) -> &'static str {
         self.into()
     }
-
-    /// The class of fault that a protocol must tolerate.
-    pub(crate) fn fault_class(self) -> Option<FaultClass> {
-        Fault::manual(self.key())?.fault_class
-    }
 }
 
 impl Fault {
-    /// The catalogue's entry for a kind; `None` for an unknown one.
+    /// The JSON key of this fault.
     #[must_use]
-    pub fn manual(kind: &str) -> Option<Manual> {
-        Fault::MANUALS.iter().find(|(name, _)| *name == kind).map(|(_, manual)| *manual)
-    }
-
-    /// The area of a kind, or `None` if the kind is unknown.
-    #[must_use]
-    pub fn area(kind: &str) -> Option<Area> {
-        Fault::manual(kind).map(|manual| manual.area)
-    }
-
-    /// Whether a kind ends other faults.
-    #[must_use]
-    pub fn kind_repairs(kind: &str) -> bool {
-        Fault::manual(kind).is_some_and(|manual| manual.repairs)
-    }
-
-    /// Whether it ends other faults.
-    #[must_use]
-    pub fn repairs(&self) -> bool {
-        self.kind().manual().repairs
+    pub fn key(&self) -> &'static str {
+        self.kind().key()
     }
 
     /// The class of fault that a protocol must tolerate. Ignores nested faults.
     pub(crate) fn fault_class(&self) -> Option<FaultClass> {
-        self.kind().fault_class()
+        self.settings().fault_class()
     }
 
     /// The common fields. `None` for `random`, which chooses its own times.
@@ -289,26 +302,26 @@ impl Fault {
     pub fn common(&self) -> Option<CommonFields<'_>> {
         match self {
             Fault::Random(_) => None,
-            other => Some(other.kind().common()),
+            other => Some(other.settings().common()),
         }
     }
 
     /// The value of `for`, if set. `None` for `random`, which chooses its own durations.
     #[must_use]
     pub fn duration(&self) -> Option<Nanos> {
-        self.kind().duration()
+        self.settings().duration()
     }
 
     /// The fault's own name, if the file gives one.
     #[must_use]
     pub fn name(&self) -> Option<&str> {
-        self.kind().common().name
+        self.settings().common().name
     }
 
     /// The reason why the fault may have no effect, if the file gives one.
     #[must_use]
     pub fn optional(&self) -> Option<&str> {
-        self.kind().common().optional
+        self.settings().common().optional
     }
 
     /// The faults in a sequence, with their step indexes. Empty for other kinds.
@@ -326,11 +339,11 @@ impl Fault {
     /// The `params` overrides that this fault applies to hosts.
     #[must_use]
     pub fn params(&self) -> Option<&Value> {
-        self.kind().params()
+        self.settings().params()
     }
 
     /// Validates the fields specific to its kind.
     pub(crate) fn check_kind(&self, inside: &Cursor<'_>) {
-        self.kind().check(inside);
+        self.settings().check(inside);
     }
 }

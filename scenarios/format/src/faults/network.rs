@@ -5,7 +5,8 @@ use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde::Serialize;
 use serde::de::{self, MapAccess};
 
-use super::kind::{Area, FaultKind, fault};
+use super::FaultKind;
+use super::declare::{Area, FaultSettings, fault};
 use crate::notation::{Notations, deserialize_by_notations, one, only_key};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
@@ -32,7 +33,7 @@ fault! {
     evidence: "The trace shows messages sent as `clogged`; `faults.clog` counts the clogs.",
 }
 
-impl FaultKind for Clog {
+impl FaultSettings for Clog {
     fn check(&self, at: &Cursor<'_>) {
         check_link_choice(self.from.as_ref().or(self.to.as_ref()), self.select.as_ref(), at);
     }
@@ -53,10 +54,9 @@ fault! {
     example: r#"{ "clog": { "at": "2s", "select": "n1" } }, { "unclog": { "at": "3s", "select":
         "n1" } }"#,
     evidence: "`faults.unclog` counts the unclogs that ended a clog.",
-    repairs: true,
 }
 
-impl FaultKind for Unclog {
+impl FaultSettings for Unclog {
     fn check(&self, at: &Cursor<'_>) {
         check_link_choice(self.from.as_ref().or(self.to.as_ref()), self.select.as_ref(), at);
     }
@@ -80,7 +80,7 @@ fault! {
     evidence: "The trace shows each clog and unclog; held messages arrive late.",
 }
 
-impl FaultKind for SwizzleClog {
+impl FaultSettings for SwizzleClog {
     fn duration(&self) -> Option<Nanos> {
         Some(self.duration)
     }
@@ -111,7 +111,7 @@ fault! {
     evidence: "`faults.message` counts the affected messages.",
 }
 
-impl FaultKind for MessageFault {
+impl FaultSettings for MessageFault {
     fn check(&self, at: &Cursor<'_>) {
         at.key("kind").require(NameKind::Kind, &self.kind);
         let at = at.key("do");
@@ -124,7 +124,7 @@ impl FaultKind for MessageFault {
             let message = "client messages use a connection and cannot be duplicated";
             at.error_with_help(message, "use `lose` or `delay`");
         } else {
-            check_effect_on_streams("duplicate", &at);
+            check_effect_on_streams(FaultKind::Duplicate, &at);
         }
     }
 }
@@ -159,7 +159,7 @@ fault! {
          `messages.queue_dropped` counts drops from a full queue.",
 }
 
-impl FaultKind for Throttle {}
+impl FaultSettings for Throttle {}
 
 /// The action to apply to the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]

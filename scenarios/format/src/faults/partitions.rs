@@ -5,7 +5,7 @@ use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde::{Deserialize, Serialize};
 
 use super::chances::check_kinds;
-use super::kind::{Area, FaultKind, fault};
+use super::declare::{Area, FaultSettings, fault};
 use crate::notation::is_default;
 use crate::ranges::Ranges;
 use crate::selector::{Selector, Targets};
@@ -57,7 +57,7 @@ fault! {
     evidence: "`messages.cut` counts the messages that the partition dropped.",
 }
 
-impl FaultKind for Partition {
+impl FaultSettings for Partition {
     fn check(&self, at: &Cursor<'_>) {
         let help = "write exactly one of `groups`, `isolate`, `one_way`, `bridge`, \
                     `majorities_ring`, `minority`, `halves` and `clients`";

@@ -19,6 +19,7 @@ pub use self::flow::*;
 pub use self::operations::*;
 pub use self::random::{RandomValue, with_random};
 use super::faults::Fault;
+use super::faults::FaultKind;
 use super::selector::Selector;
 use crate::named::Named;
 use crate::notation::{Notations, deserialize_by_notations, only_key};
@@ -37,6 +38,27 @@ macro_rules! steps {
             #[serde(untagged)]
             #[schemars(schema_with = "service_verb_schema")]
             Service(Named),
+        }
+
+        /// A kind of step, without its settings.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum StepKind {
+            $(#[doc = concat!("The step `", $name, "`.")] $variant,)+
+            /// A fault.
+            Fault(FaultKind),
+            /// A verb of the protocol's service.
+            Service,
+        }
+
+        impl StepKind {
+            /// The kind of the step with this key, in a valid script.
+            #[must_use]
+            pub fn from_key(key: &str) -> StepKind {
+                match key {
+                    $($name => StepKind::$variant,)+
+                    _ => FaultKind::from_key(key).map_or(StepKind::Service, StepKind::Fault),
+                }
+            }
         }
 
         impl Step {

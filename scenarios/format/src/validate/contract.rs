@@ -4,6 +4,7 @@ use seedbed_interface::FaultClass;
 
 use crate::expect::Contract;
 use crate::faults::Fault;
+use crate::faults::FaultKind;
 use crate::selector::Targets;
 
 use super::Cursor;
@@ -48,7 +49,6 @@ pub(super) fn check_tolerated(fault_class: Option<FaultClass>, at: &Cursor<'_>) 
 
 /// With `"contract": "within"`, a protocol that needs synchrony must get every message in time.
 pub(super) fn check_synchrony(root: &Cursor<'_>) {
-    const HARMLESS: [&str; 5] = ["crash", "restart", "heal", "duplicate", "rolling_restart"];
     let (scenario, mut protocols) = (root.scenario, root.vocabulary.protocols.iter());
     let synchronous = protocols.find(|(name, entry)| {
         let (params, hosts) = (scenario.params_of(name), scenario.nodes.count());
@@ -57,7 +57,8 @@ pub(super) fn check_synchrony(root: &Cursor<'_>) {
     let Some((protocol, _)) = synchronous.filter(|_| scenario.contract == Contract::Within) else {
         return;
     };
-    let fault = scenario.fault_kinds().into_iter().find(|kind| !HARMLESS.contains(kind));
+    let fault = scenario.fault_kinds().into_iter().find(|kind| !kind.keeps_synchrony());
+    let fault = fault.map(FaultKind::key);
     let is_lossy = scenario.network.loss.is_some_and(|loss| loss.cases() > 0);
     let search = (!scenario.search.is_empty()).then_some("search");
     if let Some(cause) = fault.or(is_lossy.then_some("network.loss")).or(search) {
@@ -117,7 +118,7 @@ pub(super) fn check_crashes(at: &Cursor<'_>) {
     faults.retain(|(place, _)| at.path.holds(place));
     let crashes_end = faults.iter().any(|(_, fault)| match fault {
         Fault::Restart(_) => true,
-        Fault::Heal(heal) => heal.ends("crash"),
+        Fault::Heal(heal) => heal.ends(FaultKind::Crash),
         _ => false,
     });
     let joining_after = |left: &Fault| {

@@ -6,6 +6,7 @@ use seedbed_sim::VecMap;
 
 use seedbed_interface::FaultClass;
 
+use crate::faults::FaultKind;
 use crate::faults::{CommonFields, CrashLoss, Fault, RandomFaults, RandomKind};
 use crate::path::Path;
 use crate::placement::{Condition, Every};
@@ -51,7 +52,7 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
             at.key_error("`random` chooses its own times, so it cannot be a step", Some(help));
         }
     }
-    check_effect_on_streams(fault.key(), at);
+    check_effect_on_streams(fault.kind(), at);
     fault.check_kind(at);
     if let Some(params) = fault.params() {
         check_params_over(params, &at.key("params"));
@@ -164,8 +165,8 @@ pub(crate) fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
     at.error_if(random.kinds.is_empty(), "`kinds` must name at least one kind");
     for (index, (kind, at)) in at.each(&random.kinds).enumerate() {
         at.error_if(random.kinds[..index].contains(kind), "this kind is listed twice");
-        check_effect_on_streams(kind.key(), &at);
-        contract::check_tolerated(kind.fault_class(), &at);
+        check_effect_on_streams(FaultKind::from(*kind), &at);
+        contract::check_tolerated(FaultKind::from(*kind).fault_class(), &at);
     }
 }
 

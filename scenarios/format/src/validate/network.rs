@@ -3,6 +3,7 @@
 use seedbed_interface::FaultClass;
 use seedbed_sim::TransportNeeds;
 
+use crate::faults::FaultKind;
 use crate::latency::{Latency, Part, Shape};
 use crate::names::suggest;
 use crate::network::{LinkFields, Transport};
@@ -76,8 +77,8 @@ fn check_stream_settings(at: &Cursor<'_>) {
 }
 
 /// Rejects a fault kind that has no effect on the stream transport.
-pub(crate) fn check_effect_on_streams(kind: &str, at: &Cursor<'_>) {
-    if kind != "duplicate" {
+pub(crate) fn check_effect_on_streams(kind: FaultKind, at: &Cursor<'_>) {
+    if kind != FaultKind::Duplicate {
         return;
     }
     for (name, protocol) in &at.vocabulary.protocols {
@@ -126,7 +127,7 @@ fn check_link(link: &LinkFields<'_>, general: &LinkFields<'_>, at: &Cursor<'_>) 
         at.key("reorder_by").error_with_help(message, "also set `reorder`");
     }
     if is_on(link.duplicate, None) {
-        check_effect_on_streams("duplicate", &at.key("duplicate"));
+        check_effect_on_streams(FaultKind::Duplicate, &at.key("duplicate"));
     }
     if is_on(link.corrupt, None) {
         check_tolerated(Some(FaultClass::Corruption), &at.key("corrupt"));

@@ -45,7 +45,7 @@ impl Citation {
         operations.sort_unstable();
         operations.dedup();
         // If no cited operation got a result, the failure is one of liveness.
-        let answered = operations.iter().filter(|index| graph.operations[**index].outcome == "ok");
+        let answered = operations.iter().filter(|index| graph.operations[**index].is_ok());
         let line = message.lines().next().unwrap_or_default();
         let quote = line.rsplit('`').nth(1).unwrap_or_default();
         let named = answered.clone().filter(|index| is_quoted(&graph.operations[**index], quote));
@@ -105,7 +105,7 @@ fn rejected_by_script(graph: &EventGraph, point: &ViolationPoint) -> Vec<usize> 
     let latest: Vec<usize> = scripted.take(SCRIPT_OPERATIONS_MAX).collect();
     let is_rejected = latest.first().map(|index| &graph.operations[*index]).is_some_and(|last| {
         let ended_ns = last.ended.map(|event| graph.events[event].time_ns);
-        last.outcome == "ok" && ended_ns.is_some_and(|ended_ns| point.time_ns <= ended_ns + POLL_NS)
+        last.is_ok() && ended_ns.is_some_and(|ended_ns| point.time_ns <= ended_ns + POLL_NS)
     });
     if is_rejected { latest } else { Vec::new() }
 }

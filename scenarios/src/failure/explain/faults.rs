@@ -7,6 +7,9 @@ use serde_json::{Value, json};
 use super::FaultRemoval;
 use super::graph::{EventGraph, Fate, FaultSpan};
 use super::read::OPERATORS;
+use super::symptom::Symptom;
+use crate::failure::edit::{disable_step, entries, top};
+use crate::format::{FaultKind, Path};
 use crate::load::ScenarioLoader;
 use crate::load::Unit;
 use crate::run::{FaultSource, RunOptions, RunOutput, Verdict};
@@ -106,10 +109,10 @@ fn omit(
 ) -> Option<Value> {
     if source.in_script {
         let spans = graph.faults.iter().filter(|fault| fault.source == Some(source));
-        let kinds: Vec<&str> = spans.map(|fault| fault.kind.as_str()).collect();
-        let step = scenario.get_mut("script")?.get_mut(source.entry)?;
-        let original = step.clone();
-        disarm(step, &kinds);
+        let kinds: Vec<FaultKind> = spans.map(|fault| fault.kind).collect();
+        let step = top("script").index(source.entry);
+        let original = step.find(scenario)?.clone();
+        disarm(scenario, &step, &kinds);
         return Some(original);
     }
     let faults = scenario["faults"].as_array_mut().filter(|faults| source.entry < faults.len())?;
@@ -125,22 +128,13 @@ fn omit(
     Some(placed.unwrap_or_else(|| json!({ "random": { "only": [draw] } })))
 }
 
-/// Replaces a step of a script by a wait that takes almost no time, so the other steps keep their
-/// numbers. If the step contains other steps, replaces only the faults of these kinds among them.
-fn disarm(step: &mut Value, kinds: &[&str]) {
-    let bodies = step.as_object_mut().into_iter().flat_map(|fields| fields.values_mut());
-    let fields = bodies.filter_map(Value::as_object_mut).flatten();
-    let lists = fields.filter(|(name, _)| ["steps", "then", "else"].contains(&name.as_str()));
-    let mut is_compound = false;
-    for inner in lists.filter_map(|(_, list)| list.as_array_mut()).flatten() {
-        is_compound = true;
-        let text = inner.to_string();
-        if kinds.iter().any(|kind| text.contains(&format!("{{\"{kind}\":"))) {
-            disarm(inner, kinds);
+/// Disables the faults of these kinds in a step of the script, which may contain other steps.
+fn disarm(scenario: &mut Value, step: &Path, kinds: &[FaultKind]) {
+    let original = scenario.clone();
+    for entry in entries(&original) {
+        if entry.is_within(step) && entry.fault().is_some_and(|kind| kinds.contains(&kind)) {
+            disable_step(scenario, &entry.place);
         }
-    }
-    if !is_compound {
-        *step = json!({ "wait": "1ns" });
     }
 }
 
@@ -151,7 +145,9 @@ fn describe(fault: &FaultSpan) -> String {
 impl EventGraph {
     /// The faults that started by `time_ns`, without heals.
     fn earlier_faults(&self, time_ns: u64) -> impl DoubleEndedIterator<Item = &FaultSpan> {
-        self.faults.iter().filter(move |fault| fault.from_ns <= time_ns && fault.kind != "heal")
+        self.faults
+            .iter()
+            .filter(move |fault| fault.from_ns <= time_ns && fault.symptom() != Symptom::None)
     }
 
     /// The lines of [`Explanation::faults`](super::Explanation::faults).

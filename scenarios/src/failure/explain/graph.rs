@@ -6,10 +6,11 @@
 
 use std::sync::Arc;
 
-use super::envelope::UsualValues;
-use seedbed_sim::LogLevel;
+use seedbed_sim::{LogLevel, OutcomeKind};
 use serde::Serialize;
 
+use super::envelope::UsualValues;
+use crate::format::FaultKind;
 use crate::run::{Change, FaultSource, Omission, Status};
 
 /// Everything that happened in a run.
@@ -238,8 +239,8 @@ pub struct Operation {
     pub id: String,
     /// The request.
     pub request: String,
-    /// `ok`, `fail`, `info`, or empty if it never ended.
-    pub outcome: String,
+    /// `None` if it never ended.
+    pub outcome: Option<OutcomeKind>,
     /// The returned value.
     pub result: String,
     /// The event of its invocation.
@@ -250,11 +251,23 @@ pub struct Operation {
     pub messages: Vec<usize>,
 }
 
+impl Operation {
+    /// `ok`, `fail`, `info`, or an empty text if it never ended.
+    #[must_use]
+    pub fn outcome_name(&self) -> &'static str {
+        self.outcome.map_or("", OutcomeKind::name)
+    }
+
+    pub(super) fn is_ok(&self) -> bool {
+        self.outcome == Some(OutcomeKind::Ok)
+    }
+}
+
 /// A fault or a heal.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct FaultSpan {
-    /// Its kind in scenario files, such as `partition`.
-    pub kind: String,
+    /// Its kind.
+    pub kind: FaultKind,
     /// Its description, such as `partition {n1}|{n2 n3} for 2s`.
     pub text: String,
     /// The affected lanes. For a partition, these are the lanes outside its largest side. Empty if

@@ -3,6 +3,7 @@
 use super::graph::{Message, Trigger};
 use super::phrases::join;
 use super::select::{Selection, Weight};
+use super::symptom::Symptom;
 use super::topic::request_identifiers;
 use super::waits::{reply, stuck_operation, waits};
 use crate::run::RoleKind;
@@ -38,8 +39,8 @@ impl Selection<'_> {
             .faults
             .iter()
             .filter(|fault| fault.is_needed != Some(false) && fault.until_ns == graph.end_ns);
-        if let Some(fault) =
-            lasting.rfind(|fault| fault.from_ns < fault.until_ns && fault.kind != "crash")
+        if let Some(fault) = lasting
+            .rfind(|fault| fault.from_ns < fault.until_ns && fault.symptom() != Symptom::Crash)
         {
             self.findings.push(format!("The fault `{}` is still active.", fault.text));
         }
@@ -50,7 +51,7 @@ impl Selection<'_> {
         let calm_ns = graph
             .faults
             .iter()
-            .rfind(|fault| fault.kind != "heal")
+            .rfind(|fault| fault.symptom() != Symptom::None)
             .map_or(0, |fault| fault.from_ns);
         let notes = lanes.iter().filter_map(|lane| self.last_notes(*lane, 0));
         if let Some(event) = notes.max().filter(|index| self.time(*index) >= calm_ns)
@@ -140,10 +141,10 @@ impl Selection<'_> {
             }
         }
         // The cause lies near the last success or the last fault. The deadline may be much later.
-        let fault = graph.faults.iter().rfind(|fault| fault.kind != "heal");
+        let fault = graph.faults.iter().rfind(|fault| fault.symptom() != Symptom::None);
         let calm_ns = fault.map_or(graph.end_ns, |fault| fault.from_ns);
         let calm = graph.events.partition_point(|event| event.time_ns < calm_ns);
-        let served = graph.operations.iter().filter(|operation| operation.outcome == "ok");
+        let served = graph.operations.iter().filter(|operation| operation.is_ok());
         let anchor = served
             .filter_map(|operation| operation.ended)
             .max()

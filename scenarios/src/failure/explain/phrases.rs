@@ -6,6 +6,7 @@ use super::graph::{Event, EventGraph, Message, Operation, Trigger};
 use super::topic::{Topic, is_alike};
 use crate::run::RoleKind;
 use crate::util::text::abridge_around;
+use seedbed_sim::OutcomeKind;
 
 /// The maximum number of characters of a message or value in a sentence.
 const CONTENT_MAX: usize = 100;
@@ -151,11 +152,11 @@ impl Operation {
 
     pub(super) fn phrase_about(&self, topic: &Topic) -> String {
         let request = excerpt(&self.request, topic);
-        match self.outcome.as_str() {
-            "ok" => format!("{request} returns {}", excerpt(&self.result, topic)),
-            "fail" => format!("{request} fails"),
-            "info" => format!("{request} ends with an unknown outcome"),
-            _ => format!("{request} is unanswered so far"),
+        match self.outcome {
+            Some(OutcomeKind::Ok) => format!("{request} returns {}", excerpt(&self.result, topic)),
+            Some(OutcomeKind::Fail) => format!("{request} fails"),
+            Some(OutcomeKind::Info) => format!("{request} ends with an unknown outcome"),
+            None => format!("{request} is unanswered so far"),
         }
     }
 }

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use seedbed_sim::{MessageFate, NodeId, OpId};
+
 use super::envelope::UsualValues;
 use super::graph::{
     Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, Trigger,
 };
-
 use super::topic::Topic;
 use crate::format::Nodes;
-use crate::run::{RunOutput, TraceLine};
+use crate::run::{RunOutput, TraceKind, TraceLine};
 
 /// The lane of all operators. Each submission of a script has an operator of its own.
 pub(super) const OPERATORS: &str = "script";
@@ -18,8 +19,10 @@ pub(super) const OPERATORS: &str = "script";
 #[derive(Default)]
 struct GraphBuilder {
     graph: EventGraph,
-    /// The index of each lane and each operation, by name.
-    indices: BTreeMap<String, usize>,
+    /// The index of each lane. The first operator stands for all operators.
+    lanes: BTreeMap<NodeId, usize>,
+    /// The index of each operation.
+    operations: BTreeMap<OpId, usize>,
     /// The index of each message, by its number in the trace minus 1.
     messages: Vec<usize>,
 }
@@ -31,7 +34,7 @@ impl EventGraph {
         let mut builder = GraphBuilder::default();
         builder.graph.end_ns = output.record.virtual_time_ns;
         for host in nodes.hosts() {
-            let lane = builder.lane(&format!("n{}", host.number));
+            let lane = builder.lane(NodeId::host(host.number - 1));
             builder.graph.lanes[lane].role = host.role;
         }
         for line in output.recording.iter().flat_map(|recording| &recording.lines) {
@@ -81,19 +84,18 @@ impl EventGraph {
 }
 
 impl GraphBuilder {
-    fn lane(&mut self, name: &str) -> usize {
-        let name = if name.starts_with('o') { OPERATORS } else { name };
-        if let Some(lane) = self.indices.get(name) {
-            return *lane;
-        }
+    fn lane(&mut self, node: NodeId) -> usize {
+        let node = if node.is_operator() { NodeId::operator(0) } else { node };
         let lanes = &mut self.graph.lanes;
-        self.indices.insert(name.to_owned(), lanes.len());
-        lanes.push(Lane {
-            name: name.to_owned(),
-            is_client: !name.starts_with('n'),
-            ..Lane::default()
-        });
-        lanes.len() - 1
+        *self.lanes.entry(node).or_insert_with(|| {
+            let name = if node.is_operator() { OPERATORS.to_owned() } else { node.to_string() };
+            lanes.push(Lane { name, is_client: node.is_client(), ..Lane::default() });
+            lanes.len() - 1
+        })
+    }
+
+    fn lane_of_peer(&mut self, line: &TraceLine) -> usize {
+        self.lane(line.peer.expect("the line of a message names its peer"))
     }
 
     /// The first event of a lane with this number.
@@ -105,6 +107,12 @@ impl GraphBuilder {
 
     fn message(&self, number: Option<u64>) -> Option<usize> {
         self.messages.get(number? as usize - 1).copied()
+    }
+
+    /// Records that the message of this line has the given index.
+    fn number(&mut self, index: usize, line: &TraceLine) {
+        self.messages.push(index);
+        assert_eq!(line.message, Some(self.messages.len() as u64), "message numbers have no gaps");
     }
 
     fn begin(&mut self, lane: usize, trigger: Trigger, line: &TraceLine) -> usize {
@@ -131,36 +139,50 @@ impl GraphBuilder {
     }
 
     fn add(&mut self, line: &TraceLine) {
-        let Some(host) = &line.host else { return self.add_fault(line) };
+        let Some(host) = line.host else { return self.add_fault(line) };
         let lane = self.lane(host);
-        let trigger = match line.what.as_str() {
-            "boot" if line.incarnation == Some(1) => Trigger::Boot,
-            "boot" => Trigger::Restart,
-            "crash" if line.kind.is_some() => Trigger::Reboot,
-            "crash" => Trigger::PowerFailure,
-            "process-crash" => Trigger::ProcessCrash,
-            "synced" => Trigger::Synced,
-            "stopped" => Trigger::Stop,
-            "pause" => Trigger::Pause,
-            "resume" => Trigger::Resume,
-            "timer-fired" => Trigger::Timer,
-            "durable" => Trigger::Durable,
-            "sync-failed" | "disk-error" => Trigger::DiskError,
-            "disconnected" => Trigger::Disconnect,
-            "connection" => Trigger::Connection,
-            "handled" if line.peer == line.host => Trigger::Message,
-            "handled" => return self.receive(lane, line),
-            "invoke" => return self.invoke(lane, line),
-            "sent" => return self.send(lane, line),
-            "copied" | "corrupted" | "misdirected" | "dropped" => return self.alter(line),
-            _ => return self.add_effect(lane, line),
+        let trigger = match line.what {
+            TraceKind::Boot if line.incarnation == Some(1) => Trigger::Boot,
+            TraceKind::Boot => Trigger::Restart,
+            TraceKind::Crash if line.kind.is_some() => Trigger::Reboot,
+            TraceKind::Crash => Trigger::PowerFailure,
+            TraceKind::ProcessCrash => Trigger::ProcessCrash,
+            TraceKind::Synced => Trigger::Synced,
+            TraceKind::Stopped => Trigger::Stop,
+            TraceKind::Pause => Trigger::Pause,
+            TraceKind::Resume => Trigger::Resume,
+            TraceKind::TimerFired => Trigger::Timer,
+            TraceKind::Durable => Trigger::Durable,
+            TraceKind::SyncFailed | TraceKind::DiskError => Trigger::DiskError,
+            TraceKind::Disconnected => Trigger::Disconnect,
+            TraceKind::Connection => Trigger::Connection,
+            TraceKind::Handled if line.peer == line.host => Trigger::Message,
+            TraceKind::Handled => return self.receive(lane, line),
+            TraceKind::Invoke => return self.invoke(lane, line),
+            TraceKind::Sent => return self.send(lane, line),
+            TraceKind::Copied
+            | TraceKind::Corrupted
+            | TraceKind::Misdirected
+            | TraceKind::Dropped => return self.alter(line),
+            TraceKind::Note
+            | TraceKind::Log
+            | TraceKind::Delivered
+            | TraceKind::ConnectionCall
+            | TraceKind::Status
+            | TraceKind::State
+            | TraceKind::Ended
+            | TraceKind::TimerSet
+            | TraceKind::Sync
+            | TraceKind::Fault
+            | TraceKind::Milestone
+            | TraceKind::Violation => return self.add_effect(lane, line),
         };
         let event = self.begin(lane, trigger, line);
         if trigger == Trigger::Message {
             self.graph.events[event].own_kind = line.kind.clone().unwrap_or_default();
         }
         self.graph.events[event].text = match (trigger, &line.peer, &line.kind) {
-            (Trigger::Disconnect, Some(peer), _) => peer.clone(),
+            (Trigger::Disconnect, Some(peer), _) => peer.to_string(),
             (Trigger::Message, _, Some(kind)) => {
                 let message =
                     Message { kind: kind.clone(), text: line.text.clone(), ..Message::default() };
@@ -173,29 +195,29 @@ impl GraphBuilder {
     fn add_effect(&mut self, lane: usize, line: &TraceLine) {
         // An operator's request and reply may share an event number. Start a new event, so that the
         // reply comes after the host's step.
-        if self.graph.lanes[lane].name == OPERATORS {
+        if line.host.is_some_and(NodeId::is_operator) {
             self.begin(lane, Trigger::Continue, line);
         }
         let (current, producer) = self.current(lane, line);
         let operation = self.operation(line);
         let event = &mut self.graph.events[producer];
-        match (line.what.as_str(), operation) {
-            ("note", _) => {
+        match (line.what, operation) {
+            (TraceKind::Note, _) => {
                 event.notes.insert(event.written, line.text.clone());
                 event.written += 1;
             }
-            ("log", _) => {
+            (TraceKind::Log, _) => {
                 let level = line.kind.clone().unwrap_or_default();
                 event.log.push(LogEntry { level, text: line.text.clone() });
             }
-            ("delivered", _) => event.notes.push(format!("reports {}", line.text)),
-            ("connection-call", _) => event.notes.push(line.text.clone()),
-            ("status", _) => event.status.clone_from(&line.status),
-            ("state", _) => event.changes.clone_from(&line.changed),
-            ("ended", Some(index)) => {
+            (TraceKind::Delivered, _) => event.notes.push(format!("reports {}", line.text)),
+            (TraceKind::ConnectionCall, _) => event.notes.push(line.text.clone()),
+            (TraceKind::Status, _) => event.status.clone_from(&line.status),
+            (TraceKind::State, _) => event.changes.clone_from(&line.changed),
+            (TraceKind::Ended, Some(index)) => {
                 let operation = &mut self.graph.operations[index];
-                operation.outcome = line.kind.clone().unwrap_or_default();
-                operation.result = content(line);
+                operation.outcome = line.outcome();
+                operation.result.clone_from(&line.text);
                 operation.ended = Some(current);
                 let events = &mut self.graph.events;
                 events[current].ended = Some(index);
@@ -210,15 +232,20 @@ impl GraphBuilder {
     }
 
     fn operation(&self, line: &TraceLine) -> Option<usize> {
-        self.indices.get(line.operation.as_ref()?).copied()
+        self.operations.get(line.operation.as_ref()?).copied()
     }
 
     fn invoke(&mut self, lane: usize, line: &TraceLine) {
         let invoked = self.begin(lane, Trigger::Invoke, line);
-        let (id, request) = (line.operation.clone().unwrap_or_default(), content(line));
-        self.graph.events[invoked].text.clone_from(&request);
-        self.indices.insert(id.clone(), self.graph.operations.len());
-        self.graph.operations.push(Operation { id, request, invoked, ..Operation::default() });
+        let id = line.operation.expect("an invocation names its operation");
+        self.graph.events[invoked].text.clone_from(&line.text);
+        self.operations.insert(id, self.graph.operations.len());
+        self.graph.operations.push(Operation {
+            id: id.to_string(),
+            request: line.text.clone(),
+            invoked,
+            ..Operation::default()
+        });
     }
 
     fn push(&mut self, message: Message) -> usize {
@@ -242,7 +269,7 @@ impl GraphBuilder {
             text: line.text.clone(),
             producer,
             sent,
-            fate: fate(line).unwrap_or(Fate::InFlight),
+            fate: fate(line),
             reply_to: received.filter(|request| self.graph.messages[*request].from == to),
             operation: self.operation(line),
             ..Message::default()
@@ -250,15 +277,15 @@ impl GraphBuilder {
     }
 
     fn send(&mut self, from: usize, line: &TraceLine) {
-        let to = self.lane(line.peer.as_deref().unwrap_or_default());
+        let to = self.lane_of_peer(line);
         let index = self.depart(from, to, line);
-        self.messages.push(index);
+        self.number(index, line);
     }
 
     fn receive(&mut self, lane: usize, line: &TraceLine) {
         // The request of an operator has no `sent` line.
         let index = self.message(line.message).unwrap_or_else(|| {
-            let from = self.lane(line.peer.as_deref().unwrap_or_default());
+            let from = self.lane_of_peer(line);
             self.depart(from, lane, line)
         });
         let event = self.begin(lane, Trigger::Message, line);
@@ -274,14 +301,14 @@ impl GraphBuilder {
     fn alter(&mut self, line: &TraceLine) {
         let Some(index) = self.message(line.copy_of.or(line.message)) else { return };
         let message = &mut self.graph.messages[index];
-        match line.what.as_str() {
-            "copied" => {
+        match line.what {
+            TraceKind::Copied => {
                 let copy = Message { is_copy: true, fate: Fate::InFlight, ..message.clone() };
                 let index = self.push(copy);
-                self.messages.push(index);
+                self.number(index, line);
             }
-            "dropped" => {
-                message.fate = fate(line).unwrap_or(Fate::Dropped);
+            TraceKind::Dropped => {
+                message.fate = fate(line);
                 message.arrived_ns = Some(line.time_ns);
             }
             _ => message.is_damaged = true,
@@ -289,31 +316,30 @@ impl GraphBuilder {
     }
 
     fn add_fault(&mut self, line: &TraceLine) {
-        let (Some(span), Some(kind)) = (&line.span, &line.kind) else { return };
-        let lanes = line.hosts.iter().map(|host| self.lane(host)).collect();
+        let (Some(span), Some(kind)) = (&line.span, line.fault()) else { return };
+        let lanes = line.hosts.iter().map(|host| self.lane(*host)).collect();
 
         self.graph.faults.push(FaultSpan {
-            kind: kind.clone(),
+            kind,
             text: line.text.clone(),
             lanes,
             from_ns: line.time_ns,
             until_ns: span.until_ns.unwrap_or(self.graph.end_ns),
             source: span.source,
-            ..FaultSpan::default()
+            is_needed: None,
+            is_in_needed_group: false,
         });
     }
 }
 
-/// The text of an operation's line without the id.
-fn content(line: &TraceLine) -> String {
-    line.text.split_once(' ').unwrap_or_default().1.to_owned()
-}
-
-fn fate(line: &TraceLine) -> Option<Fate> {
-    match line.fate.as_deref()? {
-        "lost" => Some(Fate::Lost),
-        "cut" => Some(Fate::Cut),
-        "host_down" => Some(Fate::HostDown),
-        _ => None,
+/// The fate of a message, as far as this line knows it.
+fn fate(line: &TraceLine) -> Fate {
+    use MessageFate as M;
+    match line.fate {
+        Some(M::Lost) => Fate::Lost,
+        Some(M::Cut) => Fate::Cut,
+        Some(M::HostDown) => Fate::HostDown,
+        Some(M::QueueDropped | M::Undecodable) => Fate::Dropped,
+        Some(M::Arrives | M::Clogged | M::Queued | M::Streams) | None => Fate::InFlight,
     }
 }

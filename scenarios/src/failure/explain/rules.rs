@@ -2,6 +2,7 @@
 
 use super::graph::Trigger;
 use super::select::{Selection, Weight};
+use super::symptom::Symptom;
 use super::topic::is_alike;
 use super::waits::reply;
 use crate::run::RoleKind;
@@ -177,7 +178,7 @@ impl Selection<'_> {
         let graph = self.graph;
         let mut needed = graph.faults.iter().filter(|fault| fault.is_needed == Some(true));
         if let Some(last) = last.filter(|_| graph.needed_sources() <= 2)
-            && needed.any(|fault| fault.kind == "delay")
+            && needed.any(|fault| fault.symptom() == Symptom::LateMessages)
         {
             self.propose(Weight::Helpful, last);
             let reply = graph.events[last].received.and_then(|request| reply(graph, request));
@@ -348,7 +349,7 @@ impl Selection<'_> {
             .faults
             .iter()
             .rev()
-            .filter(|fault| fault.is_needed == Some(true) && fault.kind == "crash");
+            .filter(|fault| fault.is_needed == Some(true) && fault.symptom() == Symptom::Crash);
         for (fault, lane) in
             crashes.filter_map(|fault| Some((fault, *fault.lanes.first()?))).take(2)
         {

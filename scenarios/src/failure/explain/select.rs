@@ -71,7 +71,7 @@ fn median_latency(graph: &EventGraph) -> u64 {
 /// The time at which the cluster has started. See [`Selection::is_startup`].
 fn started_ns(graph: &EventGraph) -> u64 {
     let has_data = |text: &str| text.contains(|letter: char| !letter.is_alphabetic());
-    let served = graph.operations.iter().filter(|served| served.outcome == "ok");
+    let served = graph.operations.iter().filter(|served| served.is_ok());
     let arrivals = served.filter(|served| has_data(&served.request)).filter_map(|served| {
         let messages = served.messages.iter().map(|index| &graph.messages[*index]);
         messages

@@ -17,8 +17,7 @@ const SAMPLE_MAX: usize = 20;
 pub(super) fn stuck_operation(graph: &EventGraph) -> Option<usize> {
     let mut last = vec![None; graph.lanes.len()];
     for (index, operation) in graph.operations.iter().enumerate() {
-        last[graph.events[operation.invoked].lane] =
-            Some(index).filter(|_| operation.outcome != "ok");
+        last[graph.events[operation.invoked].lane] = Some(index).filter(|_| !operation.is_ok());
     }
     let name = |operation: &usize| graph.actor(graph.operations[*operation].invoked);
     last.into_iter().flatten().min_by_key(|index| (name(index).len(), name(index)))

@@ -5,12 +5,13 @@
 //! something itself, and the candidate fails for a new reason.
 
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::edit::{entries, remove, remove_empty_fields};
 use super::faults::is_setup;
 use super::noise::without_noise;
 use super::script::assertions;
+use crate::failure::edit::{disable_step, entries, remove, remove_empty_fields};
+use crate::format::Path;
 use crate::format::{Band, Check, Scenario};
 
 /// The result of a scenario without its faults.
@@ -44,13 +45,12 @@ pub(super) fn without_faults(scenario: &Value) -> Value {
     let mut calm = without_noise(scenario);
     let all = entries(scenario);
     let has_setup =
-        |place: &str| all.iter().any(|entry| entry.is_within(place) && is_setup(entry, scenario));
+        |place: &Path| all.iter().any(|entry| entry.is_within(place) && is_setup(entry, scenario));
     for entry in all.iter().rev().filter(|entry| entry.is_fault() && !has_setup(&entry.place)) {
-        if entry.index_in("/faults").is_some() {
+        if entry.index_in("faults").is_some() {
             remove(&mut calm, &entry.place);
-        } else if let Some(step) = calm.pointer_mut(&entry.place) {
-            // A list of steps must not become empty.
-            *step = json!({ "wait": "1ns" });
+        } else {
+            disable_step(&mut calm, &entry.place);
         }
     }
     remove_empty_fields(&mut calm);

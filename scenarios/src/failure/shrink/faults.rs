@@ -6,8 +6,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Case;
-use super::edit::{Entry, chunks, entries, items, shorter_lists, with, without};
-use crate::format::{Every, Nanos, Selector};
+use crate::failure::edit::{
+    Entry, body_of, chunks, entries, items, shorter_lists, top, with, without,
+};
+use crate::format::{Every, Fault, Nanos, Selector};
+use crate::format::{FaultKind, Path};
 use crate::run::Decision;
 
 /// The maximum number of firings into which a repeated fault is unrolled.
@@ -15,7 +18,7 @@ const FIRINGS_MAX: u64 = 30;
 
 /// Whether a fault configures the cluster: it changes `params`, or adds a spare host.
 pub(super) fn is_setup(entry: &Entry<'_>, scenario: &Value) -> bool {
-    let adds_host = entry.kind == "join" && scenario["spare"].as_u64().unwrap_or(0) > 0;
+    let adds_host = entry.is(FaultKind::Join) && scenario["spare"].as_u64().unwrap_or(0) > 0;
     adds_host || (entry.is_fault() && entry.body.get("params").is_some())
 }
 
@@ -23,13 +26,16 @@ pub(super) fn is_setup(entry: &Entry<'_>, scenario: &Value) -> bool {
 /// earlier one, so these faults all stay.
 fn changes_params(entry: &Entry<'_>, all: &[Entry<'_>]) -> bool {
     let has_params = |entry: &Entry<'_>| entry.is_fault() && entry.body.get("params").is_some();
-    let is_restart_with_params = |other: &Entry<'_>| other.kind == "restart" && has_params(other);
-    let stops_host = ["crash", "leave"].contains(&entry.kind);
+    let is_restart_with_params =
+        |other: &Entry<'_>| other.is(FaultKind::Restart) && has_params(other);
+    let stops_host = entry
+        .fault()
+        .is_some_and(|kind| kind.ended_by().contains(&FaultKind::Restart) && !kind.is_composite());
     has_params(entry) || (stops_host && all.iter().any(is_restart_with_params))
 }
 
 /// Whether the entries at `places` can go without making any other fault last longer.
-pub(super) fn can_remove(all: &[Entry<'_>], places: &[String]) -> bool {
+pub(super) fn can_remove(all: &[Entry<'_>], places: &[Path]) -> bool {
     let is_removed = |entry: &&Entry<'_>| places.iter().any(|place| entry.is_within(place));
     let (removed, kept): (Vec<&Entry<'_>>, Vec<&Entry<'_>>) = all.iter().partition(is_removed);
     let is_needed = |entry: &&Entry<'_>| {
@@ -41,31 +47,27 @@ pub(super) fn can_remove(all: &[Entry<'_>], places: &[String]) -> bool {
 
 /// Whether `repair` may end `fault` in some run. `kept` has all entries that stay.
 fn may_end(repair: &Entry<'_>, fault: &Entry<'_>, kept: &[&Entry<'_>]) -> bool {
-    let fits = match repair.kind {
-        "restart" => ["crash", "leave", "random"].contains(&fault.kind),
-        "unclog" => ["clog", "swizzle_clog", "random"].contains(&fault.kind),
-        _ => fault.is_fault() && !fault.is_repair() && fault.kind != "sequence",
-    };
-    if !fits {
-        return false;
-    }
-    if repair.kind == "join" {
+    let repairs = fault.fault().map_or(&[][..], FaultKind::ended_by);
+    if repair.is(FaultKind::Join) {
         // A new host makes every fault easier to survive.
-        return true;
+        return !repairs.is_empty();
+    }
+    if !repairs.iter().any(|kind| repair.is(*kind)) {
+        return false;
     }
     let host = |entry: &Entry<'_>| match Selector::deserialize(&entry.body["select"]) {
         Ok(Selector::Host(number)) => Some(number),
         _ => None,
     };
-    if repair.kind == "restart" && host(repair).zip(host(fault)).is_some_and(|(a, b)| a != b) {
+    if repair.is(FaultKind::Restart) && host(repair).zip(host(fault)).is_some_and(|(a, b)| a != b) {
         return false;
     }
-    if let Some((start, end)) = fault.index_in("/script").zip(repair.index_in("/script")) {
+    if let Some((start, end)) = fault.index_in("script").zip(repair.index_in("script")) {
         let heals_between = |entry: &&Entry<'_>| {
-            let is_between = entry.index_in("/script").is_some_and(|at| start < at && at < end);
-            is_between && entry.kind == "heal" && *entry.body == json!({})
+            let is_between = entry.index_in("script").is_some_and(|at| start < at && at < end);
+            is_between && entry.is(FaultKind::Heal) && *entry.body == json!({})
         };
-        let is_healed = fault.kind != "leave" && kept.iter().any(heals_between);
+        let is_healed = repairs.contains(&FaultKind::Heal) && kept.iter().any(heals_between);
         return start < end && !is_healed;
     }
     fault.time("at").zip(repair.time("at")).is_none_or(|(start, end)| start <= end)
@@ -80,7 +82,7 @@ fn changeable<'a, 'b>(case: &Case, all: &'b [Entry<'a>]) -> Vec<&'b Entry<'a>> {
     }
     // An assertion describes what follows from the steps before it.
     let fails_in_script = case.fails_in_script();
-    let is_fixed = |entry: &Entry<'_>| fails_in_script && entry.is_within("/script");
+    let is_fixed = |entry: &Entry<'_>| fails_in_script && entry.is_in_script();
     let is_free = |entry: &&Entry<'_>| !is_fixed(entry) && !changes_params(entry, all);
     all.iter().filter(|entry| entry.is_fault()).filter(is_free).collect()
 }
@@ -89,7 +91,7 @@ fn changeable<'a, 'b>(case: &Case, all: &'b [Entry<'a>]) -> Vec<&'b Entry<'a>> {
 pub(super) fn fewer_faults(case: &Case) -> Vec<Value> {
     let all = entries(&case.scenario);
     let faults = changeable(case, &all);
-    let places: Vec<String> = faults.iter().map(|entry| entry.place.clone()).collect();
+    let places: Vec<Path> = faults.iter().map(|entry| entry.place.clone()).collect();
     let removals = chunks(places.len()).map(|range| &places[range]);
     let removals = removals.filter(|places| can_remove(&all, places));
     removals.map(|places| without(&case.scenario, places)).collect()
@@ -101,19 +103,55 @@ pub(super) fn narrower_faults(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
     for fault in changeable(case, &all) {
         if fault.body.get("name").is_some() {
-            proposed.push(without(&case.scenario, &[format!("{}/name", fault.inside())]));
+            proposed.push(without(&case.scenario, &[fault.inside().key("name")]));
         }
-        // With fewer targets, a repair would end less, and `random` would hit the rest more often.
-        if fault.is_repair() || fault.kind == "random" {
-            continue;
-        }
-        for field in ["select", "from", "to", "kinds"] {
+        for &field in fault.fault().map_or(&[][..], narrowable_lists) {
             // A missing list means "all", so one item stays.
-            let list = format!("{}/{field}", fault.inside());
+            let list = fault.inside().key(field);
             proposed.extend(shorter_lists(&case.scenario, &list, 1));
         }
     }
     proposed
+}
+
+/// The fields of a fault that may be lists, and with fewer items make the fault milder.
+fn narrowable_lists(kind: FaultKind) -> &'static [&'static str] {
+    use FaultKind as K;
+    match kind {
+        // With fewer targets, a repair would end less, and `random` would hit the rest more often.
+        K::Heal | K::Restart | K::Unclog | K::Join | K::Random => &[],
+        K::Sequence | K::PartialPartition | K::Priorities => &[],
+        K::Partition
+        | K::Clog
+        | K::Loss
+        | K::Duplicate
+        | K::Reorder
+        | K::Delay
+        | K::Corrupt
+        | K::Misdirect
+        | K::Bandwidth
+        | K::Message => &["select", "from", "to", "kinds"],
+        K::SwizzleClog
+        | K::Crash
+        | K::Pause
+        | K::Slow
+        | K::Leave
+        | K::RollingRestart
+        | K::ClockStep
+        | K::ClockDrift
+        | K::ClockStrobe
+        | K::ClockFreeze
+        | K::LostWrites
+        | K::TornWrites
+        | K::MisdirectedWrites
+        | K::BitRot
+        | K::ReadErrors
+        | K::WriteErrors
+        | K::FailedSync
+        | K::DiskFull
+        | K::DiskSlow
+        | K::DiskStuck => &["select"],
+    }
 }
 
 /// The numbers of the faults that one `random` entry injected.
@@ -125,8 +163,8 @@ fn injected(case: &Case, fault: usize) -> Vec<u32> {
 /// Restricts each `random` entry to subsets of its faults.
 pub(super) fn fewer_draws(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
-    for (index, fault) in items(&case.scenario, "/faults").iter().enumerate() {
-        let Some(random) = fault.get("random") else { continue };
+    for (index, fault) in items(&case.scenario, &top("faults")).iter().enumerate() {
+        let Some(random) = body_of(fault, FaultKind::Random) else { continue };
         let injected = injected(case, index);
         let with_only = |numbers: &[u32]| {
             let mut scenario = case.scenario.clone();
@@ -147,17 +185,30 @@ pub(super) fn fewer_draws(case: &Case) -> Vec<Value> {
 
 /// Replaces random faults by explicit ones: first all at once, then one at a time.
 pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
-    let faults = items(&case.scenario, "/faults");
+    // An explicit partial partition has the kind `partition`, so such a heal would no longer end it.
+    let heals_only_partial = |fault: &Fault| match fault {
+        Fault::Heal(heal) => {
+            heal.ends(FaultKind::PartialPartition) && !heal.ends(FaultKind::Partition)
+        }
+        _ => false,
+    };
+    if case.parsed.all_faults().iter().any(|(_, fault)| heals_only_partial(fault)) {
+        return Vec::new();
+    }
+    let faults = items(&case.scenario, &top("faults"));
     let is_random = |decision: &&Decision| {
-        faults.get(decision.fault).is_some_and(|fault| fault.get("random").is_some())
+        faults.get(decision.fault).is_some_and(|fault| body_of(fault, FaultKind::Random).is_some())
     };
     let decisions: Vec<_> = case.decisions.iter().filter(is_random).collect();
     let mut proposed = Vec::new();
     if !decisions.is_empty() && decisions.iter().all(|decision| !decision.placed.is_empty()) {
-        let mut placed: Vec<Value> =
-            faults.iter().filter(|fault| fault.get("random").is_none()).cloned().collect();
+        let mut placed: Vec<Value> = faults
+            .iter()
+            .filter(|fault| body_of(fault, FaultKind::Random).is_none())
+            .cloned()
+            .collect();
         placed.extend(decisions.iter().map(|decision| decision.placed[0].clone()));
-        proposed.push(with(&case.scenario, "/faults", json!(placed)));
+        proposed.push(with(&case.scenario, &top("faults"), json!(placed)));
     }
     for decision in decisions {
         let mut others = injected(case, decision.fault);
@@ -170,7 +221,7 @@ pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
                 faults[decision.fault]["random"]["only"] = json!(others);
                 faults.push(placed.clone());
             }
-            proposed.push(with(&case.scenario, "/faults", json!(faults)));
+            proposed.push(with(&case.scenario, &top("faults"), json!(faults)));
         }
     }
     proposed
@@ -181,7 +232,7 @@ pub(super) fn unroll_repeats(case: &Case) -> Vec<Value> {
     let all = entries(&case.scenario);
     let mut proposed = Vec::new();
     for fault in changeable(case, &all) {
-        let Some(index) = fault.index_in("/faults") else { continue };
+        let Some(index) = fault.index_in("faults") else { continue };
         let Ok(every) = Every::deserialize(&fault.body["every"]) else { continue };
         // Unrolling drops the later firings, and a repair may be needed then.
         if !can_remove(&all, std::slice::from_ref(&fault.place)) {
@@ -192,11 +243,11 @@ pub(super) fn unroll_repeats(case: &Case) -> Vec<Value> {
             body.remove("every");
             body.remove("name");
             body.insert("at".to_owned(), json!(at));
-            json!({ fault.kind: body })
+            json!({ fault.key: body })
         };
-        let mut faults = items(&case.scenario, "/faults").to_vec();
+        let mut faults = items(&case.scenario, &top("faults")).to_vec();
         faults.splice(index..=index, firings(every, case).map(single));
-        proposed.push(with(&case.scenario, "/faults", json!(faults)));
+        proposed.push(with(&case.scenario, &top("faults"), json!(faults)));
     }
     proposed
 }
@@ -221,7 +272,7 @@ pub(super) fn rounder_times(case: &Case) -> Vec<Value> {
         return Vec::new();
     }
     let mut proposed = Vec::new();
-    for fault in changeable(case, &all).into_iter().filter(|fault| fault.kind != "sequence") {
+    for fault in changeable(case, &all).into_iter().filter(|fault| !fault.is(FaultKind::Sequence)) {
         let Some(Nanos(start)) = fault.time("at") else { continue };
         let end = fault.time("for").map(|lasts| start.saturating_add(lasts.0));
         for unit in (3..=9).rev().map(|digits| 10_u64.pow(digits)) {
@@ -244,7 +295,7 @@ mod tests {
     use super::*;
 
     fn removable(scenario: &Value, places: &[&str]) -> bool {
-        let places: Vec<String> = places.iter().map(ToString::to_string).collect();
+        let places: Vec<Path> = places.iter().map(|place| Path::parse(place).unwrap()).collect();
         can_remove(&entries(scenario), &places)
     }
 
@@ -255,17 +306,17 @@ mod tests {
             { "restart": { "at": "2s", "select": "n1" } },
             { "crash": { "at": "1s", "select": "n2", "for": "1s" } },
         ] });
-        assert!(!removable(&scenario, &["/faults/1"]));
-        assert!(removable(&scenario, &["/faults/0", "/faults/1"]));
+        assert!(!removable(&scenario, &["faults[1]"]));
+        assert!(removable(&scenario, &["faults[0]", "faults[1]"]));
     }
 
     #[test]
     fn a_heal_of_a_script_ends_only_the_faults_since_the_last_heal() {
         let (cut, heal) = (json!({ "partition": { "isolate": "n1" } }), json!({ "heal": {} }));
         let scenario = json!({ "script": [cut, heal, cut, heal] });
-        assert!(removable(&scenario, &["/script/0", "/script/1"]));
-        assert!(removable(&scenario, &["/script/2", "/script/3"]));
-        assert!(!removable(&scenario, &["/script/1", "/script/2", "/script/3"]));
+        assert!(removable(&scenario, &["script[0]", "script[1]"]));
+        assert!(removable(&scenario, &["script[2]", "script[3]"]));
+        assert!(!removable(&scenario, &["script[1]", "script[2]", "script[3]"]));
     }
 
     #[test]
@@ -274,7 +325,7 @@ mod tests {
             { "crash": { "at": "1s", "select": "n1" } },
             { "restart": { "at": "2s", "select": "n1", "params": { "read": "all" } } },
         ] });
-        assert!(!removable(&scenario, &["/faults/0"]));
-        assert!(!removable(&scenario, &["/faults/0", "/faults/1"]));
+        assert!(!removable(&scenario, &["faults[0]"]));
+        assert!(!removable(&scenario, &["faults[0]", "faults[1]"]));
     }
 }

@@ -8,9 +8,10 @@ use std::collections::BTreeSet;
 use seedbed_interface::FaultClass;
 use serde_json::{Value, json};
 
-use super::edit::{chunks, entries, with};
 use super::values::counts_below;
 use super::{Case, losses};
+use crate::failure::edit::{chunks, entries, top, value_at, with};
+use crate::format::FaultKind;
 use crate::format::{Contract, Fault, Host, SampleSize, Selector};
 
 /// Larger clusters shrink only by count, because a list of their names would be too long.
@@ -29,9 +30,9 @@ pub(super) fn fewer_hosts(case: &Case) -> Vec<Value> {
     for role in roles {
         let group: Vec<&Host> = hosts.iter().filter(|host| host.role == *role).collect();
         let least = hosts_needed(case, &group);
-        let place = role.as_ref().map_or("/nodes".to_owned(), |role| format!("/nodes/{role}"));
+        let place = role.as_ref().map_or(top("nodes"), |role| top("nodes").key(role));
         // A smaller role renumbers the later roles, so that a name would mean another host.
-        let is_counted = case.scenario.pointer(&place).is_some_and(Value::is_number);
+        let is_counted = place.find(&case.scenario).is_some_and(Value::is_number);
         if is_counted && (role.is_none() || !names_hosts) {
             let counts = counts_below(group.len() as f64).filter(|count| *count >= least as u64);
             proposed.extend(counts.map(|count| with(&case.scenario, &place, json!(count))));
@@ -50,7 +51,7 @@ fn needs_all_hosts(case: &Case) -> bool {
     let loses_data = scenario.fault_classes().iter().any(|fault_class| {
         matches!(fault_class, FaultClass::Amnesia | FaultClass::Disks | FaultClass::Rot)
     });
-    let changes_members = scenario.spare > 0 || scenario.fault_kinds().contains(&"leave");
+    let changes_members = scenario.spare > 0 || scenario.fault_kinds().contains(&FaultKind::Leave);
     let is_placed = !scenario.zones.is_empty();
     let is_strained = case.has_lasting_faults() || scenario.contract == Contract::Beyond;
     // A protocol that never retransmits relies on other hosts to make up for random loss.
@@ -95,7 +96,7 @@ pub(super) fn crashed(case: &Case, group: &[&Host]) -> usize {
         widest = widest.max(chosen);
     }
     // A selector that depends on the run may choose other hosts each time that it fires.
-    let firings = case.record.faults.get("crash").map_or(1, |count| *count as usize);
+    let firings = case.record.faults.get(FaultKind::Crash.key()).map_or(1, |count| *count as usize);
     let named = group.iter().filter(|host| named.contains(&host.number)).count();
     named + widest * firings
 }
@@ -131,11 +132,9 @@ fn without_hosts(case: &Case, hosts: &[Host], removed: &[&Host]) -> Value {
         nodes = json!(kept);
     }
     let names: Vec<Value> = removed.iter().copied().map(name).collect();
-    let mut scenario = with(&case.scenario, "/nodes", nodes);
+    let mut scenario = with(&case.scenario, &top("nodes"), nodes);
     for fault in entries(&case.scenario).iter().filter(|entry| entry.is_fault()) {
-        if let Some(body) = scenario.pointer_mut(&fault.inside()) {
-            remove_names(body, &names);
-        }
+        remove_names(value_at(&mut scenario, &fault.inside()), &names);
     }
     scenario
 }

@@ -18,7 +18,6 @@
 //! script.rs      shortens the script
 //! hosts.rs       removes hosts
 //! values.rs      lowers the load, and heals earlier
-//! edit.rs        edits scenarios as JSON
 //! control.rs     describes the run without faults
 //! trials.rs      runs candidates in parallel
 //! ```
@@ -27,7 +26,6 @@
 //! The result is a scenario and the lowest failing seed that was found.
 
 mod control;
-mod edit;
 mod faults;
 mod hosts;
 mod losses;
@@ -45,11 +43,12 @@ use self::control::Control;
 use self::reductions::{REDUCTIONS, UNROLL};
 use self::trials::Trials;
 use crate::failure::Failure;
+use crate::failure::edit::{self, top};
 use crate::format::Scenario;
 use crate::format::{Expect, ExpectedViolation};
 use crate::load::ScenarioLoader;
 use crate::load::reference::pretty;
-use crate::run::{CLIENTS_FINISHED, Decision, RunRecord};
+use crate::run::{CLIENTS_FINISHED, Decision, RunRecord, Verdict};
 
 /// The number of extra seeds per candidate, in each successive pass.
 const SEEDS: [u64; 3] = [0, 12, 100];
@@ -195,7 +194,9 @@ pub fn shrink(
     let bare = || {
         let bare = strip_sweep_fields(&own, &failure.property);
         // A bound in `checks` may need one of the `measures`.
-        let candidates = [edit::without(&bare, &["/measures".to_owned()]), bare];
+        let mut unmeasured = bare.clone();
+        edit::remove(&mut unmeasured, &top("measures"));
+        let candidates = [unmeasured, bare];
         trials.first(&before, &candidates, &[before.seed])
     };
     let step = from.and_then(|(scenario, seed)| trials.beginning(&scenario, seed));
@@ -239,7 +240,7 @@ impl Shrinker<'_> {
         };
         while let Some(case) = unroll(&self.trials, &self.case) {
             let case = self.with_fewest_faults(case);
-            let count = |case: &Case| edit::items(&case.scenario, "/faults").len();
+            let count = |case: &Case| edit::items(&case.scenario, &top("faults")).len();
             if count(&case) < count(&self.case) + UNROLLED_MAX {
                 self.accept(case);
                 while self.reduce(0) {}
@@ -283,6 +284,7 @@ impl Shrinker<'_> {
     }
 
     fn accept(&mut self, case: Case) {
+        assert_eq!(case.record.verdict, Verdict::Fail, "each step of shrinking still fails");
         (self.watch)(&titled(&case));
         self.case = case;
     }

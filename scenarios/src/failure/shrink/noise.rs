@@ -6,7 +6,8 @@
 use serde_json::Value;
 
 use super::Case;
-use super::edit::{remove, remove_empty_fields};
+use crate::failure::edit::{remove, remove_empty_fields, top};
+use crate::format::Path;
 
 /// The fields of `network`, of its `links` and of `hosts` that only hurt. Each group goes at once
 /// and everywhere, because a later entry may undo an earlier one, as `"loss": "0%"` does.
@@ -19,8 +20,8 @@ const NOISE: &[&[&str]] = &[
     &["priorities"],
     &["bandwidth", "queue", "cost", "port", "uplink"],
     &["cpu", "step"],
-    &["clock/offset", "clock/drift"],
-    &["disk/throughput", "disk/capacity"],
+    &["clock.offset", "clock.drift"],
+    &["disk.throughput", "disk.capacity"],
 ];
 
 /// Removes all noise, and then one kind at a time.
@@ -28,14 +29,14 @@ pub(super) fn less_noise(case: &Case) -> Vec<Value> {
     let scenario = &case.scenario;
     let mut proposed = vec![without_noise(scenario)];
     proposed.extend(NOISE.iter().map(|fields| without_settings(scenario, fields)));
-    let mut fields = vec!["/buggify", "/reseeds"];
+    let mut fields = vec!["buggify", "reseeds"];
     // Without `swarm`, the kinds that it has switched off would return.
     if case.record.swarm_off.is_empty() {
-        fields.push("/swarm");
+        fields.push("swarm");
     }
     for field in fields {
         let mut plain = scenario.clone();
-        remove(&mut plain, field);
+        remove(&mut plain, &top(field));
         proposed.push(plain);
     }
     proposed.retain(|candidate| candidate != scenario);
@@ -44,7 +45,7 @@ pub(super) fn less_noise(case: &Case) -> Vec<Value> {
 
 pub(super) fn without_noise(scenario: &Value) -> Value {
     let mut quiet = without_settings(scenario, &NOISE.concat());
-    remove(&mut quiet, "/buggify");
+    remove(&mut quiet, &top("buggify"));
     quiet
 }
 
@@ -52,7 +53,7 @@ pub(super) fn without_noise(scenario: &Value) -> Value {
 pub(super) fn without_settings(scenario: &Value, fields: &[&str]) -> Value {
     let strip = |settings: &mut Value| {
         for field in fields {
-            remove(settings, &format!("/{field}"));
+            remove(settings, &Path::parse(field).expect("a valid path"));
         }
         remove_empty_fields(settings);
     };
@@ -61,8 +62,8 @@ pub(super) fn without_settings(scenario: &Value, fields: &[&str]) -> Value {
         keys.any(|key| !["from", "to", "select"].contains(&key))
     };
     let mut scenario = scenario.clone();
-    for place in ["/network/links", "/hosts"] {
-        if let Some(Value::Array(list)) = scenario.pointer_mut(place) {
+    for place in [top("network").key("links"), top("hosts")] {
+        if let Some(Value::Array(list)) = place.find_mut(&mut scenario) {
             for entry in list.iter_mut() {
                 strip(entry);
             }

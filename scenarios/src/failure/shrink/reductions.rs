@@ -9,8 +9,9 @@
 
 use serde_json::Value;
 
-use super::edit::{chunks, items, without};
 use super::{Case, faults, hosts, noise, script, values};
+use crate::failure::edit::{chunks, items, remove, top, without};
+use crate::format::Path;
 
 /// Proposes simpler scenarios of one kind.
 pub(super) struct Reduction {
@@ -67,14 +68,15 @@ impl Reduction {
 
 /// Lets the heal end all faults, and not only those of a core.
 fn heal_everything(case: &Case) -> Vec<Value> {
-    let place = ["/end/core_only".to_owned()];
-    Vec::from_iter(case.has_lasting_faults().then(|| without(&case.scenario, &place)))
+    let mut scenario = case.scenario.clone();
+    let removed = remove(&mut scenario, &top("end").key("core_only"));
+    if removed == Some(Value::Bool(true)) { vec![scenario] } else { Vec::new() }
 }
 
 /// Removes checks. `without` stays, because it switches invariants off.
 fn fewer_checks(case: &Case) -> Vec<Value> {
-    let checks = items(&case.scenario, "/checks").iter().enumerate();
+    let checks = items(&case.scenario, &top("checks")).iter().enumerate();
     let checks = checks.filter(|(_, check)| check.get("without").is_none());
-    let places: Vec<String> = checks.map(|(index, _)| format!("/checks/{index}")).collect();
+    let places: Vec<Path> = checks.map(|(index, _)| top("checks").index(index)).collect();
     chunks(places.len()).map(|range| without(&case.scenario, &places[range])).collect()
 }

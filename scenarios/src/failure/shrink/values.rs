@@ -3,8 +3,9 @@
 use serde_json::{Value, json};
 
 use super::Case;
-use super::edit::{entries, items, shorter_lists, time_of, with};
 use super::faults::is_setup;
+use crate::failure::edit::{entries, items, shorter_lists, time_of, top, with};
+use crate::format::FaultKind;
 use crate::format::Nanos;
 
 /// Round counts and rates.
@@ -21,17 +22,17 @@ pub(super) fn counts_below(limit: f64) -> impl Iterator<Item = u64> {
 }
 
 pub(super) fn fewer_workloads(case: &Case) -> Vec<Value> {
-    shorter_lists(&case.scenario, "/workloads", 0)
+    shorter_lists(&case.scenario, &top("workloads"), 0)
 }
 
 /// Lowers `clients` or `rate` of one workload. Any other option may decide a guarantee, as
 /// `"by": "compare-and-set"` does. Fewer `keys` would add contention.
 pub(super) fn less_load(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
-    for (index, workload) in items(&case.scenario, "/workloads").iter().enumerate() {
+    for (index, workload) in items(&case.scenario, &top("workloads")).iter().enumerate() {
         for (name, options) in workload.as_object().into_iter().flatten() {
             for field in ["clients", "rate"] {
-                let place = format!("/workloads/{index}/{name}/{field}");
+                let place = top("workloads").index(index).key(name).key(field);
                 let values = lower(&options[field]).into_iter();
                 proposed.extend(values.map(|value| with(&case.scenario, &place, value)));
             }
@@ -58,14 +59,14 @@ pub(super) fn earlier_heal(case: &Case) -> Vec<Value> {
     // An earlier heal could cut off a script, a change of configuration, or the `join` of a host
     // that has left.
     let has_plan = entries(scenario).iter().any(|entry| {
-        entry.is_within("/script") || entry.kind == "leave" || is_setup(entry, scenario)
+        entry.is_in_script() || entry.is(FaultKind::Leave) || is_setup(entry, scenario)
     });
     let can_move = !has_plan && !case.has_lasting_faults();
     let Some(heal_at) = time_of(&scenario["end"]["heal_at"]).filter(|_| can_move) else {
         return Vec::new();
     };
     let earlier = TIMES.into_iter().map(Nanos::from_millis).filter(|time| *time < heal_at);
-    earlier.map(|time| with(scenario, "/end/heal_at", json!(time))).collect()
+    earlier.map(|time| with(scenario, &top("end").key("heal_at"), json!(time))).collect()
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use serde::Serialize;
 
 pub use pretty::pretty;
 
-use crate::format::{Fault, schema};
+use crate::format::FaultKind;
+use crate::format::schema;
 use words::{Field, SchemaDescriber};
 
 /// The keys that all kinds of fault share.
@@ -54,7 +55,7 @@ pub fn fault_entries(words: &SchemaDescriber<'_>) -> Vec<FaultEntry> {
     let entries = kinds.filter_map(|kind| {
         let name = kind["required"][0].as_str()?;
         let inner = words.resolve(&kind["properties"][name]);
-        let manual = Fault::manual(name)?;
+        let manual = FaultKind::from_key(name)?.manual()?;
         let mut fields = words.fields(inner);
         // Omit the common keys, except for `random`. It uses some of the same names with a
         // different meaning.

@@ -59,7 +59,7 @@ impl Criteria {
             measures: scenario.measures.clone(),
             planted: plants_bug(&scenario.params),
             checked: Some(checked.collect()),
-            faults: faults.into_iter().map(str::to_owned).collect(),
+            faults: faults.iter().map(ToString::to_string).collect(),
             known: scenario.known.clone(),
             is_generated,
         }

@@ -12,7 +12,9 @@ use super::holds::FaultTarget;
 use super::network::effect_of;
 use super::random::Draw;
 use super::{FaultInjector, Firing};
-use crate::format::{Nanos, SignedNanos, Size};
+use crate::format::FaultKind;
+use crate::format::{Bandwidth, Nanos, SignedNanos, Size};
+use crate::run::FaultSource;
 use crate::run::world::World;
 
 /// A random fault that has been injected.
@@ -36,19 +38,25 @@ impl FaultInjector {
         bodies: Vec<Value>,
         world: &World,
     ) {
-        let Some(fault) = self.faults[draw.fault_id].entry() else { return };
+        let FaultSource { entry: fault, in_script: false, .. } = self.faults[draw.fault_id].source
+        else {
+            return;
+        };
+        let is_partial = firing.kind == FaultKind::PartialPartition;
+        let kind = if is_partial { FaultKind::Partition } else { firing.kind };
         let placed = bodies.into_iter().map(|mut body| {
             body["at"] = json!(Nanos(world.now().nanos()));
             if let Some(lasts) = firing.lasts {
                 body["for"] = json!(lasts);
             }
-            json!({ draw.kind.key(): body })
+            json!({ kind.key(): body })
         });
         self.decisions.push(Decision { fault, number: draw.number, placed: placed.collect() });
     }
 }
 
-/// Translates a resolved fault into scenario syntax.
+/// Translates a resolved fault into scenario syntax. It reads only the first hold, so a kind with
+/// several different holds, or with further settings, writes its bodies in `inject_random`.
 pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> {
     let Some(hold) = target.holds.first() else { return Vec::new() };
     let select = |host: NodeId| json!({ "select": host.to_string() });
@@ -70,7 +78,11 @@ pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> 
             None => cut(links, &hold.groups).into_iter().collect(),
         },
         Fault::Clog(links) => host_of(links, members).map(select).into_iter().collect(),
-        Fault::Shape(links, shaping) => shaped(links, shaping, members),
+        Fault::Shape(links, shaping) => on_links(&shaping_settings(shaping), links, members),
+        Fault::Throttle(links, limit) => {
+            let rate = limit.bandwidth.map(Bandwidth);
+            on_links(&json!({ "rate": rate, "queue": limit.queue.map(Size) }), links, members)
+        }
         Fault::Pause(host) => vec![select(*host)],
         Fault::Crash(host, model) => vec![crash(*host, *model)],
         Fault::CrashAt(host, point) => {
@@ -94,13 +106,21 @@ pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> 
             body["period"] = json!(Nanos(period.as_nanos() as u64));
             vec![body]
         }
-        Fault::Clock(host, _) => vec![select(*host)],
+        Fault::Clock(host, ClockFault::Freeze | ClockFault::FreezeWall | ClockFault::Step(_)) => {
+            vec![select(*host)]
+        }
         Fault::Disk(host, fault) => {
             let mut body = disk_settings(&fault.trouble);
             body["select"] = json!(host.to_string());
             vec![body]
         }
-        _ => Vec::new(),
+        // `random` does not choose these.
+        Fault::CutKinds(..)
+        | Fault::Message(_)
+        | Fault::Wipe(_)
+        | Fault::Stop(_)
+        | Fault::Leave(_)
+        | Fault::Join(_) => Vec::new(),
     }
 }
 
@@ -124,7 +144,14 @@ fn disk_settings(trouble: &FailureMode) -> Value {
                 body["by"] = json!(Nanos(by.as_nanos() as u64));
             }
         }
-        _ => {}
+        FailureMode::LostWrites(_)
+        | FailureMode::TornWrites(_)
+        | FailureMode::MisdirectedWrites(_)
+        | FailureMode::ReadErrors { .. }
+        | FailureMode::WriteErrors(_)
+        | FailureMode::FailedSyncs(_)
+        | FailureMode::BitRot { .. }
+        | FailureMode::Stuck => {}
     }
     body
 }
@@ -147,13 +174,20 @@ fn cut(links: &Links, groups: &[Vec<NodeId>]) -> Option<Value> {
     Some(json!({ "one_way": { "from": names(from), "to": names(to) } }))
 }
 
-fn shaped(links: &Links, shaping: &Shaping, members: &[NodeId]) -> Vec<Value> {
-    let body = match &shaping.delay {
+fn shaping_settings(shaping: &Shaping) -> Value {
+    match &shaping.delay {
         Distribution::Uniform { max, .. } => {
             json!({ "by": { "uniform": [Nanos::ZERO, Nanos(*max)] } })
         }
-        _ => json!({ "chance": format!("{}%", effect_of(shaping).1.percent()) }),
-    };
+        _ => {
+            let (_, chance) = effect_of(shaping).expect("a random delay is uniform");
+            json!({ "chance": format!("{}%", chance.percent()) })
+        }
+    }
+}
+
+/// Copies of a body with `from` and `to`, each of which covers some or all of the links.
+fn on_links(body: &Value, links: &Links, members: &[NodeId]) -> Vec<Value> {
     // Without `from` and `to`, the fault would also hit clients.
     let between = |from: &str, to: &str| {
         let mut body = body.clone();

@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use seedbed_sim::{DiskFault, FailureMode, Fault, NodeId, Rate, SpaceLimit};
+use seedbed_sim::{DiskFault, FailureMode, Fault, NodeId, Rate, Rng, SpaceLimit};
 
 use super::holds::{FaultTarget, Hold, list};
 use super::select::Resolver;
-use crate::format::{self, Nanos, Probability, RandomKind, Size};
-use crate::run::setup::build::duration;
+use super::settings::DiskSettings;
+use crate::format::{Nanos, Probability, Size};
 use crate::util::text::count_of;
 
 /// The maximum number of pieces into which a byte range is split for bit rot.
@@ -22,13 +22,63 @@ const PIECES_MAX: u64 = 4096;
 
 /// Whether the host sees this failure as an error of a disk operation.
 fn is_error(trouble: &FailureMode) -> bool {
-    matches!(
-        trouble,
+    match trouble {
         FailureMode::WriteErrors(_)
-            | FailureMode::FailedSyncs(_)
-            | FailureMode::ReadErrors { .. }
-            | FailureMode::Full(_)
-    )
+        | FailureMode::FailedSyncs(_)
+        | FailureMode::ReadErrors { .. }
+        | FailureMode::Full(_) => true,
+        FailureMode::LostWrites(_)
+        | FailureMode::TornWrites(_)
+        | FailureMode::MisdirectedWrites(_)
+        | FailureMode::BitRot { .. }
+        | FailureMode::Slow { .. }
+        | FailureMode::Stuck => false,
+    }
+}
+
+/// The random settings from which a disk fault takes those of its kind.
+pub(super) struct DiskSeverity {
+    /// From 5 to 50 % of the operations.
+    pub(super) often: Rate,
+    /// From 1 to 10 % of the operations.
+    pub(super) rarely: Rate,
+    places: u32,
+    sticky: bool,
+    free: u64,
+    percent: u32,
+}
+
+impl DiskSeverity {
+    fn draw(rng: &mut Rng) -> DiskSeverity {
+        let mut rate = |percents| {
+            let cases = (1 << 32) / 100 * rng.range(percents);
+            Rate { chance: Probability::from_ratio(cases, 1 << 32), times_max: None }
+        };
+        DiskSeverity {
+            often: rate(5..51),
+            rarely: rate(1..11),
+            places: rng.range(1..4) as u32,
+            sticky: rng.below(2) == 0,
+            free: rng.below(4096),
+            percent: 200 << rng.below(8),
+        }
+    }
+
+    pub(super) fn read_errors(self) -> FailureMode {
+        FailureMode::ReadErrors { rate: self.often, sticky: self.sticky }
+    }
+
+    pub(super) fn bit_rot(self) -> FailureMode {
+        FailureMode::BitRot { within: Vec::new(), places: self.places }
+    }
+
+    pub(super) fn full(self) -> FailureMode {
+        FailureMode::Full(SpaceLimit::Free(self.free))
+    }
+
+    pub(super) fn slow(self) -> FailureMode {
+        FailureMode::Slow { percent: self.percent, by: Duration::ZERO }
+    }
 }
 
 /// The possible effect of a fault on durable data.
@@ -58,7 +108,12 @@ fn damage_of(trouble: &FailureMode) -> Option<Damage> {
         | FailureMode::TornWrites(_)
         | FailureMode::MisdirectedWrites(_) => Some(Damage::Lost),
         FailureMode::BitRot { .. } => Some(Damage::Corrupted),
-        _ => None,
+        FailureMode::ReadErrors { .. }
+        | FailureMode::WriteErrors(_)
+        | FailureMode::FailedSyncs(_)
+        | FailureMode::Full(_)
+        | FailureMode::Slow { .. }
+        | FailureMode::Stuck => None,
     }
 }
 
@@ -103,7 +158,13 @@ fn describe(fault: &DiskFault) -> String {
             };
             format!("disk {} times as slow{more}", f64::from(*percent) / 100.0)
         }
-        _ => "disk stuck".to_owned(),
+        FailureMode::Stuck => "disk stuck".to_owned(),
+        FailureMode::LostWrites(_)
+        | FailureMode::TornWrites(_)
+        | FailureMode::MisdirectedWrites(_)
+        | FailureMode::ReadErrors { .. }
+        | FailureMode::WriteErrors(_)
+        | FailureMode::FailedSyncs(_) => unreachable!("these modes have a rate"),
     }
 }
 
@@ -112,55 +173,10 @@ fn in_files(fault: &DiskFault) -> String {
 }
 
 impl Resolver<'_> {
-    pub(super) fn target_disks(&mut self, fault: &format::Fault) -> Option<FaultTarget> {
-        use format::Fault::{
-            BitRot, DiskFull, DiskSlow, DiskStuck, FailedSync, LostWrites, MisdirectedWrites,
-            ReadErrors, TornWrites, WriteErrors,
-        };
-        let rate = |chance, times_max| Rate { chance, times_max };
-        let mut bytes = None;
-        let (select, trouble, files) = match fault {
-            LostWrites(f) => {
-                (&f.select, FailureMode::LostWrites(rate(f.chance, f.times)), &f.files)
-            }
-            TornWrites(f) => {
-                (&f.select, FailureMode::TornWrites(rate(f.chance, f.times)), &f.files)
-            }
-            MisdirectedWrites(f) => {
-                (&f.select, FailureMode::MisdirectedWrites(rate(f.chance, f.times)), &f.files)
-            }
-            WriteErrors(f) => {
-                (&f.select, FailureMode::WriteErrors(rate(f.chance, f.times)), &f.files)
-            }
-            FailedSync(f) => {
-                (&f.select, FailureMode::FailedSyncs(rate(f.chance, f.times)), &f.files)
-            }
-            ReadErrors(f) => {
-                let rate = rate(f.chance, f.times);
-                (&f.select, FailureMode::ReadErrors { rate, sticky: f.sticky }, &f.files)
-            }
-            BitRot(f) => {
-                bytes = f.bytes;
-                (&f.select, FailureMode::BitRot { within: Vec::new(), places: f.places }, &f.files)
-            }
-            DiskFull(f) => {
-                let free = SpaceLimit::Free(f.free.unwrap_or_default().0);
-                let room = f.capacity.map_or(free, |size| SpaceLimit::Capacity(size.0));
-                (&f.select, FailureMode::Full(room), &None)
-            }
-            DiskSlow(f) => {
-                // Validation has checked the range of the factor.
-                let percent = (f.factor.unwrap_or(1.0) * 100.0).round() as u32;
-                let by = duration(f.by.unwrap_or_default());
-                (&f.select, FailureMode::Slow { percent, by }, &None)
-            }
-            DiskStuck(f) => (&f.select, FailureMode::Stuck, &None),
-            _ => return None,
-        };
-        let hosts = self.hosts(select)?;
-        let disk_fault = DiskFault::new(trouble, 0).of_files(files.as_deref().unwrap_or_default());
-        let mut target = self.target_disk_fault(&disk_fault, bytes, &hosts);
-        if matches!(fault, format::Fault::ReadErrors(f) if f.sticky) {
+    pub(super) fn target_disks(&mut self, settings: DiskSettings<'_>) -> Option<FaultTarget> {
+        let hosts = self.hosts(settings.select)?;
+        let mut target = self.target_disk_fault(&settings.fault, settings.bytes, &hosts);
+        if matches!(settings.fault.trouble, FailureMode::ReadErrors { sticky: true, .. }) {
             target.text.insert_str(0, "persistent ");
         }
         Some(target)
@@ -239,28 +255,13 @@ impl Resolver<'_> {
     }
 
     /// Generates a random disk fault. Returns `None` if the chosen host cannot have it now.
-    pub(super) fn draw_disk(&mut self, kind: RandomKind, pool: &[NodeId]) -> Option<FaultTarget> {
-        let rng = &mut *self.rng;
-        let host = *rng.pick(pool)?;
-        let mut rate = |percents| {
-            let cases = (1 << 32) / 100 * rng.range(percents);
-            Rate { chance: Probability::from_ratio(cases, 1 << 32), times_max: None }
-        };
-        let (often, rarely) = (rate(5..51), rate(1..11));
-        let (places, sticky, free) = (rng.range(1..4) as u32, rng.below(2) == 0, rng.below(4096));
-        let percent = 200 << rng.below(8);
-        let trouble = match kind {
-            RandomKind::LostWrites => FailureMode::LostWrites(rarely),
-            RandomKind::TornWrites => FailureMode::TornWrites(often),
-            RandomKind::MisdirectedWrites => FailureMode::MisdirectedWrites(rarely),
-            RandomKind::WriteErrors => FailureMode::WriteErrors(rarely),
-            RandomKind::FailedSync => FailureMode::FailedSyncs(rarely),
-            RandomKind::ReadErrors => FailureMode::ReadErrors { rate: often, sticky },
-            RandomKind::BitRot => FailureMode::BitRot { within: Vec::new(), places },
-            RandomKind::DiskFull => FailureMode::Full(SpaceLimit::Free(free)),
-            RandomKind::DiskSlow => FailureMode::Slow { percent, by: Duration::ZERO },
-            _ => FailureMode::Stuck,
-        };
+    pub(super) fn draw_disk(
+        &mut self,
+        pool: &[NodeId],
+        mode: fn(DiskSeverity) -> FailureMode,
+    ) -> Option<FaultTarget> {
+        let host = *self.rng.pick(pool)?;
+        let trouble = mode(DiskSeverity::draw(self.rng));
         // A host usually crashes at a disk error. If too many crashes lose data, the contract must
         // count those too.
         if self.injector.are_crashes_unsafe && is_error(&trouble) && !self.allows_another_crash() {

@@ -6,11 +6,14 @@ use seedbed_sim::rng::Rng;
 use seedbed_sim::{Links, NodeId};
 
 use super::holds::{hosts_of_links, list};
-use super::hosts::{once, step_clocks, target_pause, target_slow};
+use super::hosts::{
+    once, step_clocks, target_drift, target_freeze, target_pause, target_slow, target_strobe,
+};
 use super::network::target_clog;
 use super::plan::FaultState;
 use super::select::Resolver;
 use super::{FaultInjector, FireResult, Firing};
+use crate::format::FaultKind;
 use crate::format::{Fault, Heal, Partition};
 use crate::run::world::World;
 
@@ -26,13 +29,13 @@ impl FaultInjector {
         if own.switched_off {
             return true;
         }
-        let (kind, lasts) = (own.fault.key(), own.fault.duration());
-        let firing = Firing { fault_id, number: own.reached, kind, lasts, is_drawn: false };
+        let (kind, lasts) = (own.fault.kind(), own.fault.duration());
+        let firing = Firing { fault_id, number: own.reached, kind, lasts, is_random: false };
         let (activated, spans) = (self.activated, self.spans.len());
         let fired = self.fire_fault(&mut own, &firing, world);
         self.faults[fault_id].rng = own.rng;
         // Make the repair optional, because swarm testing may have disabled the fault to repair.
-        if own.fault.repairs() && !self.swarm_off.is_empty() {
+        if own.fault.kind().is_repair() && !self.swarm_off.is_empty() {
             self.faults[fault_id].optional = true;
         }
         if fired == Some(FireResult::Effective) {
@@ -57,7 +60,7 @@ impl FaultInjector {
     ) -> Option<FireResult> {
         let FaultState { fault, rng, .. } = own;
         let mut resolver = self.resolver(world, rng);
-        let target = match fault {
+        let target = match &*fault {
             Fault::Partition(f) => resolver.target_partition(f)?,
             Fault::Crash(f) => return self.fire_crash(f, firing, rng, world),
             Fault::Restart(f) => return self.fire_restart(f, rng, world),
@@ -66,11 +69,11 @@ impl FaultInjector {
             }
             Fault::Leave(f) => {
                 let hosts = resolver.hosts(&f.select)?;
-                return Some(once(("leave", "leave"), &hosts, seedbed_sim::Fault::Leave, world));
+                return Some(once(firing.kind, "leave", &hosts, seedbed_sim::Fault::Leave, world));
             }
             Fault::Join(f) => {
                 let hosts = resolver.hosts(&f.select)?;
-                return Some(once(("join", "join"), &hosts, seedbed_sim::Fault::Join, world));
+                return Some(once(firing.kind, "join", &hosts, seedbed_sim::Fault::Join, world));
             }
             Fault::Heal(f) => return self.fire_heal(f, rng, world),
             Fault::SwizzleClog(f) => {
@@ -90,25 +93,25 @@ impl FaultInjector {
             Fault::ClockStep(f) => {
                 return Some(step_clocks(f.by.0, &resolver.hosts(&f.select)?, world));
             }
-            Fault::ClockDrift(_) | Fault::ClockStrobe(_) | Fault::ClockFreeze(_) => {
-                resolver.target_clock(fault)?
-            }
-            Fault::LostWrites(_)
-            | Fault::TornWrites(_)
-            | Fault::MisdirectedWrites(_)
-            | Fault::BitRot(_)
-            | Fault::ReadErrors(_)
-            | Fault::WriteErrors(_)
-            | Fault::FailedSync(_)
-            | Fault::DiskFull(_)
-            | Fault::DiskSlow(_)
-            | Fault::DiskStuck(_) => resolver.target_disks(fault)?,
-            Fault::Loss(_)
-            | Fault::Duplicate(_)
-            | Fault::Reorder(_)
-            | Fault::Delay(_)
-            | Fault::Corrupt(_)
-            | Fault::Misdirect(_) => resolver.target_shaping(fault)?,
+            Fault::ClockDrift(f) => target_drift(&resolver.hosts(&f.select)?, f),
+            Fault::ClockStrobe(f) => target_strobe(&resolver.hosts(&f.select)?, f),
+            Fault::ClockFreeze(f) => target_freeze(&resolver.hosts(&f.select)?, f),
+            Fault::LostWrites(f) => resolver.target_disks(f.into())?,
+            Fault::TornWrites(f) => resolver.target_disks(f.into())?,
+            Fault::MisdirectedWrites(f) => resolver.target_disks(f.into())?,
+            Fault::BitRot(f) => resolver.target_disks(f.into())?,
+            Fault::ReadErrors(f) => resolver.target_disks(f.into())?,
+            Fault::WriteErrors(f) => resolver.target_disks(f.into())?,
+            Fault::FailedSync(f) => resolver.target_disks(f.into())?,
+            Fault::DiskFull(f) => resolver.target_disks(f.into())?,
+            Fault::DiskSlow(f) => resolver.target_disks(f.into())?,
+            Fault::DiskStuck(f) => resolver.target_disks(f.into())?,
+            Fault::Loss(f) => resolver.target_shaping(f.into())?,
+            Fault::Duplicate(f) => resolver.target_shaping(f.into())?,
+            Fault::Reorder(f) => resolver.target_shaping(f.into())?,
+            Fault::Delay(f) => resolver.target_shaping(f.into())?,
+            Fault::Corrupt(f) => resolver.target_shaping(f.into())?,
+            Fault::Misdirect(f) => resolver.target_shaping(f.into())?,
             Fault::Bandwidth(f) => resolver.target_bandwidth(f)?,
             Fault::Message(f) => resolver.target_rule(f)?,
             // The faults inside these two kinds fire individually.
@@ -120,7 +123,13 @@ impl FaultInjector {
     fn fire_unclog(&mut self, links: Links, text: &str, world: &mut World) -> FireResult {
         let is_traced = world.fault_hosts.is_some();
         let hosts = is_traced.then(|| hosts_of_links(&links, &self.topology.members));
-        repaired("unclog", &hosts.unwrap_or_default(), text, self.unclog(links, world), world)
+        repaired(
+            FaultKind::Unclog,
+            &hosts.unwrap_or_default(),
+            text,
+            self.unclog(links, world),
+            world,
+        )
     }
 
     fn fire_heal(&mut self, heal: &Heal, rng: &mut Rng, world: &mut World) -> Option<FireResult> {
@@ -130,12 +139,12 @@ impl FaultInjector {
         };
         let any = self.heal(hosts.as_deref(), &|kind| heal.ends(kind), world);
         let text = hosts.as_deref().map_or("all".to_owned(), list);
-        Some(repaired("heal", &hosts.unwrap_or_default(), &text, any, world))
+        Some(repaired(FaultKind::Heal, &hosts.unwrap_or_default(), &text, any, world))
     }
 }
 
 pub(super) fn repaired(
-    kind: &str,
+    kind: FaultKind,
     hosts: &[NodeId],
     text: &str,
     any: bool,

@@ -8,10 +8,11 @@ use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, SimTime};
 use super::disks::operation_rate;
 use super::phases::Phases;
 use super::{Action, FaultInjector, FireResult, Firing};
+use crate::format::FaultKind;
 use crate::format::Nanos;
 use crate::run::setup::build::duration;
 use crate::run::setup::topology::distinct;
-use crate::run::trace::recording::{FaultInterval, FaultSource, TraceLine};
+use crate::run::trace::recording::{FaultInterval, FaultSource, TraceKind, TraceLine};
 use crate::run::world::World;
 
 /// A text names at most this many items of a list.
@@ -19,9 +20,6 @@ const LISTED_MAX: usize = 32;
 
 /// A trace examines at most this many links to find the hosts of a fault.
 const EXAMINED_LINKS_MAX: usize = 1 << 18;
-
-/// Healing this fault kind restarts hosts that are down, even if they did not crash.
-const CRASH: &str = "crash";
 
 /// A fault's hold on a host or on a set of links.
 #[derive(Clone, Debug)]
@@ -142,7 +140,7 @@ impl FaultTarget {
 /// An injected fault that has not ended.
 #[derive(Clone, Debug)]
 pub(super) struct ActiveFault {
-    pub(super) kind: &'static str,
+    pub(super) kind: FaultKind,
     /// The description, such as `partition {n1}|{n2 n3}`.
     pub(super) text: String,
     pub(super) since: SimTime,
@@ -176,7 +174,7 @@ impl ActiveFault {
 pub(crate) struct Span {
     from: SimTime,
     until: Option<SimTime>,
-    kind: &'static str,
+    kind: FaultKind,
     /// The index of the fault's first trace line. Only `fault` lines count.
     line: Option<usize>,
     source: Option<FaultSource>,
@@ -184,14 +182,14 @@ pub(crate) struct Span {
 
 impl Span {
     /// Starts a span at the latest `fault` line.
-    fn new(kind: &'static str, until: Option<SimTime>, world: &World) -> Span {
+    fn new(kind: FaultKind, until: Option<SimTime>, world: &World) -> Span {
         let line = world.fault_hosts.as_ref().and_then(|lines| lines.len().checked_sub(1));
         Span { from: world.now(), until, kind, line, source: None }
     }
 
     /// Returns `(from, until, kind)`. A fault that is still active lasts until `end`.
     pub(crate) fn interval(&self, end: SimTime) -> (u64, u64, String) {
-        (self.from.nanos(), self.until.unwrap_or(end).nanos(), self.kind.to_owned())
+        (self.from.nanos(), self.until.unwrap_or(end).nanos(), self.kind.to_string())
     }
 }
 
@@ -214,7 +212,19 @@ impl FaultInjector {
             Fault::Disk(_, disk_fault) if operation_rate(&disk_fault.trouble).is_some() => {
                 FireResult::Open
             }
-            _ => FireResult::Effective,
+            Fault::Cut(_)
+            | Fault::CutKinds(..)
+            | Fault::Clog(_)
+            | Fault::Shape(..)
+            | Fault::Throttle(..)
+            | Fault::Crash(..)
+            | Fault::Wipe(_)
+            | Fault::Stop(_)
+            | Fault::Leave(_)
+            | Fault::Join(_)
+            | Fault::Pause(_)
+            | Fault::Clock(..)
+            | Fault::Disk(..) => FireResult::Effective,
         };
         // The duration of a pending crash starts when the host crashes.
         let lasts = firing.lasts.filter(|_| !matches!(fault, Fault::CrashAt(..)));
@@ -232,7 +242,9 @@ impl FaultInjector {
 
     /// Counts a fault that took effect.
     pub(super) fn count(&mut self, firing: &Firing) {
-        self.faults[firing.fault_id].took += 1;
+        let fault = &mut self.faults[firing.fault_id];
+        assert!(fault.reached > 0, "{} took effect without firing", fault.path);
+        fault.took += 1;
         *self.effects.entry(firing.kind).or_default() += 1;
     }
 
@@ -252,7 +264,7 @@ impl FaultInjector {
     /// Records a fault as active, and schedules its end.
     pub(super) fn activate(
         &mut self,
-        kind: &'static str,
+        kind: FaultKind,
         text: String,
         hosts: &[NodeId],
         holds: Vec<(HoldId, Hold)>,
@@ -281,14 +293,14 @@ impl FaultInjector {
     }
 
     /// Records an instantaneous fault.
-    pub(super) fn mark(&mut self, kind: &'static str, world: &World) {
+    pub(super) fn mark(&mut self, kind: FaultKind, world: &World) {
         self.spans.push(Span::new(kind, Some(world.now()), world));
     }
 
     /// Records the scenario's fault `fault_id` as the source of `spans[first..]`.
     pub(super) fn attribute(&mut self, first: usize, fault_id: usize, draw: Option<u32>) {
         for span in &mut self.spans[first..] {
-            span.source = self.faults[fault_id].source(draw);
+            span.source = Some(FaultSource { draw, ..self.faults[fault_id].source });
         }
     }
 
@@ -302,12 +314,16 @@ impl FaultInjector {
 
     /// Adds hosts and intervals to the `fault` lines of a finished run.
     pub(crate) fn annotate(&self, lines: &mut [TraceLine], world: &World) {
-        let mut lines: Vec<_> = lines.iter_mut().filter(|line| line.what == "fault").collect();
-        for (line, hosts) in lines.iter_mut().zip(world.fault_hosts.iter().flatten()) {
-            line.hosts = hosts.iter().map(NodeId::to_string).collect();
+        let Some(hosts) = &world.fault_hosts else { return };
+        let mut lines: Vec<_> =
+            lines.iter_mut().filter(|line| line.what == TraceKind::Fault).collect();
+        assert_eq!(lines.len(), hosts.len(), "only `World::trace_fault` adds `fault` lines");
+        for (line, hosts) in lines.iter_mut().zip(hosts) {
+            line.hosts.clone_from(hosts);
         }
         for span in &self.spans {
-            if let Some(line) = span.line.and_then(|index| lines.get_mut(index)) {
+            if let Some(index) = span.line {
+                let line = &mut lines[index];
                 let until_ns = span.until.map(SimTime::nanos);
                 line.span.get_or_insert(Box::new(FaultInterval { until_ns, source: span.source }));
             }
@@ -325,7 +341,8 @@ impl FaultInjector {
     /// Removes an active fault and closes its span. The caller releases its holds.
     pub(super) fn forget(&mut self, active: u64, now: SimTime) -> Option<ActiveFault> {
         let ended = self.active.remove(&active)?;
-        self.spans[ended.span].until = Some(now);
+        let earlier_end = self.spans[ended.span].until.replace(now);
+        assert_eq!(earlier_end, None, "`{}` ended twice", ended.text);
         Some(ended)
     }
 
@@ -343,7 +360,7 @@ impl FaultInjector {
     pub(super) fn heal(
         &mut self,
         hosts: Option<&[NodeId]>,
-        chosen: &dyn Fn(&str) -> bool,
+        chosen: &dyn Fn(FaultKind) -> bool,
         world: &mut World,
     ) -> bool {
         let mut any = false;
@@ -372,7 +389,8 @@ impl FaultInjector {
             };
         }
         self.forget_idle(world.now());
-        if chosen(CRASH) {
+        // This also restarts the hosts that no fault has crashed.
+        if chosen(FaultKind::Crash) {
             let hosts = hosts.unwrap_or(&self.topology.hosts);
             for host in hosts.iter().filter(|host| !host.is_client()) {
                 any |= !world.has_left(*host) && world.restart(*host);

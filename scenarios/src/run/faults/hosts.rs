@@ -7,11 +7,11 @@ use seedbed_sim::{ClockFault, CrashModel, CrashPoint, CrashTiming, Fault, NodeId
 
 use super::fire::repaired;
 use super::holds::{FaultTarget, Hold, list};
-use super::select::Resolver;
 use super::{Action, FaultInjector, FireResult, Firing};
+use crate::format::FaultKind;
 use crate::format::{
-    self, Crash, CrashLoss, CrashMoment, Nanos, Restart, RestartDisk, SignedNanos, Slow,
-    WhichClocks,
+    self, ClockDrift, ClockFreeze, ClockStrobe, Crash, CrashLoss, CrashMoment, Nanos, Restart,
+    RestartDisk, SignedNanos, Slow, WhichClocks,
 };
 use crate::run::setup::build::{cpu, duration};
 use crate::run::world::World;
@@ -94,7 +94,7 @@ impl FaultInjector {
                 world.blank_disk(*host);
             }
         }
-        Some(repaired("restart", &hosts, &text, self.restart_hosts(&hosts, world), world))
+        Some(repaired(FaultKind::Restart, &hosts, &text, self.restart_hosts(&hosts, world), world))
     }
 
     /// Restarts the next host and schedules the rest. A host that is down only gets its new params.
@@ -105,7 +105,7 @@ impl FaultInjector {
         world: &mut World,
     ) -> FireResult {
         let format::Fault::RollingRestart(restart) = &self.faults[firing.fault_id].fault else {
-            return FireResult::Idle;
+            unreachable!("only a rolling restart rolls")
         };
         let (down, gap, params) = (restart.down, restart.gap, restart.params.clone());
         let firing = Firing { lasts: Some(down), ..firing };
@@ -127,29 +127,25 @@ impl FaultInjector {
     }
 }
 
-impl Resolver<'_> {
-    /// Resolves a clock fault that has a duration.
-    pub(super) fn target_clock(&mut self, fault: &format::Fault) -> Option<FaultTarget> {
-        let (select, clock) = match fault {
-            format::Fault::ClockDrift(f) => {
-                (&f.select, ClockFault::Drift(f.drift.ppm.saturating_mul(1_000)))
-            }
-            format::Fault::ClockStrobe(f) => {
-                (&f.select, ClockFault::Strobe { by_ns: f.by.0, period: duration(f.period) })
-            }
-            format::Fault::ClockFreeze(f) => match f.clock {
-                WhichClocks::Both => (&f.select, ClockFault::Freeze),
-                WhichClocks::Wall => (&f.select, ClockFault::FreezeWall),
-            },
-            _ => return None,
-        };
-        Some(target_clocks(clock, &self.hosts(select)?))
+pub(super) fn target_drift(hosts: &[NodeId], fault: &ClockDrift) -> FaultTarget {
+    target_clocks(ClockFault::Drift(fault.drift.ppm.saturating_mul(1_000)), hosts)
+}
+
+pub(super) fn target_strobe(hosts: &[NodeId], fault: &ClockStrobe) -> FaultTarget {
+    target_clocks(ClockFault::Strobe { by_ns: fault.by.0, period: duration(fault.period) }, hosts)
+}
+
+pub(super) fn target_freeze(hosts: &[NodeId], fault: &ClockFreeze) -> FaultTarget {
+    match fault.clock {
+        WhichClocks::Both => target_clocks(ClockFault::Freeze, hosts),
+        WhichClocks::Wall => target_clocks(ClockFault::FreezeWall, hosts),
     }
 }
 
 /// Injects an instantaneous fault on each host.
 pub(super) fn once(
-    (kind, what): (&str, &str),
+    kind: FaultKind,
+    what: &str,
     hosts: &[NodeId],
     fault: impl Fn(NodeId) -> Fault,
     world: &mut World,
@@ -166,8 +162,7 @@ pub(super) fn once(
 /// Steps clocks by `by` nanoseconds, which may be negative.
 pub(super) fn step_clocks(by: i64, hosts: &[NodeId], world: &mut World) -> FireResult {
     let step = ClockFault::Step(by);
-    let what = ("clock_step", &*describe_clock(step));
-    once(what, hosts, |host| Fault::Clock(host, step), world)
+    once(FaultKind::ClockStep, &describe_clock(step), hosts, |host| Fault::Clock(host, step), world)
 }
 
 pub(super) fn target_clocks(clock: ClockFault, hosts: &[NodeId]) -> FaultTarget {

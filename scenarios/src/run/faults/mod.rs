@@ -15,7 +15,9 @@ mod phases;
 mod plan;
 mod priorities;
 mod random;
+mod random_targets;
 mod select;
+mod settings;
 mod waiting;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -31,9 +33,11 @@ pub(crate) use self::holds::{Span, join_cut, list};
 use self::plan::FaultState;
 use self::random::Draw;
 use self::waiting::PendingFault;
+use super::FaultSource;
 use super::setup::build::{RunSetup, duration};
 use super::setup::topology::Topology;
 use super::world::World;
+use crate::format::FaultKind;
 use crate::format::{
     self, Contract, EndShape, Every, Fault, MilestoneCheck, Nanos, Placement, Scenario,
     SequenceStep,
@@ -63,9 +67,9 @@ struct Firing {
     fault_id: usize,
     /// The number of attempts to fire the fault, including this one.
     number: u64,
-    kind: &'static str,
+    kind: FaultKind,
     lasts: Option<Nanos>,
-    is_drawn: bool,
+    is_random: bool,
 }
 
 /// A scheduled action.
@@ -117,13 +121,18 @@ pub(crate) struct FaultInjector {
     /// The random streams of the current seed.
     pub(crate) streams: Streams,
     pub(crate) topology: Topology,
+    /// Indexed by fault id. Invariant: the steps of a sequence directly follow the sequence.
     faults: Vec<FaultState>,
+    /// The scheduled actions, by the tag of their wake-up.
     agenda: BTreeMap<u64, Action>,
+    /// The latest tag.
     tags: u64,
     /// Pending triggers: the fault id and the delay, by watch id.
     watched: VecMap<u64, (usize, Duration)>,
     draws: Vec<Draw>,
+    /// Invariant: the span of each active fault has no end yet.
     active: BTreeMap<u64, ActiveFault>,
+    /// The latest key of `active`.
     activated: u64,
     /// The key in `active` of the current link priorities.
     link_priorities: Option<u64>,
@@ -137,8 +146,8 @@ pub(crate) struct FaultInjector {
     /// The pending fault that was counted last, as `(fault id, firing number)`.
     counted: Option<(usize, u64)>,
     /// How often each kind took effect.
-    pub(crate) effects: VecMap<&'static str, u64>,
-    pub(crate) swarm_off: VecSet<&'static str>,
+    pub(crate) effects: VecMap<FaultKind, u64>,
+    pub(crate) swarm_off: VecSet<FaultKind>,
     pub(crate) drawn: Vec<String>,
     /// The random faults injected so far.
     pub(crate) decisions: Vec<Decision>,
@@ -199,7 +208,9 @@ impl FaultInjector {
             self.schedule_priorities(times, world);
         }
         for (index, fault) in scenario.faults.iter().enumerate() {
-            let fault_id = self.add_fault(fault, format!("faults[{index}].{}", fault.key()), false);
+            let path = format!("faults[{index}].{}", fault.key());
+            let source = FaultSource { entry: index, in_script: false, draw: None };
+            let fault_id = self.add_fault(fault, path, source, false);
             self.place(fault_id, fault, world);
         }
     }
@@ -322,13 +333,18 @@ impl FaultInjector {
         mut deadline: Option<SimTime>,
         world: &mut World,
     ) {
-        let Fault::Sequence(sequence) = self.faults[fault_id].fault.clone() else { return };
+        let Fault::Sequence(sequence) = self.faults[fault_id].fault.clone() else {
+            unreachable!("only a sequence has steps")
+        };
         self.faults[fault_id].reached += 1;
         // The ids of the nested faults follow the id of the sequence.
         let mut inner = fault_id;
         for (step, what) in sequence.steps.iter().enumerate() {
             let now = world.now();
-            inner += usize::from(matches!(what, SequenceStep::Fault(_)));
+            if let SequenceStep::Fault(fault) = what {
+                inner += 1;
+                assert_eq!(self.faults[inner].fault.kind(), fault.kind(), "a step has the next id");
+            }
             match what {
                 _ if step < from => {}
                 SequenceStep::Wait(time) => {
@@ -351,6 +367,7 @@ impl FaultInjector {
     /// Performs the final heal. Releases all holds and cancels pending triggers. If there is a
     /// core, releases only the core's holds.
     fn heal_everything(&mut self, world: &mut World) {
+        assert!(!self.healed, "a run has only one final heal");
         self.count_open(world);
         for (watch, _) in std::mem::take(&mut self.watched) {
             world.unwatch(watch);
@@ -362,17 +379,17 @@ impl FaultInjector {
         self.keep_outside(core.as_deref(), world.now());
         match core {
             None => {
-                world.trace_fault("heal", &[], "heal everything");
+                world.trace_fault(FaultKind::Heal, &[], "heal everything");
                 world.heal();
                 world.finish_clients(&self.topology.members);
             }
             Some(core) => {
-                world.trace_fault("heal", &core, &format!("heal core {}", list(&core)));
+                world.trace_fault(FaultKind::Heal, &core, &format!("heal core {}", list(&core)));
                 world.heal_core(&core);
                 world.finish_clients(&core);
             }
         }
-        self.mark("heal", world);
+        self.mark(FaultKind::Heal, world);
     }
 }
 

@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{
-    Capacity, Distribution, Fault, Links, MessageRule, NodeId, NodeSet, Probability, Shaping,
-};
+use seedbed_sim::{Capacity, Fault, Links, MessageRule, NodeId, NodeSet, Probability, Shaping};
 
 use super::holds::{FaultTarget, links_of, list};
-use super::random::draw_hosts;
+use super::random_targets::draw_hosts;
 use super::select::Resolver;
-use crate::format::{self, Bandwidth, Latency, MessageFault, Nanos, Size, Targets, Throttle};
+use super::settings::ShapingSettings;
+use crate::format::{self, Bandwidth, MessageFault, Size, Targets, Throttle};
 use crate::run::setup::network::capacity;
 use crate::run::world::World;
 
@@ -62,34 +61,8 @@ impl Resolver<'_> {
         Some((links_of(&hosts, members), list(&hosts)))
     }
 
-    pub(super) fn target_shaping(&mut self, fault: &format::Fault) -> Option<FaultTarget> {
-        use format::Fault::{Corrupt, Delay, Duplicate, Loss, Misdirect, Reorder};
-        let (plain, mut more) = (Shaping::default(), String::new());
-        let (shaping, traffic) = match fault {
-            Loss(f) => {
-                if let Some(correlation) = f.correlation {
-                    more = format!(" with correlation {correlation}");
-                }
-                let loss_correlation = f.correlation.unwrap_or_default();
-                (Shaping { loss: f.chance, loss_correlation, ..plain }, f.traffic())
-            }
-            Duplicate(f) => (Shaping { duplicate: f.chance, ..plain }, f.traffic()),
-            Reorder(f) => {
-                let reorder_delay = f.by.as_ref().map(Latency::distribution);
-                if let Some(by) = &reorder_delay {
-                    more = format!(" by {}", describe_delay(by));
-                }
-                (Shaping { reorder: f.chance, reorder_delay, ..plain }, f.traffic())
-            }
-            Delay(f) => {
-                let delay = f.by.distribution();
-                more = format!(" by {}", describe_delay(&delay));
-                (Shaping { delay, ..plain }, f.traffic())
-            }
-            Corrupt(f) => (Shaping { corrupt: f.chance, ..plain }, f.traffic()),
-            Misdirect(f) => (Shaping { misdirect: f.chance, ..plain }, f.traffic()),
-            _ => return None,
-        };
+    pub(super) fn target_shaping(&mut self, settings: ShapingSettings<'_>) -> Option<FaultTarget> {
+        let ShapingSettings { shaping, traffic, details } = settings;
         let ends = (traffic.from, traffic.to);
         let (links, mut place) = self.links(ends, &self.injector.topology.endpoints())?;
         let kinds = kind_indices(traffic.kinds, self.world)?;
@@ -97,12 +70,15 @@ impl Resolver<'_> {
             place = format!("{place} of {}", traffic.kinds.join(", "));
         }
         let what = match effect_of(&shaping) {
-            ("delay", _) => "delay".to_owned(),
-            (what, of) => format!("{what} of {of}"),
+            None => "delay".to_owned(),
+            Some((what, of)) => format!("{what} of {of}"),
         };
         // The salt comes from the fault's own stream, so other faults do not change it.
         let shaping = Shaping { salt: self.rng.next(), kinds, ..shaping };
-        Some(FaultTarget::of_links(format!("{what}{more} {place}"), Fault::Shape(links, shaping)))
+        Some(FaultTarget::of_links(
+            format!("{what}{details} {place}"),
+            Fault::Shape(links, shaping),
+        ))
     }
 
     pub(super) fn target_bandwidth(&mut self, throttle: &Throttle) -> Option<FaultTarget> {
@@ -143,8 +119,8 @@ pub(super) fn target_clog(links: Links, text: &str) -> FaultTarget {
     FaultTarget::of_links(format!("clog {text}"), Fault::Clog(links))
 }
 
-/// The name and probability of a shaping fault's effect. Each fault has only one effect.
-pub(super) fn effect_of(shaping: &Shaping) -> (&'static str, Probability) {
+/// The name and probability of a shaping fault's effect. Each fault has only one effect. `None` for a delay, which affects all messages.
+pub(super) fn effect_of(shaping: &Shaping) -> Option<(&'static str, Probability)> {
     let harms = [
         ("loss", shaping.loss),
         ("duplicates", shaping.duplicate),
@@ -152,17 +128,7 @@ pub(super) fn effect_of(shaping: &Shaping) -> (&'static str, Probability) {
         ("corruption", shaping.corrupt),
         ("misdirection", shaping.misdirect),
     ];
-    let found = harms.into_iter().find(|(_, chance)| *chance != Probability::NEVER);
-    found.unwrap_or(("delay", Probability::ALWAYS))
-}
-
-pub(super) fn describe_delay(delay: &Distribution) -> String {
-    match delay {
-        Distribution::Constant(time) => Nanos(*time).to_string(),
-        Distribution::Uniform { min, max } => format!("{} to {}", Nanos(*min), Nanos(*max)),
-        Distribution::Exponential { mean, .. } => format!("about {}", Nanos(*mean)),
-        _ => format!("about {}", Nanos(delay.mean_ns()).approximate()),
-    }
+    harms.into_iter().find(|(_, chance)| *chance != Probability::NEVER)
 }
 
 /// A random bandwidth from 8 kbit/s to 1 Mbit/s, with a queue of 2 to 32 KiB. In a small, quiet

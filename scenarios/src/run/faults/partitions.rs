@@ -5,7 +5,7 @@ use seedbed_sim::{Fault, Links, NodeId, NodeSet};
 
 use super::holds::{FaultTarget, Hold, join_cut, links_of, list};
 use super::network::kind_indices;
-use super::random::others;
+use super::random_targets::others;
 use super::select::Resolver;
 use crate::format::{
     ClientCut, Direction, Partition, PartitionShape, RING_HOSTS_MIN, Selector, Targets,

@@ -8,6 +8,7 @@ use seedbed_sim::{Fault, HoldId, NodeId, NodeSet, SimTime};
 use super::holds::{Hold, links_of, list};
 use super::random::draw_between;
 use super::{Action, FaultInjector, FireResult, Firing};
+use crate::format::FaultKind;
 use crate::format::{Flap, Nanos};
 use crate::run::setup::build::duration;
 use crate::run::world::World;
@@ -88,7 +89,7 @@ impl FaultInjector {
         let text =
             format!("swizzle-clog {} for {}, first {first}", list(hosts), lasts.approximate());
         let at = world.now() + duration(steps[0].after);
-        self.activate("swizzle_clog", text, hosts, vec![hold], None, world);
+        self.activate(FaultKind::SwizzleClog, text, hosts, vec![hold], None, world);
         self.set_phases(Phases::Swizzle { steps, clogged }, at, world);
         FireResult::Effective
     }

@@ -5,7 +5,10 @@ use seedbed_sim::{SimTime, VecSet};
 
 use super::FaultInjector;
 use crate::format::Fault;
+use crate::format::FaultKind;
+use crate::format::{Path, Segment};
 use crate::run::FaultSource;
+use crate::run::Reason;
 
 /// The state of one fault of the scenario, across all its firings.
 #[derive(Clone, Debug)]
@@ -13,6 +16,8 @@ pub(super) struct FaultState {
     pub(super) fault: Fault,
     /// The path in the scenario, such as `faults[0].partition`.
     pub(super) path: String,
+    /// The entry of `faults` or `script` that contains it.
+    pub(super) source: FaultSource,
     pub(super) rng: Rng,
     /// Whether the run can pass even if the fault never takes effect.
     pub(super) optional: bool,
@@ -22,25 +27,13 @@ pub(super) struct FaultState {
     pub(super) awaits_condition: bool,
     /// The number of attempts to fire it.
     pub(super) reached: u64,
-    /// The number of times it took effect.
+    /// The number of times it took effect. Invariant: 0 while `reached` is 0.
     pub(super) took: u64,
     /// For a `random` with `stable`: the earliest time of its next fault.
     pub(super) quiet_until: SimTime,
 }
 
 impl FaultState {
-    /// The index of its entry in the scenario's `faults`. `None` for a fault of the script.
-    pub(super) fn entry(&self) -> Option<usize> {
-        self.path.strip_prefix("faults[")?.split(']').next()?.parse().ok()
-    }
-
-    /// Its position in the scenario. `draw` is its number in a `random` entry.
-    pub(super) fn source(&self, draw: Option<u32>) -> Option<FaultSource> {
-        let (list, rest) = self.path.split_once('[')?;
-        let entry = rest.split(']').next()?.parse().ok()?;
-        Some(FaultSource { entry, in_script: list == "script", draw })
-    }
-
     /// The reason why this fault makes the run vacuous, if it does.
     fn vacuous(&self) -> Option<&'static str> {
         if self.optional || self.switched_off {
@@ -61,13 +54,20 @@ impl FaultState {
 
 impl FaultInjector {
     /// Registers a fault and returns its id. The steps of a sequence get the following ids.
-    pub(super) fn add_fault(&mut self, fault: &Fault, path: String, optional: bool) -> usize {
+    pub(super) fn add_fault(
+        &mut self,
+        fault: &Fault,
+        path: String,
+        source: FaultSource,
+        optional: bool,
+    ) -> usize {
         let optional = optional || fault.optional().is_some();
         let fault_id = self.faults.len();
         self.faults.push(FaultState {
             rng: self.streams.open_named(Purpose::Fault, 0, fault.name().unwrap_or(&path)),
             fault: fault.clone(),
             path: path.clone(),
+            source,
             optional,
             switched_off: is_off(fault, &self.swarm_off),
             awaits_condition: false,
@@ -76,58 +76,68 @@ impl FaultInjector {
             quiet_until: SimTime::ZERO,
         });
         for (index, inner) in fault.inner() {
-            self.add_fault(inner, format!("{path}.steps[{index}].{}", inner.key()), optional);
+            let path = format!("{path}.steps[{index}].{}", inner.key());
+            self.add_fault(inner, path, source, optional);
         }
         fault_id
     }
 
     /// Registers a fault of the script.
     pub(crate) fn add_script_fault(&mut self, fault: &Fault, path: String) -> usize {
-        let first = self.add_fault(fault, path, false);
+        let segments = Path::parse(&path).unwrap_or_default().0;
+        let Some(&Segment::Index(entry)) = segments.get(1) else {
+            unreachable!("`{path}` must begin with `script[INDEX]`")
+        };
+        let source = FaultSource { entry, in_script: true, draw: None };
+        let first = self.add_fault(fault, path, source, false);
         // Swarm testing does not disable the faults of a script.
-        for fault_id in &mut self.faults[first..] {
-            fault_id.switched_off = false;
+        for fault in &mut self.faults[first..] {
+            fault.switched_off = false;
         }
         first
     }
 
-    /// Finds the first required fault that never took effect. Returns its path and an explanation.
-    pub(crate) fn vacuous(&self) -> Option<(String, String)> {
-        self.faults.iter().find_map(|fault_id| {
-            let why = fault_id.vacuous()?;
-            Some((fault_id.path.clone(), format!("{} {why}", fault_id.path)))
+    /// Finds the first required fault that never took effect. The property is its path.
+    pub(crate) fn vacuous(&self) -> Option<Reason> {
+        self.faults.iter().find_map(|fault| {
+            let why = fault.vacuous()?;
+            Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
         })
     }
 }
 
 /// Collects the kinds that swarm testing may disable. Repairs are never disabled.
-fn kinds_of(fault: &Fault, kinds: &mut VecSet<&'static str>) {
+fn kinds_of(fault: &Fault, kinds: &mut VecSet<FaultKind>) {
     match fault {
-        Fault::Sequence(_) => fault.inner().for_each(|(_, inner)| kinds_of(inner, kinds)),
-        Fault::Random(random) => kinds.extend(random.kinds.iter().map(|kind| kind.key())),
-        other if other.repairs() => {}
+        Fault::Sequence(_) => {
+            for (_, inner) in fault.inner() {
+                kinds_of(inner, kinds);
+            }
+        }
+        Fault::Random(random) => kinds.extend(random.kinds.iter().copied().map(FaultKind::from)),
+        other if other.kind().is_repair() => {}
         other => {
-            kinds.insert(other.key());
+            kinds.insert(other.kind());
         }
     }
 }
 
 /// Whether swarm testing disabled the fault's kind, or the kinds of all its nested faults.
-fn is_off(fault: &Fault, off: &VecSet<&'static str>) -> bool {
+fn is_off(fault: &Fault, off: &VecSet<FaultKind>) -> bool {
     let mut kinds = VecSet::new();
     kinds_of(fault, &mut kinds);
     !kinds.is_empty() && kinds.iter().all(|kind| off.contains(kind))
 }
 
 /// Chooses the kinds to disable: each with probability 1/2, except one that always stays enabled.
-pub(super) fn draw_swarm(streams: &Streams, faults: &[Fault]) -> VecSet<&'static str> {
+pub(super) fn draw_swarm(streams: &Streams, faults: &[Fault]) -> VecSet<FaultKind> {
     let mut kinds = VecSet::new();
     for fault in faults.iter() {
         kinds_of(fault, &mut kinds);
     }
     // No fault shares this stream, because faults use smaller stream numbers.
     let mut rng = streams.open_named(Purpose::Fault, u64::MAX, "swarm");
-    let kinds: Vec<&'static str> = kinds.into_iter().collect();
+    let kinds: Vec<FaultKind> = kinds.into_iter().collect();
     let kept = rng.pick(&kinds).copied();
     kinds.into_iter().filter(|kind| rng.next() >> 63 == 0 && Some(*kind) != kept).collect()
 }

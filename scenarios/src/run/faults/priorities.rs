@@ -8,12 +8,13 @@ use seedbed_sim::rng::Purpose;
 use seedbed_sim::{Distribution, Fault, Links, Shaping, SimTime};
 
 use super::holds::Hold;
-use super::network::describe_delay;
+use super::settings::describe_delay;
 use super::{Action, FaultInjector};
+use crate::format::FaultKind;
 use crate::run::world::World;
 
-/// The fault kind in records and traces.
-const KIND: &str = "priorities";
+/// The name of the random streams.
+const STREAM: &str = "priorities";
 /// The number of priorities. The highest adds no delay. Among the others, each has twice the delay
 /// of the one above it.
 const CLASSES: usize = 8;
@@ -25,7 +26,7 @@ impl FaultInjector {
     /// Schedules one assignment at the start, and `times` more before the heal.
     pub(super) fn schedule_priorities(&mut self, times: u32, world: &mut World) {
         let until = self.heal_at.map_or(0, SimTime::nanos).max(1);
-        let mut rng = self.streams.open_named(Purpose::Fault, u64::MAX, KIND);
+        let mut rng = self.streams.open_named(Purpose::Fault, u64::MAX, STREAM);
         self.schedule(world, SimTime::ZERO, Action::Prioritize(0));
         for number in 1..=times {
             self.schedule(world, SimTime::from_nanos(rng.below(until)), Action::Prioritize(number));
@@ -37,7 +38,7 @@ impl FaultInjector {
         if let Some(before) = self.link_priorities.take() {
             self.release(before, world);
         }
-        let mut rng = self.streams.open_named(Purpose::Fault, u64::from(number), KIND);
+        let mut rng = self.streams.open_named(Purpose::Fault, u64::from(number), STREAM);
         let members = &self.topology.members;
         let mut links: Vec<_> = Links::between(members, members).iter().collect();
         rng.shuffle(&mut links);
@@ -59,9 +60,9 @@ impl FaultInjector {
         let last = describe_delay(&Distribution::Constant(last_ns));
         let text = format!("link priorities with delays of up to {last}");
         if !holds.is_empty() {
-            self.activate(KIND, text, &[], holds, None, world);
+            self.activate(FaultKind::Priorities, text, &[], holds, None, world);
             self.link_priorities = Some(self.activated);
-            *self.effects.entry(KIND).or_default() += 1;
+            *self.effects.entry(FaultKind::Priorities).or_default() += 1;
         }
     }
 }

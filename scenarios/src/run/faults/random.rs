@@ -4,30 +4,18 @@
 
 use std::time::Duration;
 
-use seedbed_sim::rng::{Purpose, Rng, Streams, mix};
-use seedbed_sim::{
-    ClockFault, Cpu, CrashPoint, Distribution, Fault, Links, NodeId, NodeSet, Probability, Shaping,
-    SimTime,
-};
+use seedbed_sim::rng::{Purpose, Rng, Streams};
+use seedbed_sim::{ClockFault, NodeId, SimTime};
 use serde_json::json;
 
 use super::decisions::bodies_of;
-use super::holds::{FaultTarget, links_of, list};
-use super::hosts::{
-    crash_model, crash_timing, describe_clock, step_clocks, target_clocks, target_crash,
-    target_crash_at, target_pause,
-};
-use super::network::{describe_delay, draw_capacity, effect_of, target_clog, target_throttle};
-use super::partitions::{
-    target_bridge, target_groups, target_isolation, target_one_way, target_ring,
-};
-use super::select::Resolver;
+use super::holds::list;
+use super::hosts::{describe_clock, step_clocks};
+use super::random_targets::{draw_offset, draw_some};
 use super::waiting::WRITE_TIMEOUT;
 use super::{Action, FaultInjector, FireResult, Firing, POLL, SELECTOR_TIMEOUT};
-use crate::format::{
-    self, BRIDGE_HOSTS_MIN, CrashLoss, CrashMoment, Nanos, PAIRWISE_HOSTS_MAX, RING_HOSTS_MIN,
-    RandomFaults, RandomKind,
-};
+use crate::format::FaultKind;
+use crate::format::{self, Nanos, RandomFaults, RandomKind};
 use crate::run::setup::build::duration;
 use crate::run::world::World;
 
@@ -81,17 +69,18 @@ impl FaultInjector {
 
     /// The kinds that swarm testing has not disabled.
     fn kinds_left(&self, random: &RandomFaults) -> Vec<RandomKind> {
-        random.kinds.iter().copied().filter(|kind| !self.swarm_off.contains(kind.key())).collect()
+        random
+            .kinds
+            .iter()
+            .copied()
+            .filter(|kind| !self.swarm_off.contains(&FaultKind::from(*kind)))
+            .collect()
     }
 
     /// The independent random stream of one generated fault.
     pub(super) fn stream_of_draw(&self, fault_id: usize, number: u64) -> Rng {
-        let fault_id = &self.faults[fault_id];
-        self.streams.open_named(
-            Purpose::Fault,
-            number,
-            fault_id.fault.name().unwrap_or(&fault_id.path),
-        )
+        let state = &self.faults[fault_id];
+        self.streams.open_named(Purpose::Fault, number, state.fault.name().unwrap_or(&state.path))
     }
 
     /// Switches to another seed, and regenerates the future random faults. The new seed also
@@ -115,7 +104,9 @@ impl FaultInjector {
 
     fn draw_again(&mut self, draw: usize, world: &mut World) {
         let Draw { fault_id, number, .. } = self.draws[draw];
-        let format::Fault::Random(random) = self.faults[fault_id].fault.clone() else { return };
+        let format::Fault::Random(random) = self.faults[fault_id].fault.clone() else {
+            unreachable!("only `random` draws faults")
+        };
         let mut rng = self.stream_of_draw(fault_id, u64::from(number));
         let earliest = Nanos(random.from.0.max(world.now().nanos()));
         let (at, kind, lasts) = draw_one(&mut rng, &random, &self.kinds_left(&random), earliest);
@@ -127,7 +118,9 @@ impl FaultInjector {
     pub(super) fn draw_or_wait(&mut self, draw: usize, deadline: SimTime, world: &mut World) {
         let mut drawn = self.draws[draw].clone();
         let fault_id = drawn.fault_id;
-        let format::Fault::Random(random) = self.faults[fault_id].fault.clone() else { return };
+        let format::Fault::Random(random) = self.faults[fault_id].fault.clone() else {
+            unreachable!("only `random` draws faults")
+        };
         // With `stable`, a fault waits for a quiet period after the previous one. It is dropped if
         // that period ends after `until`. The first fault never waits, so at least one fires.
         let quiet_until = self.faults[fault_id].quiet_until;
@@ -145,9 +138,9 @@ impl FaultInjector {
         let firing = Firing {
             fault_id,
             number: self.faults[fault_id].reached,
-            kind: drawn.kind.key(),
+            kind: drawn.kind.into(),
             lasts: Some(drawn.lasts).filter(|_| drawn.kind != RandomKind::ClockStep),
-            is_drawn: true,
+            is_random: true,
         };
         let pool = self.pool_of(&random, &mut drawn.rng, world);
         let fired = self.inject_random(&random, &mut drawn, &firing, &pool, world);
@@ -225,149 +218,11 @@ impl FaultInjector {
 
     /// Adds a random fault to the list that `run` prints.
     pub(super) fn report_random(&mut self, firing: &Firing, text: &str, world: &World) {
-        if firing.is_drawn {
+        if firing.is_random {
             let for_how_long =
                 firing.lasts.map(|time| format!(" for {}", time.approximate())).unwrap_or_default();
             self.drawn.push(format!("{text} at {}{for_how_long}", world.now()));
         }
-    }
-}
-
-impl Resolver<'_> {
-    fn target_random(
-        &mut self,
-        random: &RandomFaults,
-        kind: RandomKind,
-        pool: &[NodeId],
-    ) -> Option<FaultTarget> {
-        let (world, rng) = (self.world, &mut *self.rng);
-        let members = &self.injector.topology.members;
-        match kind {
-            RandomKind::Crash => self.draw_crash(random, pool),
-            RandomKind::Pause => {
-                let running = |host: &NodeId| world.is_up(*host) && !world.is_paused(*host);
-                let running: Vec<_> = pool.iter().copied().filter(running).collect();
-                Some(target_pause(&[*rng.pick(&running)?]))
-            }
-            RandomKind::Slow => {
-                let up: Vec<_> = pool.iter().copied().filter(|host| world.is_up(*host)).collect();
-                let host = *rng.pick(&up)?;
-                // A step takes 1 to 32 ms. The minimum barely affects a quiet protocol, and the
-                // maximum overloads most protocols.
-                let cpu = Cpu { step: Duration::from_millis(1 << rng.below(6)), ..Cpu::PLAIN };
-                let mut target =
-                    FaultTarget::of_hosts("slow", &[host], |host| Fault::Slow(host, cpu));
-                let step = Nanos(cpu.step.as_nanos() as u64);
-                target.text.push_str(&format!(", {step} per step"));
-                Some(target)
-            }
-            RandomKind::ClockDrift | RandomKind::ClockStrobe | RandomKind::ClockFreeze => {
-                let host = *rng.pick(pool)?;
-                Some(target_clocks(draw_clock(kind, rng), &[host]))
-            }
-            RandomKind::Partition => self.draw_partition(pool),
-            RandomKind::PartialPartition => draw_partial(rng, pool, members),
-            RandomKind::Clog => {
-                let host = *rng.pick(pool)?;
-                let links = links_of(&[host], members);
-                (!links.is_empty()).then(|| target_clog(links, &host.to_string()))
-            }
-            RandomKind::Loss
-            | RandomKind::Duplicate
-            | RandomKind::Reorder
-            | RandomKind::Delay
-            | RandomKind::Corrupt
-            | RandomKind::Misdirect => {
-                let (shaping, text) = draw_shaping(kind, rng);
-                let (links, place) = draw_links(rng, pool, members)?;
-                let shaping = Shaping { salt: rng.next(), ..shaping };
-                Some(FaultTarget::of_links(format!("{text} {place}"), Fault::Shape(links, shaping)))
-            }
-            RandomKind::Bandwidth => {
-                let limit = draw_capacity(rng);
-                let (links, place) = draw_links(rng, pool, members)?;
-                Some(target_throttle(links, limit, &place))
-            }
-            RandomKind::LostWrites
-            | RandomKind::TornWrites
-            | RandomKind::MisdirectedWrites
-            | RandomKind::BitRot
-            | RandomKind::ReadErrors
-            | RandomKind::WriteErrors
-            | RandomKind::FailedSync
-            | RandomKind::DiskFull
-            | RandomKind::DiskSlow
-            | RandomKind::DiskStuck => self.draw_disk(kind, pool),
-            // The caller handles these kinds.
-            RandomKind::ClockStep | RandomKind::SwizzleClog => None,
-        }
-    }
-
-    /// Half of the partitions split off a minority, a quarter isolate one host, and a quarter cut
-    /// one host off in one direction only.
-    fn draw_partition(&mut self, pool: &[NodeId]) -> Option<FaultTarget> {
-        let (members, rng) = (&self.injector.topology.members, &mut *self.rng);
-        if members.len() < 2 {
-            return None;
-        }
-        let free = others(pool, &self.injector.isolated());
-        let victim = *rng.pick(&free)?;
-        Some(match rng.below(4) {
-            0 | 1 => {
-                let size_max = (members.len() / 2).min(free.len()).max(1) as u64;
-                let size = rng.range(1..size_max + 1) as usize;
-                let group = draw_hosts(size, &free, rng);
-                let rest = others(members, &group);
-                target_groups(&[group, rest])
-            }
-            2 => target_isolation(&[victim], members),
-            _ => {
-                let rest = others(members, &[victim]);
-                match rng.below(2) {
-                    0 => target_one_way(&[victim], &rest),
-                    _ => target_one_way(&rest, &[victim]),
-                }
-            }
-        })
-    }
-
-    /// Whether the contract allows one more host to go down.
-    pub(super) fn allows_another_crash(&self) -> bool {
-        let (injector, world) = (self.injector, self.world);
-        let hosts = &injector.topology.hosts;
-        let down =
-            hosts.iter().filter(|host| world.takes_part(**host) && !world.is_up(**host)).count();
-        let mut expected = injector.awaited_crashes().len();
-        if injector.are_crashes_unsafe {
-            expected += self.hosts_with_disk_errors().filter(|host| world.is_up(*host)).count();
-        }
-        let crashes_max =
-            injector.tolerance.map_or(injector.topology.members.len(), |budget| budget.crashes);
-        down + expected < crashes_max
-    }
-
-    /// Half of the random crashes wait for a point in the host's work.
-    fn draw_crash(&mut self, random: &RandomFaults, pool: &[NodeId]) -> Option<FaultTarget> {
-        if !self.allows_another_crash() {
-            return None;
-        }
-        let (injector, world, rng) = (self.injector, self.world, &mut *self.rng);
-        let mut awaited = injector.awaited_crashes();
-        awaited.sort_unstable();
-        let free = |host: &NodeId| world.is_up(*host) && awaited.binary_search(host).is_err();
-        let up: Vec<_> = pool.iter().copied().filter(free).collect();
-        let host = *rng.pick(&up)?;
-        let salt = rng.next();
-        let losses = random.lose.as_deref().unwrap_or(&[CrashLoss::Torn, CrashLoss::Nothing]);
-        let moments = random.moments.as_deref().unwrap_or(&[CrashMoment::Write, CrashMoment::Disk]);
-        // One word decides everything, so that these fields do not shift later draws.
-        let choice = |number, count: usize| (mix(salt, number) % count as u64) as usize;
-        let model = crash_model(losses[choice(1, losses.len())]);
-        if salt >> 63 == 0 || moments.is_empty() || !injector.can_wait_for_write(world.now()) {
-            return Some(target_crash(&[host], model));
-        }
-        let (at, when) = crash_timing(moments[choice(2, moments.len())]);
-        Some(target_crash_at(host, 0, CrashPoint { at, model, blank: false, salt }, when))
     }
 }
 
@@ -386,98 +241,4 @@ fn draw_one(
 pub(super) fn draw_between(rng: &mut Rng, low: Nanos, high: Nanos) -> Nanos {
     let (low, high) = (low.0.min(high.0), low.0.max(high.0));
     Nanos(rng.duration(Duration::from_nanos(low), Duration::from_nanos(high)).as_nanos() as u64)
-}
-
-fn draw_clock(kind: RandomKind, rng: &mut Rng) -> ClockFault {
-    match kind {
-        RandomKind::ClockDrift => {
-            // The drift ranges from a realistic 100 ppm to an extreme 40 %.
-            let ppb = 100_000_i64 << (2 * rng.below(7));
-            ClockFault::Drift(if rng.below(2) == 0 { ppb } else { -ppb })
-        }
-        RandomKind::ClockStrobe => {
-            ClockFault::Strobe { by_ns: draw_offset(rng), period: Duration::from_millis(20) }
-        }
-        _ => ClockFault::Freeze,
-    }
-}
-
-/// A log-uniform offset of 1 ms to 16 s in either direction, in nanoseconds.
-fn draw_offset(rng: &mut Rng) -> i64 {
-    let by = 1_000_000_i64 << rng.below(15);
-    if rng.below(2) == 0 { by } else { -by }
-}
-
-pub(super) fn others(members: &[NodeId], group: &[NodeId]) -> Vec<NodeId> {
-    let group = NodeSet::new(group);
-    members.iter().copied().filter(|host| !group.contains(host)).collect()
-}
-
-/// Chooses a bridge, a ring of majorities or a one-way partition, with equal probability. If `pool`
-/// or the cluster size rules out a ring, uses a bridge instead.
-fn draw_partial(rng: &mut Rng, pool: &[NodeId], members: &[NodeId]) -> Option<FaultTarget> {
-    if (members.len() as u64) < BRIDGE_HOSTS_MIN {
-        return None;
-    }
-    let victim = *rng.pick(pool)?;
-    let is_ring = pool.len() == members.len()
-        && (RING_HOSTS_MIN..=PAIRWISE_HOSTS_MAX).contains(&(members.len() as u64));
-    Some(match rng.below(3) {
-        1 if is_ring => target_ring(members, rng),
-        0 | 1 => target_bridge(&[victim], members, rng),
-        _ => {
-            let from = draw_some(1, pool, rng);
-            target_one_way(&from, &others(members, &from))
-        }
-    })
-}
-
-/// Chooses up to half of the pool, but never fewer than `least` hosts. The result is sorted.
-fn draw_some(least: u64, pool: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
-    let size = rng.range(least..(pool.len() as u64 / 2).max(least) + 1) as usize;
-    draw_hosts(size, pool, rng)
-}
-
-/// Chooses `size` random hosts. The result is sorted.
-pub(super) fn draw_hosts(size: usize, pool: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
-    let mut hosts = pool.to_vec();
-    rng.shuffle(&mut hosts);
-    hosts.truncate(size);
-    hosts.sort_unstable();
-    hosts
-}
-
-/// A random shaping fault and its description.
-fn draw_shaping(kind: RandomKind, rng: &mut Rng) -> (Shaping, String) {
-    let plain = Shaping::default();
-    if kind == RandomKind::Delay {
-        // Log-uniform from 10 ms to 2.56 s.
-        let max = Duration::from_millis(10 << rng.below(9)).as_nanos() as u64;
-        let delay = Distribution::Uniform { min: 0, max };
-        let text = format!("delay by {}", describe_delay(&delay));
-        return (Shaping { delay, ..plain }, text);
-    }
-    let is_rare = matches!(kind, RandomKind::Corrupt | RandomKind::Misdirect);
-    let percent = if is_rare { rng.range(1..21) } else { rng.range(5..51) };
-    let chance = Probability::from_ratio(percent, 100);
-    let shaping = match kind {
-        RandomKind::Loss => Shaping { loss: chance, ..plain },
-        RandomKind::Duplicate => Shaping { duplicate: chance, ..plain },
-        RandomKind::Reorder => Shaping { reorder: chance, ..plain },
-        RandomKind::Corrupt => Shaping { corrupt: chance, ..plain },
-        _ => Shaping { misdirect: chance, ..plain },
-    };
-    let text = format!("{} of {percent}%", effect_of(&shaping).0);
-    (shaping, text)
-}
-
-/// Chooses either the links between all hosts or only one host's links. Both are equally likely.
-fn draw_links(rng: &mut Rng, pool: &[NodeId], members: &NodeSet) -> Option<(Links, String)> {
-    let victim = *rng.pick(pool)?;
-    let (links, place) = if rng.below(2) == 0 {
-        (Links::between(members, members), "between all hosts".to_owned())
-    } else {
-        (links_of(&[victim], members), format!("to and from {victim}"))
-    };
-    (!links.is_empty()).then_some((links, place))
 }

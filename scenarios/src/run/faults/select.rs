@@ -6,7 +6,7 @@ use seedbed_sim::NodeId;
 use seedbed_sim::rng::Rng;
 
 use super::FaultInjector;
-use super::random::draw_hosts;
+use super::random_targets::draw_hosts;
 use crate::format::{Selector, Targets};
 use crate::run::setup::topology::distinct;
 use crate::run::world::World;

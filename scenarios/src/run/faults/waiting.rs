@@ -51,7 +51,7 @@ impl FaultInjector {
                 PendingFault { firing: *firing, text, active, crashes, model, is_numbered };
             self.waiting.insert(id, waiting);
             if crashes.is_some() && !is_numbered {
-                let patience = if firing.is_drawn { WRITE_TIMEOUT } else { SELECTOR_TIMEOUT };
+                let patience = if firing.is_random { WRITE_TIMEOUT } else { SELECTOR_TIMEOUT };
                 self.schedule(world, world.now() + patience, Action::GiveUp { hold: id });
             }
         }
@@ -96,7 +96,7 @@ impl FaultInjector {
         // A heal may already have ended the fault.
         let Some(replaced) = self.forget(active, world.now()) else { return };
         world.release(hold);
-        if !firing.is_drawn {
+        if !firing.is_random {
             return world.trace_fault(
                 firing.kind,
                 &[],

@@ -13,7 +13,7 @@ use super::latency::Demand;
 use super::series::{LatencyByBin, Series, SeriesOptions, bins_together};
 use crate::format::{EndShape, Scenario};
 use crate::run::faults::Span;
-use crate::run::verdict::checks::open_operations;
+use crate::run::measure::standard::open_operations;
 use crate::util::quantile::percentile;
 
 /// When a run reaches this number of bins, the bins are widened.

@@ -4,3 +4,55 @@ pub(crate) mod latency;
 pub(crate) mod meter;
 pub(crate) mod received;
 pub(crate) mod series;
+pub(crate) mod standard;
+
+use seedbed_sim::VecMap;
+
+use self::latency::Demand;
+use self::standard::{
+    CLIENTS_FINISHED_TIME, OPERATIONS_COMMITTED, measures, messages_of, open_operations,
+};
+use super::drive::FinishedRun;
+use super::search::{Findings, SEARCH_DELIVERIES, SEARCH_STATES};
+use super::{Messages, Operations};
+
+/// The numbers of a finished run.
+pub(super) struct Measurements {
+    pub(super) messages: Messages,
+    pub(super) operations: Operations,
+    pub(super) demand: Demand,
+    pub(super) measures: VecMap<String, f64>,
+}
+
+impl Measurements {
+    pub(super) fn of(run: &FinishedRun<'_>) -> Measurements {
+        let (world, scenario) = (&run.world, run.request.scenario);
+        let demand = Demand::of(world);
+        let messages = messages_of(world.kinds(), world.messages());
+        let ended = world.operations();
+        // The outcome of operations in flight at the end of the run is unknown.
+        let info = ended.info + open_operations(world.records());
+        let operations = Operations { ok: ended.ok, fail: ended.fail, info };
+
+        let mut measures = measures(world, scenario, &messages, &operations, &demand);
+        let mut set = |name: &str, number: f64| measures.insert(name.to_owned(), number);
+        if let Some(count) = run.committed {
+            set(OPERATIONS_COMMITTED, count as f64);
+        }
+        let Findings { states, deliveries, .. } = run.findings;
+        for (name, count) in [(SEARCH_STATES, states), (SEARCH_DELIVERIES, deliveries)] {
+            if count > 0 {
+                set(name, count as f64);
+            }
+        }
+        if let Some(time) = run.ending.clients_finished
+            && scenario.wants_measure(CLIENTS_FINISHED_TIME)
+        {
+            set(CLIENTS_FINISHED_TIME, time.as_nanos() as f64);
+        }
+        for (name, number) in world.run.measures() {
+            set(name, number);
+        }
+        Measurements { messages, operations, demand, measures }
+    }
+}

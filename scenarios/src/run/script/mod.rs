@@ -23,7 +23,7 @@ use seedbed_sim::{NodeId, SimTime, VecMap};
 
 use self::ledger::Ledger;
 use self::program::{Halt, Program, References, StepResult};
-use super::driver::{Driver, RunEnd};
+use super::drive::{Driver, RunEnd};
 use crate::format::Step;
 
 /// The state that all programs of a script share.

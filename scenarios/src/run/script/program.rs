@@ -16,7 +16,7 @@ use crate::format::{
     Beside, Bind, Fault, If, InOneTerm, RandomValue, Repeat, Selector, SequenceStep, Step,
     StepCondition, Targets, Times, with_random,
 };
-use crate::run::driver::RunEnd;
+use crate::run::drive::RunEnd;
 use crate::run::faults::{POLL, SELECTOR_TIMEOUT};
 use crate::run::setup::build::duration;
 

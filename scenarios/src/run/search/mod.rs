@@ -17,7 +17,7 @@ use self::explore::Rules;
 use self::moves::{EarlyEnd, Factory, Move, ScheduleStep, Simulator};
 use self::stage::Stage;
 use super::Interrupt;
-use super::driver::{Driver, RunEnd};
+use super::drive::{Driver, RunEnd};
 use super::setup::build::duration;
 use super::setup::topology::Topology;
 use crate::format::{Check, Scenario, SearchOrder, SearchStage, Targets};

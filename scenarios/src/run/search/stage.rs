@@ -89,7 +89,7 @@ impl Stage<'_> {
 
     fn meets(&self, goal: &SearchGoal, kernel: &Kernel, last: Option<(NodeId, &Taken)>) -> bool {
         if let Some(name) = &goal.milestone {
-            return kernel.milestones().any(|(known, first, _)| known == name && first.is_some());
+            return kernel.milestones().any(|times| times.name == name && times.first.is_some());
         }
         let (Some(name), Some((host, taken))) = (&goal.sent, last) else {
             return goal.answered.is_some_and(|count| kernel.operations().ok >= count);

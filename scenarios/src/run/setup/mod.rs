@@ -3,3 +3,113 @@
 pub(crate) mod build;
 pub(crate) mod network;
 pub(crate) mod topology;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use seedbed_interface::{AnyParams, CLIENTS_FINISHED};
+use seedbed_sim::Kernel;
+
+use self::build::{RunSetup, build};
+use super::faults::FaultInjector;
+use super::measure::meter::Meter;
+use super::programs::{AllowedPrograms, NOT_ALLOWED};
+use super::script::ledger::{Ledger, attach_ledger};
+use super::search::Search;
+use super::trace::tracer::{Recorder, SharedRecorder};
+use super::world::World;
+use super::{Reason, RunOptions, RunRequest, TraceLevel};
+use crate::format::{Contract, Expect, Scenario};
+
+/// A simulation before its first event.
+pub(super) struct ReadyRun<'a> {
+    pub(super) request: RunRequest<'a>,
+    pub(super) world: World,
+    pub(super) injector: FaultInjector,
+    /// The planned schedule, if the scenario has a search.
+    pub(super) search: Option<Search>,
+    pub(super) ledger: Rc<RefCell<Ledger>>,
+    /// The time after the heal within which clients should finish.
+    pub(super) liveness_bound: Duration,
+    /// Whether the protocol promises that they finish.
+    pub(super) checks_liveness: bool,
+}
+
+/// Builds the simulation. Fails if it would start a program that the user has not allowed.
+pub(super) fn prepare<'a>(
+    request: RunRequest<'a>,
+    allowed: &AllowedPrograms,
+) -> Result<ReadyRun<'a>, Reason> {
+    let built = match build(request.protocol, request.scenario, request.seed) {
+        Ok(built) => built,
+        Err(error) => panic!("{error}: scenarios are validated before they run"),
+    };
+    // Every run passes this place, and a seed may have generated the program.
+    allowed.check(&built.programs).map_err(|message| Reason::new(NOT_ALLOWED, message))?;
+    Ok(assemble(request, built))
+}
+
+fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
+    let RunRequest { protocol, scenario, seed, options } = request;
+    let params = built.params.clone();
+    let is_checked =
+        |property: &str| !scenario.is_without(property) && applies(scenario, &*params, property);
+    let factory =
+        |checks| built.simulation(protocol, &|name| checks && is_checked(name), &|_| false);
+    let interrupt = options.interrupt.as_ref();
+    let search =
+        Search::plan(scenario, seed, &built.topology, protocol.service(), &factory, interrupt);
+
+    let mut run = built.simulation(protocol, &is_checked, &|name| scenario.wants_measure(name));
+    let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
+    apply_options(run.kernel_mut(), options);
+    let recorder = (options.trace != TraceLevel::Off).then(|| {
+        let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));
+        run.kernel_mut().set_tracer(Box::new(SharedRecorder(recorder.clone())));
+        recorder
+    });
+    let meter = options.series.map(|series| {
+        run.keep_host_times();
+        Box::new(Meter::new(scenario, series, &*run))
+    });
+
+    let injector = FaultInjector::new(scenario, seed, &built);
+    let hosts = built.topology.members.len();
+    let mut world = World::new(protocol, run, built, scenario.protocol.is_list());
+    world.meter = meter;
+    world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
+    world.recorder = recorder;
+    let liveness_bound = world.convergence + params.liveness_bound(hosts);
+    let checks_liveness = applies(scenario, &*params, CLIENTS_FINISHED);
+    ReadyRun { request, world, injector, search, ledger, liveness_bound, checks_liveness }
+}
+
+fn apply_options(kernel: &mut Kernel, options: &RunOptions) {
+    if options.keep_going {
+        kernel.keep_going();
+    }
+    if options.calls {
+        kernel.trace_calls();
+    }
+    if let Some(interrupt) = options.interrupt.clone() {
+        kernel.set_interrupt(Box::new(move || (interrupt.0)()));
+    }
+}
+
+/// Whether a property is checked. Beyond the contract, it is checked only if the protocol still
+/// guarantees it, or if the scenario names it in `checks` or `expect`.
+fn applies(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
+    let is_expected = match &scenario.expect {
+        Expect::Violation(expected) => expected.property == property,
+        Expect::Pass => false,
+    };
+    let is_promised = match scenario.contract {
+        Contract::Within => true,
+        Contract::Beyond => scenario
+            .fault_classes()
+            .into_iter()
+            .all(|fault_class| params.holds_beyond_tolerance(fault_class, property)),
+    };
+    is_expected || is_promised || scenario.has_check(property)
+}

@@ -1,6 +1,7 @@
 //! Records the events of a run, if it is traced.
 
 pub(crate) mod changes;
+mod line;
 pub(crate) mod recording;
 pub(crate) mod tracer;
 pub(crate) mod window;

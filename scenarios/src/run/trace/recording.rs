@@ -4,9 +4,11 @@ use std::fmt;
 use std::ops::Range;
 
 use seedbed_interface::Status;
-use seedbed_sim::OpId;
+use seedbed_sim::{MessageFate, NodeId, OpId, OutcomeKind};
 use serde::{Deserialize, Serialize};
+use serde_with::{As, DisplayFromStr};
 
+use crate::format::FaultKind;
 use crate::util::text::{count_of, seconds};
 
 /// The amount of detail that a run records.
@@ -83,6 +85,78 @@ impl Recording {
     }
 }
 
+/// The type of a trace line.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
+pub enum TraceKind {
+    /// The host starts or restarts.
+    Boot,
+    /// The host loses power.
+    Crash,
+    /// Only the process dies.
+    ProcessCrash,
+    /// The host has shut down gracefully.
+    Stopped,
+    /// The process is paused.
+    Pause,
+    /// The process continues.
+    Resume,
+    /// A message leaves for the peer.
+    Sent,
+    /// The network duplicates a message of the host.
+    Copied,
+    /// The network flips bits of a message of the host.
+    Corrupted,
+    /// The network redirects a message of the host to the peer.
+    Misdirected,
+    /// The host handles a message from the peer.
+    Handled,
+    /// A message from the peer is dropped before the host handles it.
+    Dropped,
+    /// The node learns that its stream to the peer broke.
+    Disconnected,
+    /// The node opens, shuts down, closes or aborts a connection.
+    ConnectionCall,
+    /// The node handles an event of a connection, other than a message.
+    Connection,
+    /// The node sets a timer.
+    TimerSet,
+    /// A timer fires.
+    TimerFired,
+    /// A sync starts.
+    Sync,
+    /// A sync completes.
+    Durable,
+    /// A sync fails.
+    SyncFailed,
+    /// The node learns of a failed sync.
+    DiskError,
+    /// The node learns that a sync from `start_sync` has succeeded.
+    Synced,
+    /// The node called `Context::note`.
+    #[default]
+    Note,
+    /// The node wrote a log line.
+    Log,
+    /// The node delivers an item to its application.
+    Delivered,
+    /// A handler changed the node's status.
+    Status,
+    /// A handler changed the node's state.
+    State,
+    /// A client invokes an operation.
+    Invoke,
+    /// An operation ends with `ok`, `fail`, or `info` (unknown outcome).
+    Ended,
+    /// A fault starts, changes or ends.
+    Fault,
+    /// The run reaches a milestone.
+    Milestone,
+    /// A property is violated.
+    Violation,
+}
+
 /// One line of `run --trace FILE`. `docs/reference/trace.md` describes the format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -92,21 +166,21 @@ pub struct TraceLine {
     /// The virtual time, in nanoseconds.
     pub time_ns: u64,
     /// The host or client, such as `n1` or `c1`. `None` for global events.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub host: Option<String>,
-    /// The type of the line: `boot`, `sent`, `handled`, `timer-fired`, ...
-    pub what: String,
+    #[serde(skip_serializing_if = "Option::is_none", with = "ByName")]
+    pub host: Option<NodeId>,
+    /// The type of the line.
+    pub what: TraceKind,
     /// The kind of the message or fault, the name of the milestone or property, or the level of the
     /// log line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
     /// The other end of a message.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub peer: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none", with = "ByName")]
+    pub peer: Option<NodeId>,
     /// The event that caused this one: it sent the message, set the timer or started the sync.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<u64>,
-    /// The details.
+    /// The details. For an operation, this is only its request or its result.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub text: String,
     /// For a boot: the incarnation of the host, from 1.
@@ -120,10 +194,10 @@ pub struct TraceLine {
     pub copy_of: Option<u64>,
     /// For a sent message, what the network did with it. For a dropped message, why it was dropped.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub fate: Option<String>,
+    pub fate: Option<MessageFate>,
     /// The client operation, such as `c1#7`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub operation: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none", with = "ByName")]
+    pub operation: Option<OpId>,
     /// For a `status` line: the new status.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<Box<Status>>,
@@ -131,11 +205,45 @@ pub struct TraceLine {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changed: Vec<Change>,
     /// For a fault: the affected hosts. Empty if it affects the whole network.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub hosts: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty", with = "host_names")]
+    pub hosts: Vec<NodeId>,
     /// The end and the origin of a fault. Only the fault's first line has this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub span: Option<Box<FaultInterval>>,
+}
+
+impl TraceLine {
+    /// The kind of a [`TraceKind::Fault`].
+    #[must_use]
+    pub fn fault(&self) -> Option<FaultKind> {
+        FaultKind::from_key(self.kind.as_deref().filter(|_| self.what == TraceKind::Fault)?)
+    }
+
+    /// The outcome of a [`TraceKind::Ended`].
+    #[must_use]
+    pub fn outcome(&self) -> Option<OutcomeKind> {
+        let name = self.kind.as_deref().filter(|_| self.what == TraceKind::Ended)?;
+        let outcomes = [OutcomeKind::Ok, OutcomeKind::Fail, OutcomeKind::Info];
+        outcomes.into_iter().find(|outcome| outcome.name() == name)
+    }
+}
+
+/// Stores an optional id as its name, such as `n1`.
+type ByName = As<Option<DisplayFromStr>>;
+
+/// Stores a list of hosts as their names.
+mod host_names {
+    use seedbed_sim::NodeId;
+    use serde::{Deserialize, Deserializer, Serializer, de};
+
+    pub(super) fn serialize<S: Serializer>(hosts: &[NodeId], to: S) -> Result<S::Ok, S::Error> {
+        to.collect_seq(hosts.iter().map(NodeId::to_string))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<NodeId>, D::Error> {
+        let names = Vec::<String>::deserialize(from)?;
+        names.iter().map(|name| name.parse().map_err(de::Error::custom)).collect()
+    }
 }
 
 /// A changed field of a node's state. Values are texts for people.

@@ -7,12 +7,12 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use seedbed_interface::{AnyProtocol, Snapshot, Status};
-use seedbed_sim::{NodeId, TraceEntry, TraceEvent, Tracer, VecMap};
+use seedbed_sim::{NodeId, OutcomeKind, TraceEntry, TraceEvent, Tracer, VecMap};
 
 use super::changes::{ITEMS_MAX, diff};
-use super::recording::{Omission, Recording, Success, TraceLevel, TraceLine};
+use super::line::line_of;
+use super::recording::{Omission, Recording, Success, TraceKind, TraceLevel, TraceLine};
 use crate::run::RunOptions;
-use crate::util::text::{count_of, shorten_durations};
 
 /// Collects a [`Recording`]. Shared, because the simulation owns its tracer.
 pub(crate) struct Recorder {
@@ -156,7 +156,7 @@ impl Recorder {
 
     fn watch_progress(&mut self, entry: &TraceEntry<'_>) {
         match entry.what {
-            TraceEvent::Ended { operation, outcome: "ok" } => {
+            TraceEvent::Ended { operation, outcome: OutcomeKind::Ok } => {
                 self.recording.successes.push(Success { operation, event: entry.event });
             }
             TraceEvent::Fault { .. } | TraceEvent::Milestone { .. } | TraceEvent::Delivered => {}
@@ -202,27 +202,7 @@ impl Recorder {
     }
 
     fn add_line(&mut self, entry: &TraceEntry<'_>) {
-        let (what, kind, peer, more) = describe(&entry.what);
-        let mut text = entry.text.to_string();
-        // People search their own logs for the exact words.
-        if !matches!(entry.what, TraceEvent::Log { .. }) {
-            text = shorten_durations(&text);
-        }
-        let mut line = TraceLine {
-            event: entry.event,
-            time_ns: entry.time.nanos(),
-            host: entry.host.map(|host| host.to_string()),
-            what: what.to_owned(),
-            kind: kind.map(str::to_owned),
-            peer: peer.map(|peer| peer.to_string()),
-            text: match more {
-                None => text,
-                Some(more) if text.is_empty() => more,
-                Some(more) if what == "crash" => format!("{more}: {text}"),
-                Some(more) => format!("{text} ({more})"),
-            },
-            ..TraceLine::default()
-        };
+        let mut line = line_of(entry);
         if let Some(host) = entry.host {
             self.link_locally(host, entry.what, &mut line);
             self.link_message(entry.what, &mut line);
@@ -299,7 +279,7 @@ impl Recorder {
         else {
             return;
         };
-        line.operation = Some(operation.to_string());
+        line.operation = Some(operation);
         let client = slot_of(&mut self.nodes, operation.client.number()).get_or_insert_default();
         let (open, number) = (&mut client.operations, operation.number);
         let cause = match what {
@@ -319,7 +299,7 @@ impl Recorder {
             TraceEvent::Sent { message_id, fate, .. } => {
                 self.messages += 1;
                 line.message = Some(self.messages);
-                line.fate = Some(fate.to_owned());
+                line.fate = Some(fate);
                 *slot_of(in_flight, message_id) = Some((self.messages, line.event));
             }
             // The original left in an omitted event, so the copy has no number either.
@@ -342,7 +322,7 @@ impl Recorder {
                 (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
             }
             TraceEvent::Dropped { message_id, why, .. } => {
-                line.fate = Some(why.to_owned());
+                line.fate = Some(why);
                 (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
             }
             _ => {}
@@ -351,13 +331,8 @@ impl Recorder {
 
     /// Records how a step changed the status and the state of its node.
     fn record_node(&mut self, host: NodeId, node: &dyn Any, event: u64, time_ns: u64) {
-        let line = |what: &str| TraceLine {
-            event,
-            time_ns,
-            host: Some(host.to_string()),
-            what: what.to_owned(),
-            ..TraceLine::default()
-        };
+        let line =
+            |what| TraceLine { event, time_ns, host: Some(host), what, ..TraceLine::default() };
         let (known, lines) = (
             slot_of(&mut self.nodes, host.number()).get_or_insert_default(),
             &mut self.recording.lines,
@@ -365,7 +340,7 @@ impl Recorder {
         let status = self.protocol.status(node);
         if known.status.replace(status.clone()).unwrap_or_default() != status {
             let status = Some(Box::new(status));
-            lines.push(TraceLine { status, ..line("status") });
+            lines.push(TraceLine { status, ..line(TraceKind::Status) });
         }
         if self.states.contains(&event) && !self.omitted.contains(&event) {
             if self.next_state.root().is_none() {
@@ -375,7 +350,7 @@ impl Recorder {
             let changed = diff(known.state.root(), self.next_state.root());
             swap(&mut known.state, &mut self.next_state);
             if !changed.is_empty() {
-                lines.push(TraceLine { changed, ..line("state") });
+                lines.push(TraceLine { changed, ..line(TraceKind::State) });
             }
         }
     }
@@ -388,61 +363,5 @@ impl Recorder {
     pub(crate) fn finish(&mut self) -> Recording {
         self.end_idle_stretch(self.recording.digests.len() as u64);
         take(&mut self.recording)
-    }
-}
-
-/// The type, kind, peer and extra text of a trace line.
-fn describe<'a>(
-    what: &TraceEvent<'a>,
-) -> (&'static str, Option<&'a str>, Option<NodeId>, Option<String>) {
-    match *what {
-        TraceEvent::Boot { incarnation } => {
-            ("boot", None, None, Some(format!("incarnation {incarnation}")))
-        }
-        TraceEvent::Crash { operations_lost, bytes_lost, is_reboot } => {
-            let lost = (operations_lost > 0).then(|| {
-                let operations = count_of(operations_lost, "disk operation");
-                format!("{operations}, {} lost", count_of(bytes_lost, "byte"))
-            });
-            ("crash", is_reboot.then_some("reboot"), None, lost)
-        }
-        TraceEvent::ProcessCrash { operations_unsynced } => {
-            let operations = count_of(operations_unsynced, "unsynced disk operation");
-            let kept = (operations_unsynced > 0).then(|| format!("{operations} in the page cache"));
-            ("process-crash", None, None, kept)
-        }
-        TraceEvent::Stopped => ("stopped", None, None, None),
-        TraceEvent::Pause => ("pause", None, None, None),
-        TraceEvent::Resume => ("resume", None, None, None),
-        TraceEvent::Sent { to, kind, .. } => ("sent", Some(kind), Some(to), None),
-        TraceEvent::Copied { .. } => ("copied", None, None, None),
-        TraceEvent::Corrupted { .. } => ("corrupted", None, None, None),
-        TraceEvent::Misdirected { meant, to, .. } => {
-            ("misdirected", None, Some(to), Some(format!("meant for {meant}")))
-        }
-        TraceEvent::Handled { from, kind, .. } => ("handled", Some(kind), Some(from), None),
-        TraceEvent::Dropped { from, kind, why, .. } => {
-            ("dropped", Some(kind), Some(from), Some(why.to_owned()))
-        }
-        TraceEvent::Disconnected { peer } => ("disconnected", None, Some(peer), None),
-        TraceEvent::Connection { peer } => ("connection", None, Some(peer), None),
-        TraceEvent::ConnectionCall { peer } => ("connection-call", None, Some(peer), None),
-        TraceEvent::TimerSet { at, .. } => ("timer-set", None, None, Some(format!("for {at}"))),
-        TraceEvent::TimerFired { .. } => ("timer-fired", None, None, None),
-        TraceEvent::SyncStarted { .. } => ("sync", None, None, None),
-        TraceEvent::Durable { .. } => ("durable", None, None, None),
-        TraceEvent::SyncFailed { .. } => ("sync-failed", None, None, None),
-        TraceEvent::DiskError => ("disk-error", None, None, None),
-        TraceEvent::Synced => ("synced", None, None, None),
-        TraceEvent::Note => ("note", None, None, None),
-        TraceEvent::Log { level } => ("log", Some(level.name()), None, None),
-        TraceEvent::Milestone { name } => ("milestone", Some(name), None, None),
-        TraceEvent::Fault { kind } => ("fault", Some(kind), None, None),
-        TraceEvent::Invoke { .. } => ("invoke", None, None, None),
-        TraceEvent::Ended { outcome, .. } => ("ended", Some(outcome), None, None),
-        TraceEvent::Delivered => ("delivered", None, None, None),
-        TraceEvent::Violation { property } => ("violation", Some(property), None, None),
-        // The enum is non-exhaustive.
-        _ => ("other", None, None, None),
     }
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 use seedbed_sim::{NodeId, SimTime};
 use serde_json::Value;
 
-use super::checks::measure_names;
-use super::liveness::slowest_round_trip;
 use crate::format::{Bandwidth, Nanos, Scenario};
 use crate::run::CLIENTS_FINISHED;
+use crate::run::drive::liveness::slowest_round_trip;
 use crate::run::faults::{join_cut, list};
+use crate::run::measure_names;
 use crate::run::setup::topology::Topology;
 use crate::run::world::{ParamChange, World};
 use crate::util::text::count_of;

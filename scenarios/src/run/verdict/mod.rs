@@ -1,7 +1,114 @@
-//! Decides the verdict of a run.
+//! The third stage of a run: decides its verdict.
 
-pub(crate) mod checks;
-pub(crate) mod conditions;
-pub(crate) mod limits;
-pub(crate) mod liveness;
-pub(crate) mod qualities;
+mod conditions;
+pub(super) mod limits;
+
+use seedbed_interface::Verdict as CheckVerdict;
+use seedbed_sim::{NODE_PANICKED, VecMap, Violation};
+
+pub(super) use self::conditions::FailedRun;
+use super::checks::check_history;
+use super::drive::{FinishedRun, RunEnd};
+use super::measure::Measurements;
+use super::search::SEARCH;
+use super::{Reason, Verdict, Warning, panics};
+
+/// A verdict and its evidence.
+pub(super) struct Conclusion {
+    pub(super) verdict: Verdict,
+    /// Invariant: only a pass has no reason.
+    pub(super) reason: Option<Reason>,
+    /// In order. Invariant: only a failure has any.
+    pub(super) violations: Vec<Violation>,
+    pub(super) warnings: VecMap<Warning, String>,
+}
+
+pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusion {
+    let mut violations = violations_during(run);
+    assert!(run.end != RunEnd::Violation || !violations.is_empty(), "a violation was lost");
+    let mut unknown = why_incomplete(run);
+
+    // In a history that stops abruptly, checkers and bounds could report false violations.
+    let is_cut_off = matches!(run.end, RunEnd::Limit(_) | RunEnd::ScriptLimit(_) | RunEnd::Early);
+    if !is_cut_off && (violations.is_empty() || run.request.options.keep_going) {
+        let (time, event) = (run.world.now(), run.world.events());
+        for (property, verdict) in results_of_checks(run, measured) {
+            match verdict {
+                CheckVerdict::Pass => {}
+                CheckVerdict::Fail(message, subject) => {
+                    violations.push(Violation { property, message, subject, time, event });
+                }
+                CheckVerdict::Unknown(message) => {
+                    unknown.get_or_insert(Reason { property, message });
+                }
+            }
+        }
+    }
+
+    // A violation counts even in an incomplete run. Only a complete run shows that a fault never
+    // took effect.
+    let (verdict, reason) = if let Some(first) = violations.first() {
+        (Verdict::Fail, Some(Reason::new(&first.property, first.message.clone())))
+    } else if unknown.is_some() {
+        (Verdict::Unknown, unknown)
+    } else if let Some(idle_fault) = run.injector.vacuous() {
+        (Verdict::Vacuous, Some(idle_fault))
+    } else {
+        assert_eq!(run.end, RunEnd::End, "only a complete run can pass");
+        (Verdict::Pass, None)
+    };
+    let mut warnings = run.warnings.clone();
+    if let (Verdict::Pass, Some(message)) = (verdict, measured.demand.describe_few_successes()) {
+        warnings.insert(Warning::FewSuccesses, message);
+    }
+    Conclusion { verdict, reason, violations, warnings }
+}
+
+/// The violations that the kernel and the driver have found, in order.
+fn violations_during(run: &FinishedRun<'_>) -> Vec<Violation> {
+    let mut violations = [run.world.violations(), &run.violations].concat();
+    // The sort is stable, so within an event the kernel's violations come first.
+    violations.sort_by_key(|violation| violation.event);
+    for panic in violations.iter_mut().filter(|found| found.property == NODE_PANICKED) {
+        panic.message = panics::with_location(&panic.message);
+    }
+    violations
+}
+
+/// The reason why the run did not reach its end, unless that was a violation.
+fn why_incomplete(run: &FinishedRun<'_>) -> Option<Reason> {
+    let time = run.world.now();
+    Some(match &run.end {
+        RunEnd::End | RunEnd::Violation => return None,
+        RunEnd::Limit(limit) => {
+            let mut message = limits::describe(*limit, &run.request.scenario.limits, &run.world);
+            if let Some(suspicion) = &run.suspicion {
+                message += &format!("\nthe run went on because {suspicion}");
+            }
+            Reason::new(limits::property_of(*limit, &run.world), message)
+        }
+        RunEnd::ScriptLimit(limit) => {
+            Reason::new(limits::LIMITS, format!("the run reached a limit at {time}: {limit}"))
+        }
+        RunEnd::Early => Reason::new("until", format!("the run was stopped at {time}")),
+        RunEnd::InScript(at) => {
+            Reason::new("script", format!("the run ended at {time}, when the script was at {at}"))
+        }
+        RunEnd::InSearch(why) => Reason::new(SEARCH, why.clone()),
+    })
+}
+
+/// The property and the result of each entry of `checks`.
+fn results_of_checks(
+    run: &FinishedRun<'_>,
+    measured: &Measurements,
+) -> Vec<(String, CheckVerdict)> {
+    let results = match &run.ending.checked {
+        Some(results) => results,
+        None => &check_history(&run.world, run.request.scenario),
+    };
+    let is_unfinished = run.injector.healed && !run.world.clients_finished();
+    let unfinished_since = run.injector.heal_at.filter(|_| is_unfinished);
+    let unfinished_for = unfinished_since.map(|heal_at| run.world.now() - heal_at);
+    results.iter().map(|result| result.conclude(&measured.measures, unfinished_for)).collect()
+}

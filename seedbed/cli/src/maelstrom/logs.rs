@@ -5,11 +5,13 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use clap::Args;
+use seedbed::prelude::{NodeId, OpId};
 use seedbed_commands::files::write_file;
 use seedbed_commands::{CommandError, Console, Testbed};
 use seedbed_reports::align_columns;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, TraceLevel, TraceLine};
 
 /// The options that also print parts of the logs.
@@ -44,25 +46,29 @@ impl LogOptions {
         let mut node_logs: BTreeMap<String, String> = BTreeMap::new();
         let mut messages = String::new();
         for line in &lines {
-            let host = node_id(unit, line.host.as_deref().unwrap_or_default());
-            let peer = node_id(unit, line.peer.as_deref().unwrap_or_default());
+            let host = line.host.map(|host| node_id(unit, host)).unwrap_or_default();
+            let peer = line.peer.map(|peer| node_id(unit, peer)).unwrap_or_default();
             let (time, text) = (format!("{:.6}s", line.time_ns as f64 / 1e9), &line.text);
-            let (is_printed, entry) = match line.what.as_str() {
-                "log" => {
+            let (is_printed, entry) = match line.what {
+                TraceKind::Log => {
                     let _ = writeln!(node_logs.entry(host.clone()).or_default(), "{time} {text}");
                     (self.log_stderr, format!("{time} {host} {text}\n"))
                 }
-                "sent" => (self.log_net_send, format!("{time} {host} sends to {peer}: {text}\n")),
-                "handled" => {
+                TraceKind::Sent => {
+                    (self.log_net_send, format!("{time} {host} sends to {peer}: {text}\n"))
+                }
+                TraceKind::Handled => {
                     (self.log_net_recv, format!("{time} {host} gets from {peer}: {text}\n"))
                 }
-                "dropped" => (false, format!("{time} lost between {peer} and {host}: {text}\n")),
+                TraceKind::Dropped => {
+                    (false, format!("{time} lost between {peer} and {host}: {text}\n"))
+                }
                 _ => continue,
             };
             if is_printed {
                 console.print_stderr(&entry);
             }
-            if line.what != "log" {
+            if line.what != TraceKind::Log {
                 messages += &entry;
             }
         }
@@ -76,28 +82,29 @@ impl LogOptions {
 }
 
 /// The name by which the programs know a host.
-fn node_id(unit: &Unit, host: &str) -> String {
+fn node_id(unit: &Unit, host: NodeId) -> String {
     let nodes = unit.json["nodes"]["node"].as_u64().unwrap_or_default();
-    match host.strip_prefix('n').and_then(|number| number.parse::<u64>().ok()) {
-        Some(number) if number > nodes => "services".to_owned(),
-        Some(number) if number == nodes && unit.json["params"]["first_id"] != 1 => "n0".to_owned(),
-        _ => host.to_owned(),
+    let number = host.index() as u64 + 1;
+    match host.is_client() {
+        false if number > nodes => "services".to_owned(),
+        false if number == nodes && unit.json["params"]["first_id"] != 1 => "n0".to_owned(),
+        _ => host.to_string(),
     }
 }
 
 fn count_requests(lines: &[TraceLine]) -> String {
     const OUTCOMES: [&str; 3] = ["ok", "fail", "info"];
-    let mut types: BTreeMap<&str, &str> = BTreeMap::new();
+    let mut types: BTreeMap<OpId, &str> = BTreeMap::new();
     let mut counts: BTreeMap<&str, [u64; 3]> = BTreeMap::new();
     for line in lines {
-        let Some(operation) = &line.operation else { continue };
-        if line.what == "invoke" {
-            // The text is the operation's id, the type, and the arguments.
-            types.insert(operation, line.text.split(' ').nth(1).unwrap_or_default());
-        } else if line.what == "ended" {
+        let Some(operation) = line.operation else { continue };
+        if line.what == TraceKind::Invoke {
+            // The text is the type, and then the arguments.
+            types.insert(operation, line.text.split(' ').next().unwrap_or_default());
+        } else if line.what == TraceKind::Ended {
             let is_outcome = |outcome: &&str| line.kind.as_deref() == Some(outcome);
             let Some(index) = OUTCOMES.iter().position(is_outcome) else { continue };
-            let kind = types.remove(operation.as_str()).unwrap_or_default();
+            let kind = types.remove(&operation).unwrap_or_default();
             counts.entry(kind).or_default()[index] += 1;
         }
     }

@@ -3,6 +3,7 @@
 
 use crate::kernel::Kernel;
 use crate::kernel::core::Slot;
+use crate::kernel::trace::MessageFate;
 use crate::network::{ConnectionError, Content, EndId, FinState, Inbound, Phase};
 use crate::node::connections::Listener;
 use crate::util::time::SimTime;
@@ -170,6 +171,9 @@ impl Kernel {
     /// Drops a message that has reached the machine of `id`.
     pub(super) fn drop_unread(&mut self, id: EndId, slot: u32) {
         let is_up = self.is_up(self.core.connections[id].host);
-        self.drop_arrival(Slot::Message(slot), if is_up { "lost" } else { "host_down" });
+        self.drop_arrival(
+            Slot::Message(slot),
+            if is_up { MessageFate::Lost } else { MessageFate::HostDown },
+        );
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
+use crate::kernel::trace::MessageFate;
 use crate::network::{ConnectionError, Content, EndId, FinState, Inbound, Phase};
 use crate::util::id::NodeId;
 
@@ -101,7 +102,7 @@ impl Kernel {
 
     /// Drops the segments that are not in flight. Messages count as `cut` if a cut blocked them.
     pub(super) fn drop_unsent(&mut self, id: EndId) {
-        let why = if self.core.is_cut(id) { "cut" } else { "lost" };
+        let why = if self.core.is_cut(id) { MessageFate::Cut } else { MessageFate::Lost };
         let sender = &mut self.core.connections[id].sender;
         sender.is_backing_off = false;
         sender.losses = None;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent};
 use crate::kernel::messages::InFlight;
+use crate::kernel::trace::MessageFate;
 use crate::network::{
     CONNECTION_WINDOW, Cargo, Content, Delivery, EndId, LossStreak, Packet, Phase, Segment,
 };
@@ -27,7 +28,7 @@ impl Kernel {
         let InFlight { kind, word, size, on_network, .. } = *self.core.messages.get(slot);
         let is_closed = self.core.connections[id].phase == Phase::Closed;
         if on_network {
-            self.trace_sent(slot, if is_closed { "lost" } else { "streams" });
+            self.trace_sent(slot, if is_closed { MessageFate::Lost } else { MessageFate::Streams });
         }
         if is_closed {
             self.core.counts.lost += u64::from(on_network);

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use clap::Args;
+use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::format::{Fault, load, load_text, schema};
 use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::{Value, json};
@@ -68,9 +69,10 @@ fn columns() -> Vec<Column> {
     let drawn = drawn.iter().filter_map(|kind| kind["const"].as_str());
     let mut columns = vec![Column { name: "none".to_owned(), source: Source::Nothing }];
     columns.extend(drawn.map(|name| Column { name: name.to_owned(), source: Source::Drawn }));
-    for (name, manual) in Fault::MANUALS {
-        let is_there = columns.iter().any(|column| column.name == *name);
-        if is_there || ["sequence", "random"].contains(name) || Fault::kind_repairs(name) {
+    for kind in FaultKind::ALL {
+        let Some(manual) = kind.manual() else { continue };
+        let name = kind.key();
+        if kind.as_random().is_some() || kind.is_composite() || kind.is_repair() {
             continue;
         }
         let file = library().join(format!("{}.json", name.replace('_', "-")));
@@ -79,7 +81,7 @@ fn columns() -> Vec<Column> {
         } else {
             Source::Example { faults: manual.example, needs: manual.needs }
         };
-        columns.push(Column { name: (*name).to_owned(), source });
+        columns.push(Column { name: name.to_owned(), source });
     }
     columns
 }

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use seedbed_sim::{NodeId, SimTime};
 
-use super::checks::{CheckResult, check_history};
+use super::driver::{Driver, RunEnd};
 use crate::format::Nanos;
-use crate::run::driver::{Driver, RunEnd};
+use crate::run::checks::{CheckResult, check_history};
 use crate::run::faults::Reminder;
 use crate::run::world::World;
 use crate::run::{CLIENTS_FINISHED, Warning};

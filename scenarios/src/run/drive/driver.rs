@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, VecMap, Violation};
 
-use super::faults::{FaultInjector, Reminder};
-use super::verdict::qualities::Leadership;
-use super::world::World;
-use super::{RunOptions, Warning};
+use super::qualities::Leadership;
 use crate::format::{Check, EndShape, MilestoneCheck, Scenario, Since};
+use crate::run::faults::{FaultInjector, Reminder};
+use crate::run::world::World;
+use crate::run::{RunOptions, Warning};
 
 /// A run that waits for a milestone continues for this long, then for twice as long, and so on.
 const FIRST_EXTENSION: Duration = Duration::from_millis(100);
@@ -183,7 +183,7 @@ impl<'a> Driver<'a> {
                 }
                 self.remind_of_milestones(Since::Heal);
             }
-            Reminder::Milestone(check) => self.judge_milestone(&check)?,
+            Reminder::Milestone(check) => self.check_milestone(&check)?,
             Reminder::Reseed(seed) => {
                 self.world.reseed(seed);
                 self.injector.reseed(seed, self.world);
@@ -201,15 +201,15 @@ impl<'a> Driver<'a> {
     }
 
     fn is_reached(&self, check: &MilestoneCheck) -> bool {
-        let found = self.world.milestones().find(|(name, _, _)| *name == check.name);
-        let (_, first, after_heal) = found.unwrap_or_default();
+        let found = self.world.milestones().find(|times| times.name == check.name);
+        let Some(times) = found else { return false };
         match check.after {
-            Since::Start => first.is_some(),
-            Since::Heal => after_heal.is_some(),
+            Since::Start => times.first.is_some(),
+            Since::Heal => times.after_heal.is_some(),
         }
     }
 
-    fn judge_milestone(&mut self, check: &MilestoneCheck) -> Result<(), RunEnd> {
+    fn check_milestone(&mut self, check: &MilestoneCheck) -> Result<(), RunEnd> {
         if self.is_reached(check) {
             return Ok(());
         }

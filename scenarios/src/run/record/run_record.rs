@@ -6,9 +6,10 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
-use super::measure::received::Received;
-use super::measure::series::Series;
+use super::digest::RunDigest;
 use crate::format::{ExpectedViolation, Reseed};
+use crate::run::measure::received::Received;
+use crate::run::measure::series::Series;
 
 /// The version of the object's layout.
 pub const RECORD_VERSION: u32 = 1;
@@ -24,7 +25,7 @@ pub struct RunRecord {
     /// The protocol that ran.
     pub protocol: String,
     /// The seed. Above 2^53 it is written as a string, because JSON readers may round such numbers.
-    #[serde(with = "super::seed")]
+    #[serde(with = "crate::run::seed")]
     pub seed: u64,
     /// The verdict.
     pub verdict: Verdict,
@@ -37,8 +38,8 @@ pub struct RunRecord {
     /// Findings that do not change the verdict, each with its explanation.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub warnings: VecMap<Warning, String>,
-    /// The digest of the whole run, 16 hex digits.
-    pub digest: String,
+    /// The digest of the whole run.
+    pub digest: RunDigest,
     /// How many events were handled.
     pub events: u64,
     /// When the run ended.
@@ -89,15 +90,16 @@ impl RunRecord {
             verdict: Verdict::Unknown,
             property: Some(property.to_owned()),
             message: Some(message),
-            digest: crate::util::canonical::hex(0),
+            digest: RunDigest::ABORTED,
             ..RunRecord::default()
         }
     }
 
-    /// Whether an [`Interrupt`](super::Interrupt) has ended the run.
+    /// Whether an [`Interrupt`](crate::run::Interrupt) has ended the run.
     #[must_use]
     pub fn is_interrupted(&self) -> bool {
-        self.verdict == Verdict::Unknown && self.property.as_deref() == Some(super::INTERRUPTED)
+        self.verdict == Verdict::Unknown
+            && self.property.as_deref() == Some(crate::run::INTERRUPTED)
     }
 
     /// Whether any of the run's violations concerns this property.

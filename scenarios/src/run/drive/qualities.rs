@@ -3,7 +3,7 @@
 use seedbed_interface::{NameAndAbout, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_sim::NodeId;
 
-use crate::run::driver::{Driver, RunEnd};
+use super::driver::{Driver, RunEnd};
 
 /// The name and summary of each check.
 pub(crate) const QUALITY_CHECKS: &[NameAndAbout] = &[

@@ -1,0 +1,122 @@
+//! The counters and measures that all protocols share.
+
+use std::borrow::Cow;
+
+use seedbed_interface::ClientHistory;
+use seedbed_sim::MessageCounts;
+use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, VecMap};
+
+use super::latency::{
+    AVAILABILITY, Demand, LATENCY_P50, LATENCY_P99, LONGEST_SILENCE, SERVICE_TIME_P50,
+    SERVICE_TIME_P99, SUCCESS_SHARE,
+};
+use crate::format::Scenario;
+use crate::run::search::{SEARCH_DELIVERIES, SEARCH_STATES};
+use crate::run::world::World;
+use crate::run::{Messages, Operations};
+
+/// The measure that counts committed operations. Only runs with a script have it.
+pub const OPERATIONS_COMMITTED: &str = "operations_committed";
+
+const OPERATIONS_INFO: &str = "operations_info";
+/// The measure of the time from the heal until the clients have finished.
+pub(crate) const CLIENTS_FINISHED_TIME: &str = "clients_finished_ns";
+
+/// The name and summary of each measure that all protocols share. A scenario can set bounds on them
+/// in `checks`.
+pub fn measure_names() -> &'static [(&'static str, &'static str)] {
+    &[
+        ("messages_per_operation", "messages between hosts per successful operation"),
+        (LATENCY_P50, "the median time from when an operation is due until it ends"),
+        (
+            LATENCY_P99,
+            "the 99th percentile of the time from when an operation is due until it ends",
+        ),
+        (SERVICE_TIME_P50, "the median time from sending until an operation ends; only on request"),
+        (SERVICE_TIME_P99, "the 99th percentile of that time; only on request"),
+        ("messages_sent", "messages sent, including client traffic"),
+        ("bytes_sent", "bytes sent, including client traffic"),
+        ("operations_ok", "successful operations"),
+        (OPERATIONS_COMMITTED, "committed operations; only with a script"),
+        (SEARCH_STATES, "the states that a search has visited"),
+        (SEARCH_DELIVERIES, "the messages that the adversary of a search has delivered"),
+        (OPERATIONS_INFO, "operations with an unknown outcome; only on request"),
+        (AVAILABILITY, "the share of due operations that succeed, from 0 to 1; only on request"),
+        (SUCCESS_SHARE, "the share of sent operations that succeed, from 0 to 1; only on request"),
+        (LONGEST_SILENCE, "the longest time without a success; only on request"),
+        (CLIENTS_FINISHED_TIME, "the time from the heal until clients finish; only on request"),
+    ]
+}
+
+/// Computes the standard measures and those of the service.
+pub(crate) fn measures(
+    world: &World,
+    scenario: &Scenario,
+    messages: &Messages,
+    operations: &Operations,
+    demand: &Demand,
+) -> VecMap<String, f64> {
+    let (service, history) = (world.service, world.records());
+    let mut measures = VecMap::new();
+    let mut set = |name: &str, number: f64| measures.insert(name.to_owned(), number);
+    set("messages_sent", messages.sent as f64);
+    set("bytes_sent", messages.bytes as f64);
+    set("operations_ok", operations.ok as f64);
+    if operations.ok > 0 {
+        let by_clients = [CLIENT_REQUEST, CLIENT_REPLY].map(|kind| messages.by_kind.get(kind));
+        let by_clients: u64 = by_clients.into_iter().flatten().sum();
+        set("messages_per_operation", (messages.sent - by_clients) as f64 / operations.ok as f64);
+    }
+    let on_request =
+        [SERVICE_TIME_P50, SERVICE_TIME_P99, AVAILABILITY, SUCCESS_SHARE, LONGEST_SILENCE];
+    let requested = on_request.into_iter().filter(|name| scenario.wants_measure(name));
+    for name in [LATENCY_P50, LATENCY_P99].into_iter().chain(requested) {
+        if let Some(value) = demand.measure(name) {
+            set(name, value);
+        }
+    }
+    for measure in &scenario.measures {
+        if let Some(part) = &measure.part
+            && let Some(value) = Demand::of_part(world, part).measure(&part.of)
+        {
+            set(&measure.name, value);
+        }
+    }
+    if scenario.wants_measure(OPERATIONS_INFO) {
+        set(OPERATIONS_INFO, operations.info as f64);
+    }
+    for (name, number) in service.read(history, &|name| scenario.wants_measure(name)) {
+        set(name, number);
+    }
+    measures
+}
+
+/// The number of operations that never completed.
+pub(crate) fn open_operations(records: &ClientHistory) -> u64 {
+    let begun =
+        records.iter().filter(|record| matches!(record.event, HistoryEvent::Invoke { .. })).count();
+    (2 * begun - records.len()) as u64
+}
+
+pub(super) fn messages_of(kinds: &[Cow<'static, str>], counts: MessageCounts) -> Messages {
+    let kinds = kinds.iter().map(|kind| kind.to_string());
+    let mut by_kind: VecMap<String, u64> = kinds.zip(counts.by_kind).collect();
+    by_kind.insert(CLIENT_REQUEST.to_owned(), counts.client_requests);
+    by_kind.insert(CLIENT_REPLY.to_owned(), counts.client_replies);
+    by_kind.retain(|_, count| *count > 0);
+    Messages {
+        sent: counts.sent,
+        duplicated: counts.duplicated,
+        delivered: counts.delivered,
+        lost: counts.lost,
+        cut: counts.cut,
+        queue_dropped: counts.queue_dropped,
+        undecodable: counts.undecodable,
+        corrupted: counts.corrupted,
+        misdirected: counts.misdirected,
+        host_down: counts.host_down,
+        in_flight_at_end: counts.in_flight_at_end,
+        bytes: counts.bytes,
+        by_kind,
+    }
+}

@@ -1,0 +1,147 @@
+//! The last stage of a run: builds its record, and the other output that the caller asked for.
+
+pub(super) mod digest;
+pub(super) mod run_record;
+
+use seedbed_sim::{MilestoneTimes, NodeId, VecMap, VecSet, Violation};
+use serde_json::Value;
+
+use self::digest::RunDigest;
+use self::run_record::{RECORD_VERSION, RunRecord};
+use super::drive::FinishedRun;
+use super::measure::Measurements;
+use super::measure::received::received_in;
+use super::verdict::{Conclusion, FailedRun};
+use super::world::World;
+use super::{RunOutput, ViolationPoint};
+
+pub(super) fn output_of(
+    mut run: FinishedRun<'_>,
+    measured: Measurements,
+    conclusion: Conclusion,
+) -> RunOutput {
+    let backlog = measured.demand.describe_backlog();
+    let first = conclusion.violations.first().cloned();
+    let mut record = record_of(&run, measured, conclusion);
+    if let Some(meter) = run.world.meter.take() {
+        record.series = Some(meter.finish(&*run.world.run, &run.injector.spans));
+    }
+
+    let (world, options) = (&run.world, run.request.options);
+    let faults_active = run.injector.describe_active(world);
+    let conditions = match &first {
+        Some(first) => conditions_of(&run, &record, first, !faults_active.is_empty()),
+        None => Vec::new(),
+    };
+    let mut recording = world.recorder.as_ref().map(|recorder| recorder.borrow_mut().finish());
+    if let Some(recording) = &mut recording {
+        run.injector.annotate(&mut recording.lines, world);
+    }
+    RunOutput {
+        record,
+        violation: first.map(|first| locate(world, first)),
+        recording,
+        history: options.history.then(|| world.service.history_text(world.records())),
+        faults_active,
+        conditions,
+        backlog,
+        shown: options.show.iter().map(|name| (name.clone(), show(world, name))).collect(),
+        files: if options.files { world.run.outputs() } else { Vec::new() },
+        drawn: run.injector.drawn,
+        searched: run.findings.lines,
+        decisions: run.injector.decisions,
+        crash_points: world.passed_points().to_vec(),
+        programs: world.programs.clone(),
+        footprint: world.footprint(),
+    }
+}
+
+/// The record without its series.
+fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusion) -> RunRecord {
+    let FinishedRun { request, world, injector, .. } = run;
+    let (property, message) =
+        conclusion.reason.map(|reason| (reason.property, reason.message)).unzip();
+    let heal_at = injector.heal_at.filter(|at| *at <= world.now());
+    let first = |times: MilestoneTimes| Some((times.name.to_owned(), times.first?.nanos()));
+    let after_heal = |times: MilestoneTimes| {
+        Some((times.name.to_owned(), times.after_heal?.nanos() - heal_at?.nanos()))
+    };
+    RunRecord {
+        format_version: RECORD_VERSION,
+        scenario: request.scenario.name.clone(),
+        protocol: request.protocol.name().to_owned(),
+        seed: request.seed,
+        verdict: conclusion.verdict,
+        property,
+        message,
+        also: further_properties(&conclusion.violations),
+        warnings: conclusion.warnings,
+        digest: RunDigest(world.digest()),
+        events: world.events(),
+        virtual_time_ns: world.now().nanos(),
+        milestones: world.milestones().filter_map(first).collect(),
+        milestones_after_heal: world.milestones().filter_map(after_heal).collect(),
+        measures: measured.measures,
+        messages: measured.messages,
+        received: received_in(world),
+        operations: measured.operations,
+        faults: count_faults(run),
+        swarm_off: injector.swarm_off.iter().map(ToString::to_string).collect(),
+        refused_calls: world.footprint().refused_calls.into_iter().collect(),
+        reseeds: request.scenario.reseeds.clone(),
+        series: None,
+    }
+}
+
+/// How often each kind of fault took effect. Buggify points that fired count as faults.
+fn count_faults(run: &FinishedRun<'_>) -> VecMap<String, u64> {
+    let effects = run.injector.effects.iter().map(|(kind, times)| (kind.to_string(), *times));
+    let buggified = run.world.buggified().into_iter().filter(|(_, times)| *times > 0);
+    effects.chain(buggified.map(|(place, times)| (format!("buggify:{place}"), times))).collect()
+}
+
+/// The facts other than faults that may explain a violation.
+fn conditions_of(
+    run: &FinishedRun<'_>,
+    record: &RunRecord,
+    violation: &Violation,
+    has_active_faults: bool,
+) -> Vec<String> {
+    let is_about_history = run.world.violations().is_empty() && run.violations.is_empty();
+    let had_faults = record.faults.values().any(|times| *times > 0);
+    let failed = FailedRun {
+        world: &run.world,
+        topology: &run.injector.topology,
+        scenario: run.request.scenario,
+        property: &violation.property,
+        has_faults: has_active_faults || (is_about_history && had_faults),
+    };
+    let mut conditions = failed.conditions();
+    if !record.refused_calls.is_empty() {
+        conditions.push(format!("system calls refused: {}", record.refused_calls.join(", ")));
+    }
+    conditions
+}
+
+fn locate(world: &World, violation: Violation) -> ViolationPoint {
+    let Violation { property, subject, time, event, .. } = violation;
+    let is_invariant =
+        world.violations().iter().any(|found| found.event == event && found.property == property);
+    let recorder = world.recorder.as_ref().filter(|_| is_invariant);
+    let host = recorder.and_then(|recorder| recorder.borrow().host_of(event));
+    ViolationPoint { event, time_ns: time.nanos(), host, subject, is_invariant }
+}
+
+/// The distinct violated properties other than the first.
+fn further_properties(violations: &[Violation]) -> Vec<String> {
+    let mut seen = VecSet::new();
+    let names = violations.iter().map(|violation| &violation.property);
+    names.filter(|name| seen.insert(*name)).skip(1).cloned().collect()
+}
+
+/// The node on a host, as JSON; `null` while the host is down.
+fn show(world: &World, name: &str) -> Value {
+    let host = name.parse::<NodeId>().ok().filter(|node| !node.is_client());
+    let node = host.and_then(|host| world.any_node(host));
+    node.map_or(Value::Null, |node| world.protocol.state(node, usize::MAX))
+}

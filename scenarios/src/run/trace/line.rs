@@ -1,0 +1,93 @@
+//! Turns an entry of the kernel's trace into a line, without its links to other lines.
+
+use seedbed_sim::{TraceEntry, TraceEvent};
+
+use super::recording::{TraceKind, TraceLine};
+use crate::util::text::{count_of, shorten_durations};
+
+pub(super) fn line_of(entry: &TraceEntry<'_>) -> TraceLine {
+    TraceLine {
+        event: entry.event,
+        time_ns: entry.time.nanos(),
+        host: entry.host,
+        text: text_of(entry),
+        ..classify(entry.what)
+    }
+}
+
+/// A line that has only the type, the kind and the peer of an event.
+fn classify(event: TraceEvent<'_>) -> TraceLine {
+    use {TraceEvent as E, TraceKind as K};
+    let plain = |what| TraceLine { what, ..TraceLine::default() };
+    let named = |what, kind: &str| TraceLine { kind: Some(kind.to_owned()), ..plain(what) };
+    let with_peer = |peer, line| TraceLine { peer: Some(peer), ..line };
+    match event {
+        E::Boot { .. } => plain(K::Boot),
+        E::Crash { is_reboot: true, .. } => named(K::Crash, "reboot"),
+        E::Crash { is_reboot: false, .. } => plain(K::Crash),
+        E::ProcessCrash { .. } => plain(K::ProcessCrash),
+        E::Stopped => plain(K::Stopped),
+        E::Pause => plain(K::Pause),
+        E::Resume => plain(K::Resume),
+        // The recorder only learns the cause of the later `sent` line from this one, and drops it.
+        E::Queued { .. } => plain(K::Sent),
+        E::Sent { to, kind, .. } => with_peer(to, named(K::Sent, kind)),
+        E::Copied { .. } => plain(K::Copied),
+        E::Corrupted { .. } => plain(K::Corrupted),
+        E::Misdirected { to, .. } => with_peer(to, plain(K::Misdirected)),
+        E::Handled { from, kind, .. } => with_peer(from, named(K::Handled, kind)),
+        E::Dropped { from, kind, .. } => with_peer(from, named(K::Dropped, kind)),
+        E::Disconnected { peer } => with_peer(peer, plain(K::Disconnected)),
+        E::Connection { peer } => with_peer(peer, plain(K::Connection)),
+        E::ConnectionCall { peer } => with_peer(peer, plain(K::ConnectionCall)),
+        E::TimerSet { .. } => plain(K::TimerSet),
+        E::TimerFired { .. } => plain(K::TimerFired),
+        E::SyncStarted { .. } => plain(K::Sync),
+        E::Durable { .. } => plain(K::Durable),
+        E::SyncFailed { .. } => plain(K::SyncFailed),
+        E::DiskError => plain(K::DiskError),
+        E::Synced => plain(K::Synced),
+        E::Note => plain(K::Note),
+        E::Log { level } => named(K::Log, level.name()),
+        E::Milestone { name } => named(K::Milestone, name),
+        E::Fault { kind } => named(K::Fault, kind),
+        E::Invoke { .. } => plain(K::Invoke),
+        E::Ended { outcome, .. } => named(K::Ended, outcome.name()),
+        E::Delivered => plain(K::Delivered),
+        E::Violation { property } => named(K::Violation, property),
+    }
+}
+
+fn text_of(entry: &TraceEntry<'_>) -> String {
+    let mut text = entry.text.to_string();
+    // People search their own logs for the exact words.
+    if !matches!(entry.what, TraceEvent::Log { .. }) {
+        text = shorten_durations(&text);
+    }
+    match details_of(entry.what) {
+        None => text,
+        Some(details) if text.is_empty() => details,
+        Some(details) if matches!(entry.what, TraceEvent::Crash { .. }) => {
+            format!("{details}: {text}")
+        }
+        Some(details) => format!("{text} ({details})"),
+    }
+}
+
+/// The fields of an event that its text mentions.
+fn details_of(event: TraceEvent<'_>) -> Option<String> {
+    match event {
+        TraceEvent::Boot { incarnation } => Some(format!("incarnation {incarnation}")),
+        TraceEvent::Crash { operations_lost: operations @ 1.., bytes_lost, .. } => {
+            let operations = count_of(operations, "disk operation");
+            Some(format!("{operations}, {} lost", count_of(bytes_lost, "byte")))
+        }
+        TraceEvent::ProcessCrash { operations_unsynced: operations @ 1.. } => {
+            Some(format!("{} in the page cache", count_of(operations, "unsynced disk operation")))
+        }
+        TraceEvent::Misdirected { meant, .. } => Some(format!("meant for {meant}")),
+        TraceEvent::Dropped { why, .. } => Some(why.name().to_owned()),
+        TraceEvent::TimerSet { at, .. } => Some(format!("for {at}")),
+        _ => None,
+    }
+}

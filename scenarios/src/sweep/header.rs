@@ -1,0 +1,250 @@
+//! The first line of a results file.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use serde_with::skip_serializing_none;
+
+use super::grid::{Vary, grid_points};
+use super::plan::{SweepPlan, UnitInfo};
+use super::seeds::Seeds;
+use crate::failure::Build;
+use crate::format::Study;
+use crate::load::{Criteria, Point, Reachable, Unit};
+use crate::run::SeriesOptions;
+use crate::util::canonical::{self, to_json};
+
+/// The version of the layout of the header and of rows.
+const RESULTS_VERSION: u32 = 1;
+
+/// The settings that determine the rows of a results file. Plots need only `format_version`, so
+/// results from elsewhere may omit the other fields.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Header {
+    format_version: u32,
+    build: Option<Build>,
+    /// The scenarios, in the order of the rows.
+    pub scenarios: Vec<PlannedScenario>,
+    /// The seeds of each unit.
+    pub seeds: Option<Seeds>,
+    /// The settings with which each scenario runs.
+    pub grid: GridSettings,
+    series: Option<SeriesOptions>,
+    /// The study that the rows were made for.
+    #[serde(deserialize_with = "Study::deserialize_optional")]
+    pub study: Option<Study>,
+    /// The milestones and message kinds that each protocol should reach.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub reachable: BTreeMap<String, Arc<Reachable>>,
+    /// The number of scenario files that the sweep could not read, if there were any.
+    pub invalid_files: Option<u64>,
+}
+
+/// A scenario's entry in the header.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PlannedScenario {
+    /// The scenario's name.
+    pub name: String,
+    /// A hash of the scenario and its input files.
+    #[serde(default)]
+    hash: String,
+    protocols: Vec<String>,
+    /// The indices of the points at which each protocol runs. Empty if all run at all points.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    points: BTreeMap<String, Vec<usize>>,
+    /// The pass criteria.
+    #[serde(alias = "standard")]
+    pub criteria: Arc<Criteria>,
+}
+
+/// The values of `--set` and `--vary`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GridSettings {
+    /// Each fixed path with its value.
+    pub set: Vec<(String, Value)>,
+    /// Each varied path with its values.
+    pub vary: Vec<(String, Vec<Value>)>,
+}
+
+/// The settings of a sweep, other than scenarios and seeds.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SweepSettings<'a> {
+    /// The values of `--set`.
+    pub set: &'a [(String, Value)],
+    /// The values of `--vary`.
+    pub vary: &'a [Vary],
+    /// The series options, if rows contain series.
+    pub series: Option<SeriesOptions>,
+    /// The study, if the sweep runs one.
+    pub study: Option<&'a Study>,
+}
+
+/// The header of a plan's results.
+#[must_use]
+pub fn header_of(plan: &SweepPlan, build: &Build, settings: &SweepSettings<'_>) -> Header {
+    let points = grid_points(settings.set, settings.vary).unwrap_or_default();
+    let mut scenarios: BTreeMap<&str, Vec<&Unit>> = BTreeMap::new();
+    for unit in &plan.units {
+        scenarios.entry(&unit.scenario.name).or_default().push(unit);
+    }
+    let vary = settings.vary.iter().map(|vary| (vary.path.clone(), vary.values.clone()));
+    Header {
+        format_version: RESULTS_VERSION,
+        build: Some(build.clone()),
+        scenarios: scenarios.values().map(|units| PlannedScenario::new(units, &points)).collect(),
+        seeds: Some(plan.seeds.clone()),
+        grid: GridSettings { set: settings.set.to_vec(), vary: vary.collect() },
+        series: settings.series,
+        study: settings.study.cloned(),
+        ..Header::default()
+    }
+}
+
+impl PlannedScenario {
+    /// The entry for the units of one scenario. `grid` has all points of the sweep.
+    fn new(units: &[&Unit], grid: &[Point]) -> PlannedScenario {
+        let mut points: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+        for unit in units {
+            let index = grid.iter().position(|point| *point == unit.point);
+            points.entry(unit.protocol.clone()).or_default().extend(index);
+        }
+        let protocols: Vec<String> = points.keys().cloned().collect();
+        // Only a grid that varies the protocol leaves some combinations out.
+        if units.len() >= protocols.len() * grid.len() {
+            points.clear();
+        }
+        let first = units[0];
+        PlannedScenario {
+            name: first.scenario.name.clone(),
+            hash: canonical::hex(canonical::hash_value(
+                &first.scenario.given.identify(&first.json),
+            )),
+            protocols,
+            points,
+            criteria: Arc::clone(&first.criteria),
+        }
+    }
+}
+
+impl Header {
+    /// Reads the first line of a results file.
+    ///
+    /// # Errors
+    /// Fails if the line is not a header, has another version, or has an invalid field.
+    pub fn parse(line: &[u8]) -> Result<Header, String> {
+        let json = serde_json::from_slice(line).ok().filter(Value::is_object);
+        let json = json.ok_or("expected the header of a results.jsonl")?;
+        // The version comes first, because another version may have other fields.
+        if json["format_version"] != RESULTS_VERSION {
+            return Err(format!("expected results of format_version {RESULTS_VERSION}"));
+        }
+        seedbed_interface::decode(&json).map_err(|error| format!("invalid header: {error}"))
+    }
+
+    /// The header's line.
+    #[must_use]
+    pub fn line(&self) -> String {
+        canonical::line(&to_json(self))
+    }
+
+    /// Adds the milestones and message kinds that each protocol should reach.
+    pub(super) fn with_reachable(&self, units: &[UnitInfo]) -> Header {
+        let entry = |unit: &UnitInfo| Some((unit.protocol.clone(), unit.reachable.clone()?));
+        Header { reachable: units.iter().filter_map(entry).collect(), ..self.clone() }
+    }
+
+    /// The units in row order, and their seeds. `None` if the header is incomplete.
+    pub(super) fn plan(&self) -> Option<(Vec<UnitInfo>, Seeds)> {
+        let vary = self.grid.vary.iter().cloned().map(|(path, values)| Vary { path, values });
+        let grid = grid_points(&self.grid.set, &vary.collect::<Vec<Vary>>()).ok()?;
+        let all_points: Vec<usize> = (0..grid.len()).collect();
+        let mut units = Vec::new();
+        for scenario in &self.scenarios {
+            for protocol in &scenario.protocols {
+                for index in scenario.points.get(protocol).unwrap_or(&all_points) {
+                    units.push(UnitInfo {
+                        scenario: scenario.name.clone(),
+                        protocol: protocol.clone(),
+                        point: grid.get(*index)?.clone(),
+                        criteria: Arc::clone(&scenario.criteria),
+                        reachable: self.reachable.get(protocol).cloned(),
+                    });
+                }
+            }
+        }
+        (!units.is_empty()).then_some((units, self.seeds.clone()?))
+    }
+
+    /// The number of runs over all units and shards. `None` if it is unknown or unbounded.
+    #[must_use]
+    pub fn planned_runs(&self) -> Option<u64> {
+        let (units, seeds) = self.plan()?;
+        units.iter().enumerate().try_fold(0_u64, |sum, (index, unit)| {
+            sum.checked_add(seeds.count(index, unit.criteria.own_seeds())?)
+        })
+    }
+
+    /// Describes the first difference from another header, if any.
+    #[must_use]
+    pub fn difference(&self, other: &Header) -> Option<&'static str> {
+        // Probabilities and bounds are compared as they are written.
+        let has_other_scenarios = to_json(&self.scenarios) != to_json(&other.scenarios);
+        let parts = [
+            (self.build != other.build, "another build of the program"),
+            (has_other_scenarios, "other scenarios, or the scenario files have changed since"),
+            (self.reachable != other.reachable, "other milestones or message kinds"),
+            (self.seeds != other.seeds, "other seeds"),
+            (self.grid != other.grid, "other values of --set or --vary"),
+            (self.series != other.series, "another --series or --bin-width"),
+            (to_json(&self.study) != to_json(&other.study), "another study file"),
+        ];
+        parts.into_iter().find(|(differs, _)| *differs).map(|(_, words)| words)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_header_says_how_many_runs_there_will_be() {
+        let header = |seeds: Value, expect: Value| -> Header {
+            let criteria = json!({
+                "seeds": 200, "expect": expect, "sometimes": {}, "measures": [], "planted": false,
+            });
+            let scenario = json!({
+                "name": "a", "hash": "00", "protocols": ["p", "q"], "criteria": criteria,
+            });
+            let header = json!({
+                "format_version": 1, "seeds": seeds, "scenarios": [scenario],
+                "grid": { "set": [], "vary": [["k", [1, 2, 3]]] },
+            });
+            Header::parse(header.to_string().as_bytes()).unwrap()
+        };
+        let range = json!({ "range": { "from": "0", "count": "10" } });
+        assert_eq!(header(range.clone(), json!("pass")).planned_runs(), Some(60));
+        let own = json!({ "own": { "from": "0" } });
+        assert_eq!(header(own.clone(), json!("pass")).planned_runs(), Some(1200));
+        let violation = json!({ "violation": { "property": "safe", "within_seeds": 7 } });
+        assert_eq!(header(own, violation).planned_runs(), Some(42));
+        assert_eq!(
+            header(json!({ "rounds": { "from": "0" } }), json!("pass")).planned_runs(),
+            None
+        );
+        let picked = json!({ "picked": { "0": ["5", "9"], "4": ["1"] } });
+        assert_eq!(header(picked, json!("pass")).planned_runs(), Some(3));
+        let mut by_protocol = header(range, json!("pass"));
+        by_protocol.scenarios[0].points =
+            BTreeMap::from([("p".to_owned(), vec![0, 1]), ("q".to_owned(), vec![2])]);
+        assert_eq!(by_protocol.planned_runs(), Some(30));
+        let bare: Header = Header::parse(br#"{"format_version":1}"#).unwrap();
+        assert_eq!(bare.planned_runs(), None);
+    }
+}

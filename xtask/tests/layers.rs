@@ -1,0 +1,130 @@
+//! Checks that the folders of the kernel and of the runner form layers.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The folders of a package. Each imports only the ones before it.
+struct Layers {
+    source: &'static str,
+    folders: &'static [&'static str],
+    /// The items of the crate's root that all folders may name.
+    shared: &'static [&'static str],
+}
+
+const PACKAGES: [Layers; 2] = [
+    Layers {
+        source: "sim/src",
+        folders: &["util", "clock", "disk", "network", "node", "check", "kernel"],
+        shared: &["message_kinds"],
+    },
+    Layers {
+        source: "scenarios/src",
+        folders: &["util", "run", "generate", "load", "failure", "sweep"],
+        shared: &["format"],
+    },
+];
+
+/// The stages of a run, in order. They are folders of `scenarios/src/run`.
+const STAGES: [&str; 4] = ["setup", "drive", "verdict", "record"];
+
+fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
+}
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).expect("a readable folder");
+    entries.map(|entry| entry.expect("a readable entry").path()).collect()
+}
+
+fn files_below(path: PathBuf) -> Vec<PathBuf> {
+    if path.is_dir() {
+        entries(&path).into_iter().flat_map(files_below).collect()
+    } else {
+        vec![path]
+    }
+}
+
+/// Whether a line of code reaches outside the `allowed` folders. Each path must name its folder,
+/// because a re-export of `lib.rs`, a `crate::{..}` group or `super::super` could hide any other.
+fn breaks_layers(line: &str, allowed: &[&str]) -> bool {
+    let is_allowed = |path: &str| {
+        let first = path.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next();
+        first.is_some_and(|folder| allowed.contains(&folder))
+    };
+    line.contains("super::super") || !line.split("crate::").skip(1).all(is_allowed)
+}
+
+/// Whether a line names an item of a stage, or imports the stage as a module.
+fn names_stage(line: &str, stage: &str) -> bool {
+    let mut words = line.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    let is_path = line.contains(&format!("{stage}::")) || line.trim_start().starts_with("use ");
+    is_path && words.any(|word| word == stage)
+}
+
+/// The lines of code below `path` that are wrong, with their places.
+fn wrong_lines(path: PathBuf, is_wrong: impl Fn(&str) -> bool) -> Vec<String> {
+    let mut wrong = Vec::new();
+    for file in files_below(path) {
+        let text = fs::read_to_string(&file).expect("a source file");
+        for (index, line) in text.lines().enumerate() {
+            // Links in documentation may point anywhere.
+            if !line.trim_start().starts_with("//") && is_wrong(line) {
+                wrong.push(format!("{}:{}: {}", file.display(), index + 1, line.trim()));
+            }
+        }
+    }
+    wrong
+}
+
+#[test]
+fn every_file_belongs_to_a_layer() {
+    for Layers { source, folders, .. } in PACKAGES {
+        for path in entries(&in_repository(source)) {
+            let name = path.file_name().expect("a name").to_string_lossy();
+            assert!(name == "lib.rs" || folders.contains(&&*name), "move `{name}` into a layer");
+        }
+    }
+}
+
+#[test]
+fn folders_import_only_lower_layers() {
+    for Layers { source, folders, shared } in PACKAGES {
+        let mut wrong = Vec::new();
+        for (level, name) in folders.iter().enumerate() {
+            let folder = in_repository(source).join(name);
+            let allowed = [&folders[..=level], shared].concat();
+            wrong
+                .extend(wrong_lines(folder.join("mod.rs"), |line| line.starts_with("use super::")));
+            // An exported macro can name items only from the root.
+            wrong.extend(wrong_lines(folder, |line| {
+                !line.contains("$crate::") && breaks_layers(line, &allowed)
+            }));
+        }
+        let wrong = wrong.join("\n");
+        assert!(wrong.is_empty(), "import `crate::FOLDER` in the order {folders:?}:\n{wrong}");
+    }
+}
+
+#[test]
+fn no_stage_of_a_run_uses_a_later_one() {
+    for (index, stage) in STAGES.iter().enumerate() {
+        let folder = in_repository("scenarios/src/run").join(stage);
+        let later = &STAGES[index + 1..];
+        let wrong = wrong_lines(folder, |line| later.iter().any(|other| names_stage(line, other)));
+        assert!(wrong.is_empty(), "`{stage}` must not use {later:?}:\n{}", wrong.join("\n"));
+    }
+}
+
+#[test]
+fn upward_and_hidden_imports_are_detected() {
+    assert!(names_stage("use super::verdict::decide;", "verdict"));
+    assert!(names_stage("use super::{record, world};", "record"));
+    assert!(!names_stage("use super::trace::recording::Recording;", "record"));
+
+    let allowed = ["util", "network"];
+    assert!(!breaks_layers("use crate::util::time::SimTime;", &allowed));
+    assert!(breaks_layers("use crate::kernel::Kernel;", &allowed));
+    assert!(breaks_layers("None => crate::Limit::Time.raise(),", &allowed));
+    assert!(breaks_layers("use crate::{kernel, util};", &allowed));
+    assert!(breaks_layers("use super::super::kernel::Kernel;", &allowed));
+}
