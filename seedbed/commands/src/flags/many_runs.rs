@@ -1,0 +1,105 @@
+//! The flags of commands that make many runs.
+
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use clap::Args;
+use seedbed_scenarios::format::Nanos;
+use seedbed_scenarios::sweep::{SeedRange, Seeds, first_seed_of};
+
+use super::{EFFORT, JunitFlag};
+use crate::CommandError;
+use crate::commands::cores;
+use crate::console::entropy;
+
+/// The flags of `sweep`, `maelstrom` and `grade`.
+#[derive(Clone, Debug, Default, Args)]
+pub struct ManyRunsFlags {
+    /// The number or range of seeds: `200`, `5..10` (excludes 10), `random:50`.
+    #[arg(long, value_name = "SEEDS", value_parser = SeedRange::parse, help_heading = EFFORT)]
+    pub seeds: Option<SeedRange>,
+    /// Derives the first seed from a text, such as a commit hash.
+    #[arg(long, value_name = "TEXT", help_heading = EFFORT)]
+    seed_from: Option<String>,
+    /// `--for`.
+    #[command(flatten)]
+    pub time_limit: TimeLimitFlag,
+    /// `--jobs`.
+    #[command(flatten)]
+    pub jobs: JobsFlag,
+    /// Starts no new run after N unexpected failures (default 1).
+    #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true, help_heading = EFFORT)]
+    #[arg(default_missing_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
+    pub fail_fast: Option<u64>,
+    /// `--junit`.
+    #[command(flatten)]
+    pub junit: JunitFlag,
+}
+
+impl ManyRunsFlags {
+    /// The seed of `--seed-from`, or 0.
+    pub fn first_seed(&self) -> u64 {
+        self.seed_from.as_deref().map_or(0, first_seed_of)
+    }
+
+    /// The seeds of `--seeds`, if the command line has that flag.
+    pub fn chosen_seeds(&self) -> Result<Option<Seeds>, CommandError> {
+        self.seeds.map(|range| self.seeds_of(range)).transpose()
+    }
+
+    /// Applies `--seed-from` to a number or range of seeds.
+    pub fn seeds_of(&self, range: SeedRange) -> Result<Seeds, CommandError> {
+        let from = self.first_seed();
+        match range {
+            SeedRange::Count(count) if from.checked_add(count).is_none() => {
+                Err(CommandError::usage("--seed-from plus --seeds must not exceed 2^64"))
+            }
+            SeedRange::Count(count) => Ok(Seeds::Range { from, count }),
+            _ if self.seed_from.is_some() => Err(CommandError::usage(
+                "--seed-from needs a count (`--seeds N`), not a range or random seeds",
+            )),
+            SeedRange::Span { from, until } => Ok(Seeds::Range { from, count: until - from }),
+            SeedRange::Random(count) => Ok(Seeds::Random { base: entropy(), count }),
+        }
+    }
+}
+
+/// The flag `--for`.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct TimeLimitFlag {
+    /// Starts no new run after this much real time: `10m`.
+    #[arg(id = "for", long, value_name = "TIME", value_parser = Nanos::parse)]
+    #[arg(help_heading = EFFORT)]
+    limit: Option<Nanos>,
+}
+
+impl TimeLimitFlag {
+    /// The limit, if there is one.
+    pub fn get(self) -> Option<Duration> {
+        self.limit.map(Nanos::duration)
+    }
+}
+
+/// The flag `--jobs`.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct JobsFlag {
+    /// Makes at most J runs at once. Defaults to the number of cores.
+    #[arg(short, long, value_name = "J", help_heading = EFFORT)]
+    jobs: Option<NonZeroUsize>,
+}
+
+impl JobsFlag {
+    /// The number of threads.
+    pub fn get(self) -> usize {
+        self.jobs.map_or_else(cores, NonZeroUsize::get)
+    }
+}
+
+/// The flag `--require-reached`.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct ReachedFlag {
+    /// Exits with 5 if a protocol has a milestone, marked place or message kind that no seed
+    /// reached. For shards, pass it to `merge`.
+    #[arg(id = "require-reached", long)]
+    pub is_required: bool,
+}

@@ -1,0 +1,187 @@
+//! The arguments that name one run: a failure file, or a scenario with a seed.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::format::FileKind;
+use seedbed_scenarios::run::{RunRecord, Verdict};
+use seedbed_scenarios::sweep::{Unit, trace_failure};
+use serde_json::Value;
+
+use super::{SCENARIO, ScenarioOverrides, Selection};
+use crate::files::{expect_kind, save_failure};
+use crate::pages::write_pages;
+use crate::text::{shell_path, shell_word};
+use crate::{CommandError, Console, Exit, Laboratory};
+
+/// The arguments of `run`, `replay`, `explain`, `shrink` and `export`.
+#[derive(Debug, Args)]
+pub struct OneRunArgs {
+    /// A scenario file, a built-in name such as `raft/quickstart`, or a failure file.
+    #[arg(value_name = "SCENARIO|FAILURE", required_unless_present = "protocol")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    pub flags: RunFlags,
+}
+
+/// The flags that choose one run of a scenario. `report` combines them with its own paths.
+#[derive(Debug, Args)]
+pub struct RunFlags {
+    /// The seed. Defaults to the scenario's `default_seed`, or 0.
+    #[arg(long, help_heading = SCENARIO)]
+    seed: Option<u64>,
+    #[command(flatten)]
+    pub overrides: ScenarioOverrides,
+}
+
+/// A run that the command line names.
+#[derive(Debug)]
+pub struct NamedRun {
+    /// Invariant: the scenario has no choices left.
+    pub unit: Unit,
+    pub seed: u64,
+    /// Whether the seed has generated the scenario.
+    pub is_generated: bool,
+    /// The failure file, if one named the run.
+    pub stored: Option<StoredFailure>,
+}
+
+/// A failure with its file.
+#[derive(Debug)]
+pub struct StoredFailure {
+    pub path: PathBuf,
+    pub failure: Failure,
+}
+
+impl OneRunArgs {
+    /// Loads one run for each protocol of the scenario.
+    pub fn load_all(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Vec<NamedRun>, CommandError> {
+        self.flags.load_all(laboratory, console, self.file.as_slice())
+    }
+
+    /// Loads the run. The scenario must have one protocol.
+    pub fn load(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<NamedRun, CommandError> {
+        NamedRun::only(self.load_all(laboratory, console)?)
+    }
+
+    /// Another command on the same file, with the same overrides and permissions. It has no seed.
+    pub fn suggest(&self, laboratory: &Laboratory, console: &Console, command: &str) -> String {
+        let overrides = &self.flags.overrides;
+        let mut words = vec![console.program.clone(), command.to_owned()];
+        words.extend(self.file.as_deref().map(shell_path));
+        words.extend(overrides.to_words());
+        for folder in &laboratory.files.disk.allowed {
+            words.push(format!("--allow-read {}", shell_path(folder)));
+        }
+        for program in &laboratory.bench.registry.allowed_programs().0 {
+            if overrides.program().as_ref() != Some(program) {
+                words.push(format!("--allow-run {}", shell_word(program)));
+            }
+        }
+        words.join(" ")
+    }
+}
+
+impl RunFlags {
+    /// Whether the command line has any of these flags.
+    pub fn is_used(&self) -> bool {
+        self.seed.is_some() || !self.overrides.to_words().is_empty()
+    }
+
+    /// Loads one run for each protocol. `files` is empty if only `--protocol` names the run.
+    pub fn load_all(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+        files: &[PathBuf],
+    ) -> Result<Vec<NamedRun>, CommandError> {
+        let Selection { paths, settings } = self.overrides.select(files);
+        let [path] = &paths[..] else {
+            return Err(CommandError::usage("name exactly one failure file or scenario"));
+        };
+        if FileKind::of_file(path) == Some(FileKind::Failure) {
+            return Ok(vec![self.load_failure(laboratory, path)?]);
+        }
+        let run_of = |unit: &Unit| {
+            let seed = self.seed.or(unit.scenario.default_seed).unwrap_or(0);
+            let is_generated = unit.scenario.template.is_some();
+            NamedRun { unit: unit.for_seed(seed), seed, is_generated, stored: None }
+        };
+        Ok(laboratory.load_units(console, path, &settings)?.iter().map(run_of).collect())
+    }
+
+    fn load_failure(&self, laboratory: &Laboratory, path: &Path) -> Result<NamedRun, CommandError> {
+        if self.is_used() {
+            return Err(CommandError::usage(
+                "a failure file has its own seed and settings: omit --seed, --protocol, --program \
+                 and --set",
+            ));
+        }
+        let failure = read_failure(path)?;
+        Ok(NamedRun {
+            unit: laboratory.unit_of_failure(path, &failure)?,
+            seed: failure.seed,
+            is_generated: false,
+            stored: Some(StoredFailure { path: path.to_owned(), failure }),
+        })
+    }
+}
+
+impl NamedRun {
+    /// The only one of these runs.
+    pub fn only(mut runs: Vec<NamedRun>) -> Result<NamedRun, CommandError> {
+        if runs.len() == 1 {
+            return Ok(runs.remove(0));
+        }
+        let protocols: Vec<&str> = runs.iter().map(|run| run.unit.protocol.as_str()).collect();
+        Err(CommandError::usage(format!(
+            "the scenario has several protocols: add --protocol with one of {}",
+            protocols.join(", ")
+        )))
+    }
+
+    /// The failure of this run. A scenario gets a failure file and a page first, as from `run`.
+    pub fn into_failure(
+        self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<StoredFailure, CommandError> {
+        if let Some(mut stored) = self.stored {
+            // These input paths are resolved, so later runs read only files that passed the access
+            // check.
+            stored.failure.scenario = Value::clone(&self.unit.json);
+            return Ok(stored);
+        }
+        let build = laboratory.build()?;
+        let (output, report) = trace_failure(laboratory, &self.unit, self.seed, &build);
+        let RunRecord { scenario, seed, verdict, .. } = output.record;
+        if verdict != Verdict::Fail {
+            let message = format!(
+                "{scenario} seed {seed} violates no property\n  \
+                 help: this command needs a failing run; `sweep` searches for one"
+            );
+            return Err(CommandError::new(Exit::Unproven, message));
+        }
+        let path = save_failure(Path::new("failures"), &self.unit.file_stem, &report.failure)?;
+        console.print_stderr(&format!("saved the failure in {}\n", shell_path(&path)));
+        write_pages(laboratory, console, &[(&path, &report)], 1);
+        Ok(StoredFailure { path, failure: report.failure })
+    }
+}
+
+/// Reads a failure file.
+pub fn read_failure(path: &Path) -> Result<Failure, CommandError> {
+    Failure::read(path).or_else(|error| {
+        expect_kind(path, FileKind::Failure)?;
+        Err(CommandError::bad_file(path, error))
+    })
+}

@@ -1,0 +1,107 @@
+//! The text of `--help`: the groups of commands, their examples, and the line breaks.
+
+use clap::Command;
+use textwrap::core::display_width;
+
+use crate::next_steps::command_table;
+use crate::text::wrap;
+
+/// The commands of all programs, with the main job first. A program shows those that it has.
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("Run", &["sweep", "run", "maelstrom", "check-history"]),
+    ("Debug", &["replay", "explain", "shrink", "export"]),
+    ("Results", &["report", "compare", "merge"]),
+    ("Scenarios", &["list", "copy", "validate", "schema"]),
+    ("Your code", &["new", "grade", "doctor"]),
+    ("Shell", &["completions"]),
+];
+
+/// Arguments with their purpose. The help of a command shows those that begin with its name.
+const EXAMPLES: &[(&str, &str)] = &[
+    ("sweep raft/quickstart --out results", "many seeds, and a page with plots"),
+    ("sweep --protocol raft --for 10m", "each seed generates its own scenario"),
+    ("sweep scenarios --seeds 2000 --junit junit.xml", "a folder of scenarios, in CI"),
+    ("run raft/quickstart --seed 7", "one seed"),
+    ("run raft/calm --set network.loss=5% -v", "with a changed field, and all details"),
+    ("run raft/calm --crash-points --for 1m", "with a crash at every possible point"),
+    ("maelstrom test -w broadcast --bin ./node.py --nemesis partition", "one workload"),
+    ("maelstrom glomers 3c --bin ./node.py", "one challenge"),
+    ("check-history history.edn --model cas-register", "linearizability, as with Knossos"),
+    ("check-history history.edn --model list-append", "isolation, as with Elle"),
+    ("replay failures/raft-calm-0.json", "after a fix: does it still fail?"),
+    ("replay raft/bugs/stale-vote-counted --seed 409", "runs twice, and compares the digests"),
+    ("explain failures/raft-calm-0.json", "the steps to the violation"),
+    ("explain raft/bugs/commit-by-half --causality", "also finds the point of no return"),
+    ("shrink failures/raft-calm-0.json", "writes beside the failure file"),
+    ("shrink raft/bugs/commit-by-half --out small.json", "starts from a scenario"),
+    ("export raft/calm --seed 1 --to perfetto --out trace.json", "for ui.perfetto.dev"),
+    ("report results --plots plots", "the plots of a sweep"),
+    ("report failures/raft-calm-0.json --html page.html", "a page that steps through a failure"),
+    ("compare before after", "two folders from `sweep --out`"),
+    ("merge part-1 part-2 --out all", "two folders from `sweep --shard`"),
+    ("list scenarios raft", "the built-in scenarios of Raft"),
+    ("list faults --about crash", "one fault, with its fields"),
+    ("copy raft/quickstart --out mine.json", "a file that has all inherited fields"),
+    ("validate mine.json", "one file, with its hosts and short trial runs"),
+    ("validate scenarios", "all files of a folder"),
+    ("schema study", "the schema of study files"),
+    ("new my-protocol", "a node with handlers, scenarios and tests"),
+    ("new --lab raft", "the skeleton and the handout of a lab"),
+    ("grade A", "part A, in the package of a lab"),
+    ("grade --lab raft --program ./raft.py", "a solution in any language"),
+    ("doctor", "before the first test of an external program"),
+    ("completions bash", "in ~/.bashrc: source <(seedbed completions bash)"),
+];
+
+/// Groups the commands in the program's help, and gives each command its examples.
+pub fn arrange(program: Command) -> Command {
+    let header = *program.get_styles().get_header();
+    let template = format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{}\
+         `seedbed help COMMAND` shows the options of a command, with examples.\n\n\
+         {header}Options:{header:#}\n{{options}}{{after-help}}",
+        list_groups(&program)
+    );
+    program.help_template(template).mut_subcommands(|command| add_examples(command, ""))
+}
+
+fn list_groups(program: &Command) -> String {
+    let (header, literal) = (program.get_styles().get_header(), program.get_styles().get_literal());
+    let visible = || program.get_subcommands().filter(|command| !command.is_hide_set());
+    let width = visible().map(|command| command.get_name().len()).max().unwrap_or(0);
+    let mut text = String::new();
+    for (title, names) in GROUPS {
+        let mut rows = String::new();
+        for name in names {
+            let command = visible().find(|command| command.get_name() == *name);
+            if let Some(about) = command.and_then(Command::get_about) {
+                rows += &format!("  {literal}{name:width$}{literal:#}  {about}\n");
+            }
+        }
+        if !rows.is_empty() {
+            text += &format!("{header}{title}:{header:#}\n{rows}\n");
+        }
+    }
+    text
+}
+
+/// `parents` has the names of the enclosing commands, each followed by a space.
+fn add_examples(command: Command, parents: &str) -> Command {
+    let prefix = format!("{parents}{} ", command.get_name());
+    let mut examples = EXAMPLES.to_vec();
+    examples.retain(|(arguments, _)| format!("{arguments} ").starts_with(&prefix));
+    let header = command.get_styles().get_header();
+    let table = command_table("seedbed", &examples);
+    let text = format!("{header}Examples:{header:#}\n{table}");
+    command.after_help(text).mut_subcommands(|inner| add_examples(inner, &prefix))
+}
+
+/// Wraps the last column of each line. clap's own wrapping would add three crates to every build.
+pub fn wrap_lines(help: &str) -> String {
+    let wrap_line = |line: &str| {
+        let line = line.trim_end();
+        let (start, last_column) = line.split_at(line.rfind("  ").map_or(0, |gap| gap + 2));
+        format!("{start}{}\n", wrap(last_column, display_width(start)))
+    };
+    help.lines().map(wrap_line).collect()
+}

@@ -1,0 +1,79 @@
+//! Writes the file of `--junit`.
+
+use std::path::Path;
+use std::time::Duration;
+
+use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+
+use crate::files::write_file;
+use crate::{CommandError, Console, Exit};
+
+/// How a CI service should show a test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TestStatus {
+    /// The test passed, or found the violation that it expects.
+    AsExpected,
+    /// A shard leaves the verdict to `merge`.
+    NotJudged,
+    /// The test found a violation.
+    Violated,
+    /// The test proved nothing.
+    Unproven,
+}
+
+/// The result of a scenario or a history.
+#[derive(Debug)]
+pub struct TestResult {
+    /// The name of the test.
+    pub name: String,
+    /// CI services group their tests by this name.
+    pub class: String,
+    /// The verdict.
+    pub status: TestStatus,
+    /// The unexpected findings, one on each line.
+    pub findings: String,
+    /// The command that replays a failure. Empty if no run failed.
+    pub replay: String,
+    /// The real time that the test took, if it is known.
+    pub time: Option<Duration>,
+}
+
+impl TestResult {
+    /// A test that is its own class.
+    pub fn new(name: &str, status: TestStatus, findings: String) -> TestResult {
+        let name = name.to_owned();
+        TestResult { class: name.clone(), name, status, findings, replay: String::new(), time: None }
+    }
+
+    fn to_case(&self) -> TestCase {
+        let problem = |kind| {
+            let mut status = TestCaseStatus::non_success(kind);
+            status.set_message(self.findings.lines().next().unwrap_or_default());
+            status.set_description(format!("{}\n{}", self.findings, self.replay));
+            status
+        };
+        let status = match self.status {
+            TestStatus::AsExpected => TestCaseStatus::success(),
+            TestStatus::NotJudged => TestCaseStatus::skipped(),
+            TestStatus::Violated => problem(NonSuccessKind::Failure),
+            TestStatus::Unproven => problem(NonSuccessKind::Error),
+        };
+        let mut case = TestCase::new(&self.name, status);
+        case.set_classname(&self.class);
+        case.time = self.time;
+        case
+    }
+}
+
+/// Writes one suite without timestamps. An error is reported, but does not abort the command.
+pub fn write(console: &Console, file: &Path, suite: &str, tests: &[TestResult]) -> Exit {
+    let mut suite = TestSuite::new(suite);
+    suite.add_test_cases(tests.iter().map(TestResult::to_case));
+    let mut report = Report::new("seedbed");
+    report.add_test_suite(suite);
+    let text = report.to_string().map_err(|error| CommandError::new(Exit::Internal, error));
+    match text.and_then(|text| write_file(file, text.as_bytes())) {
+        Ok(()) => Exit::Success,
+        Err(error) => error.report(console),
+    }
+}
