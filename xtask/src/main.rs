@@ -40,7 +40,7 @@ enum Task {
     Step(steps::Step),
     /// Lists all steps, with their durations and the programs that they need.
     Steps(steps::ListArgs),
-    /// Sweeps a real server or store of examples/real/programs, and allows its programs.
+    /// Sweeps a real server or store of examples/real, and allows its programs.
     Example(steps::example::ExampleArgs),
     /// Rewrites all generated files. Read the diff before you commit it.
     Bless(bless::BlessArgs),
@@ -52,7 +52,7 @@ enum Task {
     Gallery(LinkedArgs),
     /// Shrinks one failure of each planted bug, and checks that the result passes without the bug.
     Shrinking(LinkedArgs),
-    /// Finds each planted bug with drawn scenarios, and writes docs/reference/planted-bugs.md.
+    /// Finds each planted bug with generated scenarios, and writes docs/reference/planted-bugs.md.
     PlantedBugs(LinkedArgs),
     /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
     BugTable(LinkedArgs),

@@ -39,7 +39,7 @@ pub enum Step {
         time: String,
     },
     /// Sweeps generated scenarios, with seeds that differ from day to day.
-    Drawn {
+    Generated {
         /// The wall time for each protocol.
         #[arg(default_value = "10s")]
         time: String,
@@ -67,9 +67,9 @@ pub enum Step {
     },
     /// Runs all commands of the course's chapters, with their studies.
     Course,
-    /// Runs the sweeps of the README, and the tables of docs/fallacies.md.
+    /// Runs the sweeps of the README, and the tables of docs/course/fallacies.md.
     Readme,
-    /// Follows docs/own-protocol.md, which builds a new package.
+    /// Follows docs/guides/own-protocol.md, which builds a new package.
     Tutorial,
     /// Builds the documents as a site, and checks its links and pages.
     Site,
@@ -146,7 +146,7 @@ impl Step {
             Step::Determinism { family, time } => {
                 sweeps::sweep_family(shell, family, time, &["--check-determinism"])
             }
-            Step::Drawn { time, protocols } => sweeps::sweep_generated(shell, time, protocols),
+            Step::Generated { time, protocols } => sweeps::sweep_generated(shell, time, protocols),
             Step::Library => sweeps::sweep_library(shell),
             Step::Machines => sweeps::sweep_on_machines(shell),
             Step::Histories => suites::test_histories(shell),
@@ -165,7 +165,7 @@ impl Step {
             Step::Adapters => adapters::check_crates(shell),
             Step::Tokio { versions } => adapters::check_tokio(shell, *versions),
             Step::TokioPackage => packaging::test_tokio_package(shell),
-            Step::TokioSpeed => Ok(cmd!(shell, "bash examples/real/bench/compare").run()?),
+            Step::TokioSpeed => Ok(cmd!(shell, "bash examples/real/tokio/bench/compare").run()?),
             Step::Programs(step) => step.run(shell),
             Step::Servers(step) => step.run(shell),
             Step::LargeClusters(args) => args.run(),

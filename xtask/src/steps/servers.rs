@@ -1,4 +1,4 @@
-//! Tests the real servers and stores in `examples/real/programs`.
+//! Tests the real servers and stores in `examples/real`.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::json;
 use xshell::{Shell, cmd};
 
-use super::example::{self, Example, FOLDER, STORES, parse_name};
+use super::example::{self, Example, SERVERS_FOLDER, STORES, STORES_FOLDER, parse_name};
 use crate::results::{
     Exit, RunRecord, check_repeatable, check_sweep, check_sweep_into, expect_exit, expect_json,
     read_digests, read_json,
@@ -16,13 +16,13 @@ use crate::results::{
 use crate::{cargo, find_files, tools};
 
 /// The scripts that reproduce a finding without seedbed.
-pub const CONTROLS: [&str; 6] = [
-    "leveldb/control.*",
-    "rocksdb/control.*",
-    "valkey/control.*",
-    "mosquitto/control.*",
-    "duckdb/control.*",
-    "lmdb/control.*",
+pub const REPRODUCERS: [&str; 6] = [
+    "leveldb/reproducer.*",
+    "rocksdb/reproducer.*",
+    "valkey/reproducer.*",
+    "mosquitto/reproducer.*",
+    "duckdb/reproducer.*",
+    "lmdb/reproducer.*",
 ];
 
 /// The default examples of `repeat`.
@@ -43,7 +43,7 @@ pub enum ServersStep {
         examples: Vec<String>,
     },
     /// Reproduces the findings without seedbed. Needs root.
-    Controls,
+    Reproducers,
     /// Sweeps 200 seeds of etcd and of Redis, and 30 of ZooKeeper.
     Seeds,
     /// Checks that two shards merge into the result of the whole sweep.
@@ -79,7 +79,7 @@ impl ServersStep {
         match self {
             Self::Quick => sweep_seeds(&build()?, &[("etcd/cluster", 2), ("redis/always", 2)]),
             Self::Examples { examples } => sweep_examples(&build()?, examples),
-            Self::Controls => run_controls(shell),
+            Self::Reproducers => run_reproducers(shell),
             Self::Seeds => sweep_seeds(
                 &build()?,
                 &[("etcd/cluster", 200), ("redis/always", 200), ("zookeeper/cluster", 30)],
@@ -91,7 +91,7 @@ impl ServersStep {
             Self::Compare { trials } => {
                 let seedbed = cargo::build_release(shell)?;
                 let trials = trials.map(|count| count.to_string());
-                shell.change_dir(FOLDER);
+                shell.change_dir(SERVERS_FOLDER);
                 Ok(cmd!(shell, "etcd/compare.py {seedbed} {trials...}").run()?)
             }
         }
@@ -113,16 +113,17 @@ fn sweep_examples(seedbed: &Path, names: &[String]) -> Result<()> {
     Ok(())
 }
 
-fn run_controls(shell: &Shell) -> Result<()> {
+fn run_reproducers(shell: &Shell) -> Result<()> {
     ensure!(tools::is_root(shell)?, "this step mounts ext4: run it as root");
-    shell.change_dir(FOLDER);
-    cmd!(shell, "cargo fmt --check --manifest-path stores/Cargo.toml").run()?;
+    shell.change_dir(STORES_FOLDER);
+    cmd!(shell, "cargo fmt --check --manifest-path clients/Cargo.toml").run()?;
     cmd!(shell, "cargo test {STORES...}").run()?;
     cmd!(shell, "cargo build {STORES...}").run()?;
-    cmd!(shell, "stores/ext4_control.py").run()?;
-    for pattern in CONTROLS {
+    cmd!(shell, "clients/ext4_reproducer.py").run()?;
+    for pattern in REPRODUCERS {
+        let shell = example::shell_for(pattern)?;
         for script in find_files(&shell.current_dir(), pattern)? {
-            example::shell_for(pattern)?.cmd(script).run()?;
+            shell.cmd(script).run()?;
         }
     }
     Ok(())

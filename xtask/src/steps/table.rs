@@ -95,14 +95,19 @@ fn suite_rows() -> Vec<Row> {
         row(
             "readme",
             5,
-            &[DOCS, Binary("seedbed-core"), Files("README.md"), Files("docs/fallacies.md")],
+            &[DOCS, Binary("seedbed-core"), Files("README.md"), Files("docs/course/fallacies.md")],
             &[],
         ),
-        row("course", 15, &[DOCS, Files("docs/*.md"), Files("docs/pictures/runs/*")], &[]),
-        row("tutorial", 10, &[DOCS, Files("docs/own-protocol.md")], &[]),
-        row("chapter studies", 15, &[DOCS, Binary("own-protocol"), Files("docs/studies.md")], &[]),
-        row("chapter maelstrom", 3, &[DOCS, Files("docs/maelstrom.md")], &[PYTHON]),
-        row("chapter servers", 3, &[DOCS, Files("docs/servers.md")], &[REDIS]),
+        row("course", 15, &[DOCS, Files("docs/course/*.md"), Files("docs/pictures/runs/*")], &[]),
+        row("tutorial", 10, &[DOCS, Files("docs/guides/own-protocol.md")], &[]),
+        row(
+            "chapter studies",
+            15,
+            &[DOCS, Binary("own-protocol"), Files("docs/reference/studies.md")],
+            &[],
+        ),
+        row("chapter maelstrom", 3, &[DOCS, Files("docs/guides/maelstrom.md")], &[PYTHON]),
+        row("chapter servers", 3, &[DOCS, Files("docs/guides/servers.md")], &[REDIS]),
         row("site", 5, &site, &[MDBOOK, CHROMIUM]),
         row("exports", 2, &[Test("export"), Files(".ci/mermaid")], &[NPM]),
         row("page-speed", 2, &[Test("browser")], &[CHROMIUM]),
@@ -119,18 +124,20 @@ fn adapter_rows() -> Vec<Row> {
         Engine,
         RAFT,
         Files("examples/real/Cargo.*"),
-        Files("examples/real/controls/**"),
-        Files("examples/real/crates/**"),
-        Files("examples/real/findings/**"),
-        Files("examples/real/scenarios/**"),
+        Files("examples/real/crates/reproducers/**"),
+        Files("examples/real/crates/adapters/**"),
+        Files("examples/real/crates/findings/**"),
+        Files("examples/real/crates/scenarios/**"),
     ];
     let hosted = [
         Engine,
         TOKIO,
         Files("examples/real/Cargo.*"),
-        Files("examples/real/hosted/**"),
-        Files("examples/real/servers/**"),
-        Files("examples/real/tokio-controls/**"),
+        Files("examples/real/tokio/adapters/**"),
+        Files("examples/real/tokio/apps/**"),
+        Files("examples/real/tokio/findings/**"),
+        Files("examples/real/tokio/scenarios/**"),
+        Files("examples/real/tokio/reproducers/**"),
     ];
     vec![
         row("adapters", 15, &crates, &[]),
@@ -150,12 +157,17 @@ fn maelstrom_rows() -> Vec<Row> {
 }
 
 fn server_rows() -> Result<Vec<Row>> {
-    let inputs = [Engine, Files("examples/real/programs/**"), Files("xtask/src/steps/example.rs")];
-    let controls = [example::tools_of(&servers::CONTROLS)?, vec![STRACE]].concat();
+    let inputs = [
+        Engine,
+        Files("examples/real/servers/**"),
+        Files("examples/real/stores/**"),
+        Files("xtask/src/steps/example.rs"),
+    ];
+    let reproducers = [example::tools_of(&servers::REPRODUCERS)?, vec![STRACE]].concat();
     Ok(vec![
         row("servers quick", 1, &inputs, &[ETCD, REDIS]),
         row("servers examples", 30, &inputs, &example::tools_of(&example::names()?)?),
-        row("servers controls", 10, &inputs[1..], &controls),
+        row("servers reproducers", 10, &inputs[1..], &reproducers),
         row("servers seeds", 30, &inputs, &[ETCD, REDIS, ZOOKEEPER, ZOOKEEPER_CLIENT]),
         row("servers shards", 1, &inputs, &[REDIS]),
         row("servers shrink", 5, &inputs, &[ETCD, OLD_ETCD]),
@@ -167,7 +179,7 @@ fn server_rows() -> Result<Vec<Row>> {
 
 fn measurement_rows() -> Vec<Row> {
     vec![
-        row("tokio-speed", 15, &[TOKIO, Files("examples/real/bench/**")], &[]),
+        row("tokio-speed", 15, &[TOKIO, Files("examples/real/tokio/bench/**")], &[]),
         row("large-clusters", 25, &[PROGRAM, Files("xtask/src/large_clusters.rs")], &[TIME]),
         row("profile-speed", 10, &[Binary("seedbed-core"), Files("xtask/src/builds.rs")], &[TIME]),
         row("builds", 50, &[MANIFESTS, Files("xtask/src/builds.rs")], &[TIME]),
@@ -175,10 +187,11 @@ fn measurement_rows() -> Vec<Row> {
 }
 
 fn sweep_rows() -> Result<Vec<Row>> {
-    let machines = [Family("raft".to_owned()), Files(".ci/machines"), Files("docs/ci/slurm.sh")];
+    let machines =
+        [Family("raft".to_owned()), Files(".ci/machines"), Files("docs/guides/ci/slurm.sh")];
     let mut rows = vec![
         row("library", 15, &[PROGRAM, Binary("own-protocol")], &[]),
-        row("drawn", 10, &[PROGRAM], &[]),
+        row("generated", 10, &[PROGRAM], &[]),
         row("machines", 2, &machines, &[SLURM, PARALLEL]),
     ];
     for family in families()? {
