@@ -13,7 +13,7 @@ use super::{SCENARIO, ScenarioOverrides, Selection};
 use crate::files::{expect_kind, save_failure};
 use crate::pages::write_pages;
 use crate::text::{shell_path, shell_word};
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `run`, `replay`, `explain`, `shrink` and `export`.
 #[derive(Debug, Args)]
@@ -58,31 +58,31 @@ impl OneRunArgs {
     /// Loads one run for each protocol of the scenario.
     pub fn load_all(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
     ) -> Result<Vec<NamedRun>, CommandError> {
-        self.flags.load_all(laboratory, console, self.file.as_slice())
+        self.flags.load_all(testbed, console, self.file.as_slice())
     }
 
     /// Loads the run. The scenario must have one protocol.
     pub fn load(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
     ) -> Result<NamedRun, CommandError> {
-        NamedRun::only(self.load_all(laboratory, console)?)
+        NamedRun::only(self.load_all(testbed, console)?)
     }
 
     /// Another command on the same file, with the same overrides and permissions. It has no seed.
-    pub fn suggest(&self, laboratory: &Laboratory, console: &Console, command: &str) -> String {
+    pub fn suggest(&self, testbed: &Testbed, console: &Console, command: &str) -> String {
         let overrides = &self.flags.overrides;
         let mut words = vec![console.program.clone(), command.to_owned()];
         words.extend(self.file.as_deref().map(shell_path));
         words.extend(overrides.to_words());
-        for folder in &laboratory.files.disk.allowed {
+        for folder in &testbed.files.disk.allowed {
             words.push(format!("--allow-read {}", shell_path(folder)));
         }
-        for program in &laboratory.bench.registry.allowed_programs().0 {
+        for program in &testbed.bench.registry.allowed_programs().0 {
             if overrides.program().as_ref() != Some(program) {
                 words.push(format!("--allow-run {}", shell_word(program)));
             }
@@ -100,7 +100,7 @@ impl RunFlags {
     /// Loads one run for each protocol. `files` is empty if only `--protocol` names the run.
     pub fn load_all(
         &self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
         files: &[PathBuf],
     ) -> Result<Vec<NamedRun>, CommandError> {
@@ -109,17 +109,17 @@ impl RunFlags {
             return Err(CommandError::usage("name exactly one failure file or scenario"));
         };
         if FileKind::of_file(path) == Some(FileKind::Failure) {
-            return Ok(vec![self.load_failure(laboratory, path)?]);
+            return Ok(vec![self.load_failure(testbed, path)?]);
         }
         let run_of = |unit: &Unit| {
             let seed = self.seed.or(unit.scenario.default_seed).unwrap_or(0);
             let is_generated = unit.scenario.template.is_some();
             NamedRun { unit: unit.for_seed(seed), seed, is_generated, stored: None }
         };
-        Ok(laboratory.load_units(console, path, &settings)?.iter().map(run_of).collect())
+        Ok(testbed.load_units(console, path, &settings)?.iter().map(run_of).collect())
     }
 
-    fn load_failure(&self, laboratory: &Laboratory, path: &Path) -> Result<NamedRun, CommandError> {
+    fn load_failure(&self, testbed: &Testbed, path: &Path) -> Result<NamedRun, CommandError> {
         if self.is_used() {
             return Err(CommandError::usage(
                 "a failure file has its own seed and settings: omit --seed, --protocol, --program \
@@ -128,7 +128,7 @@ impl RunFlags {
         }
         let failure = read_failure(path)?;
         Ok(NamedRun {
-            unit: laboratory.unit_of_failure(path, &failure)?,
+            unit: testbed.unit_of_failure(path, &failure)?,
             seed: failure.seed,
             is_generated: false,
             stored: Some(StoredFailure { path: path.to_owned(), failure }),
@@ -152,7 +152,7 @@ impl NamedRun {
     /// The failure of this run. A scenario gets a failure file and a page first, as from `run`.
     pub fn into_failure(
         self,
-        laboratory: &Laboratory,
+        testbed: &Testbed,
         console: &Console,
     ) -> Result<StoredFailure, CommandError> {
         if let Some(mut stored) = self.stored {
@@ -161,8 +161,8 @@ impl NamedRun {
             stored.failure.scenario = Value::clone(&self.unit.json);
             return Ok(stored);
         }
-        let build = laboratory.build()?;
-        let (output, report) = trace_failure(laboratory, &self.unit, self.seed, &build);
+        let build = testbed.build()?;
+        let (output, report) = trace_failure(testbed, &self.unit, self.seed, &build);
         let RunRecord { scenario, seed, verdict, .. } = output.record;
         if verdict != Verdict::Fail {
             let message = format!(
@@ -173,7 +173,7 @@ impl NamedRun {
         }
         let path = save_failure(Path::new("failures"), &self.unit.file_stem, &report.failure)?;
         console.print_stderr(&format!("saved the failure in {}\n", shell_path(&path)));
-        write_pages(laboratory, console, &[(&path, &report)], 1);
+        write_pages(testbed, console, &[(&path, &report)], 1);
         Ok(StoredFailure { path, failure: report.failure })
     }
 }
