@@ -13,7 +13,7 @@
 //! |---|---|
 //! | `seedbed-checkers-transactions` | checks transactions at 24 isolation levels |
 //! | `seedbed-checkers-extra` | checks counters, queues, message logs and unique identifiers |
-//! | `seedbed-judge` | reads the histories of other tools, and chooses a checker by name |
+//! | `seedbed-histories` | reads the histories of other tools, and chooses a checker by name |
 //!
 //! Checkers are deterministic: a history gets the same verdict and evidence on every machine. The
 //! crate does not depend on the simulator, so histories can come from any system.

@@ -11,7 +11,7 @@
 //! | test async code on tokio | the package `seedbed-tokio` |
 //! | run a protocol in `cargo test` | [`sweep`] |
 //! | get `run`, `sweep`, `replay` and more in your own program | [`main`], [`Registry`] |
-//! | judge a history of client operations | [`checkers`] |
+//! | check a history of client operations | [`checkers`] |
 //! | drive the simulator by hand, or test one node | [`sim`] |
 //!
 //! ```no_run
@@ -32,7 +32,7 @@
 //! | `standard` | all services, all built-in protocols, and the runtime for external programs |
 //!
 //! For one family of protocols, depend on its package, such as `seedbed-raft`, and call
-//! [`Registry::with_family`]. The package `seedbed-judge` reads the histories of other tools.
+//! [`Registry::with_family`]. The package `seedbed-histories` reads the histories of other tools.
 //! The package `seedbed-cli` has the program `seedbed`.
 //!
 //! # The allocator
@@ -101,8 +101,7 @@ pub fn main_with<C: Execute>(registry: Registry) -> ExitCode {
         commit: env!("SEEDBED_SHORT_COMMIT"),
         #[cfg(feature = "standard")]
         probe_machine: Some(seedbed_process::probe_machine),
-        #[cfg(not(feature = "standard"))]
-        probe_machine: None,
+        ..ProgramInfo::default()
     };
     seedbed_commands::main::<C>(registry.0, info)
 }

@@ -67,7 +67,10 @@ const SOURCES: &[PictureSource] = &[
         &[("probes-in-vain-by-loss", "swim-false-detections")],
     ),
     source("papers/gossip/table-1", &[("rumor-residue-by-k", "gossip-table-1")]),
-    source("papers/mapreduce/sort --series --bin 10s", &[("flows-over-time", "mapreduce-sort")]),
+    source(
+        "papers/mapreduce/sort --series --bin-width 10s",
+        &[("flows-over-time", "mapreduce-sort")],
+    ),
     source("papers/raft/figure-16-above", &[("leaderless-time", "raft-figure-16-above")]),
     source("papers/raft/figure-16-below", &[("leaderless-time", "raft-figure-16-below")]),
     source(
@@ -141,7 +144,7 @@ fn draw_findings_of(package: &str, folder: &str) -> Result<()> {
         ensure!(!failures.is_empty(), "{} no longer fails", scenario.display());
         let name = scenario.file_stem().unwrap_or_default().display();
         let picture = format!("docs/pictures/{FINDINGS}/{name}.svg");
-        real().arg("report").arg(&failures[0]).arg("--svg").arg(picture).run()?;
+        real().arg("report").arg(&failures[0]).args(["--svg", &picture, "--overwrite"]).run()?;
     }
     Ok(())
 }

@@ -43,6 +43,7 @@ impl TracesArgs {
             let scenario = format!("{family}/quickstart");
             let run = [&*program, "run", &scenario];
             let plain = mean_usage(&shell, &run, PLAIN_REPEATS, 0)?.cpu_seconds;
+            shell.remove_path("t.jsonl")?;
             let traced = mean_usage(&shell, &[&run[..], &["--trace", "t.jsonl"]].concat(), 1, 0)?;
             let page = mean_usage(&shell, &[&run[..], &["--set", FAILING_CHECK]].concat(), 1, 100)?;
             let describe = |Usage { cpu_seconds, megabytes, .. }| {

@@ -46,7 +46,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "checkers/outcome" | "scenarios/library" | "sim/derive" | "xtask" => &[],
         "checkers" => &["checkers/outcome"],
         "checkers/extra" | "checkers/transactions" => &["checkers"],
-        "checkers/judge" => &["checkers", "checkers/extra", "checkers/transactions"],
+        "checkers/histories" => &["checkers", "checkers/extra", "checkers/transactions"],
         "sim" => &["checkers/outcome", "sim/derive"],
         "protocols/interface" => &["sim"],
         "protocols/common" => &["checkers", "protocols/interface", "sim"],

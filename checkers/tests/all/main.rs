@@ -3,9 +3,9 @@
 
 mod support;
 
+mod check_history;
 mod formats;
 mod history;
-mod judging;
 mod linearizable;
 mod log;
 mod models_json;

@@ -15,7 +15,7 @@ use crate::units::{Bandwidth, Drift, Nanos, Rate, SignedNanos, Size, Throughput}
 pub struct Ranges {
     /// A scenario with a value outside this range is refused.
     pub valid: &'static str,
-    /// `check` warns of a value outside this range.
+    /// `validate` warns of a value outside this range.
     pub usual: &'static str,
 }
 

@@ -118,7 +118,7 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
         @if source.invalid_files > 0 {
             @let files = count_of(source.invalid_files, "invalid scenario file");
             p.card.alert {
-                b { "The sweep skipped " (files) "." } " " code { "check" } " lists the errors."
+                b { "The sweep skipped " (files) "." } " " code { "validate" } " lists the errors."
             }
         }
     }

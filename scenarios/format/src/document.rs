@@ -274,7 +274,7 @@ impl Document {
         let path = problem.path.existing(&self.value);
         let setting = self.settings.iter().rev().find(|setting| setting.path.holds(&path));
         if let Some(setting) = setting {
-            let message = format!("{} (from `--set {}`)", problem.message, setting.text);
+            let message = format!("{} (from {})", problem.message, Setting::flag_of(&setting.text));
             return Error::new(ErrorKind::CommandLine, path, message).help(problem.help);
         }
         let source = match path.0.first() {

@@ -176,8 +176,8 @@ fn read_base(
         Err(errors) if may_be_quoted(&String::from_utf8_lossy(&bytes)) => Err(errors),
         Ok(_) | Err(_) => {
             let message = format!("`{}` is not a scenario", path.display());
-            let help =
-                "its content is not shown; run `check` on that file to locate the error".to_owned();
+            let help = "its content is not shown; run `validate` on that file to locate the error"
+                .to_owned();
             Err(error_at_extends(source, ErrorKind::Shape, &message, Some(help)))
         }
     }

@@ -36,6 +36,14 @@ impl Setting {
         Ok(Setting { path: with_current_name(path), value, text: text.to_owned() })
     }
 
+    /// The flag that an error names for a setting. `--protocol raft` arrives as `protocol="raft"`.
+    pub(super) fn flag_of(text: &str) -> String {
+        match text.strip_prefix("protocol=\"").and_then(|rest| rest.strip_suffix('"')) {
+            Some(name) => format!("`--protocol {name}`"),
+            None => format!("`--set {text}`"),
+        }
+    }
+
     /// Sets the value. Creates missing objects along the path, but not missing lists.
     ///
     /// # Errors

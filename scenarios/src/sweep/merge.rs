@@ -103,6 +103,15 @@ fn common_header(shards: &[PathBuf]) -> Result<Header, StoreError> {
     common.ok_or_else(|| no_results(""))
 }
 
+/// Whether `out` has results that cannot be merged with these shards.
+///
+/// # Errors
+/// Fails if the shards cannot be merged with each other.
+pub fn holds_other_sweep(shards: &[PathBuf], out: &Path) -> Result<bool, StoreError> {
+    common_header(shards)?;
+    Ok(holds_results(out) && common_header(&[shards, &[out.to_owned()]].concat()).is_err())
+}
+
 /// The copied failure files, and the failures for which no shard has a file.
 type CopiedFailures = (Vec<PathBuf>, Vec<(UnitInfo, u64)>);
 

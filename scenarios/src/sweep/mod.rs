@@ -48,7 +48,7 @@ mod workers;
 
 pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
 pub use grid::{Vary, grid_points};
-pub use merge::{MergeOutcome, merge};
+pub use merge::{MergeOutcome, holds_other_sweep, merge};
 pub use outcome::{
     DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, run_sweep,
 };

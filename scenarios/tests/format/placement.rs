@@ -104,7 +104,7 @@ pub const PLACEMENTS: &[Section] = &[
     Section {
         title: "contract",
         text: "Each protocol declares the faults that it tolerates. By default, a scenario must \
-               stay within that contract: `check` examines the explicit faults, and `random` \
+               stay within that contract: `validate` examines the explicit faults, and `random` \
                limits how many are active at once. An explicit `bit_rot` is reduced to the \
                damage that the protocol tolerates at that moment. With `beyond`, seedbed checks \
                only the properties that the protocol still guarantees, and those that `checks` \

@@ -14,7 +14,7 @@ const INTRODUCTION: &str = "# Scenario files
 
 <!-- Generated: `cargo xtask bless`. -->
 
-A scenario is a JSON file that describes one experiment. `seedbed check FILE` validates it, and
+A scenario is a JSON file that describes one experiment. `seedbed validate FILE` validates it, and
 `--set PATH=VALUE` overrides a field from the command line. For completion in your editor, point
 `$schema` at the output of `seedbed schema`.
 
@@ -28,7 +28,7 @@ This page lists the [top-level fields](#top-level-fields), the options of each
 [Faults](faults.md) and [scripts](scripts.md) have their own pages. For
 examples, see the [tutorial](../guides/tutorial.md) and the [library](../../scenarios/library).
 
-`check` rejects a number outside its *valid* range, and warns about one outside its *usual* range.";
+`validate` rejects a number outside its *valid* range, and warns about one outside its *usual* range.";
 
 /// Links to the page that explains a definition.
 fn link(definition: &str) -> String {

@@ -1,13 +1,16 @@
 //! The complete program `seedbed`: all built-in protocols and all commands.
 
-mod judge;
+mod check_history;
+mod completions;
 mod maelstrom;
 mod new;
+#[cfg(test)]
+mod tests;
 
 use std::process::ExitCode;
 
 use clap::Subcommand;
-use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed};
+use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed, command_line};
 use seedbed_grader::LabCommand;
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
@@ -24,11 +27,13 @@ enum CompleteCommand {
     New(new::NewArgs),
     #[command(flatten)]
     Lab(Box<LabCommand>),
-    /// Checks operation histories from any system for linearizability, serializability and more.
-    Judge(Box<judge::JudgeArgs>),
-    /// Tests a program in any language with Maelstrom's workloads, or with the Gossip Glomers.
+    /// Checks a recorded history, such as Jepsen's, for linearizability or isolation.
+    CheckHistory(Box<check_history::CheckHistoryArgs>),
+    /// Tests a program in any language with Maelstrom's workloads or the Gossip Glomers.
     #[command(subcommand)]
     Maelstrom(Box<maelstrom::MaelstromCommand>),
+    /// Prints a script that completes commands and flags in your shell.
+    Completions(completions::CompletionsArgs),
 }
 
 impl Execute for CompleteCommand {
@@ -38,21 +43,15 @@ impl Execute for CompleteCommand {
         console: &Console,
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
+        let info = &ProgramInfo { models: Some(check_history::MODEL_LIST), ..*info };
         match self {
+            CompleteCommand::Completions(arguments) => {
+                Ok(arguments.execute(console, &command_line::<Self>(info)))
+            }
             CompleteCommand::New(arguments) => arguments.execute(testbed, console),
             CompleteCommand::Lab(command) => command.execute(testbed, console, info),
-            CompleteCommand::Judge(arguments) => arguments.execute(console),
+            CompleteCommand::CheckHistory(arguments) => arguments.execute(console),
             CompleteCommand::Maelstrom(command) => command.execute(testbed, console, info),
         }
     }
-}
-
-#[test]
-fn smaller_programs_know_which_commands_they_lack() {
-    use seedbed_commands::{Command, OPTIONAL_COMMANDS};
-
-    let complete = CompleteCommand::augment_subcommands(clap::Command::new("seedbed"));
-    let mut names: Vec<&str> = complete.get_subcommands().map(clap::Command::get_name).collect();
-    names.retain(|name| !Command::has_subcommand(name));
-    assert_eq!(names, OPTIONAL_COMMANDS);
 }

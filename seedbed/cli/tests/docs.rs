@@ -184,9 +184,14 @@ fn readme() {
     let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
     let mut shell = Shell::new();
     for link in links.filter(|link| !link.starts_with("https:")) {
-        let command = if link.contains(".json") { "seedbed check" } else { "test -e" };
+        let command = if link.contains(".json") { "seedbed validate" } else { "test -e" };
         shell.succeed(&format!("{command} '{ROOT}/{link}'"));
     }
+}
+
+#[test]
+fn command_line() {
+    check_page("docs/reference/command-line.md", str::to_owned);
 }
 
 #[test]
@@ -336,7 +341,7 @@ fn studies() {
         let parse = format!("seedbed {arguments} --help");
         match arguments.split(' ').collect::<Vec<&str>>()[..] {
             ["sweep", file, ..] if program == "seedbed" => {
-                format!("{parse} && seedbed check {file}")
+                format!("{parse} && seedbed validate {file}")
             }
             _ => parse,
         }
@@ -365,7 +370,7 @@ fn ci_templates_have_valid_commands() {
 #[test]
 fn the_sweeps_of_the_ci_templates_pass() {
     let mut shell = Shell::new();
-    shell.succeed(&format!("seedbed check '{ROOT}/scenarios'"));
+    shell.succeed(&format!("seedbed validate '{ROOT}/scenarios'"));
     for file in ["github-actions.yml", "gitlab-ci.yml", "slurm.sh"] {
         for command in read(&format!("docs/guides/ci/{file}")).split("seedbed sweep ").skip(1) {
             let (paths, _) = command.split_once(" --").expect("options");

@@ -99,7 +99,7 @@ fn copies_of_studies_and_of_scenarios_with_inputs_are_valid() {
     let folder = folder();
     seedbed(&folder, "copy raft/messages", 0);
     seedbed(&folder, "copy mapreduce/wc", 0);
-    assert_eq!(seedbed(&folder, "check .", 0), "3 files valid\n");
+    assert_eq!(seedbed(&folder, "validate .", 0), "3 files valid\n");
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn an_unknown_name_gets_the_nearest_valid_one() {
         ("run stale-vote-counted", "raft/bugs/stale-vote-counted"),
         ("sweep scenarios/library/kv/quickstart.json", "kv/quickstart"),
         ("sweep raft/mesages", "raft/messages"),
-        ("check kafak", "kafka"),
+        ("validate kafak", "kafka"),
         ("copy paxos/quick", "paxos/quickstart"),
     ] {
         let text = seedbed(&folder, line, 3);
@@ -166,7 +166,7 @@ fn a_client_host_in_a_zone_gets_a_warning_only_if_a_server_is_left_out() {
                 "zones": {{ "east": "{zone}" }}, "end": {{ "heal_at": "1s", "settle": "1h" }} }}"#
         );
         fs::write(folder.path().join("a.json"), scenario).unwrap();
-        seedbed(&folder, "check a.json", 0)
+        seedbed(&folder, "validate a.json", 0)
     };
     let text = check("n1..n6");
     assert!(text.contains("this zone names `n4`, whose role is `client`"), "{text}");

@@ -127,7 +127,7 @@ fn try_one(folder: &Path, library: &[PathBuf], rng: &mut Rng) -> Result<i32, Str
                 text,
                 "x.json",
                 if is_study {
-                    &["check x.json"]
+                    &["validate x.json"]
                 } else {
                     &["run x.json LIMITS", "run x.json --series --format json LIMITS"]
                 },

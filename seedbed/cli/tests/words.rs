@@ -26,7 +26,7 @@ fn count_with_coreutils(texts: &Path) -> BTreeMap<String, u64> {
 fn count_with_mapreduce(settings: &[&str]) -> BTreeMap<String, u64> {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
-    command.args(["run", "mapreduce/wc", "--output", "."]).current_dir(&folder);
+    command.args(["run", "mapreduce/wc", "--out", "."]).current_dir(&folder);
     for setting in settings {
         command.args(["--set", setting]);
     }

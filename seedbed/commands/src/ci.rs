@@ -5,103 +5,66 @@ use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 use std::time::Duration;
 
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use seedbed_scenarios::format::Errors;
-use seedbed_scenarios::sweep::{Finding, SweepOutcome, SweepPlan};
+use seedbed_scenarios::sweep::{Finding, SweepOutcome, SweepPlan, UnitVerdict};
 
 use crate::Console;
 use crate::commands::unit_name;
+use crate::junit::{TestResult, TestStatus};
 use crate::text::replay_command;
 
-/// How a CI service should show a unit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum TestStatus {
-    AsExpected,
-    /// A shard leaves the verdict to `merge`.
-    NotJudged,
-    Violated,
-    /// The runs proved nothing.
-    Unproven,
-}
-
-/// The result of a unit.
-struct TestResult {
-    status: TestStatus,
-    /// The unexpected findings, one on each line.
-    findings: String,
-    /// The command that replays a failure. Empty if no run failed.
-    replay: String,
-}
-
-fn result_of(unit: usize, console: &Console, outcome: &SweepOutcome) -> TestResult {
-    let verdict = &outcome.verdicts[unit];
-    let broken = outcome.broken.iter().filter(|broken| broken.unit == unit);
-    let mut findings: Vec<String> =
-        broken.map(|broken| format!("seed {} is non-deterministic", broken.seed)).collect();
-    let is_violated =
-        !findings.is_empty() || verdict.findings.iter().any(|finding| finding.is_violation);
-    findings.extend(verdict.findings.iter().map(|finding| finding.text.clone()));
-    let status = if is_violated {
+/// The result of a unit, as far as its verdict shows it.
+pub fn test_of(name: &str, verdict: &UnitVerdict) -> TestResult {
+    let status = if verdict.findings.iter().any(|finding| finding.is_violation) {
         TestStatus::Violated
-    } else if !findings.is_empty() {
+    } else if !verdict.findings.is_empty() {
         TestStatus::Unproven
     } else if verdict.as_expected.is_none() {
         TestStatus::NotJudged
     } else {
         TestStatus::AsExpected
     };
-    let written = outcome.written.iter().find(|written| written.job.unit == unit);
-    let replay = written.map(|written| replay_command(console, &written.path)).unwrap_or_default();
-    TestResult { status, findings: findings.join("\n"), replay }
+    let findings: Vec<&str> =
+        verdict.findings.iter().map(|finding| finding.text.as_str()).collect();
+    let class = verdict.unit.scenario.clone();
+    TestResult { class, ..TestResult::new(name, status, findings.join("\n")) }
 }
 
-/// A JUnit file in which each scenario is a test. It has no timestamps.
-pub fn junit(
+/// One result for each unit of a sweep.
+pub fn tests_of_sweep(
     console: &Console,
     plan: &SweepPlan,
     outcome: &SweepOutcome,
-    invalid: &[Errors],
-    unreached: &[Finding],
-) -> io::Result<String> {
-    let mut suite = TestSuite::new("scenarios");
-    for report in invalid.iter().map(|errors| errors.list()[0].report()) {
-        let name = report.file.as_deref().unwrap_or("unreadable file");
-        suite.add_test_case(error_case(name, &report.to_string()));
-    }
-    for (index, finding) in unreached.iter().enumerate() {
-        suite.add_test_case(error_case(&format!("require-reached {}", index + 1), &finding.text));
-    }
+) -> Vec<TestResult> {
+    let mut tests = Vec::new();
     for (index, unit) in plan.units.iter().enumerate() {
-        let status = junit_status(&result_of(index, console, outcome));
-        let mut case = TestCase::new(unit_name(plan, unit), status);
-        case.set_classname(&unit.scenario.name);
-        case.set_time(Duration::from_secs_f64(outcome.seconds[index]));
-        suite.add_test_case(case);
+        let mut verdict = outcome.verdicts[index].clone();
+        let broken = outcome.broken.iter().filter(|broken| broken.unit == index);
+        let texts = broken.map(|broken| format!("seed {} is non-deterministic", broken.seed));
+        verdict.findings.splice(..0, texts.map(|text| Finding { text, is_violation: true }));
+        let mut test = test_of(&unit_name(plan, unit), &verdict);
+        if let Some(written) = outcome.written.iter().find(|written| written.job.unit == index) {
+            test.replay = replay_command(console, &written.path);
+        }
+        test.time = Some(Duration::from_secs_f64(outcome.seconds[index]));
+        tests.push(test);
     }
-    let mut report = Report::new("seedbed");
-    report.add_test_suite(suite);
-    report.to_string().map_err(io::Error::other)
+    tests
 }
 
-fn error_case(name: &str, message: &str) -> TestCase {
-    let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-    status.set_message(message);
-    let mut case = TestCase::new(name, status);
-    case.set_classname(name);
-    case
+/// The result of an invalid file.
+pub fn test_of_invalid(errors: &Errors) -> TestResult {
+    let report = errors.list()[0].report();
+    let name = report.file.as_deref().unwrap_or("unreadable file");
+    TestResult::new(name, TestStatus::Unproven, report.to_string())
 }
 
-fn junit_status(TestResult { status, findings, replay }: &TestResult) -> TestCaseStatus {
-    let kind = match status {
-        TestStatus::AsExpected => return TestCaseStatus::success(),
-        TestStatus::NotJudged => return TestCaseStatus::skipped(),
-        TestStatus::Violated => NonSuccessKind::Failure,
-        TestStatus::Unproven => NonSuccessKind::Error,
-    };
-    let mut status = TestCaseStatus::non_success(kind);
-    status.set_message(findings.lines().next().unwrap_or_default());
-    status.set_description(format!("{findings}\n{replay}"));
-    status
+/// One result for each finding of `--require-reached`.
+pub fn tests_of_unreached(findings: &[Finding]) -> impl Iterator<Item = TestResult> {
+    (1..).zip(findings).map(|(number, finding)| {
+        let name = format!("require-reached {number}");
+        TestResult::new(&name, TestStatus::Unproven, finding.text.clone())
+    })
 }
 
 /// Reports to GitHub Actions, if the sweep runs there. Writes an annotation to stderr for each
@@ -115,9 +78,10 @@ pub fn report_to_github(
         return Ok(());
     }
     let mut page = String::from("| scenario | seeds | |\n|---|---:|---|\n");
-    for (index, unit) in plan.units.iter().enumerate() {
-        let (name, runs) = (unit_name(plan, unit), outcome.verdicts[index].runs);
-        let TestResult { status, findings, replay } = result_of(index, console, outcome);
+    for (test, verdict) in tests_of_sweep(console, plan, outcome).into_iter().zip(&outcome.verdicts)
+    {
+        let TestResult { name, status, findings, replay, .. } = test;
+        let runs = verdict.runs;
         let result = match status {
             TestStatus::AsExpected => "as expected".to_owned(),
             TestStatus::NotJudged => "not judged here".to_owned(),

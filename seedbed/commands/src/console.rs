@@ -57,11 +57,7 @@ impl Console {
         let (wanted, forced) = (!set("NO_COLOR"), set("CLICOLOR_FORCE"));
         let dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
         let (terminal, bars) = (io::stdout().is_terminal(), io::stderr().is_terminal() && !dumb);
-        let portable_program = match program.trim_end_matches('\'').rsplit('/').next() {
-            Some("seedbed-core") => "cargo run --".to_owned(),
-            Some(name) if !name.starts_with("seedbed") => format!("cargo run --bin {name} --"),
-            _ => "seedbed".to_owned(),
-        };
+        let portable_program = portable_program(&program);
         Console {
             format,
             program,
@@ -190,6 +186,16 @@ impl Console {
     }
 }
 
+/// How to call `program` on another machine. Its path may be quoted for a shell.
+fn portable_program(program: &str) -> String {
+    let path = program.trim_matches(['\'', '"']).trim_end_matches(".exe");
+    match path.rsplit(['/', '\\']).next() {
+        Some("seedbed-core") => "cargo run --".to_owned(),
+        Some(name) if !name.starts_with("seedbed") => format!("cargo run --bin {name} --"),
+        _ => "seedbed".to_owned(),
+    }
+}
+
 /// Escapes control characters, bidirectional overrides, and the commands that CI services read from
 /// logs. Uses JSON escapes, so JSON output keeps its meaning.
 pub fn escape(text: &str) -> String {
@@ -219,4 +225,10 @@ pub fn escape(text: &str) -> String {
 pub fn entropy() -> u64 {
     use std::hash::{BuildHasher, Hasher, RandomState};
     RandomState::new().build_hasher().finish()
+}
+
+#[test]
+fn the_portable_program_is_the_same_on_windows() {
+    assert_eq!(portable_program("target/debug/seedbed-core"), "cargo run --");
+    assert_eq!(portable_program(r#""target\\debug\\seedbed-core.exe""#), "cargo run --");
 }

@@ -27,6 +27,11 @@ impl CommandError {
         CommandError::Other(exit, message.to_string())
     }
 
+    /// An error for an invalid command line.
+    pub fn usage(message: impl Display) -> CommandError {
+        CommandError::new(Exit::CommandLine, message)
+    }
+
     /// An error for a file with invalid content.
     pub fn bad_file(path: &Path, problem: impl Display) -> CommandError {
         CommandError::new(Exit::BadFile, format!("{}: {problem}", path.display()))
@@ -38,12 +43,12 @@ impl CommandError {
     }
 
     /// The error as plain text.
-    pub fn into_text(self) -> String {
+    pub fn to_text(&self) -> String {
         match self {
             CommandError::Scenarios(all) => {
                 all.iter().flat_map(Errors::list).map(|error| error.render(false) + "\n").collect()
             }
-            CommandError::Other(_, message) => message,
+            CommandError::Other(_, message) => message.clone(),
         }
     }
 

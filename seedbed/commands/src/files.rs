@@ -1,13 +1,13 @@
 //! Finding scenario and study files.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::library::{ROOT, is_built_in, is_listed};
-use seedbed_scenarios::sweep::holds_results;
+use seedbed_scenarios::sweep::{holds_results, write_failure};
 use walkdir::{DirEntry, WalkDir};
 
 use crate::{CommandError, Console, Exit, Testbed};
@@ -40,7 +40,7 @@ pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
     let kind = if holds_results(path) { Some(FileKind::Results) } else { FileKind::of_file(path) };
     let problem = match kind {
         _ if kind == Some(wanted) => return Ok(()),
-        Some(FileKind::Scenario) => "this is a scenario: use `run`, `sweep` or `check`",
+        Some(FileKind::Scenario) => "this is a scenario: use `run`, `sweep` or `validate`",
         Some(FileKind::Study) => "this is a study: use `sweep`",
         Some(FileKind::Failure) => {
             "this is a failure file: use `replay`, `explain`, `report` or `shrink`"
@@ -48,7 +48,7 @@ pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
         Some(FileKind::Results) => {
             "these are results: use `report` or `compare`; failure files are in `failures/`"
         }
-        Some(FileKind::History) => "this is a history: use `judge`",
+        Some(FileKind::History) => "this is a history: use `check-history`",
         None if path.extension().is_some_and(|extension| extension == "html") => {
             "this is a page: open it in a browser, or use the .json file beside it"
         }
@@ -133,6 +133,11 @@ pub fn json_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
         }
     }
     Ok(found)
+}
+
+/// Writes a failure file to a folder, and returns its path.
+pub fn save_failure(folder: &Path, stem: &str, failure: &Failure) -> Result<PathBuf, CommandError> {
+    write_failure(folder, stem, failure).map_err(|error| CommandError::new(Exit::Internal, error))
 }
 
 /// Writes a file, and creates its folder if necessary.

@@ -1,10 +1,17 @@
 //! The text of `--help`: the groups of commands, their examples, and the line breaks.
 
 use clap::Command;
+use clap::builder::StyledStr;
 use textwrap::core::display_width;
 
+use crate::Console;
 use crate::next_steps::command_table;
 use crate::text::wrap;
+
+/// The first lines of the help.
+pub const ABOUT: &str = "\
+seedbed: deterministic simulation testing for distributed systems.
+A scenario describes hosts, clients and faults. Each seed gives one run that replays exactly.";
 
 /// The commands of all programs, with the main job first. A program shows those that it has.
 const GROUPS: [(&str, &[&str]); 6] = [
@@ -96,12 +103,14 @@ fn add_examples(command: Command, parents: &str) -> Command {
     command.after_help(text).mut_subcommands(|inner| add_examples(inner, &prefix))
 }
 
-/// Wraps the last column of each line. clap's own wrapping would add three crates to every build.
-pub fn wrap_lines(help: &str) -> String {
-    let wrap_line = |line: &str| {
-        let line = line.trim_end();
+/// Prints a help, and wraps the last column of each line. clap's own wrapping would add
+/// dependencies to every build.
+pub fn print(console: &Console, help: &StyledStr) {
+    let help = if console.colour_stdout { help.ansi().to_string() } else { help.to_string() };
+    let mut text = String::new();
+    for line in help.lines().map(str::trim_end) {
         let (start, last_column) = line.split_at(line.rfind("  ").map_or(0, |gap| gap + 2));
-        format!("{start}{}\n", wrap(last_column, display_width(start)))
-    };
-    help.lines().map(wrap_line).collect()
+        text += &format!("{start}{}\n", wrap(last_column, display_width(start)));
+    }
+    console.print(&console.verbatim(&text));
 }

@@ -42,7 +42,14 @@ impl TestResult {
     /// A test that is its own class.
     pub fn new(name: &str, status: TestStatus, findings: String) -> TestResult {
         let name = name.to_owned();
-        TestResult { class: name.clone(), name, status, findings, replay: String::new(), time: None }
+        TestResult {
+            class: name.clone(),
+            name,
+            status,
+            findings,
+            replay: String::new(),
+            time: None,
+        }
     }
 
     fn to_case(&self) -> TestCase {

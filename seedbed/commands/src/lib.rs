@@ -10,13 +10,16 @@ mod console;
 mod error;
 mod exit_codes;
 pub mod files;
+pub mod flags;
+mod help;
+pub mod junit;
 mod next_steps;
 pub mod pages;
 mod panics;
 pub mod progress;
 mod regressions;
+mod renamed;
 mod reruns;
-pub mod selection;
 pub mod signals;
 mod sweep_page;
 mod sweep_verdict;
@@ -33,7 +36,7 @@ use seedbed_interface::Probe;
 use seedbed_scenarios::Registry;
 
 use crate::commands::CommandLine;
-pub use crate::commands::{Command, Execute};
+pub use crate::commands::{Command, Execute, ModelList};
 pub use crate::console::{Console, Format};
 pub use crate::error::CommandError;
 pub use crate::exit_codes::Exit;
@@ -41,7 +44,8 @@ pub use crate::testbed::Testbed;
 use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
-pub const OPTIONAL_COMMANDS: [&str; 4] = ["new", "grade", "judge", "maelstrom"];
+pub const OPTIONAL_COMMANDS: [&str; 5] =
+    ["new", "grade", "check-history", "maelstrom", "completions"];
 
 /// Facts that only the program itself knows.
 #[derive(Clone, Copy, Debug, Default)]
@@ -50,6 +54,8 @@ pub struct ProgramInfo {
     pub commit: &'static str,
     /// Tests whether this machine can run external programs. `None` without that runtime.
     pub probe_machine: Option<fn() -> Vec<Probe>>,
+    /// The content of `list models`. `None` without the command `check-history`.
+    pub models: Option<ModelList>,
 }
 
 /// Reads the command line, executes the command, and returns the exit code.
@@ -68,7 +74,7 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
         console.print_stderr(&next_steps::welcome(&testbed, &console, C::has_subcommand));
         return Exit::CommandLine;
     }
-    let line = match read_command_line::<C>(commit) {
+    let line = match read_command_line::<C>(&info) {
         Ok(line) => line,
         Err(error) => return report_usage::<C>(&error, &registry),
     };
@@ -82,14 +88,28 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
     exit.or(console.exit())
 }
 
-fn read_command_line<C: Execute>(commit: &str) -> Result<CommandLine<C>, clap::Error> {
-    let version: &str = format!("{} ({commit})", env!("CARGO_PKG_VERSION")).leak();
-    let command = CommandLine::<C>::command().name("seedbed").version(version);
-    CommandLine::from_arg_matches(&command.try_get_matches()?)
+/// The declaration of a program's command line, with its help.
+pub fn command_line<C: Execute>(info: &ProgramInfo) -> clap::Command {
+    let version: &str = format!("{} ({})", env!("CARGO_PKG_VERSION"), info.commit).leak();
+    let program = CommandLine::<C>::command()
+        .name("seedbed")
+        .version(version)
+        .mut_subcommand("doctor", |doctor| doctor.hide(info.probe_machine.is_none()));
+    help::arrange(program)
+}
+
+fn read_command_line<C: Execute>(info: &ProgramInfo) -> Result<CommandLine<C>, clap::Error> {
+    CommandLine::from_arg_matches(&command_line::<C>(info).try_get_matches()?)
 }
 
 /// Prints why the command line is invalid. clap also returns `--help` as an error.
 fn report_usage<C: Execute>(error: &clap::Error, registry: &Registry) -> Exit {
+    let console = Console::quiet(String::new());
+    let mut words = env::args_os().skip(1).filter_map(|word| word.into_string().ok());
+    let command = words.find(|word| C::has_subcommand(word));
+    if let Some(message) = renamed::describe(error, command.as_deref()) {
+        return CommandError::usage(message).report(&console);
+    }
     let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);
     if let Some(name) = unknown
         && OPTIONAL_COMMANDS.contains(&name.as_str())
@@ -97,15 +117,16 @@ fn report_usage<C: Execute>(error: &clap::Error, registry: &Registry) -> Exit {
     {
         let help = registry.missing_help().unwrap_or("the installed program `seedbed` has it");
         let message = format!("this build lacks the command `{name}`\n  help: {help}");
-        return CommandError::new(Exit::CommandLine, message)
-            .report(&Console::quiet(String::new()));
+        return CommandError::usage(message).report(&console);
     }
-    // Printing fails if the pipe is closed.
-    let _ = error.print();
-    if error.kind() == ErrorKind::DisplayHelp
-        && let Some(help) = registry.missing_help()
-    {
-        Console::quiet(String::new()).print_stderr(&format!("\nnote: {help}\n"));
+    if error.kind() == ErrorKind::DisplayHelp {
+        help::print(&console, &error.render());
+        if let Some(help) = registry.missing_help() {
+            console.print_stderr(&format!("\nnote: {help}\n"));
+        }
+    } else {
+        // Printing fails if the pipe is closed.
+        let _ = error.print();
     }
     if error.use_stderr() { Exit::CommandLine } else { Exit::Success }
 }

@@ -4,14 +4,15 @@ use std::path::Path;
 
 use seedbed_scenarios::load::library::ROOT;
 
+use crate::help::ABOUT;
 use crate::{Console, Format, Testbed};
 
 /// Formats one line for each pair of arguments and purpose. Each line can be pasted into a shell.
-pub fn command_table(console: &Console, commands: &[(impl AsRef<str>, &str)]) -> String {
+pub fn command_table(program: &str, commands: &[(impl AsRef<str>, &str)]) -> String {
     let width = commands.iter().map(|(arguments, _)| arguments.as_ref().len()).max().unwrap_or(0);
     let mut text = String::new();
     for (arguments, purpose) in commands {
-        text += &format!("  {} {:width$}  # {purpose}\n", console.program, arguments.as_ref());
+        text += &format!("  {program} {:width$}  # {purpose}\n", arguments.as_ref());
     }
     text
 }
@@ -43,9 +44,9 @@ pub fn welcome(testbed: &Testbed, console: &Console, has_command: fn(&str) -> bo
     examples.retain(|(arguments, _)| arguments.split(' ').next().is_some_and(has_command));
     examples.push(("help", "all commands, and the exit codes"));
     format!(
-        "seedbed simulates distributed systems, injects faults and replays every failure.\n\n\
+        "{ABOUT}\n\n\
          Examples:\n{}{}",
-        command_table(console, &examples),
+        command_table(&console.program, &examples),
         testbed.missing_note()
     )
 }
@@ -62,7 +63,7 @@ pub fn suggest_next_steps(testbed: &Testbed, console: &Console, name: &str) {
     }
     commands.push((format!("copy {name}"), "edit this scenario"));
     commands.push((format!("list scenarios {folder}"), "see similar ones"));
-    console.print_stderr(&format!("\nTry next:\n{}", command_table(console, &commands)));
+    console.print_stderr(&format!("\nTry next:\n{}", command_table(&console.program, &commands)));
 }
 
 /// The name of the first scenario in the library's folder `FOLDER/bugs`.

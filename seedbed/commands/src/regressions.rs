@@ -16,8 +16,8 @@ use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
 use seedbed_scenarios::sweep::{SweepPlan, WrittenFailure};
 
-use crate::commands::replay::read_failure;
 use crate::files::json_files;
+use crate::flags::read_failure;
 use crate::{CommandError, Console, Exit, Testbed};
 
 const FOLDER: &str = "seedbed-regressions";
@@ -91,7 +91,7 @@ fn replay(
 ) -> Result<Option<RunRecord>, CommandError> {
     let run = |unit: &Unit, seed| testbed.run(unit, seed, &RunOptions::default()).record;
     if FileKind::of_file(path) != Some(FileKind::Scenario) {
-        let failure = read_failure(testbed, path, "")?;
+        let failure = read_failure(path)?;
         let unit = testbed.unit_of_failure(path, &failure)?;
         let record = run(&unit, failure.seed);
         return Ok(record.violates(&failure.property).then_some(record));

@@ -24,7 +24,7 @@ const FLAGS: [RenamedFlag; 5] = [
 /// has named, if it exists.
 pub fn describe(error: &clap::Error, command: Option<&str>) -> Option<String> {
     match error.kind() {
-        ErrorKind::InvalidSubcommand if command.is_none() => {
+        ErrorKind::InvalidSubcommand => {
             let name = error.get(ContextKind::InvalidSubcommand)?.to_string();
             let (old, new) = COMMANDS.iter().find(|(old, _)| *old == name)?;
             Some(format!("the command `{old}` is now `{new}`"))

@@ -6,6 +6,7 @@ use seedbed_scenarios::sweep::{Summary, UnitVerdict};
 use seedbed_scenarios::util::text::count_of;
 
 use crate::commands::sweep_text::exit_of;
+use crate::junit::{TestResult, TestStatus};
 use crate::{Console, Exit};
 
 /// The reasons for a non-zero exit code, other than the verdicts of scenarios.
@@ -23,6 +24,7 @@ struct Problem {
 impl SweepProblems {
     pub const INVALID_FILES: &str = "some scenario files are invalid";
     pub const NONDETERMINISTIC: &str = "some runs are not deterministic";
+    pub const UNWRITTEN: &str = "a file could not be written";
     pub const UNREACHED: &str = "some milestones or message kinds were not reached";
 
     /// Records the result of one step. `text` describes the problem if `exit` is not a success.
@@ -41,6 +43,12 @@ impl SweepProblems {
         let mut problems: Vec<SweepProblem> = self.problems.iter().map(convert).collect();
         problems.sort_by_key(|problem| !problem.is_error);
         problems
+    }
+
+    /// One result for each problem, so that a JUnit file never passes while the command fails.
+    pub fn for_junit(&self) -> Vec<TestResult> {
+        let texts = self.problems.iter().map(|problem| problem.text);
+        texts.map(|text| TestResult::new(text, TestStatus::Unproven, text.to_owned())).collect()
     }
 
     /// Prepares the last line of the output, and returns the exit code.

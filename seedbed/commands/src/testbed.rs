@@ -70,7 +70,7 @@ impl Testbed {
             for plan in registry.plans(&unit.scenario).unwrap_or_default() {
                 registry.allowed_programs().check(&plan.programs).map_err(|problem| {
                     let name = &unit.scenario.name;
-                    CommandError::new(Exit::CommandLine, format!("{name}: {problem}"))
+                    CommandError::usage(format!("{name}: {problem}"))
                 })?;
             }
         }
@@ -256,7 +256,7 @@ pub fn describe_skip(file: &Path, errors: &Errors) -> String {
 
 fn point_of(settings: &[String]) -> Result<Point, CommandError> {
     let points = grid_points(&read_settings(settings)?, &[]);
-    Ok(points.map_err(|error| CommandError::new(Exit::CommandLine, error))?.remove(0))
+    Ok(points.map_err(|error| CommandError::usage(error))?.remove(0))
 }
 
 /// The units of a scenario, one for each of its protocols.

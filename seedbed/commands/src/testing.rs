@@ -7,8 +7,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::sweep::{
     SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, WrittenFailure,
@@ -18,10 +17,10 @@ use seedbed_scenarios::util::threads::parallel_for;
 use serde_json::{Value, json};
 
 use crate::commands::{cores, sweep_text};
-use crate::console::{entropy, escape};
+use crate::console::escape;
+use crate::flags::{ManyRunsFlags, ScenarioOverrides, SetFlag};
 use crate::pages::{has_page, write_page};
 use crate::progress::Reporter;
-use crate::selection::ScenarioOverrides;
 use crate::signals::STOP;
 use crate::text::{panic_help, push_field, replay_command, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
@@ -91,9 +90,9 @@ impl TestSweep {
     /// # Errors
     /// Returns the message of the test's panic if the sweep fails.
     pub fn expect_pass(&self) -> Result<(), String> {
-        let (testbed, plan) = self.plan().map_err(CommandError::into_text)?;
+        let (testbed, plan) = self.plan().map_err(|error| error.to_text())?;
         let console = Console::quiet(format!("{} --", cargo("run")));
-        let outcome = sweep(&testbed, &console, &plan).map_err(CommandError::into_text)?;
+        let outcome = sweep(&testbed, &console, &plan).map_err(|error| error.to_text())?;
         let mut text = String::new();
         // Run a few seeds twice to detect non-determinism, such as `HashMap` order. The sweep
         // itself repeats only failing runs.
@@ -131,7 +130,7 @@ impl TestSweep {
     /// # Errors
     /// Returns the message of the test's panic if no seed does.
     pub fn expect_violation(&self, property: &str) -> Result<(), String> {
-        let (testbed, plan) = self.plan().map_err(CommandError::into_text)?;
+        let (testbed, plan) = self.plan().map_err(|error| error.to_text())?;
         let seeds: Vec<u64> = plan.jobs().map(|job| job.seed).collect();
         let seen = Mutex::new((false, BTreeSet::new()));
         parallel_for(cores(), seeds.len(), &|index| {
@@ -158,8 +157,8 @@ impl TestSweep {
     /// Loads a scenario as `--protocol` would.
     fn load_as_own(&self, testbed: &Testbed, paths: &[PathBuf]) -> Result<Vec<Unit>, CommandError> {
         let protocol = Some(self.protocol.to_owned());
-        let selection =
-            ScenarioOverrides { protocol, set: self.all_settings(), program: None }.select(paths);
+        let set = SetFlag { settings: self.all_settings() };
+        let selection = ScenarioOverrides { protocol, set, ..Default::default() }.select(paths);
         let console = Console::quiet(String::new());
         testbed.load_units(&console, &selection.paths[0], &selection.settings)
     }
@@ -189,21 +188,21 @@ impl TestSweep {
             }
         };
         units.retain(|unit| unit.protocol == self.protocol);
-        let invalid = |message: String| CommandError::new(Exit::CommandLine, message);
         if units.is_empty() {
-            return Err(invalid(format!("the scenario's `protocol` must be `{}`", self.protocol)));
+            return Err(CommandError::usage(format!(
+                "the scenario's `protocol` must be `{}`",
+                self.protocol
+            )));
         }
         let chosen = env::var(SEEDS).ok().map(|text| SeedRange::parse(&text)).transpose();
-        let chosen = chosen.map_err(|error| invalid(format!("{SEEDS}: {error}")))?;
+        let chosen = chosen.map_err(|error| CommandError::usage(format!("{SEEDS}: {error}")))?;
         let seeds = match chosen.or(self.seeds.map(SeedRange::Count)) {
             None => Seeds::Own { from: 0 },
-            Some(SeedRange::Count(count)) => Seeds::Range { from: 0, count },
-            Some(SeedRange::Span { from, until }) => Seeds::Range { from, count: until - from },
-            Some(SeedRange::Random(count)) => Seeds::Random { base: entropy(), count },
+            Some(range) => ManyRunsFlags::default().seeds_of(range)?,
         };
         let plan = SweepPlan::new(units, seeds, Shard::WHOLE);
         if plan.total == Some(0) {
-            return Err(invalid("the number of seeds must be at least 1".to_owned()));
+            return Err(CommandError::usage("the number of seeds must be at least 1"));
         }
         Ok((testbed, plan))
     }
@@ -245,7 +244,7 @@ fn describe(testbed: &Testbed, console: &Console, written: &WrittenFailure) -> S
             format!("{}. {}", explanation.title, explanation.how),
             shell_path(&path.with_extension("html")),
         ),
-        Some(Err(error)) => (failure.message.clone(), error.into_text()),
+        Some(Err(error)) => (failure.message.clone(), error.to_text()),
         None => (failure.message.clone(), String::new()),
     };
     let (seed, next) = (failure.seed, failure.seed.saturating_add(1));

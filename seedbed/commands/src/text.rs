@@ -15,6 +15,11 @@ use serde_json::Value;
 use crate::Console;
 use crate::pages::has_page;
 
+/// The width to which text is wrapped.
+const COLUMNS: usize = 100;
+/// The column at which [`push_field`] begins the content.
+const FIELD_COLUMN: usize = 13;
+
 /// Describes a failing run: the message, the conditions, the active faults, its page, the
 /// signature, and the command that replays it.
 ///
@@ -84,8 +89,13 @@ pub fn panic_help(failure: &Failure) -> &'static str {
 
 /// The command that replays a failure file.
 pub fn replay_command(console: &Console, path: &Path) -> String {
+    failure_command(console, "replay", path)
+}
+
+/// A command on a failure file, with the permissions that it needs.
+pub fn failure_command(console: &Console, command: &str, path: &Path) -> String {
     let inputs = Failure::read(path).map(|failure| permissions(&failure));
-    format!("{} replay {}{}", console.program, shell_path(path), inputs.unwrap_or_default())
+    format!("{} {command} {}{}", console.program, shell_path(path), inputs.unwrap_or_default())
 }
 
 /// The options `--allow-read` and `--allow-run` that a command needs to repeat a failure.
@@ -126,6 +136,35 @@ pub fn push_field(text: &mut String, name: &str, content: &str) {
     if !content.is_empty() {
         let _ = writeln!(text, "  {name:<10} {content}");
     }
+}
+
+/// Like [`push_field`], and wraps the content. A command must stay on one line, so it is never
+/// passed here.
+pub fn push_wrapped(text: &mut String, name: &str, content: &str) {
+    push_field(text, name, &wrap(content, FIELD_COLUMN));
+}
+
+/// Joins items with commas for [`push_wrapped`]. Breaks lines between the items, so that a name
+/// stays beside its value.
+pub fn wrap_list(items: impl IntoIterator<Item = String>) -> String {
+    let mut lines: Vec<String> = Vec::new();
+    for item in items {
+        match lines.last_mut() {
+            Some(line) if FIELD_COLUMN + line.len() + ", ".len() + item.len() < COLUMNS => {
+                *line += &format!(", {item}");
+            }
+            _ => lines.push(item),
+        }
+    }
+    lines.join(",\n")
+}
+
+/// Wraps a text that begins at the column `indent`. The further lines begin there too.
+pub fn wrap(text: &str, indent: usize) -> String {
+    let layout = textwrap::Options::new(COLUMNS.saturating_sub(indent))
+        .break_words(false)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::wrap(text, layout).join(&format!("\n{:indent$}", ""))
 }
 
 /// Quotes a path for a POSIX shell, if necessary.

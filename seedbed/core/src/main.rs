@@ -33,7 +33,7 @@ fn main() -> ExitCode {
     let registry = Registry::from_iter(protocols)
         .with_library(Library::new(seedbed_library::files()))
         .lacking(MissingProtocols { names, help: missing_help() });
-    let info = ProgramInfo { commit: env!("SEEDBED_SHORT_COMMIT"), probe_machine: None };
+    let info = ProgramInfo { commit: env!("SEEDBED_SHORT_COMMIT"), ..ProgramInfo::default() };
     seedbed_commands::main::<Command>(registry, info)
 }
 

@@ -75,17 +75,19 @@ fn a_request_for_the_rest_gets_the_command_that_builds_it() {
     for (arguments, code) in [
         ("run paxos/quickstart", 3),
         ("sweep paxos/quickstart --seeds 1000 --jobs 2 --seed-from main --require-reached", 3),
-        ("check mapreduce/on-gfs", 3),
+        ("validate mapreduce/on-gfs", 3),
         ("sweep --protocol kafka", 2),
         ("sweep paxos", 3),
         ("--help", 0),
         ("list protocols", 0),
         ("list bugs kafka", 2),
         ("new my-protocol", 2),
-        ("help judge", 2),
+        ("help check-history", 2),
         ("grade", 2),
         ("maelstrom test --help", 2),
         ("doctor", 2),
+        ("completions bash", 2),
+        ("list models", 2),
     ] {
         let text = run(Path::new(ROOT), arguments, code);
         let command = format!("cargo run --bin seedbed -- {arguments}\n");
@@ -101,6 +103,11 @@ fn a_misspelt_protocol_does_not_lead_to_a_build() {
 
 #[test]
 fn outside_the_clone_that_command_names_the_manifest() {
-    let text = run(tempfile::tempdir().unwrap().path(), "judge", 2);
+    let text = run(tempfile::tempdir().unwrap().path(), "check-history", 2);
     assert!(text.contains("cargo run --bin seedbed --manifest-path "), "{text}");
+}
+
+#[test]
+fn the_help_lists_only_commands_that_work() {
+    assert!(!run(Path::new(ROOT), "--help", 0).contains("doctor"));
 }

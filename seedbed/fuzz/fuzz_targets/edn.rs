@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use seedbed_judge::formats;
+use seedbed_histories::formats;
 
 fuzz_target!(|text: &str| {
     if let Err(error) = formats::read(text, Some(formats::Format::JepsenEdn)) {

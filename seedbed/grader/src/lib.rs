@@ -4,21 +4,23 @@ mod lab;
 mod marks;
 mod runner;
 
-use std::num::{NonZeroU64, NonZeroUsize};
-use std::path::{Path, PathBuf};
+use std::num::NonZeroU64;
+use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::{env, fs};
 
 use clap::{Args, Subcommand, ValueEnum};
-use seedbed_commands::commands::{cores, doctor};
-use seedbed_commands::selection::{command_of, find_program};
+use seedbed_commands::commands::doctor;
+use seedbed_commands::flags::{
+    ManyRunsFlags, OutputFlags, ProgramFlag, command_of, find_program, with_note,
+};
 use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed, signals};
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::sweep::first_seed_of;
 
 use lab::Lab;
-pub use lab::LabName;
 use runner::{Grader, Solution};
+
+pub use lab::LabName;
 
 /// Set for the program of a lab's package, so that it does not call cargo again.
 const IN_PACKAGE: &str = "SEEDBED_GRADES_PACKAGE";
@@ -55,6 +57,16 @@ impl Execute for LabCommand {
 
 /// The arguments of `grade`.
 #[derive(Debug, Args)]
+#[command(mut_arg("program", with_note("It replaces the package in Rust")))]
+#[command(mut_arg("seeds", with_note("Defaults to each test's own number")))]
+#[command(mut_arg("seed_from", with_note("A teacher gets seeds that no student has seen")))]
+#[command(mut_arg(
+    "for",
+    with_note("Each test gets the same share of it, and gives no points if it does not finish")
+))]
+#[command(mut_arg("fail_fast", with_note("The grading continues with the next test")))]
+#[command(mut_arg("out", with_note("PATH is a folder for marks.json and failures/")))]
+#[command(mut_arg("program", |flag| flag.requires("lab")))]
 pub struct GradeArgs {
     /// The parts or tests to run, such as `A` or `re-election`. Defaults to all.
     #[arg(value_name = "PART|TEST")]
@@ -62,28 +74,18 @@ pub struct GradeArgs {
     /// The lab. Needed only with --program.
     #[arg(long, value_enum)]
     lab: Option<LabName>,
-    /// Grades this program in any language, in place of a package in Rust.
-    #[arg(long, value_name = "PROGRAM", requires = "lab")]
-    program: Option<String>,
+    #[command(flatten)]
+    program: ProgramFlag,
     /// The arguments of the --program.
     #[arg(last = true, value_name = "ARGUMENT", requires = "program")]
     arguments: Vec<String>,
     /// Runs N times as many seeds of each test.
-    #[arg(long, value_name = "N", default_value = "1")]
+    #[arg(long, value_name = "N", default_value = "1", conflicts_with = "seeds")]
     times: NonZeroU64,
-    /// Derives the seeds from a text, so that a teacher can use seeds that no student has seen.
-    #[arg(long, value_name = "TEXT")]
-    seed_from: Option<String>,
-    /// Writes a JUnit file as well, with one suite for each part.
-    #[arg(long, value_name = "FILE")]
-    junit: Option<PathBuf>,
-    /// The number of threads. Defaults to the number of cores.
-    #[arg(short, long, value_name = "J")]
-    jobs: Option<NonZeroUsize>,
-}
-
-fn invalid(message: impl Into<String>) -> CommandError {
-    CommandError::new(Exit::CommandLine, message.into())
+    #[command(flatten)]
+    many: ManyRunsFlags,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 impl GradeArgs {
@@ -98,25 +100,28 @@ impl GradeArgs {
             doctor::require_ready(testbed, console, info)?;
         }
         let lab = self.choose_tests(solution.lab.load())?;
+        if let Some(folder) = &self.output.out {
+            self.output.claim_folder(folder)?;
+        }
+        self.output.claim_files(&self.many.junit.file)?;
         signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let grader = Grader {
             testbed: &testbed.allowing_programs(solution.command.first().cloned()),
             console,
             solution: &solution,
-            junit: self.junit.as_deref(),
-            first_seed: self.seed_from.as_deref().map_or(0, first_seed_of),
+            many: &self.many,
+            output: &self.output,
             times: self.times.get(),
-            jobs: self.jobs.map_or_else(cores, NonZeroUsize::get),
         };
         let marks = grader.grade(&lab)?;
-        marks.publish(console, grader.junit)?;
+        grader.publish(&marks)?;
         Ok(marks.exit())
     }
 
     /// Returns `None` if this program has no lab.
     fn find_solution(&self, testbed: &Testbed) -> Result<Option<Solution>, CommandError> {
-        if let Some((program, lab)) = self.program.as_ref().zip(self.lab) {
-            let protocol = lab.program_protocol().map_err(invalid)?;
+        if let Some((program, lab)) = self.program.name.as_ref().zip(self.lab) {
+            let protocol = lab.program_protocol().map_err(CommandError::usage)?;
             let command = command_of(&find_program("--program", program)?, &self.arguments);
             return Ok(Some(Solution { lab, protocol, command }));
         }
@@ -128,7 +133,10 @@ impl GradeArgs {
             return Ok(None);
         };
         if !labs.contains(&lab) {
-            return Err(invalid(format!("this package has no solution of `{}`", lab.as_str())));
+            return Err(CommandError::usage(format!(
+                "this package has no solution of `{}`",
+                lab.as_str()
+            )));
         }
         Ok(Some(Solution { lab, protocol: lab.protocol(), command: Vec::new() }))
     }
@@ -143,7 +151,7 @@ impl GradeArgs {
         for name in &self.chosen {
             if !known.iter().any(|other| other.eq_ignore_ascii_case(name)) {
                 let help = suggest(name, known.iter().copied()).unwrap_or_default();
-                return Err(invalid(format!("unknown part or test `{name}`; {help}")));
+                return Err(CommandError::usage(format!("unknown part or test `{name}`; {help}")));
             }
         }
         let is_chosen = |name: &str| self.chosen.iter().any(|own| own.eq_ignore_ascii_case(name));
@@ -165,7 +173,7 @@ fn grade_with_cargo() -> Result<Exit, CommandError> {
     let manifest = folder.ancestors().find_map(manifest_in).unwrap_or_default();
     let is_lab = manifest.contains("seedbed-labs") && manifest.contains("[package]");
     if !is_lab || env::var_os(IN_PACKAGE).is_some() {
-        return Err(invalid(
+        return Err(CommandError::usage(
             "found no solution to grade\n  \
              help: run this in a package from `seedbed new --lab`, or pass \
              `--lab NAME --program PATH`",

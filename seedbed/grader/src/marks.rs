@@ -58,7 +58,7 @@ pub struct TestProblem {
     pub property: String,
     pub rule: String,
     pub message: String,
-    /// A string, because JSON readers may round large numbers.
+    /// A string, because JSON readers may round large numbers. Empty if no seed is the cause.
     pub seed: String,
     pub file: Option<PathBuf>,
     pub page: Option<PathBuf>,
@@ -90,6 +90,11 @@ impl TestProblem {
         }
     }
 
+    pub fn out_of_time() -> TestProblem {
+        let message = "some seeds did not run: raise --for".to_owned();
+        TestProblem { property: "time limit".to_owned(), message, ..TestProblem::default() }
+    }
+
     pub fn unknown(seed: u64, why: &str) -> TestProblem {
         let (property, message) = ("no verdict".to_owned(), why.to_owned());
         TestProblem { property, message, seed: seed.to_string(), ..TestProblem::default() }
@@ -110,7 +115,10 @@ impl TestProblem {
                 text.push('\n');
             }
         };
-        push("seen", &format!("seed {}: {}", self.seed, self.message));
+        match self.seed.as_str() {
+            "" => push("seen", &self.message),
+            seed => push("seen", &format!("seed {seed}: {}", self.message)),
+        }
         push("rule", &self.rule);
         // A path or a command stays on one line, so that it can be copied.
         if let Some(page) = &self.page {
@@ -224,11 +232,19 @@ impl Marks {
         self.tests().map(exit_of).fold(Exit::Success, Exit::or)
     }
 
-    /// Prints the score, and writes the JUnit file.
-    pub fn publish(&self, console: &Console, junit: Option<&Path>) -> Result<(), CommandError> {
+    /// Prints the score, and writes the JUnit file and `marks.json` in the folder `out`.
+    pub fn publish(
+        &self,
+        console: &Console,
+        out: Option<&Path>,
+        junit: Option<&Path>,
+    ) -> Result<(), CommandError> {
         console.print_result(|| self.to_json(), || self.describe_parts());
         let Score { points, points_max } = Score::of(self.tests());
         console.conclude(format!("score {points} of {points_max}"));
+        if let Some(out) = out {
+            replace_file(&out.join("marks.json"), format!("{:#}\n", self.to_json()).as_bytes())?;
+        }
         let Some(path) = junit else { return Ok(()) };
         let text = self.to_junit().map_err(CommandError::disk(path))?;
         replace_file(path, text.as_bytes())

@@ -1,10 +1,11 @@
 //! Runs the tests of a lab, each as a sweep.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use indicatif::ProgressBar;
+use seedbed_commands::flags::{ManyRunsFlags, OutputFlags};
 use seedbed_commands::pages::{has_page, write_pages};
 use seedbed_commands::progress::new_bar;
 use seedbed_commands::signals::STOP;
@@ -34,11 +35,10 @@ pub struct Grader<'a> {
     pub testbed: &'a Testbed,
     pub console: &'a Console,
     pub solution: &'a Solution,
-    pub junit: Option<&'a Path>,
-    pub first_seed: u64,
+    pub many: &'a ManyRunsFlags,
+    pub output: &'a OutputFlags,
     /// The factor on the number of seeds.
     pub times: u64,
-    pub jobs: usize,
 }
 
 impl Grader<'_> {
@@ -54,12 +54,28 @@ impl Grader<'_> {
                 if outcome.ended == SweepEnd::Interrupted {
                     return Ok(marks);
                 }
-                let result = self.judge(test, &outcome, &mut explained);
+                let result = self.mark(test, &outcome, &mut explained);
                 self.console.print_aside(&result.describe(self.console));
                 marks.record(result);
             }
         }
         Ok(marks)
+    }
+
+    /// Prints the score, and writes the files that the command line asks for.
+    pub fn publish(&self, marks: &Marks) -> Result<(), CommandError> {
+        marks.publish(self.console, self.output.out.as_deref(), self.many.junit.file.as_deref())
+    }
+
+    fn seeds_of(&self, test: &LabTest) -> Result<Seeds, CommandError> {
+        if let Some(seeds) = self.many.chosen_seeds()? {
+            return Ok(seeds);
+        }
+        let mut count = test.seeds.saturating_mul(self.times);
+        if !self.solution.command.is_empty() {
+            count = count.div_ceil(SEEDS_PER_PROGRAM_SEED);
+        }
+        Ok(Seeds::Range { from: self.many.first_seed().min(u64::MAX - count), count })
     }
 
     fn scenario(&self, lab: &Lab, test: &LabTest) -> Value {
@@ -85,20 +101,19 @@ impl Grader<'_> {
         let scenario = self.scenario(lab, test);
         let units = self.testbed.units_of_value(Path::new(&test.name), &scenario, &[])?;
         let is_program = !self.solution.command.is_empty();
-        let mut count = test.seeds.saturating_mul(self.times);
-        if is_program {
-            count = count.div_ceil(SEEDS_PER_PROGRAM_SEED);
+        let plan = SweepPlan::new(units, self.seeds_of(test)?, Shard::WHOLE);
+        if plan.total == Some(0) {
+            return Err(CommandError::new(Exit::NothingRan, "no seeds to run"));
         }
-        let seeds = Seeds::Range { from: self.first_seed.min(u64::MAX - count), count };
-        let plan = SweepPlan::new(units, seeds, Shard::WHOLE);
+        let tests: usize = lab.parts.iter().map(|part| part.tests.len()).sum();
         let build = self.testbed.build()?;
         let header = header_of(&plan, &build, &SweepSettings::default());
         let options = SweepOptions {
-            jobs: self.jobs,
-            time_max: None,
-            fail_fast: None,
+            jobs: self.many.jobs.get(),
+            time_max: self.many.time_limit.get().map(|limit| limit / tests as u32),
+            fail_fast: self.many.fail_fast,
             out: None,
-            failures: PathBuf::from("failures"),
+            failures: self.output.failures_folder(),
             resume: false,
             series: None,
             stop: &STOP,
@@ -109,7 +124,7 @@ impl Grader<'_> {
         Ok(run_sweep(&plan, &header, &build, self.testbed, &options, &observer, false)?)
     }
 
-    fn judge(
+    fn mark(
         &self,
         test: &LabTest,
         outcome: &SweepOutcome,
@@ -135,6 +150,9 @@ impl Grader<'_> {
         } else if let Some(run) = unproven.filter(|_| !outcome.verdicts[0].findings.is_empty()) {
             marks.result = Grade::Unknown;
             marks.problem = Some(TestProblem::unknown(run.seed, &run.why));
+        } else if outcome.ended == SweepEnd::TimeUp {
+            marks.result = Grade::Unknown;
+            marks.problem = Some(TestProblem::out_of_time());
         } else {
             marks.result = Grade::Pass;
             marks.points = test.points;
@@ -196,7 +214,7 @@ impl SweepObserver for TestObserver<'_> {
         console.print_aside(&result.describe(console));
         let mut marks = self.earlier.clone();
         marks.record(result);
-        let published = marks.publish(console, self.grader.junit);
+        let published = self.grader.publish(&marks);
         let exit = published.map_or_else(|error| error.report(console), |()| Exit::Violated);
         console.print_verdict(exit);
         std::process::exit(exit as i32);

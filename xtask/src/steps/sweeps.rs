@@ -86,7 +86,7 @@ pub fn sweep_library(shell: &Shell) -> Result<()> {
 
     let scratch = tempfile::tempdir()?;
     shell.change_dir(scratch.path());
-    cmd!(shell, "{seedbed} check builtin:").run()?;
+    cmd!(shell, "{seedbed} validate builtin:").run()?;
     check_sweep(cmd!(shell, "{seedbed} sweep builtin:"))?;
     Ok(cmd!(shell, "{seedbed} sweep raft/quickstart --seeds 20 --check-determinism").run()?)
 }

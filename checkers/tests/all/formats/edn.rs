@@ -1,6 +1,6 @@
 //! The EDN parser.
 
-use seedbed_judge::formats::edn::{DEPTH_MAX, Edn, EdnReader};
+use seedbed_histories::formats::edn::{DEPTH_MAX, Edn, EdnReader};
 
 fn read(text: &str) -> Edn {
     let mut reader = EdnReader::new(text);

@@ -1,8 +1,8 @@
 //! Parsing each format into calls: values, processes and ordering.
 
 use seedbed_checkers::{Kind, Process};
-use seedbed_judge::formats::untyped::{Untyped, UntypedCall};
-use seedbed_judge::formats::{Content, Format, Source, read};
+use seedbed_histories::formats::untyped::{Untyped, UntypedCall};
+use seedbed_histories::formats::{Content, Format, Source, read};
 
 fn sources(text: &str) -> Vec<Source> {
     read(text, None).unwrap_or_else(|error| panic!("{error}\n{text}"))

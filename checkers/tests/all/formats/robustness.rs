@@ -1,6 +1,6 @@
 //! For any input, a parser returns a history or an error. It never panics or hangs.
 
-use seedbed_judge::formats::{Format, read};
+use seedbed_histories::formats::{Format, read};
 
 use crate::support::cases::cases;
 

@@ -4,8 +4,8 @@ use std::fmt::Write;
 
 use seedbed_checkers::{Explanation, Verdict};
 use seedbed_checkers_transactions::{IsolationLevel, MicroOp, Options, Seen, check};
-use seedbed_judge::formats;
-use seedbed_judge::judge::{Level, ModelKind, Question, judge};
+use seedbed_histories::check::{CheckConfig, Level, ModelKind, check_history};
+use seedbed_histories::formats;
 
 use super::history::{Micro, Txn, TxnOutcome, history};
 use super::planted::txn;
@@ -37,10 +37,10 @@ pub fn assert_cases_suffice(txns: &[Txn], level: IsolationLevel, verdict: &Verdi
     assert!(matches!(again, Verdict::Fail(_)), "{level}: {verdict}\n{txns:#?}");
 }
 
-fn judged(text: &str, model: &str, level: IsolationLevel) -> Verdict {
+fn checked(text: &str, model: &str, level: IsolationLevel) -> Verdict {
     let model = ModelKind::named(model).unwrap();
-    let question = Question { level: Level::Isolation(level), ..Question::of(model) };
-    judge(&formats::read(text, None).unwrap()[0], &question).unwrap().verdict
+    let config = CheckConfig { level: Level::Isolation(level), ..CheckConfig::of(model) };
+    check_history(&formats::read(text, None).unwrap()[0], &config).unwrap().verdict
 }
 
 fn explanation(verdict: Verdict) -> Explanation {
@@ -72,7 +72,7 @@ fn stale_read(bystanders: usize, process_of: impl Fn(usize) -> usize) -> String 
 fn a_chain_of_real_time_is_one_edge_without_invented_times() {
     for bystanders in [0, 8, 200] {
         let text = stale_read(bystanders, |index| if index == 0 { 0 } else { 1 + index % 2 });
-        let found = explanation(judged(&text, "list-append", IsolationLevel::StrictSerializable));
+        let found = explanation(checked(&text, "list-append", IsolationLevel::StrictSerializable));
         let reader = format!("T{}", bystanders + 1);
         let expected = format!(
             "{reader} -> T0 -> {reader} is a cycle: {reader} read \":a\" as [], before T0 appended \
@@ -86,7 +86,7 @@ fn a_chain_of_real_time_is_one_edge_without_invented_times() {
 fn a_chain_of_process_order_is_one_edge() {
     let text = stale_read(200, |_| 0);
     for level in [IsolationLevel::StrongSessionSerializable, IsolationLevel::SessionPrefix] {
-        let found = explanation(judged(&text, "list-append", level));
+        let found = explanation(checked(&text, "list-append", level));
         assert!(found.summary.contains("T0 preceded T201 in process c0"), "{found}");
         assert_eq!(found.operations.len(), 2, "{found}");
     }
@@ -116,11 +116,11 @@ fn a_writer_may_have_aborted_where_aborted_reads_are_allowed() {
         {:process 1, :type :ok,     :f :txn, :value [[:append :a 60] [:r :a [50 60]]]}
         {:process 0, :type :info,   :f :txn, :value [[:append :a 50] [:append :a 51]]}";
     for level in IsolationLevel::ALL {
-        let verdict = judged(text, "list-append", level);
+        let verdict = checked(text, "list-append", level);
         assert_eq!(verdict.is_pass(), level.name().ends_with("uncommitted"), "{level}: {verdict}");
     }
     let committed = text.replace(":info,", ":ok,");
-    let found = explanation(judged(&committed, "list-append", IsolationLevel::ReadUncommitted));
+    let found = explanation(checked(&committed, "list-append", IsolationLevel::ReadUncommitted));
     assert_eq!(found.clause, "G0");
 }
 
@@ -131,7 +131,7 @@ fn a_missed_own_write_violates_read_atomic_only_with_sessions() {
         {:process 0, :type :ok,     :f :txn, :value [[:w :a 1]]}
         {:process 0, :type :invoke, :f :txn, :value [[:r :a nil]]}
         {:process 0, :type :ok,     :f :txn, :value [[:r :a nil]]}";
-    assert!(judged(text, "rw-register", IsolationLevel::ReadAtomic).is_pass());
-    let found = explanation(judged(text, "rw-register", IsolationLevel::SessionReadAtomic));
+    assert!(checked(text, "rw-register", IsolationLevel::ReadAtomic).is_pass());
+    let found = explanation(checked(text, "rw-register", IsolationLevel::SessionReadAtomic));
     assert_eq!(found.clause, "fractured-read-process");
 }

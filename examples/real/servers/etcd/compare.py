@@ -113,7 +113,7 @@ class RealCluster:
         self.record(process, "ok", "read", f"#{{{numbers}}}")
         path = Path(self.folder, "history.edn")
         path.write_text("\n".join(self.history))
-        command = [seedbed, "judge", path, "--model", "set", "--level", "rules"]
+        command = [seedbed, "check-history", path, "--model", "set", "--level", "rules"]
         return subprocess.run(command, capture_output=True).returncode == 0
 
 

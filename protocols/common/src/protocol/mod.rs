@@ -162,7 +162,7 @@ pub trait Protocol:
     }
 
     /// Checks that valid options also suit each other, such as a heartbeat and its timeout.
-    /// `seedbed check` warns of other combinations, and a seed never generates them.
+    /// `seedbed validate` warns of other combinations, and a seed never generates them.
     fn check_usual_params(params: &Self::Params) -> Result<(), OptionsError> {
         let _ = params;
         Ok(())

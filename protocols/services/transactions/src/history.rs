@@ -14,7 +14,7 @@ use super::{Access, TransactionRequest, Transactions};
 type Joined = TransactionHistory<Text, u64>;
 type Step = MicroOp<Text, u64>;
 
-/// The levels that scenarios can name. `seedbed judge` knows more.
+/// The levels that scenarios can name. `seedbed check-history` knows more.
 const LEVELS: [(IsolationLevel, &str); 8] = [
     (IsolationLevel::ReadUncommitted, "transactions overwrite each other in one order"),
     (IsolationLevel::ReadCommitted, "no transaction reads an aborted or intermediate write"),

@@ -10,7 +10,7 @@ use seedbed_scenarios::util::text::format_measure;
 use serde_json::{Value, json};
 
 use super::scenario::TestOptions;
-use super::{SweepOptions, SweepResult, find_program, store, write_scenario};
+use super::{SweepOptions, SweepResult, find_program, write_scenario};
 
 const MESSAGES: &str = "server_messages_per_request";
 const MEDIAN: &str = "stable_p50_ns";
@@ -196,9 +196,9 @@ pub struct GlomersArgs {
     /// solution.
     #[arg(value_name = "CHALLENGE")]
     challenges: Vec<String>,
-    /// The solution, or a folder of solutions. There, a file is named after its part (`3d.py`)
-    /// or its challenge: echo, unique-ids, broadcast, counter, kafka or txn.
-    #[arg(long, value_name = "PATH")]
+    /// The program of a node. It may also be a folder of solutions. There, a file is named after
+    /// its part (`3d.py`) or its challenge: echo, unique-ids, broadcast, counter, kafka or txn.
+    #[arg(long, visible_alias = "program", value_name = "PROGRAM")]
     bin: String,
     #[command(flatten)]
     sweep: SweepOptions,
@@ -217,11 +217,15 @@ impl GlomersArgs {
         for (challenge, program) in &chosen {
             let Some(program) = program else { continue };
             for (stem, scenario) in challenge.scenarios(program)? {
-                let units = testbed.units_of_value(Path::new(&stem), &scenario, &self.sweep.set)?;
+                let units = testbed.units_of_value(
+                    Path::new(&stem),
+                    &scenario,
+                    &self.sweep.set.settings,
+                )?;
                 scenarios.push((stem, units[0].json.clone()));
             }
         }
-        let folder = store::new_folder(self.sweep.out.as_deref(), "glomers")?;
+        let folder = self.sweep.claim_folder(console, "glomers")?;
         let mut files = Vec::new();
         for (stem, scenario) in &scenarios {
             files.push(write_scenario(&folder.join("scenarios"), stem, scenario)?);
@@ -252,7 +256,7 @@ impl GlomersArgs {
 
     /// The challenges to grade, each with its solution if it has one.
     fn choose(&self) -> Result<Vec<(&'static Challenge, Option<String>)>, CommandError> {
-        let wrong = |message: String| Err(CommandError::new(Exit::CommandLine, message));
+        let wrong = |message: String| Err(CommandError::usage(message));
         let is_meant = |challenge: &Challenge, name: &String| {
             !name.is_empty() && challenge.name.starts_with(name.as_str())
         };

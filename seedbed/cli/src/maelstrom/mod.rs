@@ -7,14 +7,15 @@ mod statistics;
 mod store;
 
 use std::cmp::Reverse;
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Subcommand};
 use seedbed_commands::commands::doctor;
 use seedbed_commands::commands::sweep::SweepArgs;
 use seedbed_commands::files::write_file;
-use seedbed_commands::selection::{command_of, find_program};
+use seedbed_commands::flags::{
+    ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, command_of, find_program, with_note,
+};
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit, ProgramInfo, Testbed};
 use seedbed_scenarios::failure::shrink::text_of;
@@ -55,7 +56,7 @@ impl MaelstromCommand {
 #[derive(Debug, Args)]
 pub struct TestArgs {
     /// The program of a node.
-    #[arg(long, value_name = "PROGRAM")]
+    #[arg(long, visible_alias = "program", value_name = "PROGRAM")]
     bin: String,
     /// The arguments of the --bin program.
     #[arg(value_name = "ARGUMENT")]
@@ -77,8 +78,9 @@ impl TestArgs {
 
         let testbed = &testbed.allowing_programs([program]);
         // An invalid option must not leave a folder behind.
-        let units = testbed.units_of_value(Path::new(&name), &scenario, &self.sweep.set)?;
-        let folder = store::new_folder(self.sweep.out.as_deref(), &self.test.workload)?;
+        let units =
+            testbed.units_of_value(Path::new(&name), &scenario, &self.sweep.set.settings)?;
+        let folder = self.sweep.claim_folder(console, &self.test.workload)?;
         let file = write_scenario(&folder, "scenario", &units[0].json)?;
         let SweepResult { exit, rows } = self.sweep.run(testbed, console, &[file], &folder)?;
 
@@ -107,26 +109,19 @@ fn write_scenario(folder: &Path, stem: &str, scenario: &Value) -> Result<PathBuf
 
 /// The options that `maelstrom` passes on to `sweep`.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Options that Maelstrom lacks")]
+#[command(mut_arg("seeds", |flag| flag.alias("test-count")))]
+#[command(mut_arg("seeds", with_note("Defaults to 3")))]
+#[command(mut_arg("for", with_note("Without --seeds, the test uses all of the time")))]
+#[command(mut_arg("out", with_note("PATH is a folder. Defaults to a new one in `store`")))]
 struct SweepOptions {
-    /// The number or range of seeds: `20`, `5..10` (excludes 10), `random:50`. Defaults to 3.
-    #[arg(long, alias = "test-count", value_name = "SEEDS")]
-    seeds: Option<String>,
-    /// Runs further seeds until this much real time has passed: `10m`.
-    #[arg(long = "for", value_name = "TIME")]
-    time_max: Option<String>,
-    /// The number of seeds that run at once. Defaults to the number of cores.
-    #[arg(short, long, value_name = "J")]
-    jobs: Option<NonZeroUsize>,
-    /// Starts no new run after the first failure.
-    #[arg(long)]
-    fail_fast: bool,
-    /// The folder for the results. Defaults to a new one in `store`.
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
-    /// Sets a field of the scenario: `network.loss=2%`.
-    #[arg(long, value_name = "PATH=VALUE")]
-    set: Vec<String>,
+    #[command(flatten)]
+    set: SetFlag,
+    #[command(flatten)]
+    many: ManyRunsFlags,
+    #[command(flatten)]
+    verbose: VerboseFlag,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 struct SweepResult {
@@ -134,14 +129,17 @@ struct SweepResult {
     rows: Vec<Row>,
 }
 
-/// The command line of `sweep` alone.
-#[derive(Parser)]
-struct SweepLine {
-    #[command(flatten)]
-    arguments: SweepArgs,
-}
-
 impl SweepOptions {
+    /// Checks the options, and returns the folder for the results of the test `name`.
+    fn claim_folder(&self, console: &Console, name: &str) -> Result<PathBuf, CommandError> {
+        self.verbose.check(console)?;
+        self.many.chosen_seeds()?;
+        self.output.claim_files(&self.many.junit.file)?;
+        let Some(folder) = &self.output.out else { return store::new_folder(name) };
+        self.output.claim_folder(folder)?;
+        Ok(folder.clone())
+    }
+
     /// Sweeps scenario files that already have the settings of `--set`.
     fn run(
         &self,
@@ -150,28 +148,9 @@ impl SweepOptions {
         files: &[PathBuf],
         folder: &Path,
     ) -> Result<SweepResult, CommandError> {
-        let mut words = vec!["sweep".to_owned(), "--series".to_owned()];
-        let options = [
-            ("out", Some(folder.display().to_string())),
-            ("seeds", self.seeds.clone()),
-            ("for", self.time_max.clone()),
-            ("jobs", self.jobs.map(|jobs| jobs.to_string())),
-            ("fail-fast", self.fail_fast.then(|| "1".to_owned())),
-        ];
-        for (name, value) in options {
-            if let Some(value) = value {
-                words.push(format!("--{name}={value}"));
-            }
-        }
-        words.push("--".to_owned());
-        words.extend(files.iter().map(|file| file.display().to_string()));
-        let line = SweepLine::try_parse_from(words).map_err(|error| {
-            let text = error.to_string();
-            let problem = text.lines().next().unwrap_or_default().trim_start_matches("error: ");
-            CommandError::new(Exit::CommandLine, problem)
-        })?;
-
-        let exit = line.arguments.execute(testbed, console)?;
+        let output = OutputFlags { out: Some(folder.to_owned()), ..self.output };
+        let sweep = SweepArgs::of_files(files.to_vec(), self.many.clone(), output, self.verbose);
+        let exit = sweep.execute(testbed, console)?;
         let mut rows = Vec::new();
         read_rows(&folder.join("results.jsonl"), |row| {
             rows.push(row);

@@ -5,7 +5,7 @@ use std::num::{NonZeroU32, NonZeroU64};
 
 use clap::{Args, ValueEnum};
 use seedbed_checkers_transactions::IsolationLevel;
-use seedbed_commands::{CommandError, Exit};
+use seedbed_commands::CommandError;
 use seedbed_scenarios::format::{Nanos, RandomKind};
 use serde_json::{Value, json};
 
@@ -186,7 +186,7 @@ impl TestOptions {
             self.nodes.iter().zip(*first..).all(|(id, number)| *id == format!("n{number}"))
         };
         let message = "--nodes must count from n0 or from n1, as in `n1,n2,n3`";
-        (0..=1).find(counts_from).ok_or(CommandError::new(Exit::CommandLine, message))
+        (0..=1).find(counts_from).ok_or(CommandError::usage(message))
     }
 
     fn params(&self, command: &[String]) -> Result<Value, CommandError> {
@@ -306,7 +306,7 @@ impl TestOptions {
         if kind == RandomKind::Partition {
             if nodes == 1 {
                 let message = "--nemesis partition needs at least 2 nodes";
-                return Err(CommandError::new(Exit::CommandLine, message));
+                return Err(CommandError::usage(message));
             }
             if nodes >= 4 {
                 // One of Maelstrom's partitions is a ring of overlapping majorities.

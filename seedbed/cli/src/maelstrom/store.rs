@@ -4,21 +4,12 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use seedbed_commands::{CommandError, Exit};
-use seedbed_scenarios::sweep::holds_results;
+use seedbed_commands::CommandError;
 
 const STORE: &str = "store";
 
-/// Returns `chosen` if it has no results. Without it, creates `store/NAME/N` with the next free
-/// number, and points the link `store/latest` there.
-pub(super) fn new_folder(chosen: Option<&Path>, name: &str) -> Result<PathBuf, CommandError> {
-    if let Some(folder) = chosen {
-        if holds_results(folder) {
-            let message = format!("`{}` has results: choose another folder", folder.display());
-            return Err(CommandError::new(Exit::CommandLine, message));
-        }
-        return Ok(folder.to_owned());
-    }
+/// Creates `store/NAME/N` with the next free number, and points the link `store/latest` there.
+pub(super) fn new_folder(name: &str) -> Result<PathBuf, CommandError> {
     let parent = Path::new(STORE).join(name);
     fs::create_dir_all(&parent).map_err(CommandError::disk(&parent))?;
     let mut number = 1;

@@ -115,7 +115,7 @@ pub struct NewArgs {
     /// The new folder. Its name, such as `my-paxos`, also names the package and the protocol.
     #[arg(value_name = "NAME", required_unless_present = "lab")]
     folder: Option<PathBuf>,
-    /// Writes the skeleton and the handout of a lab. NAME then defaults to `my-` and the lab.
+    /// The lab. Writes its skeleton and its handout. NAME then defaults to `my-` and the lab.
     #[arg(long, value_enum, conflicts_with_all = ["tokio", "with"])]
     lab: Option<LabName>,
     /// The language of the lab's skeleton.
@@ -143,7 +143,7 @@ fn read_url(text: &str) -> Result<String, String> {
 
 impl NewArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let invalid = |message| CommandError::new(Exit::CommandLine, message);
+        let invalid = |message| CommandError::usage(message);
         let name = self.name().map_err(invalid)?;
         if !self.with.is_empty() && testbed.bench.catalog.protocols.contains_key(&name) {
             return Err(invalid(format!(

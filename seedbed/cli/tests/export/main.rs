@@ -35,7 +35,7 @@ fn arrivals() -> Vec<Value> {
 fn a_failure_file_and_its_scenario_give_the_golden_files() {
     let scratch = tempfile::tempdir().unwrap();
     let folder = scratch.path();
-    seedbed(&["run", SMALL, "--seed", "1", "--output", folder.to_str().unwrap()], 100);
+    seedbed(&["run", SMALL, "--seed", "1", "--out", folder.to_str().unwrap()], 100);
     assert_eq!(export(SMALL, "jsonl"), fs::read_to_string(folder.join("trace.jsonl")).unwrap());
     let mut files =
         fs::read_dir(folder.join("failures")).unwrap().map(|entry| entry.unwrap().path());

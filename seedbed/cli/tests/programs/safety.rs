@@ -24,7 +24,7 @@ fn a_file_cannot_start_a_program() {
     }
     // A trial run would fail without the program.
     fs::remove_file(folder.path("node")).unwrap();
-    assert_says(&folder.run(&format!("check {scenario}")), 0, &[]);
+    assert_says(&folder.run(&format!("validate {scenario}")), 0, &[]);
 }
 
 /// The number of processes whose command line is that of a script at `path`.

@@ -6,24 +6,36 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use jsonc_parser::common::Ranged;
+use clap::builder::Resettable;
 use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 use seedbed_scenarios::format::Files;
 use seedbed_scenarios::load::library::Library;
 use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
-use crate::files::write_file;
+use crate::files::replace_file;
+use crate::flags::{OutputFlags, with_note};
 use crate::text::shell_path;
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `copy`.
 #[derive(Debug, Args)]
+#[command(mut_arg(
+    "out",
+    with_note(
+        "PATH is the new file. By default, `raft/quickstart` becomes `raft-quickstart.json`"
+    )
+))]
+// The user edits the copy, so even the default file needs `--overwrite`.
+#[command(mut_arg("overwrite", |flag| flag.requires(Resettable::Reset)))]
 pub struct CopyArgs {
     /// A name that `list scenarios` or `list studies` prints, such as `raft/quickstart`.
     name: String,
-    /// The new file. By default, `raft/quickstart` becomes `raft-quickstart.json`.
+    /// Short for `--out FILE`.
+    #[arg(conflicts_with = "out")]
     file: Option<PathBuf>,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 /// A file that `copy` is about to write.
@@ -38,7 +50,7 @@ impl CopyArgs {
         let Some(original) = library.find(&self.name) else {
             if Path::new(&self.name).exists() {
                 let message = format!("`{}` is on disk: `copy` takes a built-in name", self.name);
-                return Err(CommandError::new(Exit::CommandLine, message));
+                return Err(CommandError::usage(message));
             }
             return Err(testbed.unknown(&self.name));
         };
@@ -46,19 +58,16 @@ impl CopyArgs {
             let name = &self.name;
             let message =
                 format!("`{name}` is a folder: choose one name from `list scenarios {name}`");
-            return Err(CommandError::new(Exit::CommandLine, message));
+            return Err(CommandError::usage(message));
         }
         let target = self.target();
         let files = match library.is_study(&original) {
             true => copy_study(testbed, &original, &target)?,
             false => vec![copy_scenario(testbed, &original, &target)?],
         };
-        if let Some(file) = files.iter().find(|file| file.path.symlink_metadata().is_ok()) {
-            let message = format!("`{}` already exists: name another file", file.path.display());
-            return Err(CommandError::new(Exit::CommandLine, message));
-        }
+        self.output.claim_files(files.iter().map(|file| &file.path))?;
         for file in &files {
-            write_file(&file.path, file.text.as_bytes())?;
+            replace_file(&file.path, file.text.as_bytes())?;
         }
         let paths: Vec<String> = files.iter().map(|file| file.path.display().to_string()).collect();
         let (program, target) = (&console.program, shell_path(&target));
@@ -76,7 +85,7 @@ impl CopyArgs {
 
     fn target(&self) -> PathBuf {
         let default = format!("{}.json", self.name.trim_end_matches(".json").replace('/', "-"));
-        match &self.file {
+        match self.file.as_ref().or(self.output.out.as_ref()) {
             None => PathBuf::from(default),
             Some(folder) if folder.is_dir() || folder.to_string_lossy().ends_with('/') => {
                 folder.join(default)

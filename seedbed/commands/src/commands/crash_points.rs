@@ -6,16 +6,16 @@ use std::sync::atomic::Ordering;
 
 use clap::Args;
 use seedbed_scenarios::failure::signature;
-use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::crash_points::{CrashCase, CrashPoints, CrashRound};
-use seedbed_scenarios::sweep::{trace_failure, write_failure};
+use seedbed_scenarios::sweep::trace_failure;
 use seedbed_scenarios::util::text::count_of;
 use serde::Serialize;
 use serde_json::json;
 
-use super::cores;
+use crate::files::save_failure;
+use crate::flags::{JobsFlag, TimeLimitFlag, with_note};
 use crate::pages::write_pages;
 use crate::progress::new_bar;
 use crate::signals::STOP;
@@ -24,18 +24,22 @@ use crate::{CommandError, Console, Exit, Testbed};
 
 /// The options of `run` that concern crash points.
 #[derive(Debug, Args)]
+#[command(mut_arg("for", with_note("Needs --crash-points")))]
+#[command(mut_arg("jobs", with_note("Needs --crash-points")))]
+#[command(mut_arg("for", |flag| flag.requires("crash_points")))]
+#[command(mut_arg("jobs", |flag| flag.requires("crash_points")))]
 pub struct CrashPointArgs {
     /// Repeats the run with a crash at each step, disk operation and send of each host. Unsynced
     /// writes are lost, kept and torn in turn. Then crashes each host again while it recovers,
     /// unless it runs an external program.
     #[arg(id = "crash_points", long = "crash-points")]
     #[arg(conflicts_with_all = ["until", "show", "keep_going", "series"])]
-    #[arg(conflicts_with_all = ["trace", "history", "output"])]
+    #[arg(conflicts_with_all = ["trace", "history", "out", "verbose"])]
     pub is_requested: bool,
-    /// Stops --crash-points after this time, and reports the share that it has covered: `2m`.
-    #[arg(long = "for", value_name = "TIME", value_parser = Nanos::parse)]
-    #[arg(requires = "crash_points")]
-    time_max: Option<Nanos>,
+    #[command(flatten)]
+    time_limit: TimeLimitFlag,
+    #[command(flatten)]
+    jobs: JobsFlag,
 }
 
 /// The counts over both rounds.
@@ -59,7 +63,7 @@ impl CrashPointArgs {
         seed: u64,
     ) -> Result<Exit, CommandError> {
         let points = CrashPoints::new(&testbed.bench, unit, seed)
-            .map_err(|problem| CommandError::new(Exit::CommandLine, problem))?;
+            .map_err(|problem| CommandError::usage(problem))?;
         let mut round = points.first_round().map_err(|record| {
             let property = record.property.unwrap_or_default();
             let message = format!(
@@ -71,7 +75,7 @@ impl CrashPointArgs {
 
         #[expect(clippy::disallowed_types, reason = "the clock limits the work; no run sees it")]
         let begun = std::time::Instant::now();
-        let has_time = || self.time_max.is_none_or(|time| begun.elapsed() < time.duration());
+        let has_time = || self.time_limit.get().is_none_or(|limit| begun.elapsed() < limit);
         let mut counts = PointCounts::default();
         let mut failures = Vec::new();
         let mut unknown = Vec::new();
@@ -81,7 +85,7 @@ impl CrashPointArgs {
             console.print_stderr(&format!("{planned}{place}; skipping {skipped} equal ones\n"));
             let bar =
                 new_bar(console, Some(cases.len() as u64), "{wide_bar} {pos}/{len} eta {eta}");
-            let result = points.run_round(&round, cores(), &|| {
+            let result = points.run_round(&round, self.jobs.get(), &|| {
                 bar.inc(1);
                 has_time() && !STOP.load(Ordering::Relaxed)
             });
@@ -164,8 +168,7 @@ fn report_failures(
         let (case, record) = group[0];
         let unit = points.unit_of(case);
         let (_, report) = trace_failure(testbed, &unit, record.seed, &build);
-        let path = write_failure(Path::new("failures"), &unit.file_stem, &report.failure)
-            .map_err(|error| CommandError::new(Exit::Internal, error))?;
+        let path = save_failure(Path::new("failures"), &unit.file_stem, &report.failure)?;
         write_pages(testbed, console, &[(&path, &report)], 1);
         text += &failure_block(console, &report, &unit.scenario.name, None, &path);
         let crashes = describe_case(case);

@@ -44,9 +44,8 @@ pub fn check(
 /// stdout.
 pub fn serve(testbed: &Testbed) -> Result<Exit, CommandError> {
     let text = io::read_to_string(io::stdin()).map_err(CommandError::disk(Path::new("stdin")))?;
-    let task = serde_json::from_str(&text).map_err(|error| {
-        CommandError::new(Exit::CommandLine, format!("only `sweep` uses this command: {error}"))
-    })?;
+    let task = serde_json::from_str(&text)
+        .map_err(|error| CommandError::usage(format!("only `sweep` uses this command: {error}")))?;
     determinism::serve(&task, testbed, &mut io::stdout())
         .map_err(|error| CommandError::new(Exit::Internal, error))?;
     Ok(Exit::Success)

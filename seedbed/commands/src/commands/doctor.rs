@@ -55,7 +55,7 @@ fn probe(testbed: &Testbed, info: &ProgramInfo) -> Result<Vec<Probe>, CommandErr
     let help =
         testbed.bench.registry.missing_help().unwrap_or("use the installed program `seedbed`");
     let message = format!("this build cannot run external programs\n  help: {help}");
-    let probe_machine = info.probe_machine.ok_or(CommandError::new(Exit::CommandLine, message))?;
+    let probe_machine = info.probe_machine.ok_or(CommandError::usage(message))?;
     Ok(probe_machine())
 }
 

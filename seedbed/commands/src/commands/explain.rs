@@ -1,87 +1,39 @@
 //! `explain`: shows what led to a violation.
 
-use std::path::{Path, PathBuf};
-
 use clap::Args;
 use seedbed_scenarios::failure::explain::causality::{
     Causality, CausalityOptions, causality, default_futures,
 };
 use seedbed_scenarios::failure::explain::{ExplainedRun, explain};
-use seedbed_scenarios::format::{FileKind, Nodes};
-
+use seedbed_scenarios::format::Nodes;
 use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput};
 use serde_json::{Value, json};
 
+use crate::flags::{JobsFlag, NamedRun, OneRunArgs, with_note};
 use crate::reruns::Reruns;
 use crate::text::{indented, seconds};
 use crate::{CommandError, Console, Exit, Format, Testbed};
 
-use super::cores;
-use super::replay::read_failure;
-
-/// The arguments that name one run.
-#[derive(Debug, Args)]
-pub struct RunSource {
-    /// A failure file, or a scenario with a seed.
-    file: PathBuf,
-    /// The seed to run, if FILE is a scenario. Defaults to the scenario's `default_seed`.
-    #[arg(long)]
-    seed: Option<u64>,
-    /// Sets a field of the scenario.
-    #[arg(long, value_name = "PATH=VALUE")]
-    set: Vec<String>,
-}
-
-impl RunSource {
-    /// The unit and the seed of the run.
-    pub fn load(&self, testbed: &Testbed, console: &Console) -> Result<(Unit, u64), CommandError> {
-        let path = &self.file;
-        let Some(seed) = self.seed.or_else(|| seed_in_scenario(testbed, console, path)) else {
-            let failure = read_failure(testbed, path, "add --seed")?;
-            if !self.set.is_empty() {
-                let message = "--set cannot change a failure file: name its scenario and --seed";
-                return Err(CommandError::new(Exit::CommandLine, message));
-            }
-            return Ok((testbed.unit_of_failure(path, &failure)?, failure.seed));
-        };
-        if FileKind::of_file(path) == Some(FileKind::Failure) {
-            return Err(CommandError::new(
-                Exit::CommandLine,
-                "a failure file has its own seed: omit --seed",
-            ));
-        }
-        let unit = testbed.load_units(console, path, &self.set)?.into_iter().next();
-        let unit = unit.ok_or_else(|| CommandError::new(Exit::NothingRan, path.display()))?;
-        Ok((unit.for_seed(seed), seed))
-    }
-}
-
-/// The field `default_seed`, if the file is a valid scenario that has one.
-fn seed_in_scenario(testbed: &Testbed, console: &Console, path: &Path) -> Option<u64> {
-    if FileKind::of_file(path) != Some(FileKind::Scenario) {
-        return None;
-    }
-    testbed.load_units(console, path, &[]).ok()?.first()?.scenario.default_seed
-}
-
 /// The arguments of `explain`.
 #[derive(Debug, Args)]
+#[command(mut_arg("jobs", with_note("Only --causality makes more than one at once")))]
 pub struct ExplainArgs {
     #[command(flatten)]
-    run: RunSource,
+    pub(super) run: OneRunArgs,
     /// Finds the time at which the failure became inevitable. Continues the run from several points
     /// in time, each with N other seeds, and counts the failures. N defaults to 50, or to fewer for
     /// a long run.
     #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
     causality: Option<Option<u32>>,
+    #[command(flatten)]
+    jobs: JobsFlag,
 }
 
 impl ExplainArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let (unit, seed) = self.run.load(testbed, console)?;
+        let NamedRun { unit, seed, .. } = self.run.load(testbed, console)?;
         let explained = explain(&Reruns::new(testbed, console, "explaining"), &unit, seed);
         let Some(explained) = explained else {
             let record = testbed.run(&unit, seed, &RunOptions::default()).record;
@@ -102,7 +54,7 @@ impl ExplainArgs {
         let decided = self.causality.and_then(|futures| {
             let futures = futures.unwrap_or(default_futures(explained.output.record.events));
             let reruns = Reruns::new(testbed, console, "finding the point of no return");
-            let options = CausalityOptions { futures, jobs: cores() };
+            let options = CausalityOptions { futures, jobs: self.jobs.get() };
             causality(&reruns, &unit, &explained, options)
         });
         let describe = || decided.as_ref().map(describe_causality).unwrap_or_default();

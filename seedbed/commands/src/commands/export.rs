@@ -1,7 +1,5 @@
 //! `export`: writes a run in the format of another tool.
 
-use std::path::PathBuf;
-
 use clap::{Args, ValueEnum};
 use seedbed_reports::export::{mermaid, perfetto, shiviz};
 use seedbed_scenarios::failure::explain::{Effort, EventGraph, Explanation, explain_within};
@@ -9,21 +7,21 @@ use seedbed_scenarios::failure::replay::run_with_digests;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel, TraceWindow};
 
-use super::explain::RunSource;
 use crate::files::write_file;
+use crate::flags::{NamedRun, OneRunArgs, OutputFlags, with_note};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `export`.
 #[derive(Debug, Args)]
+#[command(mut_arg("out", with_note("PATH is a file. Defaults to stdout")))]
 pub struct ExportArgs {
     #[command(flatten)]
-    run: RunSource,
+    pub(super) run: OneRunArgs,
     /// The format to write.
     #[arg(long, value_enum, value_name = "FORMAT")]
     to: ExportFormat,
-    /// Writes to this file instead of stdout.
-    #[arg(short, long, value_name = "FILE")]
-    output: Option<PathBuf>,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -43,7 +41,8 @@ const EVENTS_MAX: u64 = 1_000_000;
 
 impl ExportArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let (unit, seed) = self.run.load(testbed, console)?;
+        self.output.claim_files(&self.output.out)?;
+        let NamedRun { unit, seed, .. } = self.run.load(testbed, console)?;
         let plain = run_with_digests(testbed, &unit, seed);
         let events = plain.record.events;
         let window = TraceWindow::of(&plain, unit.scenario.nodes.count());
@@ -57,7 +56,7 @@ impl ExportArgs {
                 "the run has {events} events, and this export takes at most {events_max}: shrink \
                  the failure, or use `run --until TIME --trace FILE`"
             );
-            return Err(CommandError::new(Exit::CommandLine, message));
+            return Err(CommandError::usage(message));
         }
         let trace = |states| {
             let options = RunOptions { trace: TraceLevel::Full, states, ..RunOptions::default() };
@@ -85,7 +84,7 @@ impl ExportArgs {
                 trace(0..u64::MAX)?.recording.unwrap_or_default().to_json_lines()
             }
         };
-        match &self.output {
+        match &self.output.out {
             Some(path) => write_file(path, text.as_bytes())?,
             None => console.print(&text),
         }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::next_steps::command_table;
 use crate::text::indented;
-use crate::{CommandError, Console, Exit, Format, Testbed};
+use crate::{CommandError, Console, Exit, Format, ProgramInfo, Testbed};
 
 /// The arguments of `list`.
 #[derive(Debug, Args)]
@@ -44,31 +44,62 @@ enum Kind {
     Faults,
     /// Published bugs that `params.bug` plants.
     Bugs,
+    /// The models, levels and formats of `check-history`.
+    Models,
+}
+
+/// The content of `list models`, which only the complete program has.
+#[derive(Clone, Copy, Debug)]
+pub struct ModelList {
+    /// One object for each model.
+    pub items: fn() -> Vec<Value>,
+    /// The text for all models. It also explains the levels and formats.
+    pub describe: fn() -> String,
 }
 
 /// The fields of items, in the order in which `--about` shows them.
 const FIELDS: &str = "path kind of service transport roles selectors milestones message_kinds \
                       invariants bugs protocol bug property source area details models fields \
-                      example needs evidence drawn params workloads";
+                      example needs evidence drawn params workloads levels";
 
 impl ListArgs {
-    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let exit = self.print(testbed, console).unwrap_or_else(|error| error.report(console));
+    pub fn execute(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        info: &ProgramInfo,
+    ) -> Result<Exit, CommandError> {
+        let exit =
+            self.print(testbed, console, info.models).unwrap_or_else(|error| error.report(console));
         if console.format == Format::Human && self.what != Some(Kind::Faults) {
             console.print_stderr(&testbed.missing_note());
         }
         Ok(exit)
     }
 
-    fn print(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+    fn print(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        models: Option<ModelList>,
+    ) -> Result<Exit, CommandError> {
         if self.what.is_none() && console.format == Format::Human {
             console.print(&overview(testbed, console));
             return Ok(Exit::Success);
         }
+        if self.what == Some(Kind::Models) {
+            let message =
+                "this build lacks `check-history` and its models: use the program `seedbed`";
+            let models = models.ok_or_else(|| CommandError::usage(message))?;
+            if self.prefix.is_none() && self.about.is_none() && console.format == Format::Human {
+                console.print(&(models.describe)());
+                return Ok(Exit::Success);
+            }
+        }
         let kinds = Kind::value_variants().iter();
         let mut lists = Vec::new();
         for kind in kinds.filter(|kind| self.what.is_none_or(|only| only == **kind)) {
-            let mut items = kind.items(testbed);
+            let mut items = kind.items(testbed, models);
             if let Some(prefix) = &self.prefix {
                 keep_prefix(&mut items, prefix)?;
             }
@@ -86,7 +117,7 @@ impl ListArgs {
 
 impl Kind {
     /// Everything of this kind: objects with `name`, `about` and more.
-    fn items(self, testbed: &Testbed) -> Vec<Value> {
+    fn items(self, testbed: &Testbed, models: Option<ModelList>) -> Vec<Value> {
         match self {
             Kind::Protocols => protocols(testbed),
             Kind::Scenarios => built_in(testbed, FileKind::Scenario),
@@ -94,6 +125,7 @@ impl Kind {
             Kind::Checks => checks(testbed),
             Kind::Faults => faults().iter().map(|entry| json!(entry)).collect(),
             Kind::Bugs => bugs(testbed),
+            Kind::Models => models.map(|models| (models.items)()).unwrap_or_default(),
         }
     }
 }
@@ -120,7 +152,7 @@ fn overview(testbed: &Testbed, console: &Console) -> String {
         examples.retain(|(arguments, _)| !arguments.contains("raft"));
     }
     let protocols = textwrap::fill(&protocols, layout);
-    format!("Protocols:\n{protocols}\n\nMore:\n{}", command_table(console, &examples))
+    format!("Protocols:\n{protocols}\n\nMore:\n{}", command_table(&console.program, &examples))
 }
 
 /// The built-in files of this kind. Omits those that need a protocol that this program lacks.
@@ -231,7 +263,7 @@ fn keep_prefix(items: &mut Vec<Value>, prefix: &str) -> Result<(), CommandError>
             names.filter_map(|name| name.split(['/', ':']).next()).collect();
         let help = suggest(prefix, first_parts).unwrap_or_else(|| "the list is empty".to_owned());
         let message = format!("no name begins with `{prefix}`; {help}");
-        return Err(CommandError::new(Exit::CommandLine, message));
+        return Err(CommandError::usage(message));
     }
     items.retain(|item| text_of(item, "name").starts_with(prefix));
     Ok(())
@@ -243,7 +275,7 @@ fn keep_one(items: &mut Vec<Value>, name: &str) -> Result<(), CommandError> {
     if !known.contains(&name) {
         let help = suggest(name, known).unwrap_or_else(|| "the list is empty".to_owned());
         let message = format!("unknown name `{name}`; {help}");
-        return Err(CommandError::new(Exit::CommandLine, message));
+        return Err(CommandError::usage(message));
     }
     items.retain(|item| text_of(item, "name") == name);
     Ok(())
@@ -290,10 +322,13 @@ fn all_about(lists: &[(String, Vec<Value>)]) -> String {
     text
 }
 
-/// Formats a plain name, or a fault's field with its type, default and description.
+/// Formats a plain name, a level, or a fault's field with its type, default and description.
 fn describe(value: &Value) -> String {
-    let (Some(name), Some(sort)) = (value["name"].as_str(), value["type"].as_str()) else {
+    let Some(name) = value["name"].as_str() else {
         return value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    };
+    let Some(sort) = value["type"].as_str() else {
+        return format!("{name}: {}", text_of(value, "about"));
     };
     let note = match (value["required"].as_bool(), value["default"].as_str()) {
         (Some(true), _) => ", required".to_owned(),

@@ -1,38 +1,46 @@
 //! `merge`: joins the results of a sweep's shards.
 
-use std::path::PathBuf;
-use std::slice;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use seedbed_reports::results;
-use seedbed_scenarios::sweep::{Overview, UnitInfo, merge, peek_header};
-
-use crate::sweep_page::{describe_study, write_index};
-use crate::sweep_verdict::SweepProblems;
-use crate::{CommandError, Console, Exit, Format};
+use seedbed_scenarios::sweep::{
+    Overview, UnitInfo, discard_results, holds_other_sweep, holds_results, merge, peek_header,
+};
 
 use super::sweep_text;
+use crate::flags::{JunitFlag, OutputFlags, ReachedFlag, with_note};
+use crate::sweep_page::{describe_study, write_index};
+use crate::sweep_verdict::SweepProblems;
+use crate::{CommandError, Console, Exit, Format, ci, junit};
 
 /// The arguments of `merge`.
 #[derive(Debug, Args)]
+#[command(mut_arg(
+    "out",
+    with_note(
+        "PATH is a folder, as for `sweep`. If it has runs of the same sweep, they are merged too"
+    )
+))]
+#[command(mut_arg("out", |flag| flag.required(true)))]
 pub struct MergeArgs {
     /// The --out folders of the shards, finished or not.
     #[arg(required = true, value_name = "DIR")]
     shards: Vec<PathBuf>,
-    /// Writes results.jsonl, summary.json, failures/ and index.html to this folder, as an unsharded
-    /// sweep would.
-    #[arg(long, value_name = "DIR")]
-    out: PathBuf,
-    /// Exits with 5 if no seed of any shard reached a milestone, marked place or message kind.
-    #[arg(long)]
-    require_reached: bool,
+    #[command(flatten)]
+    output: OutputFlags,
+    #[command(flatten)]
+    junit: JunitFlag,
+    #[command(flatten)]
+    reached: ReachedFlag,
 }
 
 impl MergeArgs {
     pub fn execute(&self, console: &Console) -> Result<Exit, CommandError> {
-        let merged = merge(&self.shards, &self.out)?;
+        let out = self.claim_outputs()?;
+        let merged = merge(&self.shards, out)?;
         if merged.missing.is_none() {
-            self.print_study(console);
+            print_study(console, out);
         }
         console.print(&match console.format {
             Format::Json => merged.summary.to_text(),
@@ -58,26 +66,53 @@ impl MergeArgs {
         if merged.invalid_files > 0 {
             let count = merged.invalid_files;
             let message =
-                format!("the shards skipped invalid files ({count}); run `check` to list them");
+                format!("the shards skipped invalid files ({count}); run `validate` to list them");
             let exit = CommandError::new(Exit::BadFile, message).report(console);
             problems.add(exit, SweepProblems::INVALID_FILES);
         }
-        if self.require_reached {
+        if self.reached.is_required {
             let exit = sweep_text::report_unreached(console, &merged.summary.require_reached());
             problems.add(exit, SweepProblems::UNREACHED);
         }
+        if let Some(file) = &self.junit.file {
+            let mut tests = problems.for_junit();
+            for verdict in &merged.verdicts {
+                tests.push(ci::test_of(&sweep_text::merged_name(verdict), verdict));
+            }
+            problems
+                .add(junit::write(console, file, "scenarios", &tests), SweepProblems::UNWRITTEN);
+        }
         let overview = Overview { tallies: &merged.tallies, verdicts: &merged.verdicts };
-        write_index(console, &self.out, overview, &problems, merged.missing.is_none());
+        write_index(console, out, overview, &problems, merged.missing.is_none());
         Ok(problems.conclude(console, &merged.verdicts, &merged.summary))
     }
 
-    /// Prints the question and the table, if the shards belong to a study.
-    fn print_study(&self, console: &Console) {
-        let header = peek_header(&self.out.join("results.jsonl"));
-        if header.is_some_and(|header| header.study().is_some())
-            && let Ok(results) = results::read(slice::from_ref(&self.out))
-        {
-            console.print_aside(&describe_study(&results, &[]));
+    /// Checks that the merge may write its files, and returns the folder of `--out`. Even
+    /// `--overwrite` keeps the runs of the same sweep, because their shard may no longer exist.
+    fn claim_outputs(&self) -> Result<&Path, CommandError> {
+        let out = self.output.out.as_deref().expect("clap requires --out");
+        self.output.claim_files(&self.junit.file)?;
+        if !holds_results(out) {
+            self.output.claim_sweep_folder(out)?;
+        } else if holds_other_sweep(&self.shards, out)? {
+            if !self.output.overwrite {
+                return Err(CommandError::usage(format!(
+                    "`{}` has results of another sweep: name another folder, or add --overwrite",
+                    out.display()
+                )));
+            }
+            discard_results(out)?;
         }
+        Ok(out)
+    }
+}
+
+/// Prints the question and the table, if the shards belong to a study.
+fn print_study(console: &Console, out: &Path) {
+    let header = peek_header(&out.join("results.jsonl"));
+    if header.is_some_and(|header| header.study().is_some())
+        && let Ok(results) = results::read(&[out.to_owned()])
+    {
+        console.print_aside(&describe_study(&results, &[]));
     }
 }

@@ -1,7 +1,5 @@
 //! The commands, one file each.
 
-mod check;
-mod check_hosts;
 mod compare;
 mod copy;
 mod crash_points;
@@ -11,21 +9,27 @@ mod explain;
 mod export;
 mod list;
 mod merge;
-pub(crate) mod replay;
+mod replay;
 mod report;
 pub mod run;
+mod run_text;
 mod schema;
 mod shrink;
 pub mod sweep;
 pub(crate) mod sweep_text;
+mod validate;
+mod validate_hosts;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
+use crate::flags::ScenarioOverrides;
+use crate::help::ABOUT;
 use crate::{CommandError, Console, Exit, Format, ProgramInfo, Testbed};
 
+pub use list::ModelList;
 pub use sweep_text::unit_name;
 
 const AFTER_HELP: &str = "\
@@ -48,13 +52,13 @@ const GLOBAL_OPTIONS: &str = "Global options";
 /// The name of the hidden command, unlikely to be typed by accident.
 const DETERMINISM: &str = "digests-of-runs";
 
-/// A testbed for distributed systems: simulate, break, replay.
+/// The global flags and the command.
 #[derive(Debug, Parser)]
-#[command(after_help = AFTER_HELP, max_term_width = 100)]
+#[command(about = ABOUT, after_help = AFTER_HELP)]
 pub(crate) struct CommandLine<C: Subcommand> {
-    /// Output format.
+    /// Output format: `human` or `json`.
     #[arg(long, global = true, value_enum, default_value_t, value_name = "FORMAT")]
-    #[arg(help_heading = GLOBAL_OPTIONS)]
+    #[arg(help_heading = GLOBAL_OPTIONS, hide_possible_values = true)]
     pub format: Format,
     /// Lets scenarios read `inputs` from this folder, in addition to their own folder.
     #[arg(long, global = true, value_name = "DIR", help_heading = GLOBAL_OPTIONS)]
@@ -82,47 +86,63 @@ pub trait Execute: Subcommand {
 /// A command that every program has, with its arguments.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Lists protocols, scenarios, studies, checks, faults and planted bugs.
+    /// Searches for failures: runs scenarios with many seeds.
+    Sweep(Box<sweep::SweepArgs>),
+    /// Runs a scenario with one seed, and prints its verdict.
+    Run(run::RunArgs),
+    /// Reproduces a failure or a seed, and checks that the run is identical.
+    Replay(replay::ReplayArgs),
+    /// Shows why a run failed: the events that led there, and the faults needed.
+    Explain(explain::ExplainArgs),
+    /// Finds the smallest scenario that still fails in the same way.
+    Shrink(shrink::ShrinkArgs),
+    /// Writes the trace of a run for Perfetto, ShiViz or Mermaid, or as JSON Lines.
+    Export(export::ExportArgs),
+    /// Writes an HTML page or plots of a sweep, or a page or picture of a failure.
+    Report(report::ReportArgs),
+    /// Compares two sweeps, and shows which differences are statistically significant.
+    Compare(compare::CompareArgs),
+    /// Merges the shards of a sweep from several machines into one result.
+    Merge(merge::MergeArgs),
+    /// Lists protocols, scenarios, studies, checks, faults, planted bugs and models.
     List(list::ListArgs),
     /// Copies a built-in scenario or study to a file, for editing.
     Copy(copy::CopyArgs),
-    /// Validates scenario and study files, and lists the hosts with their roles and zones.
-    Check(check::CheckArgs),
-    /// Runs a scenario with one seed.
-    Run(run::RunArgs),
-    /// Repeats a run and checks that the result is identical.
-    Replay(replay::ReplayArgs),
-    /// Shows the events that led to a violation, and the faults needed to reproduce it.
-    Explain(explain::ExplainArgs),
-    /// Writes a run for Perfetto, ShiViz or Mermaid, or as JSON Lines.
-    Export(export::ExportArgs),
-    /// Finds the smallest scenario that still fails in the same way.
-    Shrink(shrink::ShrinkArgs),
-    /// Runs scenarios with many seeds.
-    Sweep(Box<sweep::SweepArgs>),
-    /// Merges the shards of a sweep into one result.
-    Merge(merge::MergeArgs),
-    /// Compares two results, and shows which differences are statistically significant.
-    Compare(compare::CompareArgs),
-    /// Renders a failure as a page or picture, or a sweep as a page or plots.
-    Report(report::ReportArgs),
+    /// Finds mistakes in scenario and study files.
+    Validate(validate::ValidateArgs),
+    /// Prints the JSON schema of scenario or study files, for an editor.
+    Schema(schema::SchemaArgs),
     /// Checks whether this machine can run external programs, and says what to change.
     Doctor,
-    /// Prints the JSON schema of scenario or study files.
-    Schema(schema::SchemaArgs),
     /// Repeats the runs listed on stdin, for `sweep --check-determinism`.
     #[command(name = DETERMINISM, hide = true)]
     Digests,
 }
 
 impl Command {
-    /// The program that `--program` names. Naming it on the command line also allows it.
-    fn named_program(&self) -> Option<String> {
+    fn overrides(&self) -> Option<&ScenarioOverrides> {
         match self {
-            Command::Run(arguments) => arguments.overrides.program(),
-            Command::Sweep(arguments) => arguments.overrides.program(),
-            _ => None,
+            Command::Sweep(arguments) => Some(&arguments.overrides),
+            Command::Validate(arguments) => Some(&arguments.overrides),
+            Command::Run(arguments) => Some(&arguments.run.flags.overrides),
+            Command::Replay(arguments) => Some(&arguments.run.flags.overrides),
+            Command::Explain(arguments) => Some(&arguments.run.flags.overrides),
+            Command::Shrink(arguments) => Some(&arguments.run.flags.overrides),
+            Command::Export(arguments) => Some(&arguments.run.flags.overrides),
+            Command::Report(arguments) => Some(&arguments.run.overrides),
+            Command::Compare(_)
+            | Command::Merge(_)
+            | Command::List(_)
+            | Command::Copy(_)
+            | Command::Schema(_)
+            | Command::Doctor
+            | Command::Digests => None,
         }
+    }
+
+    /// The program that `--program` allows. `validate` must start none, even in its trial runs.
+    fn named_program(&self) -> Option<String> {
+        if let Command::Validate(_) = self { None } else { self.overrides()?.program() }
     }
 }
 
@@ -133,11 +153,14 @@ impl Execute for Command {
         console: &Console,
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
+        if let Some(overrides) = self.overrides() {
+            overrides.reject_folder(testbed)?;
+        }
         let testbed = &testbed.allowing_programs(self.named_program());
         match self {
-            Command::List(arguments) => arguments.execute(testbed, console),
+            Command::List(arguments) => arguments.execute(testbed, console, info),
             Command::Copy(arguments) => arguments.execute(testbed, console),
-            Command::Check(arguments) => arguments.execute(testbed, console),
+            Command::Validate(arguments) => arguments.execute(testbed, console),
             Command::Run(arguments) => arguments.execute(testbed, console),
             Command::Replay(arguments) => arguments.execute(testbed, console),
             Command::Explain(arguments) => arguments.execute(testbed, console),

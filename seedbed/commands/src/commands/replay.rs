@@ -1,6 +1,6 @@
 //! `replay`: repeats a run, and compares it with the first one.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::Args;
 use seedbed_reports::compare::verdict_name;
@@ -8,43 +8,42 @@ use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::replay::{
     RepeatedRun, Replay, replay_failure, run_twice, try_other_seeds,
 };
-use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::Verdict;
-use seedbed_scenarios::sweep::{trace_failure, write_failure};
+use seedbed_scenarios::sweep::trace_failure;
 use seedbed_scenarios::util::canonical;
 use serde_json::json;
 
-use crate::files::expect_kind;
-use crate::pages::write_pages;
-use crate::text::failure_block;
-use crate::{CommandError, Console, Exit, Testbed};
-
-use super::cores;
 use super::run::exit_of;
+use crate::files::save_failure;
+use crate::flags::{JobsFlag, NamedRun, OneRunArgs, StoredFailure, with_note};
+use crate::pages::write_pages;
+use crate::text::{failure_block, failure_command, indented, push_field};
+use crate::{CommandError, Console, Exit, Testbed};
 
 /// The most changed inputs of an external program that `replay` names.
 const CHANGES_MAX: usize = 20;
 
 /// The arguments of `replay`.
 #[derive(Debug, Args)]
+#[command(mut_arg(
+    "jobs",
+    with_note(
+        "If a failure does not recur, `replay` tries 200 other seeds, or 10 for an external program"
+    )
+))]
 pub struct ReplayArgs {
-    /// A failure file, or a scenario with --seed. If the failure does not recur, `replay` tries 200
-    /// other seeds, or 10 for an external program.
-    file: PathBuf,
-    /// The seed to run twice, if FILE is a scenario.
-    #[arg(long)]
-    seed: Option<u64>,
+    #[command(flatten)]
+    pub(super) run: OneRunArgs,
     /// The digest that the run must have.
     #[arg(long, value_name = "HEX", value_parser = read_digest)]
     digest: Option<u64>,
     /// Uses exit codes for `git bisect run`: 100 if the property is violated again, 0 if not, and
     /// 125 if this build cannot be tested.
-    #[arg(long, conflicts_with_all = ["seed", "digest", "set"])]
+    #[arg(long, conflicts_with_all = ["seed", "digest", "set", "protocol", "program"])]
     bisect: bool,
-    /// Sets a field of the scenario.
-    #[arg(long, value_name = "PATH=VALUE", requires = "seed")]
-    set: Vec<String>,
+    #[command(flatten)]
+    jobs: JobsFlag,
 }
 
 fn read_digest(text: &str) -> Result<u64, String> {
@@ -53,37 +52,51 @@ fn read_digest(text: &str) -> Result<u64, String> {
 
 impl ReplayArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let Some(seed) = self.seed else {
-            return self.replay_file(testbed, console).or_else(|error| match self.bisect {
-                // Tell `git bisect` to skip this commit. Others may be able to read the file.
-                true => {
-                    error.report(console);
-                    Ok(Exit::Skip)
-                }
-                false => Err(error),
-            });
-        };
-        if FileKind::of_file(&self.file) == Some(FileKind::Failure) {
-            let message = "a failure file has its own seed and settings: omit --seed and --set";
-            return Err(CommandError::new(Exit::CommandLine, message));
+        match self.replay(testbed, console) {
+            // Tell `git bisect` to skip this commit. Others may be able to read the file.
+            Err(error) if self.bisect => {
+                error.report(console);
+                Ok(Exit::Skip)
+            }
+            result => result,
         }
-        let units = testbed.load_units(console, &self.file, &self.set)?;
-        if units.len() > 1 && self.digest.is_some() {
-            let message = "the scenario has several protocols: choose one with --set protocol=NAME";
-            return Err(CommandError::new(Exit::CommandLine, message));
-        }
-        let runs = units.iter().map(|unit| run_twice(unit, seed, testbed));
-        Ok(runs.fold(Exit::Success, |exit, twice| exit.or(self.compare(&twice, console))))
     }
 
-    fn replay_file(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let failure = read_failure(testbed, &self.file, "add --seed")?;
-        let unit = testbed.unit_of_failure(&self.file, &failure)?;
+    fn replay(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        let runs = match self.digest {
+            Some(_) => vec![self.run.load(testbed, console)?],
+            None => self.run.load_all(testbed, console)?,
+        };
+        let mut exit = Exit::Success;
+        for NamedRun { unit, seed, stored, .. } in &runs {
+            exit = exit.or(match stored {
+                Some(stored) => self.replay_file(stored, unit, testbed, console)?,
+                None if self.bisect => {
+                    let message = "--bisect needs a failure file: `run` writes one";
+                    return Err(CommandError::usage(message));
+                }
+                None => self.compare(&run_twice(unit, *seed, testbed), console),
+            });
+        }
+        Ok(exit)
+    }
+
+    fn replay_file(
+        &self,
+        StoredFailure { path, failure }: &StoredFailure,
+        unit: &Unit,
+        testbed: &Testbed,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         let build = testbed.build()?;
-        let replay = replay_failure(&failure, &unit, testbed, &build, self.digest)
-            .map_err(|error| CommandError::bad_file(&self.file, error))?;
+        let replay = replay_failure(failure, unit, testbed, &build, self.digest)
+            .map_err(|error| CommandError::bad_file(path, error))?;
         let record = &replay.output.record;
-        console.print_result(|| json!(record), || describe(console, &failure, &replay));
+        let mut text = describe(console, failure, &replay);
+        if replay.violated_again && !replay.is_broken {
+            push_field(&mut text, "next", &failure_command(console, "explain", path));
+        }
+        console.print_result(|| json!(record), || text);
         if replay.is_broken {
             let problem = "non-deterministic: the replay gave a different digest";
             console.print_stderr(&format!("error: {problem}\n"));
@@ -96,7 +109,7 @@ impl ReplayArgs {
             (true, _) if self.bisect => Exit::Skip,
             (true, _) => Exit::Nondeterministic,
             (false, true) => Exit::Violated,
-            (false, false) => self.search(&failure, &unit, testbed, console)?,
+            (false, false) => self.search(failure, unit, testbed, console)?,
         })
     }
 
@@ -109,11 +122,10 @@ impl ReplayArgs {
         testbed: &Testbed,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let records = try_other_seeds(failure, unit, testbed, cores());
+        let records = try_other_seeds(failure, unit, testbed, self.jobs.get());
         if let Some(found) = records.last().filter(|record| record.violates(&failure.property)) {
             let (_, report) = trace_failure(testbed, unit, found.seed, &testbed.build()?);
-            let path = write_failure(Path::new("failures"), &unit.file_stem, &report.failure)
-                .map_err(|error| CommandError::new(Exit::Internal, error))?;
+            let path = save_failure(Path::new("failures"), &unit.file_stem, &report.failure)?;
             let block = failure_block(console, &report, &unit.scenario.name, None, &path);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));
             console.conclude(format!("seed {} violates {}", found.seed, failure.property));
@@ -155,7 +167,8 @@ impl ReplayArgs {
         let property = record.property.as_ref().map(|property| format!(": {property}"));
         let (verdict, property) = (verdict_name(record.verdict), property.unwrap_or_default());
         text += &format!("\n  verdict    {verdict}{property}\n");
-        console.print_result(|| json!(record), || text.clone());
+        let message = indented(record.message.as_deref().unwrap_or_default(), 5);
+        console.print_result(|| json!(record), || format!("{text}{message}"));
         if digest != second {
             console.print_stderr(&format!("error: non-deterministic: {text}"));
         } else if wanted.is_some() {
@@ -167,23 +180,6 @@ impl ReplayArgs {
         }
         Exit::Nondeterministic
     }
-}
-
-/// Reads a failure file. If it is a scenario instead, the error ends with `help`.
-pub fn read_failure(testbed: &Testbed, path: &Path, help: &str) -> Result<Failure, CommandError> {
-    let names_scenario = || {
-        let kind = testbed.locate(path).map(|found| testbed.kind_of(&found));
-        matches!(kind, Ok(Some(FileKind::Scenario)))
-    };
-    Failure::read(path).map_err(|error| match names_scenario() {
-        true => {
-            let message = format!("`{}` is a scenario: {help}", path.display());
-            CommandError::new(Exit::CommandLine, message)
-        }
-        false => expect_kind(path, FileKind::Failure)
-            .err()
-            .unwrap_or_else(|| CommandError::bad_file(path, error)),
-    })
 }
 
 fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {

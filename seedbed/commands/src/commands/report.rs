@@ -1,53 +1,107 @@
 //! `report`: draws a failure or the results of sweeps.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use clap::{ArgGroup, Args};
+use clap::Args;
 use seedbed_reports::failure::{page, picture};
 use seedbed_reports::plots::StudyTable;
 use seedbed_reports::{PlotFiles, plot, plot_panels, plots, results};
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::sweep::{Overview, recount};
+use seedbed_scenarios::sweep::{Overview, holds_results, recount};
 use serde_json::{Value, json};
 
-use super::replay::read_failure;
 use crate::files::{expect_kind, write_file};
+use crate::flags::{
+    DESTINATIONS, NamedRun, OUTPUT, OutputFlags, RunFlags, StoredFailure, with_note,
+};
 use crate::pages::explain_runs;
 use crate::{CommandError, Console, Exit, Testbed, sweep_page};
 
 /// The arguments of `report`.
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("output").required(true).multiple(true)))]
+#[command(mut_group(DESTINATIONS, |group| group.required(true)))]
+#[command(mut_arg(
+    "out",
+    with_note(
+        "Works like --html for `NAME.html`, like --svg for `NAME.svg`, and otherwise like --plots"
+    )
+))]
 pub struct ReportArgs {
-    /// One failure file, or the results of sweeps. A result is a `sweep --out` folder, a
-    /// results.jsonl or a summary.json. Several results share the same plots.
-    #[arg(required = true, value_name = "PATH")]
+    /// One failure file or failing scenario, or the results of sweeps. A result is a `sweep --out`
+    /// folder, a results.jsonl or a summary.json. Several results share the same plots.
+    #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// Writes the failure or the results as a self-contained HTML page.
-    #[arg(long, value_name = "FILE", group = "output")]
-    html: Option<PathBuf>,
-    /// Writes a picture of the events that led to the violation.
-    #[arg(long, value_name = "FILE", group = "output", conflicts_with = "plots")]
-    svg: Option<PathBuf>,
-    /// Writes each plot to this folder as SVG and PNG, and its values as CSV. Skips a plot that
-    /// would be empty or flat, and says so.
-    #[arg(long, value_name = "DIR", group = "output")]
-    plots: Option<PathBuf>,
     /// Plots only the scenario with this name. Can be repeated.
     #[arg(long, value_name = "NAME")]
     scenario: Vec<String>,
-    /// With --plots: allows a non-empty folder, and replaces files with the same names.
-    #[arg(long)]
-    overwrite: bool,
+    #[command(flatten)]
+    pub(super) run: RunFlags,
+    #[command(flatten)]
+    files: ReportFiles,
+    #[command(flatten)]
+    output: OutputFlags,
+}
+
+/// The places to which `report` writes.
+#[derive(Clone, Debug, Args)]
+#[group(conflicts_with = "out")]
+struct ReportFiles {
+    /// Writes the failure or the results as a self-contained HTML page.
+    #[arg(long, value_name = "FILE", group = DESTINATIONS, help_heading = OUTPUT)]
+    html: Option<PathBuf>,
+    /// Writes a picture of the events that led to the violation.
+    #[arg(long, value_name = "FILE", group = DESTINATIONS, help_heading = OUTPUT)]
+    #[arg(conflicts_with = "plots")]
+    svg: Option<PathBuf>,
+    /// Writes each plot to this folder as SVG and PNG, and its values as CSV. Skips a plot that
+    /// would be empty or flat, and says so.
+    #[arg(long, value_name = "DIR", group = DESTINATIONS, help_heading = OUTPUT)]
+    plots: Option<PathBuf>,
 }
 
 impl ReportArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        for (file, ending) in [(&self.html, "html"), (&self.svg, "svg")] {
+        let files = self.claim_files()?;
+        let names_run = |path: &PathBuf| {
+            let found = testbed.locate(path).ok().filter(|found| !testbed.is_folder(found));
+            let kind = found.and_then(|found| testbed.kind_of(&found));
+            matches!(kind, Some(FileKind::Failure | FileKind::Scenario))
+        };
+        if files.svg.is_none() && !self.run.is_used() && !self.paths.iter().any(names_run) {
+            return self.report_results(console, &files);
+        }
+        let has_results = self
+            .paths
+            .iter()
+            .any(|path| holds_results(path) || FileKind::of_file(path) == Some(FileKind::Results));
+        let problem = if has_results && self.run.is_used() {
+            "--seed, --protocol, --program and --set need a scenario: omit them for results"
+        } else if has_results && files.svg.is_some() {
+            "--svg needs a failure file; for results use --html or --plots"
+        } else if files.plots.is_some() || !self.scenario.is_empty() {
+            "--plots and --scenario need results; for a failure use --html or --svg"
+        } else {
+            return self.report_failure(testbed, console, &files);
+        };
+        Err(CommandError::usage(problem))
+    }
+
+    /// Resolves `--out`, and checks that the command may write to each place.
+    fn claim_files(&self) -> Result<ReportFiles, CommandError> {
+        let mut files = self.files.clone();
+        if let Some(out) = &self.output.out {
+            let place = match out.extension().and_then(OsStr::to_str) {
+                Some("html" | "htm") => &mut files.html,
+                Some("svg") => &mut files.svg,
+                _ => &mut files.plots,
+            };
+            *place = Some(out.clone());
+        }
+        for (file, ending) in [(&files.html, "html"), (&files.svg, "svg")] {
             // Checking the extension also prevents overwriting an input file by mistake.
             if let Some(file) = file
                 && file
@@ -56,60 +110,41 @@ impl ReportArgs {
             {
                 let message =
                     format!("--{ending} {}: the name must end in .{ending}", file.display());
-                return Err(CommandError::new(Exit::CommandLine, message));
+                return Err(CommandError::usage(message));
             }
         }
-        let is_failure = |path: &PathBuf| FileKind::of_file(path) == Some(FileKind::Failure);
-        if self.svg.is_none() && !self.paths.iter().any(is_failure) {
-            return self.report_results(console);
+        self.output.claim_files(files.html.iter().chain(&files.svg))?;
+        if let Some(folder) = &files.plots {
+            self.output.claim_folder(folder)?;
         }
-        let problem = match &self.paths[..] {
-            _ if self.plots.is_some() || !self.scenario.is_empty() => {
-                "--plots and --scenario need results; for a failure use --html or --svg"
-            }
-            [path] if path.is_dir() => {
-                "--svg needs a failure file; for results use --html or --plots"
-            }
-            [path] => return self.report_failure(testbed, console, path),
-            _ => "a page or picture shows one failure: give exactly one failure file",
-        };
-        Err(CommandError::new(Exit::CommandLine, problem))
+        Ok(files)
     }
 
     fn report_failure(
         &self,
         testbed: &Testbed,
         console: &Console,
-        path: &Path,
+        files: &ReportFiles,
     ) -> Result<Exit, CommandError> {
-        let mut failure =
-            read_failure(testbed, path, "run it, then report the resulting failure file")?;
-        failure.scenario = Value::clone(&testbed.unit_of_failure(path, &failure)?.json);
-        let runs = explain_runs(testbed, &console.portable_program, path, &failure)?;
+        let run = NamedRun::only(self.run.load_all(testbed, console, &self.paths)?)?;
+        let StoredFailure { path, failure } = run.into_failure(testbed, console)?;
+        let runs = explain_runs(testbed, &console.portable_program, &path, &failure)?;
         if runs.last().is_some_and(|run| run.explained.output.record.digest != failure.digest) {
             console.print_stderr("warning: this build makes a different run, which fails too\n");
         }
-        if let Some(file) = &self.html {
+        if let Some(file) = &files.html {
             write_file(file, page(&runs).as_bytes())?;
         }
-        if let Some(file) = &self.svg {
+        if let Some(file) = &files.svg {
             write_file(file, picture(&runs[0].explained).as_bytes())?;
         }
-        let files = self.html.iter().chain(&self.svg).map(|file| format!("{}\n", file.display()));
-        console.print_result(|| json!({ "html": self.html, "svg": self.svg }), || files.collect());
+        let lines = files.html.iter().chain(&files.svg).map(|file| format!("{}\n", file.display()));
+        console
+            .print_result(|| json!({ "html": files.html, "svg": files.svg }), || lines.collect());
         Ok(Exit::Success)
     }
 
-    fn report_results(&self, console: &Console) -> Result<Exit, CommandError> {
-        if let Some(folder) = self.plots.as_ref().filter(|_| !self.overwrite)
-            && fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some())
-        {
-            let message = format!(
-                "`{}` is not empty: choose another folder, or add --overwrite",
-                folder.display()
-            );
-            return Err(CommandError::new(Exit::CommandLine, message));
-        }
+    fn report_results(&self, console: &Console, files: &ReportFiles) -> Result<Exit, CommandError> {
         self.paths.iter().try_for_each(|path| expect_kind(path, FileKind::Results))?;
         let results = results::read(&self.paths)?;
         if results.groups.iter().all(|group| group.spread.runs == 0) {
@@ -120,14 +155,14 @@ impl ReportArgs {
         if let Some(unknown) = self.scenario.iter().find(|name| !names.contains(name.as_str())) {
             let help = suggest(unknown, names).map(|help| format!(": {help}")).unwrap_or_default();
             let message = format!("there are no runs of `{unknown}` in these results{help}");
-            return Err(CommandError::new(Exit::CommandLine, message));
+            return Err(CommandError::usage(message));
         }
-        if let Some(file) = &self.html {
+        if let Some(file) = &files.html {
             self.write_page(console, file, &results)?;
         }
-        let page: String = self.html.iter().map(|file| format!("{}\n", file.display())).collect();
-        let Some(folder) = &self.plots else {
-            console.print_result(|| json!({ "html": self.html }), || page);
+        let page: String = files.html.iter().map(|file| format!("{}\n", file.display())).collect();
+        let Some(folder) = &files.plots else {
+            console.print_result(|| json!({ "html": files.html }), || page);
             return Ok(Exit::Success);
         };
         let (figures, hints) = plots::figures(&results, &self.scenario);
@@ -148,7 +183,7 @@ impl ReportArgs {
         let tables: Vec<String> =
             plots::tables(&results, &self.scenario).iter().map(StudyTable::to_markdown).collect();
         console.print_result(
-            || json!({ "html": self.html, "plots": plots, "tables": tables, "hints": hints }),
+            || json!({ "html": files.html, "plots": plots, "tables": tables, "hints": hints }),
             || {
                 let start = sweep_page::describe_study(&results, &self.scenario) + &page;
                 written.iter().fold(start, |text, one| text + &line_of(folder, one))

@@ -1,65 +1,64 @@
 //! `shrink`: finds the smallest scenario that still fails the same way.
 
 use std::fs;
-use std::num::NonZeroUsize;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::time::Duration;
 
 use clap::Args;
 use seedbed_reports::align_columns;
 use seedbed_scenarios::failure::shrink::{
     Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of,
 };
-use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::util::canonical;
-use serde_json::{Value, json};
+use serde_json::json;
 
+use crate::flags::{JobsFlag, OneRunArgs, OutputFlags, StoredFailure, TimeLimitFlag, with_note};
 use crate::pages::{ShrunkRun, write_page};
 use crate::text::{permissions, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
-use super::cores;
-use super::replay::read_failure;
+const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(60);
 
 /// The arguments of `shrink`.
 #[derive(Debug, Args)]
+#[command(mut_arg("for", with_note("Defaults to 60s. The same command then resumes")))]
+#[command(mut_arg(
+    "out",
+    with_note(
+        "PATH is the file for the shrunk scenario. By default it is beside the failure file"
+    )
+))]
 pub struct ShrinkArgs {
-    /// A failure file written by `run` or `sweep`.
-    #[arg(value_name = "FAILURE")]
-    file: PathBuf,
-    /// The time limit. Shrinking ends earlier if there is nothing left to try.
-    #[arg(long = "for", value_name = "TIME", default_value = "60s", value_parser = Nanos::parse)]
-    time: Nanos,
-    /// The file for the shrunk scenario. By default it is next to the failure file.
-    #[arg(short, long, value_name = "FILE")]
-    output: Option<PathBuf>,
-    /// The number of threads. Defaults to the number of cores.
-    #[arg(short, long, value_name = "J")]
-    jobs: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(super) run: OneRunArgs,
+    #[command(flatten)]
+    time_limit: TimeLimitFlag,
+    #[command(flatten)]
+    jobs: JobsFlag,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 impl ShrinkArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let path = &self.file;
-        let mut failure =
-            read_failure(testbed, path, "run it, then shrink the resulting failure file")?;
-        // Resolve the input paths now, so that shrinking reads only files that passed the access
-        // check.
-        failure.scenario = Value::clone(&testbed.unit_of_failure(path, &failure)?.json);
-        let output = self.output.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
-        let jobs = self.jobs.map_or_else(cores, NonZeroUsize::get);
-        let seconds = self.time.duration().as_secs_f64();
-        let options = ShrinkOptions { seconds, runs: u64::MAX, jobs };
+        let StoredFailure { path, failure } =
+            self.run.load(testbed, console)?.into_failure(testbed, console)?;
+        let output = self.output.out.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
+        let seconds = self.time_limit.get().unwrap_or(DEFAULT_TIME_LIMIT).as_secs_f64();
+        let options = ShrinkOptions { seconds, runs: u64::MAX, jobs: self.jobs.get() };
         // Save the progress after every step, so that `shrink` can resume if it is killed.
         let progress = output.with_extension("progress");
         let from = ShrunkRun::read(&progress, &failure).map(|run| (run.scenario, run.seed));
         let save = |path: &Path, case: &Case| {
-            let file = self.output.as_ref().map(|file| file.display().to_string());
+            let file = self.output.out.as_ref().map(|file| file.display().to_string());
             let of = failure.digest.clone();
             let run = ShrunkRun { of, scenario: case.scenario.clone(), seed: case.seed, file };
             write(path, &format!("{}\n", canonical::line(&json!(run))))
         };
         if from.is_some() {
             console.print_stderr(&format!("resuming from {}\n", output.display()));
+        } else {
+            self.output.claim_files(&self.output.out)?;
         }
         let mut written = Ok(());
         let mut fewest = usize::MAX;
@@ -83,11 +82,13 @@ impl ShrinkArgs {
         if shrunk.is_done {
             // Ignore errors, because the file does not exist if shrinking made no progress.
             let _ = fs::remove_file(&progress);
+        } else {
+            save(&progress, &shrunk.after)?;
         }
         let page = path.with_extension("html");
-        let drawn = save(&ShrunkRun::beside(path), &shrunk.after).and_then(|()| {
+        let drawn = save(&ShrunkRun::beside(&path), &shrunk.after).and_then(|()| {
             if page.exists() {
-                write_page(testbed, &console.portable_program, path, &failure)?;
+                write_page(testbed, &console.portable_program, &path, &failure)?;
                 console.print_stderr(&format!("{} now shows the shrunk run\n", page.display()));
             }
             Ok(())

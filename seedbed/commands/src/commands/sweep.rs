@@ -1,109 +1,91 @@
 //! `sweep`: runs many seeds.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
 use seedbed_reports::results::Results;
 use seedbed_scenarios::format::{Errors, Nanos, Study, StudyVariant, settings_at};
-use seedbed_scenarios::load::Point;
-use seedbed_scenarios::load::ScenarioGrid;
-use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
-use seedbed_scenarios::load::plan_units;
-use seedbed_scenarios::run::SeriesOptions;
+use seedbed_scenarios::load::{Point, ScenarioGrid, Unit, plan_units};
 use seedbed_scenarios::sweep::study::load_study;
 use seedbed_scenarios::sweep::{
     Finding, Overview, Row, SeedRange, Seeds, Shard, SweepEnd, SweepOptions, SweepOutcome,
-    SweepPlan, SweepSettings, Vary, discard_results, first_seed_of, grid_points, header_of,
+    SweepPlan, SweepSettings, Vary, discard_results, grid_points, header_of, holds_results,
     read_header, read_rows, run_sweep,
 };
 use seedbed_scenarios::util::canonical;
 use serde_json::{Value, json};
 
-use crate::console::entropy;
+use super::{determinism, sweep_text};
 use crate::files::{Files, find_files};
+use crate::flags::{
+    ManyRunsFlags, OUTPUT, OutputFlags, ReachedFlag, ScenarioOverrides, Selection, SeriesFlags,
+    VerboseFlag, with_note,
+};
 use crate::next_steps::suggest_next_steps;
 use crate::pages::write_pages;
 use crate::progress::Reporter;
-use crate::selection::{ScenarioOverrides, Selection};
 use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
 use crate::testbed::{describe_dropped, describe_skip, read_settings, require_unique_name};
-use crate::{CommandError, Console, Exit, Format, Testbed, canary, ci, regressions};
+use crate::{CommandError, Console, Exit, Format, Testbed, canary, ci, junit, regressions};
 
-use super::{cores, determinism, sweep_text};
+const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
 
 /// The arguments of `sweep`.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
+#[command(mut_arg("seeds", with_note("Defaults to each scenario's own number")))]
+#[command(mut_arg(
+    "for",
+    with_note(
+        "Each scenario gets the same share of it. Without --seeds, the sweep uses all of the time"
+    )
+))]
+#[command(mut_arg(
+    "out",
+    with_note(
+        "PATH is a folder for results.jsonl, summary.json, failures/, index.html and a study's picture"
+    )
+))]
+#[command(mut_arg("series", |flag| flag.requires("out")))]
 pub struct SweepArgs {
     /// Scenario files, folders of scenarios, or one study file. Built-in names such as `raft` or
     /// `raft/quickstart` work too, and `builtin:` is the whole library. Studies inside folders are
     /// skipped.
     #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// The number or range of seeds: `200`, `5..10` (excludes 10), `random:50`. Defaults to each
-    /// scenario's own number.
-    #[arg(long, value_name = "SEEDS", value_parser = SeedRange::parse)]
-    seeds: Option<SeedRange>,
-    /// Derives the first seed from a string, such as a commit hash.
-    #[arg(long, value_name = "TEXT")]
-    seed_from: Option<String>,
-    /// Starts no new run after this time: `10m`. Each scenario gets the same share of it. Without
-    /// --seeds, the sweep uses all of the time.
-    #[arg(long = "for", value_name = "TIME", value_parser = Nanos::parse)]
-    time_max: Option<Nanos>,
-    /// The number of threads. Defaults to the number of cores.
-    #[arg(short, long, value_name = "J")]
-    jobs: Option<NonZeroUsize>,
+    #[command(flatten)]
+    many: ManyRunsFlags,
     /// Runs only shard M of N of the seeds: `2/5`. `auto` detects the shard on Slurm, Kubernetes,
     /// GitLab, CircleCI, Buildkite and Bitbucket.
     #[arg(long, value_name = "M/N", value_parser = read_shard)]
     shard: Option<ChosenShard>,
-    /// Writes results.jsonl, summary.json, failures/ and the page index.html to this folder. A
-    /// study also writes its picture there.
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
+    #[command(flatten)]
+    verbose: VerboseFlag,
+    #[command(flatten)]
+    output: OutputFlags,
     #[command(flatten)]
     pub(super) overrides: ScenarioOverrides,
     /// Varies a field over these values: `network.loss=1%,2%`. Repeat the option to sweep a grid.
     #[arg(long, value_name = "PATH=A,B,C", value_parser = Vary::parse)]
     vary: Vec<Vary>,
-    /// Adds time series of messages, operations, latencies and faults to the results. Also records
-    /// when each host reached each milestone.
-    #[arg(long, requires = "out")]
-    series: bool,
-    /// The bin width for --series: `100ms`. By default a run has at most 200 bins.
-    #[arg(long, value_name = "TIME", value_parser = bin_width, requires = "series")]
-    bin: Option<Nanos>,
-    /// Starts no new run after N unexpected failures (default 1).
-    #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
-    #[arg(default_missing_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
-    fail_fast: Option<u64>,
-    /// Exits with 5 if a protocol has a milestone, marked place or message kind that no seed
-    /// reached. For shards, pass it to `merge`.
-    #[arg(long)]
-    require_reached: bool,
-    /// Writes a JUnit file as well, in which each scenario is a test.
-    #[arg(long, value_name = "FILE")]
-    junit: Option<PathBuf>,
-    /// Resumes the unfinished sweep in the --out folder.
-    #[arg(long, requires = "out")]
+    #[command(flatten)]
+    series: SeriesFlags,
+    #[command(flatten)]
+    reached: ReachedFlag,
+    /// Resumes the unfinished sweep in the --out folder, and updates its --junit file.
+    #[arg(long, requires = "out", conflicts_with = "overwrite", help_heading = OUTPUT)]
     resume: bool,
-    /// Replaces the results in the --out folder.
-    #[arg(long, requires = "out", conflicts_with = "resume")]
-    overwrite: bool,
     /// Runs only the seeds that failed in this results file.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "seed_from", "shard"])]
     rerun: Option<PathBuf>,
     /// Aborts the sweep if one run takes this long, and records its seed. --resume then skips that
-    /// seed.
-    #[arg(long, value_name = "TIME", value_parser = Nanos::parse, default_value = "30m")]
-    stuck_after: Nanos,
+    /// seed. Defaults to 30m.
+    #[arg(long, value_name = "TIME", value_parser = Nanos::parse)]
+    stuck_after: Option<Nanos>,
     /// Repeats every run in a second process, in reverse order, and compares the digests.
     #[arg(long)]
     check_determinism: bool,
@@ -121,8 +103,20 @@ fn read_shard(text: &str) -> Result<ChosenShard, String> {
 }
 
 impl SweepArgs {
+    /// A sweep with series, for a command that has written its own scenario files.
+    pub fn of_files(
+        paths: Vec<PathBuf>,
+        many: ManyRunsFlags,
+        output: OutputFlags,
+        verbose: VerboseFlag,
+    ) -> SweepArgs {
+        let series = SeriesFlags { is_requested: true, bin_width: None };
+        SweepArgs { paths, many, verbose, output, series, ..SweepArgs::default() }
+    }
+
     /// Runs the sweep, and writes its results.
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        self.check_outputs(console)?;
         let asked = self.read_scenarios(testbed, console)?;
         let (units, invalid) = asked.load_units(testbed, console)?;
         testbed.require_consent(&units)?;
@@ -136,7 +130,7 @@ impl SweepArgs {
         let made = SweepSettings {
             set: &asked.set,
             vary: &asked.vary,
-            series: self.series_options(),
+            series: self.series.options(),
             study: asked.study.as_ref(),
         };
         let mut header = header_of(&plan, &build, &made);
@@ -156,7 +150,7 @@ impl SweepArgs {
             canary::check(testbed)?;
         }
         self.warn_of_wider_bins(&plan, console);
-        if let Some(out) = self.out.as_ref().filter(|_| self.overwrite) {
+        if let Some(out) = self.output.out.as_ref().filter(|_| self.output.overwrite) {
             discard_results(out)?;
         }
         let outcome =
@@ -172,7 +166,7 @@ impl SweepArgs {
         let unreached = self.unreached(console, shard, &outcome);
         problems.add(sweep_text::report_unreached(console, &unreached), SweepProblems::UNREACHED);
         let copied = self.copy_results(console, &known, &plan, &outcome, &invalid, &unreached);
-        problems.add(copied, "a file could not be written");
+        problems.add(copied, SweepProblems::UNWRITTEN);
         if !invalid.is_empty() {
             let exit = CommandError::Scenarios(invalid).report(console);
             problems.add(exit, SweepProblems::INVALID_FILES);
@@ -184,6 +178,18 @@ impl SweepArgs {
             suggest_next_steps(testbed, console, &plan.units[0].scenario.name);
         }
         Ok(exit)
+    }
+
+    /// Checks that the sweep may write its files.
+    fn check_outputs(&self, console: &Console) -> Result<(), CommandError> {
+        self.verbose.check(console)?;
+        match &self.output.out {
+            // `run_sweep` examines earlier results itself, while it locks their folder.
+            Some(out) if holds_results(out) && !self.output.overwrite => return Ok(()),
+            Some(out) => self.output.claim_sweep_folder(out)?,
+            None => {}
+        }
+        self.output.claim_files(&self.many.junit.file)
     }
 
     /// Prints the results, and adds the problems that they show.
@@ -202,12 +208,12 @@ impl SweepArgs {
         }
         console.print(&match console.format {
             Format::Json => outcome.summary.to_text(),
-            Format::Human if study.is_some() => {
+            Format::Human if study.is_some() && !self.verbose.is_set => {
                 sweep_text::describe_briefly(console, plan, outcome)
             }
-            Format::Human => sweep_text::describe(console, plan, outcome),
+            Format::Human => sweep_text::describe(console, plan, outcome, self.verbose.is_set),
         });
-        console.print_stderr(&sweep_text::ending(self.out.as_deref(), outcome));
+        console.print_stderr(&sweep_text::ending(self.output.out.as_deref(), outcome));
         if !outcome.broken.is_empty() {
             console.print_stderr(&sweep_text::broken(plan, &outcome.broken));
             problems.add(Exit::Nondeterministic, SweepProblems::NONDETERMINISTIC);
@@ -220,7 +226,9 @@ impl SweepArgs {
     /// Whether the command line is as plain as the first command of the README.
     fn is_first_look(&self, asked: &SweepRequest) -> bool {
         let is_one_built_in = matches!(&asked.files[..], [file] if is_built_in(file));
-        let has_options = self.seeds.is_some() || self.time_max.is_some() || self.shard.is_some();
+        let has_options = self.many.seeds.is_some()
+            || self.many.time_limit.get().is_some()
+            || self.shard.is_some();
         is_one_built_in && asked.study.is_none() && asked.set.is_empty() && !has_options
     }
 
@@ -273,12 +281,12 @@ impl SweepArgs {
             return Ok(SweepRequest { files, has_folder, set, vary: loaded.vary, study });
         };
         let message = format!("`{}` is a study: {problem}", named.display());
-        Err(CommandError::new(Exit::CommandLine, message))
+        Err(CommandError::usage(message))
     }
 
     /// The findings of `--require-reached`.
     fn unreached(&self, console: &Console, shard: Shard, outcome: &SweepOutcome) -> Vec<Finding> {
-        if self.require_reached {
+        if self.reached.is_required {
             if shard.is_whole() {
                 return outcome.summary.require_reached();
             }
@@ -302,11 +310,11 @@ impl SweepArgs {
     ) -> Exit {
         let kept = regressions::keep_new(known, plan, &outcome.written, console);
         let mut exit = kept.map_or_else(|error| error.report(console), |()| Exit::Success);
-        if let Some(path) = &self.junit
-            && let Err(error) = ci::junit(console, plan, outcome, invalid, unreached)
-                .and_then(|text| fs::write(path, text))
-        {
-            exit = exit.or(CommandError::disk(path)(error).report(console));
+        if let Some(file) = &self.many.junit.file {
+            let mut tests: Vec<_> = invalid.iter().map(ci::test_of_invalid).collect();
+            tests.extend(ci::tests_of_unreached(unreached));
+            tests.extend(ci::tests_of_sweep(console, plan, outcome));
+            exit = exit.or(junit::write(console, file, "scenarios", &tests));
         }
         if let Err(error) = ci::report_to_github(console, plan, outcome) {
             console.print_stderr(&format!("GITHUB_STEP_SUMMARY: {error}\n"));
@@ -319,45 +327,30 @@ impl SweepArgs {
         if let Some(file) = &self.rerun {
             return pick_failed(file, units);
         }
-        let from = self.seed_from.as_deref().map_or(0, first_seed_of);
-        let own = study.and_then(|study| study.seeds).filter(|_| self.time_max.is_none());
-        let problem = match self.seeds.or(own.map(SeedRange::Count)) {
-            None if self.time_max.is_some() => return Ok(Seeds::Rounds { from }),
-            None => return Ok(Seeds::Own { from }),
-            Some(SeedRange::Count(count)) if from.checked_add(count).is_some() => {
-                return Ok(Seeds::Range { from, count });
-            }
-            Some(SeedRange::Count(_)) => "--seed-from plus --seeds must not exceed 2^64",
-            Some(_) if self.seed_from.is_some() => {
-                "--seed-from needs a count (`--seeds N`), not a range or random seeds"
-            }
-            Some(SeedRange::Span { from, until }) => {
-                return Ok(Seeds::Range { from, count: until - from });
-            }
-            Some(SeedRange::Random(count)) => return self.draw_seeds(count),
+        let has_time_limit = self.many.time_limit.get().is_some();
+        let own = study.and_then(|study| study.seeds).filter(|_| !has_time_limit);
+        let Some(range) = self.many.seeds.or(own.map(SeedRange::Count)) else {
+            let from = self.many.first_seed();
+            return Ok(if has_time_limit { Seeds::Rounds { from } } else { Seeds::Own { from } });
         };
-        Err(CommandError::new(Exit::CommandLine, problem))
-    }
-
-    /// Picks random seeds, or reuses those of the resumed sweep.
-    fn draw_seeds(&self, count: u64) -> Result<Seeds, CommandError> {
-        if let Some(out) = self.out.as_ref().filter(|_| self.resume)
+        let chosen = self.many.seeds_of(range)?;
+        // A resumed sweep keeps its random seeds.
+        if let SeedRange::Random(count) = range
+            && let Some(out) = self.output.out.as_ref().filter(|_| self.resume)
             && let Some(seeds @ Seeds::Random { count: known, .. }) =
                 read_header(out)?.and_then(|header| header.seeds())
             && known == count
         {
             return Ok(seeds);
         }
-        Ok(Seeds::Random { base: entropy(), count })
-    }
-
-    fn series_options(&self) -> Option<SeriesOptions> {
-        self.series.then(|| SeriesOptions { bin_ns: self.bin.map(|bin| bin.0) })
+        Ok(chosen)
     }
 
     /// Warns if runs are too long for the requested bin width.
     fn warn_of_wider_bins(&self, plan: &SweepPlan, console: &Console) {
-        let Some((series, chosen)) = self.series_options().zip(self.bin) else { return };
+        let Some((series, chosen)) = self.series.options().zip(self.series.bin_width) else {
+            return;
+        };
         let widths = plan.units.iter().map(|unit| series.width_ns(&unit.scenario));
         let widest = Nanos(widths.max().unwrap_or(0));
         if widest > chosen {
@@ -369,17 +362,16 @@ impl SweepArgs {
     }
 
     fn options(&self) -> SweepOptions<'static> {
-        let out = self.out.clone();
         SweepOptions {
-            jobs: self.jobs.map_or_else(cores, NonZeroUsize::get),
-            time_max: self.time_max.map(|time| Duration::from_nanos(time.0)),
-            fail_fast: self.fail_fast,
-            failures: out.as_deref().unwrap_or(Path::new("")).join("failures"),
-            out,
+            jobs: self.many.jobs.get(),
+            time_max: self.many.time_limit.get(),
+            fail_fast: self.many.fail_fast,
+            failures: self.output.failures_folder(),
+            out: self.output.out.clone(),
             resume: self.resume,
-            series: self.series_options(),
+            series: self.series.options(),
             stop: &STOP,
-            patience: self.stuck_after.duration(),
+            patience: self.stuck_after.map_or(DEFAULT_STUCK_AFTER, Nanos::duration),
         }
     }
 }
@@ -442,15 +434,7 @@ fn pick_failed(file: &Path, units: &[Unit]) -> Result<Seeds, CommandError> {
         "{} has failures of `{name}` ({protocol}, {point}), which is not part of this sweep",
         file.display()
     );
-    Err(CommandError::new(Exit::CommandLine, message))
-}
-
-fn bin_width(text: &str) -> Result<Nanos, String> {
-    match Nanos::parse(text) {
-        Ok(Nanos(0)) => Err("the bin width must be greater than 0, for example `100ms`".to_owned()),
-        Ok(width) => Ok(width),
-        Err(error) => Err(error.to_string()),
-    }
+    Err(CommandError::usage(message))
 }
 
 /// Scenario files, and the grid over which they run.
@@ -476,7 +460,7 @@ impl SweepRequest {
         console: &Console,
     ) -> Result<(Vec<Unit>, Vec<Errors>), CommandError> {
         let points = grid_points(&self.set, &self.vary);
-        let points = points.map_err(|error| CommandError::new(Exit::CommandLine, error))?;
+        let points = points.map_err(|error| CommandError::usage(error))?;
         let variants = self.study.as_ref().map_or(&[][..], |study| &study.variants);
         let (scenarios, wrong) = load_all(&self.files, &points, variants, testbed, console);
         if scenarios.is_empty() && wrong.is_empty() {

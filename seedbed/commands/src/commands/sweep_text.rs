@@ -7,8 +7,7 @@ use std::path::Path;
 use seedbed_reports::align_columns;
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::format::units::Probability;
-use seedbed_scenarios::load::Point;
-use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
     DigestMismatch, Finding, MergeOutcome, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo,
@@ -20,7 +19,8 @@ use serde_json::{Value, json};
 use crate::pages::has_page;
 use crate::progress::seeds_per_second;
 use crate::text::{
-    failure_block, glossary_hint, indented, push_field, replay_command, seconds, shell_path,
+    failure_block, glossary_hint, indented, push_field, push_wrapped, replay_command, seconds,
+    shell_path, wrap_list,
 };
 use crate::{Console, Exit};
 
@@ -56,12 +56,16 @@ pub fn representative<'a>(
 }
 
 /// Formats the result of a sweep: failures grouped by signature, one line per scenario, and counts.
-pub fn describe(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+pub fn describe(
+    console: &Console,
+    plan: &SweepPlan,
+    outcome: &SweepOutcome,
+    is_verbose: bool,
+) -> String {
     failure_blocks(console, plan, outcome)
         + &scenario_lines(console, plan, outcome)
         + &counts(&outcome.summary)
-        + &fault_table(plan, outcome)
-        + &milestone_table(plan, outcome)
+        + &coverage(plan, outcome, is_verbose)
         + &unreached_line(&outcome.summary, !plan.shard.is_whole())
         + &uncovered_table(plan, outcome)
 }
@@ -176,12 +180,16 @@ fn counts(summary: &Summary) -> String {
         + &glossary_hint(*vacuous > 0)
 }
 
+/// The name of a unit of merged shards.
+pub fn merged_name(verdict: &UnitVerdict) -> String {
+    let UnitInfo { scenario, protocol, point, .. } = &verdict.unit;
+    format!("{scenario} {protocol}{}", point_text(point))
+}
+
 /// Formats merged shards. Only the names of their scenarios are available.
 pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     let row = |verdict: &UnitVerdict| {
-        let UnitInfo { scenario, protocol, point, .. } = &verdict.unit;
-        let name = format!("{scenario} {protocol}{}", point_text(point));
-        vec![name, format!("{:>12}", count_of(verdict.runs, "seed"))]
+        vec![merged_name(verdict), format!("{:>12}", count_of(verdict.runs, "seed"))]
     };
     let rows: Vec<Vec<String>> = merged.verdicts.iter().map(row).collect();
     let mut text = verdict_lines(console, &rows, &merged.verdicts, &|_| None);
@@ -298,9 +306,51 @@ fn abridge_message(message: &str, key_words: &str) -> String {
     abridge_around(line, EXAMPLE_CHARS_MAX, is_wanted)
 }
 
+/// The seeds in which a fault took effect, or which reached a milestone.
+struct Share {
+    name: String,
+    seeds: u64,
+    of: u64,
+    note: String,
+    /// Whether the share is so low that it qualifies the verdict.
+    is_low: bool,
+}
+
+impl Share {
+    fn to_row(&self) -> Vec<String> {
+        let Share { name, seeds, of, note, .. } = self;
+        let percent = 100.0 * *seeds as f64 / (*of).max(1) as f64;
+        vec![
+            name.clone(),
+            format!("{seeds} of {of} seeds"),
+            format!("{percent:>5.1} %"),
+            note.clone(),
+        ]
+    }
+}
+
+/// The tables of faults and milestones. Without `is_verbose`, they have only the low shares.
+fn coverage(plan: &SweepPlan, outcome: &SweepOutcome, is_verbose: bool) -> String {
+    let faults = fault_shares(plan, outcome);
+    let milestones = milestone_shares(plan, outcome);
+    let is_shown = |share: &&Share| is_verbose || share.is_low;
+    let mut text = String::new();
+    if !faults.iter().chain(&milestones).all(|share| is_shown(&share)) {
+        let effective = faults.iter().filter(|share| share.seeds > 0);
+        push_wrapped(&mut text, "faults", &wrap_list(effective.map(|share| share.name.clone())));
+        push_field(&mut text, "details", "-v adds the share of seeds for each fault and milestone");
+    }
+    for (title, shares) in
+        [("faults took effect in", faults), ("milestones reached in", milestones)]
+    {
+        text += &titled(title, shares.iter().filter(is_shown).map(Share::to_row).collect());
+    }
+    text
+}
+
 /// For each fault kind, the number of seeds in which it took effect. Kinds that never took effect
 /// are listed too, because the sweep did not test them.
-fn fault_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+fn fault_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
     let summary = &outcome.summary;
     let mut runs: BTreeMap<&str, u64> = BTreeMap::new();
     let results = outcome.verdicts.iter().zip(&outcome.tallies);
@@ -323,13 +373,14 @@ fn fault_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let rows = runs.into_iter().map(|(kind, of)| {
         let tally = summary.faults.get(kind).copied().unwrap_or_default();
         let times = tally.times as f64 / of.max(1) as f64;
-        share_row(kind, tally.seeds, of, format!("{times:.1} per seed"))
+        let note = format!("{times:.1} per seed");
+        Share { name: kind.to_owned(), seeds: tally.seeds, of, note, is_low: tally.seeds == 0 }
     });
-    titled("faults took effect in", rows.collect())
+    rows.collect()
 }
 
 /// For each required milestone, the number of seeds that reached it.
-fn milestone_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+fn milestone_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
     let mut reached: BTreeMap<&str, (u64, Probability, Probability)> = BTreeMap::new();
     for (unit, verdict) in plan.units.iter().zip(&outcome.verdicts) {
         for (name, wanted) in &unit.criteria.sometimes {
@@ -340,16 +391,12 @@ fn milestone_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     }
     let rows = reached.into_iter().map(|(name, (of, least, most))| {
         let seeds = outcome.summary.sometimes.get(name).copied().unwrap_or(0);
+        let is_low = (seeds as f64) < least.ratio() * of as f64;
         let [least, most] = [least, most].map(|chance| format!("{:.0}", chance.ratio() * 100.0));
         let wanted = if least == most { least } else { format!("{least} to {most}") };
-        share_row(name, seeds, of, format!("required {wanted} %"))
+        Share { name: name.to_owned(), seeds, of, note: format!("required {wanted} %"), is_low }
     });
-    titled("milestones reached in", rows.collect())
-}
-
-fn share_row(name: &str, seeds: u64, of: u64, note: String) -> Vec<String> {
-    let percent = 100.0 * seeds as f64 / of.max(1) as f64;
-    vec![name.to_owned(), format!("{seeds} of {of} seeds"), format!("{percent:>5.1} %"), note]
+    rows.collect()
 }
 
 /// Formats a table with a title. Returns an empty string if the table is empty.

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunRecord, Verdict};
-use seedbed_scenarios::sweep::{Unit, trace_failure};
+use seedbed_scenarios::sweep::trace_failure;
 use serde_json::Value;
 
 use super::{SCENARIO, ScenarioOverrides, Selection};
@@ -65,11 +66,7 @@ impl OneRunArgs {
     }
 
     /// Loads the run. The scenario must have one protocol.
-    pub fn load(
-        &self,
-        testbed: &Testbed,
-        console: &Console,
-    ) -> Result<NamedRun, CommandError> {
+    pub fn load(&self, testbed: &Testbed, console: &Console) -> Result<NamedRun, CommandError> {
         NamedRun::only(self.load_all(testbed, console)?)
     }
 

@@ -13,7 +13,7 @@ fn zero_when_all_is_as_expected() {
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(0, "run fine.json");
     lab.expect(0, "sweep fine.json --seeds 5");
-    lab.expect(0, "check fine.json");
+    lab.expect(0, "validate fine.json");
     lab.expect(0, "replay fine.json --seed 3");
     lab.expect(0, "list");
     lab.expect(0, "schema");
@@ -72,13 +72,13 @@ fn a_file_of_another_kind_names_its_command() {
         ("shrink out/summary.json", "results: use `report`"),
         ("report fails.json --plots p", "a scenario: use `run`"),
         ("sweep out/failures/fails-0.json", "a failure file: use `replay`"),
-        ("run h.edn", "a history: use `judge`"),
+        ("run h.edn", "a history: use `check-history`"),
     ] {
         lab.expect_words(3, line, words);
     }
     lab.expect_words(
         0,
-        "check .",
+        "validate .",
         "skipped, not a scenario: ./out/failures/fails-0.json and 1 more",
     );
 }
@@ -100,7 +100,7 @@ fn scenarios_take_turns_and_a_time_limit_is_not_a_failure() {
 fn check_warns_of_unusual_values() {
     let lab = TestDir::new();
     lab.scenario("a.json", "tiny", json!({ "network": { "latency": "25h" } }));
-    lab.expect_words(0, "check a.json", "network.latency: 25h is outside the usual range");
+    lab.expect_words(0, "validate a.json", "network.latency: 25h is outside the usual range");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn three_for_a_wrong_file() {
     lab.scenario("unknown-protocol.json", "tinny", json!({}));
     lab.scenario("wrong-params.json", "tiny", json!({ "params": { "say_98_in": 3 } }));
     for file in ["no.json", "unknown-key.json", "unknown-protocol.json", "wrong-params.json"] {
-        for command in ["check", "run", "sweep"] {
+        for command in ["validate", "run", "sweep"] {
             lab.expect(3, &format!("{command} {file}"));
         }
     }
@@ -132,7 +132,7 @@ fn four_when_nothing_ran() {
     lab.expect(4, "sweep fine.json --seeds 5..5");
     lab.expect(4, "sweep fine.json --seeds 1 --shard 2/2");
     lab.expect(4, "sweep empty");
-    lab.expect(4, "check empty");
+    lab.expect(4, "validate empty");
 }
 
 #[test]

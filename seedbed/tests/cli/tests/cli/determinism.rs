@@ -29,7 +29,7 @@ fn a_panic_that_only_a_trace_causes_is_not_called_non_determinism() {
     let lab = TestDir::new();
     lab.scenario("tiny.json", "tiny", json!({ "params": { "panic_in_state": true } }));
     lab.expect(0, "run tiny.json");
-    for option in ["--trace trace.jsonl", "--output out", "--show n1"] {
+    for option in ["--trace trace.jsonl", "--out out", "--show n1"] {
         let said = lab.run(&format!("run tiny.json {option}"));
         assert_eq!(said.code, 100, "{option}: {}{}", said.stdout, said.stderr);
         assert!(said.stderr.contains("the run panics only with"), "{}", said.stderr);
@@ -111,7 +111,7 @@ fn the_digest_does_not_depend_on_process_trace_or_history() {
         let plain = digest("");
         assert_eq!(plain, digest(""));
         assert_eq!(plain, digest("--trace trace.jsonl --history history.jsonl --show n1"));
-        assert_eq!(plain, digest("--output out"));
+        assert_eq!(plain, digest("--out out"));
         let code = lab.run(&format!("run fails.json --seed {seed}")).code;
         lab.expect(code, &format!("replay fails.json --seed {seed} --digest {plain}"));
     }

@@ -20,7 +20,7 @@ fn a_generated_failure_replays_and_shrinks() {
     lab.expect_words(100, line, "generated");
     let file = first_failure(&lab.path("failures"));
     lab.expect_words(100, &format!("replay failures/{file}"), "replayed exactly");
-    lab.expect(0, &format!("shrink failures/{file} --output small.json"));
+    lab.expect(0, &format!("shrink failures/{file} --out small.json"));
     lab.expect(100, "run small.json");
 }
 
@@ -53,7 +53,7 @@ fn a_pin_avoids_a_bug_unless_it_is_overridden() {
 fn a_known_failure_needs_a_reason_and_a_valid_property() {
     let lab = TestDir::new();
     lab.scenario("a.json", "tiny", json!({ "known": [{ "failure": "no-98", "reason": "" }] }));
-    let text = lab.expect_words(3, "check a.json", "did you mean `no-99`");
+    let text = lab.expect_words(3, "validate a.json", "did you mean `no-99`");
     assert!(text.contains("`reason` must not be empty"), "{text}");
 }
 
@@ -63,7 +63,7 @@ fn a_scenario_of_another_protocol_is_adapted_or_skipped() {
     let own = json!({ "params": { "window": 3 }, "sometimes": { "leader-elected": "50%" } });
     lab.scenario("adapted.json", "raft", own);
     lab.scenario("skipped.json", "raft", json!({ "workloads": [{ "log": {} }] }));
-    for command in ["sweep", "check"] {
+    for command in ["sweep", "validate"] {
         let text = lab.expect_words(0, &format!("{command} . --protocol tiny"), "params.window");
         assert_eq!(text.matches("warning: adapted").count(), 1, "{text}");
         assert!(text.contains("skipped.json: this scenario does not apply to `tiny`"), "{text}");
@@ -88,5 +88,5 @@ fn a_slow_scenario_does_not_take_the_time_of_the_others() {
 fn a_broken_file_is_not_skipped_for_another_protocol() {
     let lab = TestDir::new();
     lab.scenario("a.json", "cheat", json!({ "faults": [{ "crush": {} }] }));
-    lab.expect_words(3, "check a.json --protocol tiny", "crush");
+    lab.expect_words(3, "validate a.json --protocol tiny", "crush");
 }

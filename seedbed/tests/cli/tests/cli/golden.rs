@@ -41,6 +41,7 @@ fn runs() {
     lab.scenario("short.json", "tiny", json!({ "limits": { "events": 3 } }));
     let lines = [
         "run fine.json",
+        "run fine.json -v",
         "run fine.json --until 15ms --show n2",
         "run fine.json --format json",
         "run fails.json",
@@ -74,6 +75,7 @@ fn sweeps() {
         "sweep bug.json",
         "sweep seldom.json",
         "sweep stormy.json seldom.json",
+        "sweep stormy.json seldom.json -v",
         "sweep stormy.json fine.json --seeds 1",
         "sweep fails.json --vary params.say_99_in=0,1 --seeds 2",
         "sweep fine.json --seeds 10 --out out",
@@ -90,14 +92,14 @@ fn errors() {
     lab.scenario("wrong.json", "tiny", json!({ "nodez": 3, "params": { "say_98_in": 3 } }));
     lab.scenario("fine.json", "tiny", json!({}));
     let lines = [
-        "check no.json",
-        "check wrong.json fine.json",
-        "check wrong.json --format json",
+        "validate no.json",
+        "validate wrong.json fine.json",
+        "validate wrong.json --format json",
         "run wrong.json --format json",
         "run fine.json --set nodes=many",
         "run fine.json --sed 1",
         "sweep fine.json --shard auto",
-        "replay fine.json",
+        "replay fine.json --bisect",
     ];
     assert_golden("errors.txt", &page(&lab, &lines));
 }

@@ -1,4 +1,4 @@
-//! The hosts that `check` lists, and its warnings about zones.
+//! The hosts that `validate` lists, and its warnings about zones.
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ fn hosts_are_listed_with_role_and_zone() {
     let zones = json!({ "east": ["door", "n2"], "west": "n3..n4" });
     let fields = json!({ "nodes": { "guest": 3, "door": 1 }, "zones": zones });
     lab.scenario("a.json", "door", fields);
-    let said = lab.run("check a.json");
+    let said = lab.run("validate a.json");
     let table = "a
   hosts   role   zone
   n1      door   east
@@ -19,7 +19,7 @@ fn hosts_are_listed_with_role_and_zone() {
 1 scenario file valid
 ";
     assert_eq!((said.stdout.as_str(), said.stderr.as_str()), (table, ""));
-    let listed: Value = lab.expect(0, "check a.json --format json").parse().unwrap();
+    let listed: Value = lab.expect(0, "validate a.json --format json").parse().unwrap();
     let last = json!({ "select": "n3..n4", "role": "guest", "zone": "west", "spare": false });
     assert_eq!(listed["hosts"][0]["groups"][2], last);
 }
@@ -28,7 +28,7 @@ fn hosts_are_listed_with_role_and_zone() {
 fn a_host_without_a_zone_gets_a_warning() {
     let lab = TestDir::new();
     lab.scenario("a.json", "tiny", json!({ "spare": 1, "zones": { "east": ["n1", "n3"] } }));
-    lab.expect_words(0, "check a.json", "zones: no zone contains `n2`, `n4`\n");
+    lab.expect_words(0, "validate a.json", "zones: no zone contains `n2`, `n4`\n");
     lab.scenario("a.json", "tiny", json!({}));
-    assert_eq!(lab.run("check a.json").stderr, "");
+    assert_eq!(lab.run("validate a.json").stderr, "");
 }

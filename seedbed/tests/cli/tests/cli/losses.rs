@@ -170,7 +170,7 @@ fn a_shrunk_scenario_carries_its_seed() {
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json");
     let file = format!("failures/{}", crate::first_failure(&lab.path("failures")));
-    lab.expect(0, &format!("shrink {file} --output small.json"));
+    lab.expect(0, &format!("shrink {file} --out small.json"));
     lab.expect(100, "run small.json");
     lab.expect(100, "explain small.json");
     let said = lab.run("run small.json --set default_seed=7");

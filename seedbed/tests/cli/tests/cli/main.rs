@@ -6,6 +6,8 @@ mod generated;
 mod golden;
 mod hosts;
 mod losses;
+mod one_run;
+mod outputs;
 mod plots;
 mod regressions;
 mod replays;

@@ -67,6 +67,6 @@ fn a_shrunk_scenario_and_the_page_of_the_sweep_keep_the_expected_text() {
     lab.expect(0, "sweep known.json --out results");
     assert!(lab.read("results/index.html").contains("must violate no-99 with “said”"));
     let failure = crate::first_failure(&lab.path("results/failures"));
-    lab.expect(0, &format!("shrink results/failures/{failure} --output small.json"));
+    lab.expect(0, &format!("shrink results/failures/{failure} --out small.json"));
     assert_eq!(lab.read_json("small.json")["expect"]["violation"]["message_contains"], "said");
 }

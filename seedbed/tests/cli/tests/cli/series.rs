@@ -23,7 +23,7 @@ fn series_are_the_same_with_any_number_of_jobs_and_after_a_kill() {
     let kept: String = whole.split_inclusive('\n').take(12).collect();
     lab.write("killed/results.part.jsonl", &format!("{kept}{{\"also\":["));
     lab.expect(2, "sweep fine.json --seeds 30 --out killed --resume");
-    lab.expect(2, "sweep fine.json --seeds 30 --series --bin 50ms --out killed --resume");
+    lab.expect(2, "sweep fine.json --seeds 30 --series --bin-width 50ms --out killed --resume");
     lab.expect(0, "sweep fine.json --seeds 30 --series --out killed --resume");
     assert_eq!(lab.read("killed/results.jsonl"), whole);
     let histograms =
@@ -36,12 +36,12 @@ fn series_are_the_same_with_any_number_of_jobs_and_after_a_kill() {
 fn the_bin_width_is_validated() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
-    lab.expect(2, "sweep fine.json --seeds 2 --series --bin 0s --out zero");
-    let said = lab.run("sweep fine.json --seeds 2 --series --bin 1ns --out narrow");
+    lab.expect(2, "sweep fine.json --seeds 2 --series --bin-width 0s --out zero");
+    let said = lab.run("sweep fine.json --seeds 2 --series --bin-width 1ns --out narrow");
     assert_eq!(said.code, 0, "{}", said.stderr);
     assert!(said.stderr.contains("hint: using bins of ") && said.stderr.contains("because 1ns"));
     assert!(rows(&lab, "narrow")[0]["series"]["bin_ns"].as_u64() > Some(1));
-    let said = lab.run("sweep fine.json --seeds 2 --series --bin 10ms --out wide");
+    let said = lab.run("sweep fine.json --seeds 2 --series --bin-width 10ms --out wide");
     assert!(!said.stderr.contains("hint"), "{}", said.stderr);
 }
 
@@ -50,7 +50,7 @@ fn series_only_add_a_field() {
     let lab = TestDir::new();
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json --seeds 30 --out plain");
-    lab.expect(100, "sweep fails.json --seeds 30 --series --bin 10ms --out series");
+    lab.expect(100, "sweep fails.json --seeds 30 --series --bin-width 10ms --out series");
     let mut with = rows(&lab, "series");
     for row in &mut with {
         let series = row.as_object_mut().unwrap().remove("series").unwrap();
@@ -99,7 +99,7 @@ fn a_study_runs_its_grid_and_its_results_say_so() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     study(&lab, "study.json", |_| {});
-    assert_eq!(lab.expect(0, "check ."), "2 files valid\n");
+    assert_eq!(lab.expect(0, "validate ."), "2 files valid\n");
     // Sweeping a folder skips studies.
     lab.expect(0, "sweep . --seeds 1 --out folder");
     assert_eq!(rows(&lab, "folder").len(), 1);
@@ -123,7 +123,7 @@ fn a_study_runs_its_grid_and_its_results_say_so() {
     lab.expect(0, "sweep study.json --seeds 1 --series --out series");
     assert_eq!(rows(&lab, "series").len(), 3);
     fs::remove_file(lab.path("fine.json")).unwrap();
-    assert_eq!(lab.run("check study.json").code, 3);
+    assert_eq!(lab.run("validate study.json").code, 3);
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn study_errors_have_a_location() {
         ]);
     });
     let files = ["shape", "meaning", "values", "fixed", "curves"];
-    let lines = files.map(|file| format!("check {file}.json"));
+    let lines = files.map(|file| format!("validate {file}.json"));
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     crate::golden::assert_golden("studies.txt", &crate::golden::page(&lab, &lines));
 }

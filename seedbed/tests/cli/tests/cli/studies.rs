@@ -48,7 +48,7 @@ fn a_measure_may_come_from_the_settings_of_the_study() {
         study["set"] = json!({ "measures": part });
         study["measures"][0]["name"] = json!("early");
     });
-    lab.expect(0, "check study.json");
+    lab.expect(0, "validate study.json");
     // The protocol has no clients, so no run has a value.
     lab.expect_words(0, "sweep study.json --out out", "no picture");
     assert!(!lab.path("out/all.svg").exists());

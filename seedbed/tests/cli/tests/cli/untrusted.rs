@@ -29,7 +29,7 @@ fn errors_quote_only_scenarios() {
     ] {
         lab.write("private", private);
         for file in ["extends.json", "study.json", "link.json"] {
-            let text = lab.expect_words(3, &format!("check {file}"), "");
+            let text = lab.expect_words(3, &format!("validate {file}"), "");
             assert!(!text.contains("secret"), "{text}");
         }
     }
@@ -43,8 +43,8 @@ fn devices_pipes_and_endless_links_are_refused() {
     for file in ["pipe", "endless", "/dev/zero"] {
         lab.scenario("base.json", "tiny", json!({ "extends": file }));
         lab.scenario("input.json", "tiny", json!({ "inputs": [{ "files": file }] }));
-        lab.expect(3, "check base.json");
-        lab.expect(3, "check input.json --allow-read /");
+        lab.expect(3, "validate base.json");
+        lab.expect(3, "validate input.json --allow-read /");
         for command in ["run", "sweep", "replay", "shrink"] {
             lab.expect(3, &format!("{command} {file}"));
         }
@@ -53,7 +53,7 @@ fn devices_pipes_and_endless_links_are_refused() {
     for name in ["loop/a", "loop/b"] {
         symlink(".", lab.path(name)).unwrap();
     }
-    lab.expect_words(0, "check loop", "1 scenario file valid");
+    lab.expect_words(0, "validate loop", "1 scenario file valid");
 }
 
 #[test]
@@ -69,8 +69,8 @@ fn inputs_lie_below_the_scenario_unless_allowed() {
     };
     for files in ["../private", "private/key", "linked", lab.path("private").to_str().unwrap()] {
         write(files);
-        lab.expect_words(3, "check s/a.json", "--allow-read");
-        lab.expect(0, "check s/a.json --allow-read private");
+        lab.expect_words(3, "validate s/a.json", "--allow-read");
+        lab.expect(0, "validate s/a.json --allow-read private");
     }
     write("own");
     let replay = "replay failures/s-a-0.json --allow-read s/own";
@@ -91,7 +91,7 @@ fn inputs_lie_below_the_scenario_unless_allowed() {
     let study = json!({ "format_version": 1, "name": "t", "about": "", "scenario": "../s/a.json",
         "set": set, "measures": [] });
     lab.write("t/study.json", &study.to_string());
-    lab.expect_words(3, "check t", "paths of input files");
+    lab.expect_words(3, "validate t", "paths of input files");
     lab.write("s/own/text", "other words");
     lab.expect_words(3, replay, "has changed");
 }
@@ -118,5 +118,5 @@ fn a_long_line_is_quoted_near_its_error() {
     let lab = TestDir::new();
     let scenario = json!({ "about": "a".repeat(70_000), "format_version": 1, "nodez": 3 });
     lab.write("a.json", &scenario.to_string());
-    assert!(lab.expect_words(3, "check a.json", r#""nodez":3"#).len() < 5_000);
+    assert!(lab.expect_words(3, "validate a.json", r#""nodez":3"#).len() < 5_000);
 }

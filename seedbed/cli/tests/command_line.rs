@@ -1,0 +1,107 @@
+//! The help, the completions, former names and the short output of the complete program.
+
+#[expect(dead_code, reason = "several tests share this module")]
+mod command;
+
+use command::TestDir;
+
+/// Runs a command in a new folder, checks its exit code, and returns all that it printed.
+#[track_caller]
+fn run(line: &str, code: i32) -> String {
+    let output = TestDir::new().run(line);
+    assert_eq!(output.code, code, "{line}: {output:?}");
+    output.stdout + &output.stderr
+}
+
+/// The commands that `--help` lists.
+fn commands() -> Vec<String> {
+    let help = run("--help", 0);
+    let (groups, _) = help.split_once("Options:").unwrap();
+    let rows = groups.lines().filter_map(|line| line.strip_prefix("  "));
+    rows.map(|row| row.split(' ').next().unwrap().to_owned()).collect()
+}
+
+#[track_caller]
+fn assert_narrow(text: &str) {
+    assert_eq!(text.lines().find(|line| line.chars().count() > 100), None);
+}
+
+#[test]
+fn each_help_fits_100_columns() {
+    let others = ["", "maelstrom test", "maelstrom glomers"].map(str::to_owned);
+    for command in commands().into_iter().chain(others) {
+        assert_narrow(&run(&format!("{command} --help"), 0));
+        assert_narrow(&run(&format!("{command} -h"), 0));
+    }
+}
+
+#[test]
+fn completions_cover_the_visible_commands() {
+    for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
+        let script = run(&format!("completions {shell}"), 0);
+        assert!(commands().iter().all(|command| script.contains(command)), "{shell}");
+        assert!(script.contains("bin-width") && !script.contains("digests-of-runs"), "{shell}");
+    }
+    assert!(run("completions dos", 2).contains("bash"));
+}
+
+#[test]
+fn a_former_name_gets_the_new_one() {
+    for (line, new) in [
+        ("check a.json", "validate"),
+        ("help check", "validate"),
+        ("judge a.edn --model register", "check-history"),
+        ("run raft/calm --output x", "--out"),
+        ("shrink a.json --output=x", "--out"),
+        ("sweep raft/calm --series --bin 1s", "--bin-width"),
+        ("check-history a.edn --input jepsen-edn", "--from"),
+        ("check-history a.edn --quiet-from-ns 5", "--quiet-from"),
+        ("check-history --list", "seedbed list models"),
+    ] {
+        assert!(run(line, 2).contains(&format!("is now `{new}")), "{line}");
+    }
+    assert!(!run("grade --bin x", 2).contains("is now"));
+}
+
+#[test]
+fn a_run_fits_half_a_screen() {
+    for (name, code) in
+        [("raft/quickstart", 0), ("--protocol raft", 0), ("raft/bugs/commit-by-half", 100)]
+    {
+        let short = run(&format!("run {name}"), code);
+        assert!(short.lines().count() <= 12 && short.contains("\n  next  "), "{short}");
+        assert_narrow(&short);
+        let long = run(&format!("run {name} -v"), code);
+        assert!(long.contains("\n  measures  "), "{long}");
+        assert!(short.lines().all(|line| long.contains(line) || line.contains("-v adds")));
+    }
+}
+
+#[test]
+fn an_error_about_the_protocol_says_what_to_choose() {
+    assert!(run("run --protocol rafft", 2).contains("(from `--protocol rafft`)"));
+    assert!(run("sweep --protocol gossip", 2).contains("`epidemic`"));
+    assert!(run("explain baselines/compared", 2).contains("add --protocol with one of "));
+}
+
+#[test]
+fn check_history_writes_junit_and_keeps_earlier_files() {
+    let folder = TestDir::new();
+    for (file, value) in [("good.edn", "nil"), ("bad.edn", "1")] {
+        let read = ":process 0, :f :read";
+        folder.write(
+            file,
+            format!("{{{read}, :type :invoke}}\n{{{read}, :type :ok, :value {value}}}\n"),
+        );
+    }
+    let check = "check-history good.edn bad.edn missing.edn --model register";
+    for output in ["--junit x.xml", "--out x.html"] {
+        assert_eq!(folder.run(&format!("{check} {output}")).code, 3);
+        assert_eq!(folder.run(&format!("{check} {output}")).code, 2);
+    }
+    let junit = std::fs::read_to_string(folder.path("x.xml")).unwrap();
+    for count in [r#"tests="3""#, r#"failures="1""#, r#"errors="1""#] {
+        assert!(junit.contains(count), "{junit}");
+    }
+    assert!(run(&format!("{check} --quiet-from 1s"), 2).contains("needs --level"));
+}

@@ -1,0 +1,116 @@
+//! The output of `run`. Without `-v` it fits on half a screen.
+
+use seedbed_scenarios::run::{RunOutput, RunRecord, Verdict};
+use seedbed_scenarios::util::text::format_measure;
+use seedbed_sim::VecMap;
+
+use crate::Console;
+use crate::text::{glossary_hint, indented, push_wrapped, seconds, wrap_list};
+
+/// The headline for a run that has no failure file.
+pub fn headline(console: &Console, record: &RunRecord) -> String {
+    let (verdict, time) = (console.verdict(record.verdict), seconds(record.virtual_time_ns));
+    let property = record.property.as_ref().map(|property| format!("   {property}"));
+    let (property, message) = (property.unwrap_or_default(), record.message.as_deref());
+    let RunRecord { scenario, seed, events, .. } = record;
+    let headline =
+        format!("{verdict} {scenario} seed {seed}{property}   t={time}  {events} events\n");
+    headline
+        + &indented(message.unwrap_or_default(), 5)
+        + &glossary_hint(record.verdict == Verdict::Vacuous)
+}
+
+fn pairs<T: Copy>(numbers: &VecMap<String, T>, show: fn(&str, T) -> String) -> String {
+    let pairs = numbers.iter().map(|(name, number)| show(name, *number));
+    wrap_list(pairs)
+}
+
+/// Omits the suffix `_ns`, because a duration is shown with its own unit.
+fn describe_measure(name: &str, value: f64) -> String {
+    format!("{} {}", name.strip_suffix("_ns").unwrap_or(name), format_measure(name, value))
+}
+
+/// The lines below the headline. A fact that qualifies the verdict never depends on `is_verbose`.
+pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
+    let record = &output.record;
+    let has_failed = record.verdict == Verdict::Fail;
+    let mut text = String::new();
+    let mut line = |name: &str, content: &str| push_wrapped(&mut text, name, content);
+    line("also", &record.also.join(", "));
+    // A failure needs the room for its message, and its file has the digest.
+    if is_verbose || !has_failed {
+        line("digest", &record.digest);
+        line("messages", &count_messages(record));
+    }
+    let operations = &record.operations;
+    let (ok, fail, info) = (operations.ok, operations.fail, operations.info);
+    if ok + fail + info > 0 {
+        line("operations", &format!("{ok} ok, {fail} fail, {info} info"));
+    }
+    line("faults", &pairs(&record.faults, |name, count| format!("{name} {count}")));
+    line("swarm off", &record.swarm_off.join(", "));
+    if !has_failed {
+        line("refused", &record.refused_calls.join(", "));
+    }
+    if is_verbose {
+        line(
+            "milestones",
+            &pairs(&record.milestones, |name, time| format!("{name} {}", seconds(time))),
+        );
+        line("measures", &pairs(&record.measures, describe_measure));
+        line("latency", output.backlog.as_deref().unwrap_or_default());
+        for choice in &output.drawn {
+            line("random", choice);
+        }
+    }
+    for (warning, message) in &record.warnings {
+        line("warning", &format!("{warning}: {message}"));
+    }
+    for (index, searched) in output.searched.iter().enumerate() {
+        line(if index == 0 { "search" } else { "" }, searched);
+    }
+    text
+}
+
+fn count_messages(record: &RunRecord) -> String {
+    let messages = &record.messages;
+    let (sent, delivered) = (messages.sent, messages.delivered);
+    let lost = messages.lost + messages.cut + messages.queue_dropped;
+    let mut counts = format!("{sent} sent, {delivered} delivered, {lost} lost or cut");
+    if messages.host_down > 0 {
+        counts += &format!(", {} to a host that was down", messages.host_down);
+    }
+    counts
+}
+
+/// Says what `-v` would add.
+pub fn verbose_hint(is_generated: bool) -> &'static str {
+    if is_generated {
+        "-v adds the generated scenario, milestones, measures and each random fault"
+    } else {
+        "-v adds milestones, measures and each random fault"
+    }
+}
+
+/// The states that `--show` asks for.
+pub fn shown_states(output: &RunOutput) -> String {
+    let states = output.shown.iter().map(|(host, state)| match state.is_null() {
+        true => format!("{host} is down, or has not booted yet\n"),
+        false => format!("{host}: {state:#}\n"),
+    });
+    states.collect()
+}
+
+/// Describes a run for the last line of the output.
+pub fn conclusion(record: &RunRecord, is_one_of_several: bool) -> String {
+    let name = if is_one_of_several { &record.protocol } else { &record.scenario };
+    let run = format!("{name} seed {}", record.seed);
+    match (record.verdict, &record.property) {
+        (Verdict::Pass, _) if is_one_of_several => format!("{run} passes"),
+        (Verdict::Pass, _) => run,
+        (Verdict::Fail, Some(property)) => format!("{run} violates {property}"),
+        (Verdict::Fail, None) => format!("{run} fails"),
+        (Verdict::Unknown, _) => format!("{run} has an unknown result"),
+        (Verdict::Vacuous, _) => format!("{run} is vacuous"),
+    }
+}

@@ -1,0 +1,93 @@
+//! `validate`: reports errors in scenario and study files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use clap::Args;
+use seedbed_scenarios::format::{unusual_values, zone_warnings};
+use seedbed_scenarios::sweep::study::load_study;
+use serde_json::{Value, json};
+
+use super::validate_hosts::HostTable;
+use crate::error::{list, render};
+use crate::files::{Files, find_files};
+use crate::flags::{ScenarioOverrides, Selection};
+use crate::testbed::{describe_dropped, describe_skip, require_unique_name};
+use crate::{CommandError, Console, Exit, Testbed};
+
+/// The arguments of `validate`.
+#[derive(Debug, Args)]
+pub struct ValidateArgs {
+    /// Scenario and study files, folders of them, or built-in names. A scenario that is named
+    /// directly also gets a list of its hosts and a few short trial runs.
+    #[arg(required_unless_present = "protocol", value_name = "PATH")]
+    paths: Vec<PathBuf>,
+    #[command(flatten)]
+    pub(super) overrides: ScenarioOverrides,
+}
+
+impl ValidateArgs {
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        let Selection { paths, settings } = self.overrides.select(&self.paths);
+        let files = find_files(testbed, &paths)?;
+        files.report_skipped(console);
+        let Files { scenarios, studies, named, .. } = files;
+        // List the hosts only of files that are named, because a folder may have hundreds.
+        let mut hosts = Vec::new();
+        let (mut names, mut wrong, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let mut skipped = 0;
+        for file in &scenarios {
+            match testbed.load(file, &settings) {
+                Err(errors) if errors.is_skip() => {
+                    console.print_stderr(&describe_skip(file, &errors));
+                    skipped += 1;
+                }
+                Ok(loaded) => {
+                    console.print_stderr(&describe_dropped(&loaded));
+                    warnings.extend(unusual_values(&loaded, &testbed.bench.catalog));
+                    warnings.extend(zone_warnings(&loaded));
+                    if named.contains(file) && loaded.scenario.template.is_none() {
+                        warnings.extend(testbed.trial_warnings(&loaded));
+                        hosts.push(HostTable::of(&loaded.scenario));
+                    }
+                    wrong.extend(require_unique_name(&loaded, file, &mut names).err());
+                }
+                Err(errors) => wrong.push(errors),
+            }
+        }
+        // Several files may extend the same base file. Report its errors only once.
+        let mut seen = BTreeSet::new();
+        warnings.retain(|warning| seen.insert(warning.to_string()));
+        let of_studies =
+            studies.iter().map(|file| load_study(&testbed.files, file, &testbed.bench.catalog));
+        wrong.extend(of_studies.filter_map(Result::err));
+        let (bad, all) = (wrong.len(), scenarios.len() + studies.len() - skipped);
+        let fine = all - bad;
+        let text = || {
+            console.print(&hosts.iter().map(HostTable::to_text).collect::<String>());
+            for warning in warnings.iter() {
+                console.print_stderr(&format!("warning: {warning}\n"));
+            }
+            console.print_stderr(&render(&wrong, console));
+            let sort = if studies.is_empty() { "scenario " } else { "" };
+            let files = |count: usize| if count == 1 { "file" } else { "files" };
+            match bad {
+                0 => format!("{fine} {sort}{} valid\n", files(fine)),
+                _ => format!("{bad} {sort}{} invalid, {fine} valid\n", files(bad)),
+            }
+        };
+        let errors = list(&wrong);
+        let to_json = || {
+            let hosts: Vec<Value> = hosts.iter().map(HostTable::to_json).collect();
+            json!({
+                "files": all, "fine": fine, "errors": errors, "warnings": warnings, "hosts": hosts,
+            })
+        };
+        console.print_result(to_json, text);
+        Ok(match (bad, fine) {
+            (1.., _) => Exit::BadFile,
+            (0, 0) if skipped > 0 => Exit::NothingRan,
+            (0, _) => Exit::Success,
+        })
+    }
+}

@@ -1,0 +1,138 @@
+//! The options `--protocol`, `--program` and `--set`, which change the scenarios of a command.
+
+use std::collections::BTreeSet;
+use std::path::{self, Path, PathBuf};
+
+use clap::Args;
+use seedbed_scenarios::format::nearest_path;
+use seedbed_scenarios::load::library::ROOT;
+use serde_json::json;
+
+use super::SCENARIO;
+use crate::text::shell_word;
+use crate::{CommandError, Testbed};
+
+/// The built-in scenario that leaves everything but its protocol to the seed.
+pub const GENERATED: &str = "builtin:/suites/generated.base.json";
+
+/// The changes to the scenarios of a command.
+#[derive(Debug, Default, Args)]
+pub struct ScenarioOverrides {
+    /// Runs this protocol. Without a scenario, each seed generates the options, hosts, clients and
+    /// faults. A scenario of another protocol loses the parts that do not apply, or is skipped.
+    #[arg(long, value_name = "NAME", help_heading = SCENARIO)]
+    pub protocol: Option<String>,
+    /// `--program`.
+    #[command(flatten)]
+    pub program: ProgramFlag,
+    /// `--set`.
+    #[command(flatten)]
+    pub set: SetFlag,
+}
+
+/// The flag `--program`.
+#[derive(Debug, Default, Args)]
+pub struct ProgramFlag {
+    /// The external program that the hosts run. Sets `params.command`, and implies --allow-run.
+    #[arg(id = "program", long, value_name = "PROGRAM", help_heading = SCENARIO)]
+    pub name: Option<String>,
+}
+
+/// The flag `--set`.
+#[derive(Debug, Default, Args)]
+pub struct SetFlag {
+    /// Sets a field of the scenario: `network.loss=2%`.
+    #[arg(id = "set", long, value_name = "PATH=VALUE", help_heading = SCENARIO)]
+    pub settings: Vec<String>,
+}
+
+/// The scenarios that a command line selects.
+#[derive(Debug)]
+pub struct Selection {
+    /// Files, folders or built-in names. There is at least one.
+    pub paths: Vec<PathBuf>,
+    /// The overrides, in the form `path=value`.
+    pub settings: Vec<String>,
+}
+
+/// The absolute path of a program that is a file, so that a failure replays in any folder. Any
+/// other name stays as it is.
+fn absolute_program(name: &str) -> String {
+    let path = path::absolute(name).ok().filter(|_| Path::new(name).is_file());
+    path.map_or_else(|| name.to_owned(), |path| path.display().to_string())
+}
+
+/// The name under which a scenario starts the program that this option names.
+pub fn find_program(option: &str, name: &str) -> Result<String, CommandError> {
+    if name.contains('/') && !Path::new(name).is_file() {
+        let nearest = nearest_path(Path::new(name));
+        let hint = nearest.map(|path| format!("; did you mean `{path}`?")).unwrap_or_default();
+        let message = format!("{option} {name}: no such file{hint}");
+        return Err(CommandError::usage(message));
+    }
+    Ok(absolute_program(name))
+}
+
+/// A program with its arguments. Those that are files become absolute, because the program has its
+/// own working directory.
+pub fn command_of(program: &str, arguments: &[String]) -> Vec<String> {
+    let arguments = arguments.iter().map(|argument| absolute_program(argument));
+    [program.to_owned()].into_iter().chain(arguments).collect()
+}
+
+impl ScenarioOverrides {
+    /// The program of `--program`.
+    pub fn program(&self) -> Option<String> {
+        self.program.name.as_deref().map(absolute_program)
+    }
+
+    /// The flags as a shell reads them, for a command that the output suggests.
+    pub(super) fn to_words(&self) -> Vec<String> {
+        let protocol = self.protocol.iter().map(|name| ("--protocol", name));
+        let program = self.program.name.iter().map(|name| ("--program", name));
+        let settings = self.set.settings.iter().map(|setting| ("--set", setting));
+        let flags = protocol.chain(program).chain(settings);
+        flags.map(|(flag, value)| format!("{flag} {}", shell_word(value))).collect()
+    }
+
+    /// Rejects a `--protocol` that names only a folder of the library, such as `gossip`. The loader
+    /// reports all other unknown names.
+    pub(crate) fn reject_folder(&self, testbed: &Testbed) -> Result<(), CommandError> {
+        let Some(name) = self.protocol.as_deref() else { return Ok(()) };
+        let catalog = &testbed.bench.catalog;
+        let is_missing = catalog.missing.iter().any(|missing| missing.names.contains(&name));
+        if name.is_empty() || is_missing || catalog.protocols.contains_key(name) {
+            return Ok(());
+        }
+        let mut protocols = BTreeSet::new();
+        for file in testbed.files.library.files_below(&Path::new(ROOT).join(name)) {
+            if let Ok(loaded) = testbed.load(&file, &[]) {
+                protocols.extend(loaded.scenario.protocol.0);
+            }
+        }
+        if protocols.is_empty() {
+            return Ok(());
+        }
+        Err(CommandError::usage(format!(
+            "unknown protocol `{name}`\n  help: the scenarios in `{name}` use `{}`",
+            Vec::from_iter(protocols).join("`, `")
+        )))
+    }
+
+    /// Applies the overrides to these arguments. Without any, selects [`GENERATED`].
+    pub fn select(&self, paths: &[PathBuf]) -> Selection {
+        let mut selection = Selection { paths: paths.to_vec(), settings: Vec::new() };
+        if let Some(protocol) = &self.protocol {
+            selection.settings.push(format!("protocol={protocol:?}"));
+            if paths.is_empty() {
+                selection.paths.push(GENERATED.into());
+                selection.settings.push(format!("name=\"{protocol}/generated\""));
+            }
+        }
+        if let Some(program) = self.program() {
+            selection.settings.push(format!("params.command={}", json!([program])));
+        }
+        selection.settings.extend(self.set.settings.iter().cloned());
+        selection
+    }
+}
