@@ -144,3 +144,27 @@ fn an_unknown_test_gets_the_nearest_name() {
     assert_eq!(output.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&output.stderr).contains("`rejoin`"), "{output:?}");
 }
+
+#[test]
+fn out_gets_the_marks_and_the_failures() {
+    let folder = TempDir::new().unwrap();
+    let arguments = "--lab raft rejoin --fail-fast --out graded";
+    assert_eq!(grade(&folder, "longest-log-wins", arguments).status.code(), Some(100));
+    assert!(folder.path().join("graded/marks.json").is_file());
+    assert!(folder.path().join("graded/failures").is_dir());
+    assert_eq!(grade(&folder, "", arguments).status.code(), Some(2));
+}
+
+#[test]
+fn seeds_that_did_not_run_give_no_points() {
+    let folder = TempDir::new().unwrap();
+    for (flags, code) in [
+        ("--seeds 2", 0),
+        ("--seeds 0", 4),
+        ("--seeds 1000000 --for 50ms", 5),
+        ("--seeds 2 --times 2", 2),
+    ] {
+        let output = grade(&folder, "", &format!("--lab raft rejoin {flags}"));
+        assert_eq!(output.status.code(), Some(code), "{flags}: {output:?}");
+    }
+}

@@ -28,7 +28,8 @@ This page lists the [top-level fields](#top-level-fields), the options of each
 [Faults](faults.md) and [scripts](scripts.md) have their own pages. For
 examples, see the [tutorial](../guides/tutorial.md) and the [library](../../scenarios/library).
 
-`validate` rejects a number outside its *valid* range, and warns about one outside its *usual* range.";
+`validate` rejects a number outside its *valid* range, and warns about one outside its
+*usual* range.";
 
 /// Links to the page that explains a definition.
 fn link(definition: &str) -> String {

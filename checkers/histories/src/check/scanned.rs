@@ -24,7 +24,7 @@ use crate::formats::{Content, Format, Source};
 
 type Answer = Result<CheckResult, HistoryError>;
 
-fn result<O, R, S>(typed: &Typed<O, R>, scan: Scan<S>) -> CheckResult
+fn result_of<O, R, S>(typed: &Typed<O, R>, scan: Scan<S>) -> CheckResult
 where
     O: fmt::Display,
     R: fmt::Display,

@@ -152,7 +152,7 @@ pub trait TestableService: Service + Sized {
         Vec::new()
     }
 
-    /// Formats the history as JSON Lines, for `run --history`. If `seedbed check-history` has a model for
+    /// Formats the history as JSON Lines, for `run --history`. If `check-history` has a model for
     /// the service, override this to write that model's operations.
     ///
     /// # Errors

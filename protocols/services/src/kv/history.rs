@@ -162,7 +162,7 @@ pub(super) fn strongest_level() -> HistoryMeasure<Kv> {
     })
 }
 
-/// Formats the history for `run --history`, so that `seedbed check-history` can read it. Uses the model
+/// Formats the history for `run --history`, so that `check-history` can read it. Uses the model
 /// `kv`, or `versioned-kv` if all keys are versioned. If neither model covers the whole history,
 /// writes the service's own operations.
 pub(super) fn text(records: &[HistoryRecord<Kv>]) -> Result<String, HistoryError> {
