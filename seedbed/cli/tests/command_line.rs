@@ -28,6 +28,7 @@ fn assert_narrow(text: &str) {
 
 #[test]
 fn each_help_fits_100_columns() {
+    assert_narrow(&run("maelstrom", 2));
     let others = ["", "maelstrom test", "maelstrom glomers"].map(str::to_owned);
     for command in commands().into_iter().chain(others) {
         assert_narrow(&run(&format!("{command} --help"), 0));
@@ -80,7 +81,7 @@ fn a_run_fits_half_a_screen() {
 #[test]
 fn an_error_about_the_protocol_says_what_to_choose() {
     assert!(run("run --protocol rafft", 2).contains("(from `--protocol rafft`)"));
-    assert!(run("sweep --protocol gossip", 2).contains("`epidemic`"));
+    assert!(run("sweep --protocol gossip", 2).contains("`epidemic`, `plumtree`"));
     assert!(run("explain baselines/compared", 2).contains("add --protocol with one of "));
 }
 

@@ -4,7 +4,6 @@ use clap::Command;
 use clap::builder::StyledStr;
 use textwrap::core::display_width;
 
-use crate::Console;
 use crate::next_steps::command_table;
 use crate::text::wrap;
 
@@ -103,14 +102,13 @@ fn add_examples(command: Command, parents: &str) -> Command {
     command.after_help(text).mut_subcommands(|inner| add_examples(inner, &prefix))
 }
 
-/// Prints a help, and wraps the last column of each line. clap's own wrapping would add
-/// dependencies to every build.
-pub fn print(console: &Console, help: &StyledStr) {
-    let help = if console.colour_stdout { help.ansi().to_string() } else { help.to_string() };
+/// Wraps the last column of each line. clap's own wrapping would add dependencies to every build.
+pub fn wrapped(help: &StyledStr, has_colour: bool) -> String {
+    let help = if has_colour { help.ansi().to_string() } else { help.to_string() };
     let mut text = String::new();
     for line in help.lines().map(str::trim_end) {
         let (start, last_column) = line.split_at(line.rfind("  ").map_or(0, |gap| gap + 2));
         text += &format!("{start}{}\n", wrap(last_column, display_width(start)));
     }
-    console.print(&console.verbatim(&text));
+    text
 }

@@ -119,8 +119,11 @@ fn report_usage<C: Execute>(error: &clap::Error, registry: &Registry) -> Exit {
         let message = format!("this build lacks the command `{name}`\n  help: {help}");
         return CommandError::usage(message).report(&console);
     }
-    if error.kind() == ErrorKind::DisplayHelp {
-        help::print(&console, &error.render());
+    let help_text = |has_colour| console.verbatim(&help::wrapped(&error.render(), has_colour));
+    if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+        console.print_stderr(&help_text(console.colour_stderr));
+    } else if error.kind() == ErrorKind::DisplayHelp {
+        console.print(&help_text(console.colour_stdout));
         if let Some(help) = registry.missing_help() {
             console.print_stderr(&format!("\nnote: {help}\n"));
         }

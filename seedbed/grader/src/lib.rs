@@ -65,7 +65,7 @@ impl Execute for LabCommand {
     with_note("Each test gets the same share of it, and gives no points if it does not finish")
 ))]
 #[command(mut_arg("fail_fast", with_note("The grading continues with the next test")))]
-#[command(mut_arg("out", with_note("PATH is a folder for marks.json and failures/")))]
+#[command(mut_arg("out", with_note("It is a folder for marks.json and failures/")))]
 #[command(mut_arg("program", |flag| flag.requires("lab")))]
 pub struct GradeArgs {
     /// The parts or tests to run, such as `A` or `re-election`. Defaults to all.

@@ -48,7 +48,7 @@ fn a_failure_file_and_its_scenario_give_the_golden_files() {
         let golden = Path::new("tests/export/golden/small").with_extension(format);
         let golden = snapbox::Data::read_from(&golden, Some(DataFormat::Text));
         snapbox::assert_data_eq!(&text, golden.raw());
-        assert_eq!(seedbed(&["export", failure, "--to", format, "-o", out], 0), "");
+        assert_eq!(seedbed(&["export", failure, "--to", format, "-o", out, "--overwrite"], 0), "");
         assert_eq!(fs::read_to_string(out).unwrap(), text);
     }
 }

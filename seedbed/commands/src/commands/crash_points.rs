@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use clap::Args;
+use clap::{Arg, Args};
 use seedbed_scenarios::failure::signature;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
@@ -22,24 +22,41 @@ use crate::signals::STOP;
 use crate::text::failure_block;
 use crate::{CommandError, Console, Exit, Testbed};
 
+/// The flags of `run` that do not apply to crash points.
+const SINGLE_RUN_FLAGS: [&str; 11] = [
+    "until",
+    "show",
+    "keep_going",
+    "series",
+    "bin_width",
+    "trace",
+    "calls",
+    "history",
+    "out",
+    "overwrite",
+    "verbose",
+];
+
 /// The options of `run` that concern crash points.
 #[derive(Debug, Args)]
-#[command(mut_arg("for", with_note("Needs --crash-points")))]
-#[command(mut_arg("jobs", with_note("Needs --crash-points")))]
-#[command(mut_arg("for", |flag| flag.requires("crash_points")))]
-#[command(mut_arg("jobs", |flag| flag.requires("crash_points")))]
+#[command(mut_arg("for", only_for_crash_points), mut_arg("jobs", only_for_crash_points))]
 pub struct CrashPointArgs {
     /// Repeats the run with a crash at each step, disk operation and send of each host. Unsynced
     /// writes are lost, kept and torn in turn. Then crashes each host again while it recovers,
     /// unless it runs an external program.
     #[arg(id = "crash_points", long = "crash-points")]
-    #[arg(conflicts_with_all = ["until", "show", "keep_going", "series"])]
-    #[arg(conflicts_with_all = ["trace", "history", "out", "verbose"])]
+    #[arg(conflicts_with_all = SINGLE_RUN_FLAGS)]
     pub is_requested: bool,
     #[command(flatten)]
     time_limit: TimeLimitFlag,
     #[command(flatten)]
     jobs: JobsFlag,
+}
+
+fn only_for_crash_points(flag: Arg) -> Arg {
+    // clap waives a requirement if the required flag conflicts with one that is present.
+    let flag = flag.requires("crash_points").conflicts_with_all(SINGLE_RUN_FLAGS);
+    with_note("Needs --crash-points")(flag)
 }
 
 /// The counts over both rounds.

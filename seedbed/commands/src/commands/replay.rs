@@ -8,6 +8,7 @@ use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::replay::{
     RepeatedRun, Replay, replay_failure, run_twice, try_other_seeds,
 };
+use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::Verdict;
 use seedbed_scenarios::sweep::trace_failure;
@@ -65,7 +66,7 @@ impl ReplayArgs {
     fn replay(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let runs = match self.digest {
             Some(_) => vec![self.run.load(testbed, console)?],
-            None => self.run.load_all(testbed, console)?,
+            None => self.run.load_all(testbed, console, FileKind::Failure)?,
         };
         let mut exit = Exit::Success;
         for NamedRun { unit, seed, stored, .. } in &runs {

@@ -68,8 +68,11 @@ impl ReportArgs {
         let files = self.claim_files()?;
         let names_run = |path: &PathBuf| {
             let found = testbed.locate(path).ok().filter(|found| !testbed.is_folder(found));
-            let kind = found.and_then(|found| testbed.kind_of(&found));
-            matches!(kind, Some(FileKind::Failure | FileKind::Scenario))
+            match found.and_then(|found| testbed.kind_of(&found)) {
+                Some(FileKind::Failure) => true,
+                Some(FileKind::Scenario) => files.plots.is_none(),
+                _ => false,
+            }
         };
         if files.svg.is_none() && !self.run.is_used() && !self.paths.iter().any(names_run) {
             return self.report_results(console, &files);
@@ -126,8 +129,9 @@ impl ReportArgs {
         console: &Console,
         files: &ReportFiles,
     ) -> Result<Exit, CommandError> {
-        let run = NamedRun::only(self.run.load_all(testbed, console, &self.paths)?)?;
-        let StoredFailure { path, failure } = run.into_failure(testbed, console)?;
+        let named = self.run.load_all(testbed, console, &self.paths, FileKind::Failure)?;
+        let StoredFailure { path, failure } =
+            NamedRun::only(named)?.into_failure(testbed, console)?;
         let runs = explain_runs(testbed, &console.portable_program, &path, &failure)?;
         if runs.last().is_some_and(|run| run.explained.output.record.digest != failure.digest) {
             console.print_stderr("warning: this build makes a different run, which fails too\n");

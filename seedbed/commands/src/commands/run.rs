@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use clap::Args;
 use seedbed_scenarios::failure::Failure;
-use seedbed_scenarios::format::{Nanos, Scenario};
+use seedbed_scenarios::format::{FileKind, Nanos, Scenario};
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{
     Interrupt, RUN_PANICKED, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
@@ -36,7 +36,7 @@ use crate::{CommandError, Console, Exit, Format, Testbed};
 #[command(mut_arg(
     "out",
     with_note(
-        "PATH is a folder for run.json, trace.jsonl, history.jsonl, failures/ and the output files"
+        "It is a folder for run.json, trace.jsonl, history.jsonl, failures/ and the output files"
     )
 ))]
 pub struct RunArgs {
@@ -87,7 +87,7 @@ impl RunArgs {
         if self.series.is_requested && console.format != Format::Json {
             return Err(CommandError::usage("--series needs --format json"));
         }
-        let runs = self.run.load_all(testbed, console)?;
+        let runs = self.run.load_all(testbed, console, FileKind::Scenario)?;
         let has_several = runs.len() > 1;
         if let Some(folder) = &self.output.out {
             self.output.claim_folder(folder)?;

@@ -24,9 +24,7 @@ const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(60);
 #[command(mut_arg("for", with_note("Defaults to 60s. The same command then resumes")))]
 #[command(mut_arg(
     "out",
-    with_note(
-        "PATH is the file for the shrunk scenario. By default it is beside the failure file"
-    )
+    with_note("It is the file for the shrunk scenario. By default it is beside the failure file")
 ))]
 pub struct ShrinkArgs {
     #[command(flatten)]

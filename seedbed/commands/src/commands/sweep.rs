@@ -47,7 +47,7 @@ const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
 #[command(mut_arg(
     "out",
     with_note(
-        "PATH is a folder for results.jsonl, summary.json, failures/, index.html and pictures"
+        "It is a folder for results.jsonl, summary.json, failures/, index.html and pictures"
     )
 ))]
 #[command(mut_arg("series", |flag| flag.requires("out")))]

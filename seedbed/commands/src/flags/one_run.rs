@@ -56,18 +56,20 @@ pub struct StoredFailure {
 }
 
 impl OneRunArgs {
-    /// Loads one run for each protocol of the scenario.
+    /// Loads one run for each protocol of the scenario. See [`RunFlags::load_all`].
     pub fn load_all(
         &self,
         testbed: &Testbed,
         console: &Console,
+        usual: FileKind,
     ) -> Result<Vec<NamedRun>, CommandError> {
-        self.flags.load_all(testbed, console, self.file.as_slice())
+        self.flags.load_all(testbed, console, self.file.as_slice(), usual)
     }
 
-    /// Loads the run. The scenario must have one protocol.
+    /// Loads the run of a command that usually takes a failure file. A scenario must
+    /// have one protocol.
     pub fn load(&self, testbed: &Testbed, console: &Console) -> Result<NamedRun, CommandError> {
-        NamedRun::only(self.load_all(testbed, console)?)
+        NamedRun::only(self.load_all(testbed, console, FileKind::Failure)?)
     }
 
     /// Another command on the same file, with the same overrides and permissions. It has no seed.
@@ -95,17 +97,23 @@ impl RunFlags {
     }
 
     /// Loads one run for each protocol. `files` is empty if only `--protocol` names the run.
+    /// A file that is too damaged to show its kind gets the errors of the command's `usual` kind.
     pub fn load_all(
         &self,
         testbed: &Testbed,
         console: &Console,
         files: &[PathBuf],
+        usual: FileKind,
     ) -> Result<Vec<NamedRun>, CommandError> {
         let Selection { paths, settings } = self.overrides.select(files);
         let [path] = &paths[..] else {
             return Err(CommandError::usage("name exactly one failure file or scenario"));
         };
-        if FileKind::of_file(path) == Some(FileKind::Failure) {
+        let kind = match FileKind::of_file(path) {
+            None | Some(FileKind::Other) if path.exists() && !self.is_used() => usual,
+            kind => kind.unwrap_or(FileKind::Scenario),
+        };
+        if kind == FileKind::Failure {
             return Ok(vec![self.load_failure(testbed, path)?]);
         }
         let run_of = |unit: &Unit| {

@@ -1,6 +1,5 @@
 //! The options `--protocol`, `--program` and `--set`, which change the scenarios of a command.
 
-use std::collections::BTreeSet;
 use std::path::{self, Path, PathBuf};
 
 use clap::Args;
@@ -95,27 +94,23 @@ impl ScenarioOverrides {
         flags.map(|(flag, value)| format!("{flag} {}", shell_word(value))).collect()
     }
 
-    /// Rejects a `--protocol` that names only a folder of the library, such as `gossip`. The loader
-    /// reports all other unknown names.
+    /// Rejects a `--protocol` that names only a folder of the library, such as `gossip`, and
+    /// suggests the protocols of its service. The loader reports all other unknown names.
     pub(crate) fn reject_folder(&self, testbed: &Testbed) -> Result<(), CommandError> {
         let Some(name) = self.protocol.as_deref() else { return Ok(()) };
         let catalog = &testbed.bench.catalog;
         let is_missing = catalog.missing.iter().any(|missing| missing.names.contains(&name));
-        if name.is_empty() || is_missing || catalog.protocols.contains_key(name) {
+        if is_missing || catalog.protocols.contains_key(name) {
             return Ok(());
         }
-        let mut protocols = BTreeSet::new();
-        for file in testbed.files.library.files_below(&Path::new(ROOT).join(name)) {
-            if let Ok(loaded) = testbed.load(&file, &[]) {
-                protocols.extend(loaded.scenario.protocol.0);
-            }
-        }
-        if protocols.is_empty() {
-            return Ok(());
-        }
+        let quickstart = Path::new(ROOT).join(name).join("quickstart.json");
+        let Ok(loaded) = testbed.load(&quickstart, &[]) else { return Ok(()) };
+        let service = &catalog.protocols[&loaded.scenario.protocol.0[0]].service;
+        let similar = catalog.protocols.iter().filter(|(_, entry)| entry.service == *service);
+        let names: Vec<&str> = similar.map(|(name, _)| name.as_str()).collect();
         Err(CommandError::usage(format!(
-            "unknown protocol `{name}`\n  help: the scenarios in `{name}` use `{}`",
-            Vec::from_iter(protocols).join("`, `")
+            "`{name}` is a folder of scenarios, not a protocol\n  help: use one of `{}`",
+            names.join("`, `")
         )))
     }
 

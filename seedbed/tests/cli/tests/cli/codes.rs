@@ -46,10 +46,10 @@ fn two_for_a_wrong_command_line() {
         "sweep fine.json --vary nodes=3,[",
         "sweep fine.json --vary nodes=3,no",
         "sweep fine.json --seed-from abc --seeds 1..4",
-        "replay fine.json",
+        "replay",
         "replay fine.json --seed 1 --digest 12",
         "run fine.json --series",
-        "shrink fine.json",
+        "shrink",
     ] {
         let said = lab.run(line);
         assert_eq!(said.code, 2, "{line}: {}{}", said.stdout, said.stderr);
@@ -67,7 +67,7 @@ fn a_file_of_another_kind_names_its_command() {
         ("run .", "a folder: use `sweep`"),
         ("run fials.json", "did you mean `fails.json`?"),
         ("sweep fails", "did you mean `fails.json`?"),
-        ("replay out/failurs/fails-0.json", "did you mean `out/failures/fails-0.json`?"),
+        ("replay out/failurs/fails-0.json", "`out/failures/fails-0.json`?"),
         ("replay out/results.jsonl", "results: use `report`"),
         ("shrink out/summary.json", "results: use `report`"),
         ("report fails.json --plots p", "a scenario: use `run`"),

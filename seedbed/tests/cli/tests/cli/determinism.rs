@@ -110,8 +110,11 @@ fn the_digest_does_not_depend_on_process_trace_or_history() {
         };
         let plain = digest("");
         assert_eq!(plain, digest(""));
-        assert_eq!(plain, digest("--trace trace.jsonl --history history.jsonl --show n1"));
-        assert_eq!(plain, digest("--out out"));
+        assert_eq!(
+            plain,
+            digest("--trace trace.jsonl --history history.jsonl --show n1 --overwrite")
+        );
+        assert_eq!(plain, digest("--out out --overwrite"));
         let code = lab.run(&format!("run fails.json --seed {seed}")).code;
         lab.expect(code, &format!("replay fails.json --seed {seed} --digest {plain}"));
     }

@@ -8,7 +8,7 @@ use crate::{TestDir, first_failure};
 fn a_protocol_needs_no_file() {
     let lab = TestDir::new();
     lab.expect_words(0, "sweep --protocol tiny --seeds 50 --check-determinism", "tiny/generated");
-    lab.expect_words(0, "run --protocol tiny --seed 3", "The seed has generated this scenario");
+    lab.expect_words(0, "run --protocol tiny --seed 3 -v", "The seed has generated this scenario");
     lab.expect_words(2, "sweep --protocol tinny", "did you mean `tiny`");
     lab.expect(2, "sweep");
 }

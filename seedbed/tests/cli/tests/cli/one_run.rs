@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use crate::TestDir;
+use crate::replays::forge;
 
 /// Each command with its required flags, and its exit code for a failing run.
 const COMMANDS: [(&str, i32); 6] = [
@@ -29,7 +30,7 @@ fn each_command_takes_each_name_of_a_run() {
         "failures/a-3.json",
         "a.json --set params.say_99_in=1",
         "a.json --seed 3 --protocol tiny --set params.say_99_in=1",
-        "--protocol tiny --seed 3 --set params.say_99_in=1",
+        "--protocol tiny --seed 3 --set params.say_99_in=1 --set end.settle=1s",
     ] {
         for (command, code) in COMMANDS {
             lab.expect(code, &format!("{command} {name}"));
@@ -68,8 +69,8 @@ fn a_passing_run_has_nothing_to_explain_shrink_or_report() {
 #[test]
 fn run_keeps_a_failure_file_of_another_build() {
     let lab = with_failure();
-    let mut failure = lab.read_json("failures/a-3.json");
-    failure["digest"] = json!("0123456789abcdef");
+    forge(&lab, "failures/a-3.json", |failure| failure["digest"] = json!("0123456789abcdef"));
+    let failure = lab.read_json("forged.json");
     lab.write("failures/a-3.json", &failure.to_string());
     lab.expect_words(100, "run failures/a-3.json", "this run differs");
     assert_eq!(lab.read_json("failures/a-3.json"), failure);
@@ -81,6 +82,8 @@ fn a_flag_without_effect_is_refused() {
     lab.expect(0, "sweep a.json --out results");
     for (line, words) in [
         ("run a.json --jobs 1", "--crash-points"),
+        ("run a.json --jobs 1 -v", "cannot be used with"),
+        ("run a.json --crash-points --calls", "cannot be used with"),
         ("run a.json --for 1s", "--crash-points"),
         ("run a.json --overwrite", "--out"),
         ("run a.json --bin-width 1s", "--series"),

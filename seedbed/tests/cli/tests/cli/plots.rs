@@ -31,7 +31,7 @@ fn results_are_drawn_and_a_filled_folder_is_refused() {
 
     let first = lab.read("plots/messages-over-time.svg");
     let said = ends(&lab, 2, "report results --plots plots");
-    assert!(said.stderr.contains("not empty"), "{}", said.stderr);
+    assert!(said.stderr.contains("add --overwrite"), "{}", said.stderr);
     lab.expect(0, "report results/results.jsonl --plots plots --overwrite");
     assert_eq!(lab.read("plots/messages-over-time.svg"), first);
 }

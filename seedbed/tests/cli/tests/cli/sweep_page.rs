@@ -90,7 +90,7 @@ fn results_survive_a_page_that_cannot_be_written() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.write("out/index.html/obstacle", "");
-    lab.expect_words(0, "sweep fine.json --out out", "saved the results, but no page");
+    lab.expect_words(0, "sweep fine.json --out out --overwrite", "saved the results, but no page");
     lab.expect(0, "report out --html page.html");
     shows(&lab, "page.html", &["<b>20</b> passed"]);
 }

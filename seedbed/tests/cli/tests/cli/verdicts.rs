@@ -80,7 +80,7 @@ fn overwrite_replaces_results_and_their_failures_only() {
     let lab = TestDir::new();
     lab.scenario("a.json", "tiny", json!({ "params": { "say_99_in": 1 } }));
     lab.expect(100, "sweep a.json --seeds 1 --out out");
-    lab.expect(100, "run a.json --seed 7 --out out");
+    lab.expect(100, "run a.json --seed 7 --out out --overwrite");
     let again = "sweep a.json --set params.say_99_in=0 --series --out out";
     lab.expect_words(2, again, "--overwrite");
     lab.expect(0, &format!("{again} --overwrite"));
