@@ -51,7 +51,7 @@ mod workers;
 pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
 pub use grid::{Vary, grid_points};
 pub use header::{GridSettings, Header, PlannedScenario, SweepSettings, header_of};
-pub use merge::{MergeOutcome, merge};
+pub use merge::{MergeOutcome, holds_other_sweep, merge};
 pub use outcome::{
     DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, run_sweep,
 };
