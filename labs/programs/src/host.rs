@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, Json, json};
 use seedbed_common::{Protocol, Schema, Status, TestableService, options};
 use seedbed_labs::raft::Report;
 use seedbed_labs::raft::service::{RaftEvent, generated_servers};
@@ -195,9 +195,7 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
         self.status.as_ref().map(Report::status).unwrap_or_default()
     }
 
-    fn generated_fields(params: &ProgramParams) -> Json {
-        let mut fields = generated_servers();
-        fields["params"] = json!({ "process": { "cpu_limit": params.process.cpu_limit } });
-        fields
+    fn generated_fields(params: &ProgramParams) -> Declaration {
+        generated_servers().params(json!({ "process": { "cpu_limit": params.process.cpu_limit } }))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use seedbed_common::generate::Json;
+use seedbed_common::generate::Declaration;
 use seedbed_common::{Protocol, Schema, Status};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
@@ -146,7 +146,7 @@ impl<R: Raft, S: Store> Protocol for KvLab<R, S> {
         self.raft.report().status()
     }
 
-    fn generated_fields(_: &LabParams) -> Json {
+    fn generated_fields(_: &LabParams) -> Declaration {
         generated_servers()
     }
 }

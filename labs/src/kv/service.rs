@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::{Nanos, Probability, Rate};
 use seedbed_common::{
     CheckKind, ClientState, Measure, OperationMix, OptionsError, Properties, Protocol,
@@ -65,14 +65,14 @@ impl TestableService for KeyValues {
         vec![Box::<LogLength>::default()]
     }
 
-    fn generated_fields(_: &[&str]) -> Json {
+    fn generated_fields(_: &[&str]) -> Declaration {
         let requests = json!({
             "clients": between(1, 5),
             "rate": between("5/s", "30/s"),
             "keys": between(1, 3),
             "puts": one_of(["0%", "0%", "20%"]),
         });
-        json!({ "workloads": [{ "requests": requests }], "checks": ["promised"] })
+        Declaration::new().workloads(json!([{ "requests": requests }])).checks(["promised"])
     }
 }
 

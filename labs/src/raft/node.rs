@@ -1,6 +1,6 @@
 //! The protocol `raft-lab`.
 
-use seedbed_common::generate::Json;
+use seedbed_common::generate::Declaration;
 use seedbed_common::{Protocol, Schema, Status};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
@@ -67,7 +67,7 @@ impl<R: Raft> Protocol for RaftLab<R> {
         self.runner.report().status()
     }
 
-    fn generated_fields(_: &LabParams) -> Json {
+    fn generated_fields(_: &LabParams) -> Declaration {
         generated_servers()
     }
 }

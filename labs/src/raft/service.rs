@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 use seedbed_common::parts::leader;
 use seedbed_common::{
     Measure, OptionsError, Properties, Protocol, RunTotals, TestableService, WorkloadKind, options,
@@ -139,9 +139,9 @@ impl TestableService for CommandLog {
         vec![Box::<LogLength>::default()]
     }
 
-    fn generated_fields(_: &[&str]) -> Json {
+    fn generated_fields(_: &[&str]) -> Declaration {
         let clients = json!({ "clients": between(1, 3), "rate": between("3/s", "30/s") });
-        json!({ "workloads": [{ "commands": clients }], "checks": [] })
+        Declaration::new().workloads(json!([{ "commands": clients }])).checks(json!([]))
     }
 
     fn parse_op(value: &Json) -> Result<String, OptionsError> {
@@ -182,14 +182,17 @@ pub(crate) fn raft_properties<P: Protocol<Service: Service<Item = RaftEvent>>>()
 }
 
 /// The fields of generated scenarios. The handout promises working disks and a fast network.
-#[must_use]
-pub fn generated_servers() -> Json {
-    json!({
-        "nodes": one_of([3, 3, 4, 5]),
-        "network": { "latency": { "uniform": ["100us", between("1ms", "20ms")] } },
-        "end": { "heal_at": between("4s", "12s"), "settle": "5s" },
-        "generate_without": ["disk_stuck", "disk_full", "read_errors", "write_errors", "failed_sync"],
-    })
+pub fn generated_servers() -> Declaration {
+    Declaration::new()
+        .nodes(one_of([3, 3, 4, 5]))
+        .network(json!({ "latency": { "uniform": ["100us", between("1ms", "20ms")] } }))
+        .without_faults([
+            RandomKind::DiskStuck,
+            RandomKind::DiskFull,
+            RandomKind::ReadErrors,
+            RandomKind::WriteErrors,
+            RandomKind::FailedSync,
+        ])
 }
 
 /// The measure `log_length`.

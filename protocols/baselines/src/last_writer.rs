@@ -11,7 +11,7 @@
 //! - One of two concurrent writes is lost, although both were acknowledged.
 //! - A write on a host with a slow clock can lose to an earlier write on another host.
 
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, RandomKind};
 use std::fmt;
 use std::time::Duration;
 
@@ -225,7 +225,7 @@ impl Protocol for LastWriterWins {
     }
 
     /// A crash loses the writes that only one host knows.
-    fn generated_fields(_: &LastWriterWinsParams) -> Json {
-        json!({ "generate_without": ["crash"] })
+    fn generated_fields(_: &LastWriterWinsParams) -> Declaration {
+        Declaration::new().without_faults([RandomKind::Crash])
     }
 }

@@ -93,7 +93,7 @@ mod sstable;
 use std::time::Duration;
 
 use seedbed_chubby::{self as chubby, Chubby, ChubbyParams};
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, Json, between, json};
 use seedbed_common::parts::roles::{NODE, require_hosts};
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
@@ -321,33 +321,42 @@ impl Protocol for Bigtable {
         Gfs::liveness_bound(&params.gfs, hosts) + 10 * params.retry.duration()
     }
 
-    fn generated_fields(_: &BigtableParams) -> Json {
-        json!({
-            "params": {
-                // Each tablet and each chunk has its own traffic.
-                "tablets": between(1, 4),
-                "gfs": { "replicas": between(2, 3), "lease": between("2s", "5s") },
-                // A run lasts for several leases, so a fast heartbeat would make it expensive.
-                "chubby": {
-                    "lease": between("2s", "5s"),
-                    "raft": {
-                        "heartbeat": "200ms",
-                        "election_timeout": ["600ms", "1200ms"],
-                        "noop": true,
-                    },
-                },
-            },
-            "warm_up": "8s",
-            "nodes": { GFS_MASTER: 1, NODE: between(3, 5) },
-            "workloads": [generated_load(&["get", "append", "delete", "compare_and_set", "scan"])],
-            "checks": ["promised"],
-        })
+    fn generated_fields(_: &BigtableParams) -> Declaration {
+        Declaration::new()
+            .params(generated_params())
+            .warm_up(Nanos::from_secs(8))
+            .nodes(generated_nodes())
+            .workloads([generated_load(&["get", "append", "delete", "compare_and_set", "scan"])])
+            .checks(["promised"])
     }
 
     fn check_usual_params(params: &BigtableParams) -> Result<(), OptionsError> {
         Gfs::check_usual_params(&params.gfs).map_err(|error| error.inside("gfs"))?;
         Chubby::check_usual_params(&params.chubby).map_err(|error| error.inside("chubby"))
     }
+}
+
+/// The options of generated scenarios.
+fn generated_params() -> Json {
+    json!({
+        // Each tablet and each chunk has its own traffic.
+        "tablets": between(1, 4),
+        "gfs": { "replicas": between(2, 3), "lease": between("2s", "5s") },
+        // A run lasts for several leases, so a fast heartbeat would make it expensive.
+        "chubby": {
+            "lease": between("2s", "5s"),
+            "raft": {
+                "heartbeat": "200ms",
+                "election_timeout": ["600ms", "1200ms"],
+                "noop": true,
+            },
+        },
+    })
+}
+
+/// The hosts of generated scenarios.
+fn generated_nodes() -> Json {
+    json!({ GFS_MASTER: 1, NODE: between(3, 5) })
 }
 
 /// Implements [`seedbed_sim::Embeds`] for a node whose messages and timers have a variant for the

@@ -66,7 +66,7 @@ mod store;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, entry,
@@ -217,7 +217,7 @@ impl Protocol for Chubby {
         Raft::check_usual_params(&params.raft).map_err(|error| error.inside("raft"))
     }
 
-    fn generated_fields(_: &ChubbyParams) -> Json {
+    fn generated_fields(_: &ChubbyParams) -> Declaration {
         let options = json!({
             "clients": between(2, 7),
             "names": between(1, 2),
@@ -228,12 +228,11 @@ impl Protocol for Chubby {
             "timeout": between("1s", "1min"),
         });
         let separate = json!({ "chubby": 3, "node": between(2, 3), STORE: between(0, 1) });
-        json!({
+        Declaration::new()
             // Without `noop`, Raft's reads may wait for ever.
-            "params": { "raft": { "noop": true } },
-            "nodes": one_of([between(3, 5), separate.clone(), separate]),
-            "workloads": [{ "locks": options }],
-            "checks": ["promised"],
-        })
+            .params(json!({ "raft": { "noop": true } }))
+            .nodes(one_of([between(3, 5), separate.clone(), separate]))
+            .workloads(json!([{ "locks": options }]))
+            .checks(["promised"])
     }
 }

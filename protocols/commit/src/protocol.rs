@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::options::Options;
 use seedbed_common::{BugInfo, Measure, Protocol, RoleKind, Schema, Status, Tolerance};
 use seedbed_sim::{Invariant, Milestone};
@@ -70,8 +70,8 @@ impl<P: CommitProtocol> Protocol for Site<P> {
         P::timeout(params) * TIMEOUTS_UNTIL_LIVE
     }
 
-    fn generated_fields(_: &P::Params) -> Json {
+    fn generated_fields(_: &P::Params) -> Declaration {
         let coordinators = between(1, P::COORDINATORS_MAX);
-        json!({ "nodes": { COORDINATOR: coordinators, "participant": between(1, 4) } })
+        Declaration::new().nodes(json!({ COORDINATOR: coordinators, "participant": between(1, 4) }))
     }
 }

@@ -1,13 +1,17 @@
-//! Choices for [`Protocol::generated_fields`](crate::Protocol::generated_fields). Each function
-//! writes the notation with which a scenario file leaves a value to the seed.
+//! The [`Declaration`] that [`Protocol::generated_fields`](crate::Protocol::generated_fields)
+//! returns, and its choices. Each function writes the notation with which a scenario file leaves a
+//! value to the seed.
 //!
 //! ```
-//! use seedbed_common::generate::{between, json, one_of};
+//! use seedbed_common::generate::{Declaration, RandomKind, between, json, one_of};
 //!
-//! let fields = json!({ "nodes": one_of([3, 5]), "network": { "loss": between("0%", "2%") } });
-//! assert_eq!(fields["nodes"], json!({ "$one_of": [3, 5] }));
+//! let declaration = Declaration::new()
+//!     .nodes(one_of([3, 5]))
+//!     .network(json!({ "loss": between("0%", "2%") }))
+//!     .without_faults([RandomKind::BitRot]);
 //! ```
 
+pub use seedbed_interface::{Declaration, RandomKind};
 use serde::Serialize;
 #[doc(no_inline)]
 pub use serde_json::{Value as Json, json};

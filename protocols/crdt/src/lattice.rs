@@ -3,7 +3,7 @@
 use std::fmt::{Debug, Display};
 
 use seedbed_common::TestableService;
-use seedbed_common::generate::Json;
+use seedbed_common::generate::Declaration;
 pub use seedbed_common::parts::causality::Replica;
 use seedbed_sim::Service;
 use serde::Serialize;
@@ -30,8 +30,8 @@ pub trait Crdt:
         Self::Service::guarantees()
     }
     /// See [`Protocol::generated_fields`](seedbed_common::Protocol::generated_fields).
-    fn generated_fields() -> Json {
-        Json::Null
+    fn generated_fields() -> Declaration {
+        Declaration::new()
     }
 
     /// Computes an operation's result and delta on the replica `me`, without changing the state.

@@ -47,7 +47,7 @@ mod node;
 mod params;
 mod set;
 
-use seedbed_common::generate::Json;
+use seedbed_common::generate::Declaration;
 use std::time::Duration;
 
 use seedbed_common::parts::logarithm;
@@ -117,7 +117,7 @@ impl<C: Crdt> Protocol for Replicated<C> {
         C::guarantees()
     }
 
-    fn generated_fields(_: &Params) -> Json {
+    fn generated_fields(_: &Params) -> Declaration {
         C::generated_fields()
     }
 }

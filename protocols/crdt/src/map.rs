@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, json};
 use seedbed_common::words;
 use seedbed_services::kv::generated_load;
 use seedbed_services::kv::{Applied, Keys, Kv, KvOp, Text, VersionedValue};
@@ -118,10 +118,10 @@ impl Crdt for SingleRegister {
         vec!["eventual-convergence"]
     }
 
-    fn generated_fields() -> Json {
+    fn generated_fields() -> Declaration {
         let mut load = generated_load(&["get"]);
         load["kv"]["keys"] = json!(1);
-        json!({ "workloads": [load], "checks": ["promised"] })
+        Declaration::new().workloads([load]).checks(["promised"])
     }
 
     fn prepare(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {

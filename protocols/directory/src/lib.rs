@@ -19,7 +19,7 @@ mod server;
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, RandomKind};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Content, HostInfo, InitialFile, InputFile, Protocol, Schema, entry, options,
@@ -211,8 +211,8 @@ impl Protocol for Directory {
     }
 
     /// The server executes each retry again, so a slow disk gets a backlog that outlasts the heal.
-    fn generated_fields(_: &DirectoryParams) -> Json {
-        json!({ "generate_without": ["disk_slow"] })
+    fn generated_fields(_: &DirectoryParams) -> Declaration {
+        Declaration::new().without_faults([RandomKind::DiskSlow])
     }
 }
 

@@ -83,7 +83,7 @@ mod siblings;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, json, one_of};
+use seedbed_common::generate::{Declaration, json};
 use seedbed_common::{AnyProtocol, Measure, OptionsError, Protocol, Schema, Tolerance, entry};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::generated_load;
@@ -173,20 +173,23 @@ impl Protocol for Dynamo {
         params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32
     }
 
-    fn generated_fields(params: &DynamoParams) -> Json {
-        let mut fields = params.ring.generated_fields();
-        fields["workloads"] = json!([generated_load(&["get", "delete"])]);
-        fields["checks"] = json!(["promised", "nothing-to-repair"]);
+    fn generated_fields(params: &DynamoParams) -> Declaration {
+        let mut fields = params
+            .ring
+            .generated_fields()
+            .workloads([generated_load(&["get", "delete"])])
+            .checks(["promised", "nothing-to-repair"]);
         // While a host joins, the quorums of the old and the new ring need not overlap.
         if Dynamo::guarantees(params).contains(&"no-stale-reads") {
-            fields["spare"] = json!(0);
+            fields = fields.spare(0);
         }
         // Section 4.4: the union of the siblings has every addition to the cart.
         if params.reconcile == Reconcile::Siblings && params.clock_limit.is_none() {
-            let mut cart = fields.clone();
-            cart["workloads"] = json!([generated_load(&["get"]), { "cart": {} }]);
-            cart["checks"] = json!(["eventual-convergence", "nothing-lost", "reads-sound"]);
-            return one_of([fields, cart]);
+            let cart = fields
+                .clone()
+                .workloads(json!([generated_load(&["get"]), { "cart": {} }]))
+                .checks(["eventual-convergence", "nothing-lost", "reads-sound"]);
+            return Declaration::one_of([fields, cart]);
         }
         fields
     }

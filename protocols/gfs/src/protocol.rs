@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::journal;
@@ -171,18 +171,17 @@ impl Protocol for Gfs {
         check_margin("heartbeat", params.heartbeat, "`lease`", params.lease)
     }
 
-    fn generated_fields(params: &GfsParams) -> Json {
+    fn generated_fields(params: &GfsParams) -> Declaration {
         let replicas = params.replicas;
-        json!({
+        Declaration::new()
             // After a crash of the master, no write succeeds for this long.
-            "warm_up": params.lease,
-            "nodes": {
+            .warm_up(params.lease)
+            .nodes(json!({
                 params::MASTER: 1,
                 params::SHADOW: one_of([0, 0, 1]),
                 params::CHUNKSERVER: between(replicas, replicas + 3),
                 params::CLIENT: one_of([0, 0, 1, 2]),
-            },
-        })
+            }))
     }
 }
 

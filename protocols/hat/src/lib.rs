@@ -56,7 +56,7 @@ mod replica;
 mod session;
 mod stamp;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, Protocol, Schema, Tolerance, entry, options};
 use seedbed_services::kv::Text;
@@ -158,12 +158,16 @@ impl Protocol for Hat {
     }
 
     /// Each zone is a region with a copy of every key.
-    fn generated_fields(_: &HatParams) -> Json {
-        one_of([
-            json!({ "nodes": between(1, 3), "zones": {} }),
-            json!({ "nodes": 2, "zones": { "east": ["n1"], "west": ["n2"] } }),
-            json!({ "nodes": 4, "zones": { "east": ["n1", "n2"], "west": ["n3", "n4"] } }),
-            json!({ "nodes": 5, "zones": { "east": ["n1", "n2", "n3"], "west": ["n4", "n5"] } }),
+    fn generated_fields(_: &HatParams) -> Declaration {
+        Declaration::one_of([
+            Declaration::new().nodes(between(1, 3)).zones(json!({})),
+            Declaration::new().nodes(2).zones(json!({ "east": ["n1"], "west": ["n2"] })),
+            Declaration::new()
+                .nodes(4)
+                .zones(json!({ "east": ["n1", "n2"], "west": ["n3", "n4"] })),
+            Declaration::new()
+                .nodes(5)
+                .zones(json!({ "east": ["n1", "n2", "n3"], "west": ["n4", "n5"] })),
         ])
     }
 }

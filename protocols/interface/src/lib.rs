@@ -1,12 +1,14 @@
 //! Types shared by protocols and scenario files: registry entries, units, input files, fault
 //! tolerance, and JSON decoding.
 
+mod declaration;
 pub mod decode;
 mod encode;
 mod inputs;
 pub mod path;
 mod probe;
 mod protocol;
+mod random_kind;
 pub mod ranges;
 pub mod schema;
 mod snapshot;
@@ -14,6 +16,7 @@ pub mod timing;
 mod tolerance;
 pub mod units;
 
+pub use declaration::{Declaration, DeclaredFields, DeclaredValue, JsonField};
 pub use decode::{DecodeError, DecodeErrorKind, decode};
 pub use encode::encode;
 pub use inputs::{Content, InputFile};
@@ -24,5 +27,6 @@ pub use protocol::{
     ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError,
     RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Setup, Status, TargetedOp, Verdict, Vocabulary,
 };
+pub use random_kind::RandomKind;
 pub use snapshot::{Part, PartKey, Snapshot};
 pub use tolerance::{FaultClass, Tolerance};

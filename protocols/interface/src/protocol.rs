@@ -17,7 +17,9 @@ use seedbed_sim::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use crate::{DecodeError, DecodeErrorKind, FaultClass, InputFile, Snapshot, Tolerance};
+use crate::{
+    Declaration, DecodeError, DecodeErrorKind, FaultClass, InputFile, Snapshot, Tolerance,
+};
 
 /// A name used in scenario files, and its one-line description.
 pub type NameAndAbout = (&'static str, &'static str);
@@ -202,10 +204,10 @@ pub trait AnyParams {
     /// # Errors
     /// Returns the first unsuitable option.
     fn check_usual(&self) -> Result<(), OptionsError>;
-    /// The scenario fields that the protocol declares for generated scenarios, or `null`.
-    fn generated_fields(&self) -> Json;
+    /// The scenario fields that the protocol declares for generated scenarios.
+    fn generated_fields(&self) -> Declaration;
     /// The same for its service. The protocol's fields replace these.
-    fn generated_fields_of_service(&self) -> Json;
+    fn generated_fields_of_service(&self) -> Declaration;
     /// Checks the number of hosts with each role.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json, maybe, one_of};
+use seedbed_common::generate::{Declaration, between, json, maybe, one_of};
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
     BugInfo, FaultClass, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status,
@@ -190,7 +190,7 @@ impl Protocol for Kafka {
         check_margin("heartbeat_interval", interval, "`session_timeout`", session)
     }
 
-    fn generated_fields(params: &KafkaParams) -> Json {
+    fn generated_fields(params: &KafkaParams) -> Declaration {
         let partitions = params.num_partitions;
         let producers = |transactions: &str| {
             json!({ "produce": {
@@ -209,17 +209,16 @@ impl Protocol for Kafka {
         // marker (KIP-890).
         let has_transactions = Self::guarantees(params).contains(&"atomic-transactions");
         let transactions = maybe(has_transactions.then(|| producers("100%")));
-        json!({
+        Declaration::new()
             // Each partition has its own traffic.
-            "params": { "num_partitions": between(1, 3), "replication_factor": between(1, 3) },
-            "nodes": {
+            .params(json!({ "num_partitions": between(1, 3), "replication_factor": between(1, 3) }))
+            .nodes(json!({
                 "broker": between(replicas, replicas + 2),
                 "controller": one_of([0, 0, 1]),
                 "client": one_of([0, 0, 1]),
-            },
-            "workloads": [producers("0%"), transactions, maybe(poll), maybe(consume)],
-            "checks": ["promised", "group-stable"],
-        })
+            }))
+            .workloads([producers("0%"), transactions, maybe(poll), maybe(consume)])
+            .checks(["promised", "group-stable"])
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
@@ -129,18 +129,17 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         F::check_usual_params(&params.files).map_err(|error| error.inside("files"))
     }
 
-    fn generated_fields(_: &Self::Params) -> Json {
+    fn generated_fields(_: &Self::Params) -> Declaration {
         // These rates spread a small job over the time of the faults.
         let rate = between("1kB/s", "20kB/s");
         let text = json!({ "files": between(1, 6), "size": between("500B", "4000B") });
         let job = json!({ "run": one_of(["wc", "indexer"]), "reduces": between(1, 4) });
-        json!({
-            "params": { "map_rate": rate, "reduce_rate": rate },
-            "nodes": { COORDINATOR: 1, WORKER: between(3, 5) },
-            "inputs": [{ "random_text": text }],
-            "workloads": [{ "job": job }],
-            "checks": ["promised"],
-        })
+        Declaration::new()
+            .params(json!({ "map_rate": rate, "reduce_rate": rate }))
+            .nodes(json!({ COORDINATOR: 1, WORKER: between(3, 5) }))
+            .inputs(json!([{ "random_text": text }]))
+            .workloads(json!([{ "job": job }]))
+            .checks(["promised"])
     }
 }
 

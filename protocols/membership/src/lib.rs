@@ -8,7 +8,7 @@ pub use heartbeat::Heartbeat;
 pub use swim::Swim;
 
 use seedbed_common::Protocol;
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, RandomKind, between, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, entry};
 use seedbed_services_extra::membership::{MemberStatus, member_digest};
@@ -41,22 +41,31 @@ fn membership_agrees<N: GroupMember>() -> Milestone<N> {
 }
 
 /// The clusters of generated scenarios, for members with these options.
-fn generated_fields<P: Protocol>(params: &P::Params, period: Nanos, forget_after: Nanos) -> Json {
+fn generated_fields<P: Protocol>(
+    params: &P::Params,
+    period: Nanos,
+    forget_after: Nanos,
+) -> Declaration {
     // No generated fault delays a message by more than the time in which the largest cluster
     // recovers.
     let longest_delay = P::convergence_bound(params, 9) + P::liveness_bound(params, 9);
-    let mut fields = json!({ "nodes": between(2, 8), "spare": one_of([0, 0, 1]) });
     let periods = forget_after.0 / period.0;
     // A slow host has a backlog, which also delays its timeouts.
-    let mut without = vec!["slow"];
+    let mut without = vec![RandomKind::Slow];
     // A message that outlasts `forget_after` revives a dead member.
     if periods < 300 || forget_after.duration() < longest_delay {
-        without.extend(["reorder", "delay", "pause", "clog", "swizzle_clog", "bandwidth"]);
+        without.extend([
+            RandomKind::Reorder,
+            RandomKind::Delay,
+            RandomKind::Pause,
+            RandomKind::Clog,
+            RandomKind::SwizzleClog,
+            RandomKind::Bandwidth,
+        ]);
     }
     // So does a peer that has not yet noticed the crash.
     if periods < 60 {
-        without.push("crash");
+        without.push(RandomKind::Crash);
     }
-    fields["generate_without"] = json!(without);
-    fields
+    Declaration::new().nodes(between(2, 8)).spare(one_of([0, 0, 1])).without_faults(without)
 }

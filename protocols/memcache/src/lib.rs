@@ -51,7 +51,7 @@ mod web;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, Measure, Protocol, Schema, Tolerance, entry, options};
 use seedbed_services::kv::generated_load;
@@ -176,37 +176,37 @@ impl Protocol for Memcache {
         Duration::from_secs(1) + 20 * params.batch_interval.duration()
     }
 
-    fn generated_fields(params: &MemcacheParams) -> Json {
+    fn generated_fields(params: &MemcacheParams) -> Declaration {
         let checks: &[&str] = if params.leases { &["promised"] } else { &[] };
-        let one_region = json!({
-            "params": {
+        let one_region = Declaration::new()
+            .params(json!({
                 // This option is for the hosts of one zone.
                 "cold": false,
                 // Section 3.3: after a rehash, the first server returns with stale values.
                 "failover": one_of(["gutter", "database"]),
                 // Section 3.2.1: until the next lease, gets may return a stale value.
                 "lease_interval": between("100ms", "1s"),
-            },
+            }))
             // After a lost message, a get may use the stale values of the gutter.
-            "network": { "loss": "0%" },
-            "nodes": {
+            .network(json!({ "loss": "0%" }))
+            .nodes(json!({
                 DATABASE: 1,
                 WEB: between(1, 3),
                 MEMCACHED: between(1, 2),
                 GUTTER: between(0, 1),
-            },
-            "zones": {},
-            "workloads": [generated_load(&["get", "delete"])],
-            "checks": checks,
-        });
-        let mut two_regions = one_region.clone();
-        two_regions["nodes"] = json!({
-            DATABASE: ["n1", "n5"],
-            WEB: ["n2", "n6"],
-            MEMCACHED: ["n3", "n7"],
-            GUTTER: ["n4", "n8"],
-        });
-        two_regions["zones"] = json!({ "master": "n1..n4", "replica": "n5..n8" });
-        one_of([one_region, two_regions])
+            }))
+            .zones(json!({}))
+            .workloads([generated_load(&["get", "delete"])])
+            .checks(checks);
+        let two_regions = one_region
+            .clone()
+            .nodes(json!({
+                DATABASE: ["n1", "n5"],
+                WEB: ["n2", "n6"],
+                MEMCACHED: ["n3", "n7"],
+                GUTTER: ["n4", "n8"],
+            }))
+            .zones(json!({ "master": "n1..n4", "replica": "n5..n8" }));
+        Declaration::one_of([one_region, two_regions])
     }
 }

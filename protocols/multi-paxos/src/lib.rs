@@ -93,7 +93,7 @@ mod replica;
 mod scout;
 mod storage;
 
-use seedbed_common::generate::Json;
+use seedbed_common::generate::Declaration;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
@@ -265,7 +265,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
     }
 
-    fn generated_fields(_: &Params) -> Json {
+    fn generated_fields(_: &Params) -> Declaration {
         M::generated_fields()
     }
 }

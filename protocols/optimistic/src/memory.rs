@@ -19,7 +19,7 @@
 
 use std::fmt;
 
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, json};
 use seedbed_common::parts::causality::VersionVector;
 use seedbed_common::units::Nanos;
 use seedbed_common::words::list;
@@ -271,9 +271,9 @@ impl Protocol for SharedMemory {
         Tolerance { clocks: true, lacks_recovery: true, ..Tolerance::default() }
     }
 
-    fn generated_fields(_: &MemoryParams) -> Json {
+    fn generated_fields(_: &MemoryParams) -> Declaration {
         let mut load = generated_load(&["get"]);
         load["kv"]["sticky"] = json!(true);
-        json!({ "workloads": [load], "checks": ["promised"] })
+        Declaration::new().workloads([load]).checks(["promised"])
     }
 }

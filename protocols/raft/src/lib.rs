@@ -169,9 +169,8 @@ mod replication;
 mod storage;
 mod terms;
 
-use seedbed_common::TestableService;
-use seedbed_common::generate::{Json, json, one_of};
-use seedbed_services::log::generated_operator;
+use seedbed_common::generate::{Declaration, Json, RandomKind, json};
+use seedbed_services::log::{generated_clients, generated_operator};
 use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
@@ -328,27 +327,26 @@ impl Protocol for Raft {
         all
     }
 
-    fn generated_fields(params: &RaftParams) -> Json {
-        // Without `noop`, reads and changes of membership may wait for ever.
-        let mut usual = Self::Service::generated_fields(&[]);
-        usual["params"] = json!({ "noop": true });
+    fn generated_fields(params: &RaftParams) -> Declaration {
+        let mut clients = generated_clients();
         // In tiny chunks, a snapshot of large entries takes longer than any bound.
         if params.snapshot_chunk.0 < 1_000 {
-            usual["workloads"][0]["log"]["payload"] = Json::Null;
+            clients["log"]["payload"] = Json::Null;
         }
+        let usual = Declaration::new()
+            // Without `noop`, reads and changes of membership may wait for ever.
+            .params(json!({ "noop": true }))
+            .workloads([clients.clone()])
+            .checks(["promised"]);
         // Bit rot stops a host for ever. The operator or the core may depend on that host.
-        let mut with_operator = usual.clone();
-        with_operator["workloads"] = json!([usual["workloads"][0], generated_operator()]);
-        with_operator["generate_without"] = json!(["bit_rot"]);
-        let mut core_only = usual.clone();
-        core_only["end"] = json!({ "core_only": true });
-        core_only["generate_without"] = json!(["bit_rot"]);
+        let without_rot = usual.clone().without_faults([RandomKind::BitRot]);
+        let with_operator = without_rot.clone().workloads([clients, generated_operator()]);
 
         let mut alternatives = vec![usual, with_operator];
         // Without these two, a host outside of the core can disturb it for ever.
         if params.pre_vote && params.check_quorum {
-            alternatives.push(core_only);
+            alternatives.push(without_rot.core_only());
         }
-        one_of(alternatives)
+        Declaration::one_of(alternatives)
     }
 }

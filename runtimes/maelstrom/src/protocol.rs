@@ -2,20 +2,26 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, json, one_of};
+use seedbed_common::generate::{Declaration, RandomKind, json, one_of};
+use seedbed_common::units::Nanos;
 use seedbed_common::{Measure, OptionsError, Protocol, RunTotals, Schema, Status, Tolerance};
-use seedbed_sim::{Invariant, Message, Observation, View, Watch};
+use seedbed_sim::{Invariant, Observation, View, Watch};
 
 use crate::checks;
 use crate::host::{MaelstromHost, SERVICES};
-use crate::packet::Packet;
 use crate::params::{ExtraFault, MaelstromParams};
 use crate::program::INITIALIZES;
 use crate::service::{KEEPS_RUNNING, WELL_FORMED, reported};
 
 /// These faults would do nothing to most nodes, which keep no files.
-const DISK_FAULTS: [&str; 6] =
-    ["disk_slow", "disk_stuck", "disk_full", "read_errors", "write_errors", "failed_sync"];
+const DISK_FAULTS: [RandomKind; 6] = [
+    RandomKind::DiskSlow,
+    RandomKind::DiskStuck,
+    RandomKind::DiskFull,
+    RandomKind::ReadErrors,
+    RandomKind::WriteErrors,
+    RandomKind::FailedSync,
+];
 
 impl Protocol for MaelstromHost {
     const NAME: &'static str = "maelstrom";
@@ -95,28 +101,26 @@ impl Protocol for MaelstromHost {
         Duration::from_secs(6)
     }
 
-    fn generated_fields(params: &MaelstromParams) -> Json {
+    fn generated_fields(params: &MaelstromParams) -> Declaration {
         let load = json!({ "final_reads": params.workload.has_final_reads() });
-        let mut fields = json!({
+        let mut fields = Declaration::new()
             // The user states these. The seed generates the topology and the simulated machine.
-            "params": {
+            .params(json!({
                 "workload": params.workload,
                 "first_id": params.first_id,
                 "recovery": params.recovery,
                 "process": { "cpu_limit": params.process.cpu_limit },
-            },
-            "nodes": { "node": one_of([1, 2, 3, 3, 3, 5, 5]), SERVICES: 1 },
-            "workloads": [{ params.workload.name(): load }],
-            "checks": ["promised"],
-            "warm_up": "200ms",
-            "unreachable": Packet::kinds(),
-        });
-        let mut without = DISK_FAULTS.to_vec();
+            }))
+            .nodes(json!({ "node": one_of([1, 2, 3, 3, 3, 5, 5]), SERVICES: 1 }))
+            .workloads(json!([{ params.workload.name(): load }]))
+            .checks(["promised"])
+            .warm_up(Nanos::from_millis(200))
+            .without_faults(DISK_FAULTS);
         if !params.tolerates.contains(&ExtraFault::Duplicates) {
-            without.push("duplicate");
-            fields["network"] = json!({ "duplicate": "0%" });
+            fields = fields
+                .without_faults([RandomKind::Duplicate])
+                .network(json!({ "duplicate": "0%" }));
         }
-        fields["generate_without"] = json!(without);
         fields
     }
 }

@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, json};
 use seedbed_common::parts::leader;
+use seedbed_common::units::Nanos;
 use seedbed_common::{
     Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
 };
@@ -125,13 +126,12 @@ impl Protocol for ServerHost {
         Duration::from_secs(2)
     }
 
-    fn generated_fields(params: &ServerParams) -> Json {
-        json!({
-            "workloads": [{ params.workload.name(): {} }],
-            "checks": ["promised"],
+    fn generated_fields(params: &ServerParams) -> Declaration {
+        Declaration::new()
+            .workloads(json!([{ params.workload.name(): {} }]))
+            .checks(["promised"])
             // A real server needs seconds to start and to elect a leader.
-            "warm_up": "3s",
-        })
+            .warm_up(Nanos::from_secs(3))
     }
 }
 

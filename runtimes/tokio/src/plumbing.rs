@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 pub use seedbed_common as common;
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, json};
 pub use seedbed_sim as sim;
 use seedbed_sim::{
     ConnectionEvent, ConnectionId, Context, DiskResult, Isolation, Milestone, Node, NodeId, Op,
@@ -86,8 +86,8 @@ pub fn check_roles(roles: &[&str], count: &dyn Fn(&str) -> u64) -> std::result::
 }
 
 /// A generated scenario has one host for each role, and its clients must finish after the heal.
-pub fn generated_fields(roles: &[&str]) -> Json {
+pub fn generated_fields(roles: &[&str]) -> Declaration {
     let nodes: BTreeMap<&str, u32> = roles.iter().map(|role| (*role, 1)).collect();
     let checks: &[&str] = if roles.contains(&CLIENT) { &[CLIENTS_DONE] } else { &[] };
-    json!({ "nodes": nodes, "workloads": [], "checks": checks })
+    Declaration::new().nodes(json!(nodes)).workloads(json!([])).checks(checks)
 }

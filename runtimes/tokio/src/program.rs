@@ -215,7 +215,7 @@ macro_rules! programs {
                     plumbing::check_roles(&[$(stringify!($role)),+], count)
                 }
 
-                fn generated_fields(_: &()) -> common::generate::Json {
+                fn generated_fields(_: &()) -> common::generate::Declaration {
                     plumbing::generated_fields(&[$(stringify!($role)),+])
                 }
             }

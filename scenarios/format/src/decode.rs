@@ -201,7 +201,8 @@ impl RepairedCopy {
 }
 
 /// Describes a decoding error at a path in `value`, and suggests a fix.
-pub(super) fn explain(kind: &DecodeErrorKind, path: &Path, value: &Value) -> Problem {
+#[must_use]
+pub fn explain(kind: &DecodeErrorKind, path: &Path, value: &Value) -> Problem {
     let path = path.existing(value);
     match kind {
         DecodeErrorKind::UnknownKey(key, valid) => {

@@ -54,6 +54,8 @@ pub enum ErrorKind {
     CommandLine,
     /// The scenario does not apply to the protocol that `--set` has chosen.
     Skipped,
+    /// The `generated_fields` of the protocol or its service have a mistake.
+    Declaration,
 }
 
 /// A location in a source file.
@@ -177,6 +179,7 @@ impl ErrorKind {
             ErrorKind::Meaning => "meaning",
             ErrorKind::CommandLine => "command line",
             ErrorKind::Skipped => "other protocol",
+            ErrorKind::Declaration => "declaration",
         }
     }
 }

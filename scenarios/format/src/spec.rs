@@ -254,7 +254,7 @@ impl Scenario {
     pub fn fault_classes(&self) -> VecSet<FaultClass> {
         let faults = self.all_faults().into_iter().flat_map(|(_, fault)| match fault {
             Fault::Random(random) => {
-                random.kinds.iter().filter_map(|kind| kind.fault_class()).collect()
+                random.kinds.iter().filter_map(|kind| crate::fault_class_of(*kind)).collect()
             }
             other => other.fault_class().into_iter().collect::<Vec<_>>(),
         });

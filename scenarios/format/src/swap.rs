@@ -6,7 +6,9 @@
 use serde_json::Value;
 
 use crate::extends::Files;
-use crate::{Catalog, Document, Error, Errors, LoadedScenario, Path, Segment, load_document};
+use crate::{
+    Catalog, Document, Error, ErrorKind, Errors, LoadedScenario, Path, Segment, load_document,
+};
 
 /// Loads a document in which `--set` has replaced the protocol.
 pub(crate) fn load_adapted(
@@ -25,6 +27,9 @@ pub(crate) fn load_adapted(
         let name = document.value["protocol"].as_str().unwrap_or_default().to_owned();
         let is_of_settings = |error: &Error| error.is_command_line() && !is_at(error, "protocol");
         if !catalog.protocols.contains_key(&name) || errors.list().iter().any(is_of_settings) {
+            return Err(errors);
+        }
+        if errors.list().iter().any(|error| error.kind() == ErrorKind::Declaration) {
             return Err(errors);
         }
 

@@ -5,9 +5,9 @@
 
 use seedbed_interface::AnyParams;
 use seedbed_sim::TransportNeeds;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use super::{Draft, Generator, chance, merge_missing, pick};
+use super::{ChosenFields, Draft, Generator, chance, is_stream, merge_missing, pick};
 use crate::format::generate::{GeneratorStreams, draw_between};
 use crate::format::{Nanos, SignedNanos};
 
@@ -16,7 +16,7 @@ pub(super) const HOSTS_MAX: u64 = 100;
 /// Most bugs need only three hosts, and small clusters run fastest.
 const HOST_COUNTS: [u64; 12] = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7];
 const ROLE_COUNTS: [u64; 6] = [1, 1, 1, 2, 3, 4];
-/// The seed generates the roles at most this often, until the protocol accepts them.
+/// The most attempts to generate role counts that the protocol accepts.
 const ATTEMPTS_MAX: u64 = 200;
 /// The longest mean latency of a healthy network.
 const LATENCY_MAX: u64 = 20_000_000;
@@ -26,27 +26,27 @@ pub(super) fn add_nodes(
     scenario: &mut Value,
     generator: &Generator,
     params: &dyn AnyParams,
-    declared: &Map<String, Value>,
+    declared: &ChosenFields,
     streams: GeneratorStreams,
 ) {
     let mut generated = json!({});
-    if let Some(inputs) = declared.get("inputs") {
+    if let Some(inputs) = &declared.inputs {
         generated["inputs"] = inputs.clone();
     }
     if scenario.get("nodes").is_none() {
-        let mut nodes = match declared.get("nodes") {
+        let mut nodes = match &declared.nodes {
             Some(nodes) => nodes.clone(),
             None => generate_nodes(generator, params, streams),
         };
         if let Some(roles) = nodes.as_object_mut() {
             roles.retain(|_, hosts| *hosts != 0);
         }
-        let zones = declared.get("zones").cloned().or_else(|| generate_zones(&nodes, streams));
+        let zones = declared.zones.clone().or_else(|| generate_zones(&nodes, streams));
         if let Some(zones) = zones.filter(|zones| *zones != json!({})) {
             generated["zones"] = zones;
         }
-        if let Some(spare) = declared.get("spare").filter(|spare| **spare != 0) {
-            generated["spare"] = spare.clone();
+        if declared.spare > 0 {
+            generated["spare"] = json!(declared.spare);
         }
         generated["nodes"] = nodes;
     }
@@ -113,7 +113,7 @@ impl Draft<'_> {
                 settings.push(json!({ "select": host, "clock": { "offset": offset } }));
             }
         }
-        settings.extend(self.declared("hosts").as_array().into_iter().flatten().cloned());
+        settings.extend_from_slice(&self.declared.hosts);
         Value::from(settings)
     }
 
@@ -144,7 +144,7 @@ impl Draft<'_> {
         if !is_calm && self.hosts.len() > 2 && chance(&mut rng, 1, 8) {
             generated["priorities"] = json!(rng.range(1..4));
         }
-        let mut network = self.declared.get("network").cloned().unwrap_or_else(|| json!({}));
+        let mut network = self.declared.network.clone().unwrap_or_else(|| json!({}));
         merge_missing(&mut network, generated);
         network
     }
@@ -153,7 +153,7 @@ impl Draft<'_> {
     pub(super) fn can_duplicate(&self) -> bool {
         let needs = self.generator.words.transport;
         let has_streams = needs.contains(TransportNeeds::STREAMS)
-            || self.declared("network")["transport"] == "stream";
+            || self.declared.network.as_ref().is_some_and(is_stream);
         !has_streams || needs.contains(TransportNeeds::DATAGRAMS)
     }
 }

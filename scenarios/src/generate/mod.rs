@@ -1,8 +1,10 @@
 //! Generates the fields that a scenario leaves to the seed, from the declarations of its protocol.
 //!
 //! ```text
+//! validate.rs   the mistakes in a declaration
+//! declared.rs   the declared fields, with their choices made
 //! options.rs    `params`, and the options of workloads, from their schemas
-//! pace.rs       the time scale of the generated protocol
+//! pace.rs       the time scale of the protocol with these options
 //! cluster.rs    hosts, zones, disks, clocks and the network
 //! workloads.rs  the clients and the checks
 //! faults.rs     the faults
@@ -13,27 +15,34 @@
 //! protocol or any bug.
 
 mod cluster;
+mod declared;
 mod faults;
 mod options;
 mod pace;
+mod validate;
 mod workloads;
 
 use std::rc::Rc;
+use std::sync::RwLock;
 
 use seedbed_interface::ranges::invalid;
-use seedbed_interface::{AnyParams, AnyProtocol, OptionsError, Vocabulary, decode};
+use seedbed_interface::{
+    AnyParams, AnyProtocol, Declaration, DeclaredValue, OptionsError, Vocabulary, decode,
+};
 use seedbed_sim::Rng;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use crate::format::generate::{GenerateRequest, GeneratedField, GeneratorStreams, resolve_choices};
+use crate::format::generate::{GenerateError, GenerateRequest, GeneratedField, GeneratorStreams};
 use crate::format::{Nanos, Nodes, RandomKind};
+use declared::ChosenFields;
 use options::OptionTree;
 use pace::Pace;
+use validate::Declarer;
 
 /// The most events in a generated run. A run that needs more is unknown, and does not stall the
 /// sweep.
 const EVENTS_MAX: u64 = 3_000_000;
-/// The seed generates `params` at most this often, until they make a run of acceptable length.
+/// The most attempts to generate `params` that give a run of acceptable length.
 const ATTEMPTS_MAX: u64 = 20;
 /// A fixed option may be valid with only a few values of the others, so that search takes longer.
 const ATTEMPTS_TO_VALID_MAX: u64 = 400;
@@ -46,6 +55,45 @@ pub(crate) struct Generator {
     params: OptionTree,
     /// The name and the options of each workload of the service.
     workloads: Vec<(&'static str, OptionTree)>,
+    /// The alternatives that have passed validation. Most seeds repeat one of them.
+    validated: RwLock<Vec<Vec<DeclaredValue>>>,
+}
+
+/// Ranks the candidates for `params`. The least is the best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum ParamsCost {
+    /// The estimated length of a run; see [`pace::cost`].
+    Usual(u64),
+    /// The options are valid, but do not suit each other.
+    Unusual,
+    Invalid,
+}
+
+/// The facts about a scenario to which its remaining fields must adapt.
+struct GivenFields {
+    spare: u64,
+    heal_at: Option<Nanos>,
+    is_stream: bool,
+    has_own_faults: bool,
+    has_own_workloads: bool,
+    /// Whether it sets `checks`, `network`, `hosts`, `buggify` or `end`.
+    has_own_settings: bool,
+}
+
+impl GivenFields {
+    /// Treats an invalid value as absent. Decoding the complete scenario reports it later.
+    fn read(scenario: &Value, request: &GenerateRequest<'_>) -> GivenFields {
+        let wants = |field| request.fields.contains(&field);
+        let has = |key: &str| scenario.get(key).is_some();
+        GivenFields {
+            spare: scenario["spare"].as_u64().unwrap_or(0),
+            heal_at: scenario["end"]["heal_at"].as_str().and_then(|text| Nanos::parse(text).ok()),
+            is_stream: is_stream(&scenario["network"]),
+            has_own_faults: !wants(GeneratedField::Faults) || has("faults"),
+            has_own_workloads: !wants(GeneratedField::Workloads) || has("workloads"),
+            has_own_settings: ["checks", "network", "hosts", "buggify", "end"].into_iter().any(has),
+        }
+    }
 }
 
 /// One scenario while it is generated. Its options are final.
@@ -54,7 +102,7 @@ struct Draft<'a> {
     streams: GeneratorStreams,
     params: Rc<dyn AnyParams>,
     /// The fields that the protocol and its service declare, without choices.
-    declared: Map<String, Value>,
+    declared: ChosenFields,
     /// The names of the hosts, without spare and auxiliary ones.
     hosts: Vec<String>,
     pace: Pace,
@@ -74,6 +122,7 @@ impl Generator {
             params: OptionTree::new(&schema, &|given| protocol.params(given).err().map(Into::into)),
             workloads: service.workloads().into_iter().map(workload).collect(),
             schema,
+            validated: RwLock::default(),
         }
     }
 
@@ -81,30 +130,54 @@ impl Generator {
     pub(crate) fn complete(
         &self,
         scenario: &mut Value,
-        request: &GenerateRequest,
-    ) -> Result<(), OptionsError> {
+        request: &GenerateRequest<'_>,
+    ) -> Result<(), GenerateError> {
         let streams = request.streams;
         let wants = |field| request.fields.contains(&field);
         self.read_params(&scenario["params"])?;
         if wants(GeneratedField::Params) {
-            scenario["params"] = self.generate_params(&scenario["params"], streams);
+            scenario["params"] = self.generate_params(&scenario["params"], request)?;
         }
         let params = self.read_params(&scenario["params"])?;
         params.check().map_err(|error| error.inside("params"))?;
 
-        let declared = declared_fields(&*params, streams);
+        let of_service = params.generated_fields_of_service();
+        let of_protocol = params.generated_fields();
+        self.validate(&of_service, Declarer::Service, request.catalog)?;
+        self.validate(&of_protocol, Declarer::Protocol, request.catalog)?;
+        let declared = ChosenFields::new(&of_service, &of_protocol, streams);
         if wants(GeneratedField::Nodes) {
             cluster::add_nodes(scenario, self, &*params, &declared, streams);
         }
-        if scenario["nodes"].is_null() {
+
+        let given = GivenFields::read(scenario, request);
+        let hosts = self.member_names(&scenario["nodes"], given.spare)?;
+        let times = self.params.times(&scenario["params"]);
+        let mut pace =
+            Pace::generate(&*params, hosts.len(), &times, given.heal_at, &mut streams.open("pace"));
+        if given.heal_at.is_none()
+            && let Some(warm_up) = declared.warm_up
+        {
+            pace.faults_from += warm_up.0;
+            pace.heal_at += warm_up.0;
+        }
+
+        let draft = Draft { generator: self, streams, params, declared, hosts, pace };
+        merge_missing(scenario, draft.remaining_fields(&given, request));
+        Ok(())
+    }
+
+    /// The names of the hosts, without spare and auxiliary ones.
+    fn member_names(&self, nodes: &Value, spare: u64) -> Result<Vec<String>, OptionsError> {
+        if nodes.is_null() {
             return Err(OptionsError::new(
                 "generate",
                 "`nodes` is missing: set it, or add it to `generate`",
             ));
         }
-        let nodes: Nodes = decode(&scenario["nodes"])
-            .map_err(|error| OptionsError::from(error).inside("nodes"))?;
-        let with_spare = nodes.count().saturating_add(scenario["spare"].as_u64().unwrap_or(0));
+        let nodes: Nodes =
+            decode(nodes).map_err(|error| OptionsError::from(error).inside("nodes"))?;
+        let with_spare = nodes.count().saturating_add(spare);
         if nodes.count() == 0 || with_spare > cluster::HOSTS_MAX {
             let message = format!("`generate` needs 1 to {} hosts", cluster::HOSTS_MAX);
             return Err(OptionsError::new("nodes", message));
@@ -118,23 +191,7 @@ impl Generator {
                 "`generate` needs a host that is not auxiliary",
             ));
         }
-        let hosts: Vec<String> = members.iter().map(|host| format!("n{}", host.number)).collect();
-        let times = self.params.times(&scenario["params"]);
-        let heal_at = scenario["end"]["heal_at"].as_str().and_then(|text| Nanos::parse(text).ok());
-        let mut pace =
-            Pace::generate(&*params, hosts.len(), &times, heal_at, &mut streams.open("pace"));
-        if heal_at.is_none()
-            && let Some(warm_up) = declared.get("warm_up")
-        {
-            let warm_up: Nanos =
-                decode(warm_up).map_err(|error| OptionsError::from(error).inside("warm_up"))?;
-            pace.faults_from += warm_up.0;
-            pace.heal_at += warm_up.0;
-        }
-
-        let draft = Draft { generator: self, streams, params, declared, hosts, pace };
-        draft.fill(scenario, request);
-        Ok(())
+        Ok(members.iter().map(|host| format!("n{}", host.number)).collect())
     }
 
     fn read_params(&self, given: &Value) -> Result<Rc<dyn AnyParams>, OptionsError> {
@@ -149,58 +206,65 @@ impl Generator {
     }
 
     /// Generates the options that `given` does not fix.
-    fn generate_params(&self, given: &Value, streams: GeneratorStreams) -> Value {
+    fn generate_params(
+        &self,
+        given: &Value,
+        request: &GenerateRequest<'_>,
+    ) -> Result<Value, GenerateError> {
         let defaults = self.protocol.params(&Value::Null).expect("default params");
+        let declaration = defaults.generated_fields();
+        self.validate(&declaration, Declarer::Protocol, request.catalog)?;
         let is_usual = |candidate: &Value| {
             let params = self.protocol.params(candidate);
             params.is_ok_and(|params| params.check().is_ok() && params.check_usual().is_ok())
         };
         let default_cost = pace::cost(&*defaults, &self.params.times(&Value::Null));
-        let mut cheapest: Option<(u64, Value)> = None;
+        let mut cheapest: Option<(ParamsCost, Value)> = None;
         for attempt in 0..ATTEMPTS_TO_VALID_MAX {
-            let has_valid = cheapest.as_ref().is_some_and(|(cost, _)| *cost < u64::MAX);
+            let has_valid = cheapest.as_ref().is_some_and(|(cost, _)| *cost != ParamsCost::Invalid);
             if attempt >= ATTEMPTS_MAX && has_valid {
                 break;
             }
-            let streams = streams.attempt(attempt);
+            let streams = request.streams.attempt(attempt);
             let mut fixed = if given.is_null() { json!({}) } else { given.clone() };
-            let mut declared = resolved(defaults.generated_fields(), "protocol", streams);
-            merge_missing(&mut fixed, declared.remove("params").unwrap_or_default());
+            let declared = ChosenFields::new(&Declaration::new(), &declaration, streams);
+            merge_missing(&mut fixed, declared.params);
             let generated = self.params.generate(fixed, "params", streams, &is_usual);
 
-            let params =
-                self.protocol.params(&generated).ok().filter(|params| params.check().is_ok());
-            let cost = params.map_or(u64::MAX, |params| {
-                let cost = pace::cost(&*params, &self.params.times(&generated));
-                if params.check_usual().is_ok() { cost } else { u64::MAX - 1 }
-            });
-            if pace::is_affordable(cost, default_cost, &mut streams.open("cost")) {
-                return generated;
+            let cost = self.cost_of(&generated);
+            if let ParamsCost::Usual(cost) = cost
+                && pace::is_affordable(cost, default_cost, &mut streams.open("cost"))
+            {
+                return Ok(generated);
             }
             if cheapest.as_ref().is_none_or(|(least, _)| cost < *least) {
                 cheapest = Some((cost, generated));
             }
         }
-        cheapest.expect("at least one attempt").1
+        Ok(cheapest.expect("at least one attempt").1)
+    }
+
+    fn cost_of(&self, options: &Value) -> ParamsCost {
+        let Ok(params) = self.protocol.params(options) else { return ParamsCost::Invalid };
+        if params.check().is_err() {
+            ParamsCost::Invalid
+        } else if params.check_usual().is_err() {
+            ParamsCost::Unusual
+        } else {
+            ParamsCost::Usual(pace::cost(&*params, &self.params.times(options)))
+        }
     }
 }
 
 impl Draft<'_> {
-    /// Adds the fields that depend on the options and the hosts.
-    fn fill(&self, scenario: &mut Value, request: &GenerateRequest) {
+    /// The fields that depend on the options and the hosts.
+    fn remaining_fields(&self, given: &GivenFields, request: &GenerateRequest<'_>) -> Value {
         let wants = |field| request.fields.contains(&field);
-        let has_own_faults = !wants(GeneratedField::Faults) || scenario.get("faults").is_some();
-        let has_own_workloads =
-            !wants(GeneratedField::Workloads) || scenario.get("workloads").is_some();
+        let GivenFields { has_own_faults, has_own_workloads, has_own_settings, .. } = *given;
         let mut without = request.without.clone();
-        without.extend(
-            decode::<Vec<RandomKind>>(self.declared("generate_without")).unwrap_or_default(),
-        );
-        // Any of these fields could give a leader a good reason to step down.
-        let own_fields = ["checks", "network", "hosts", "buggify", "end"];
-        let may_generate_all = !has_own_faults
-            && !has_own_workloads
-            && own_fields.iter().all(|field| scenario.get(field).is_none());
+        without.extend(&self.declared.without_faults);
+        // Any field of the scenario's own could give a leader a good reason to step down.
+        let may_generate_all = !has_own_faults && !has_own_workloads && !has_own_settings;
         let tests_leader = may_generate_all && without.is_empty() && self.tests_stable_leader();
 
         let mut generated = json!({ "limits": { "events": EVENTS_MAX } });
@@ -219,16 +283,14 @@ impl Draft<'_> {
         }
         if wants(GeneratedField::Checks) {
             // The declared checks may rely on the declared workloads, and on the absence of faults.
-            let has_declared_world = !has_own_workloads
-                && (!has_own_faults || self.declared("generate_without").is_null());
+            let has_declared_world =
+                !has_own_workloads && (!has_own_faults || self.declared.without_faults.is_empty());
             generated["checks"] = self.checks(has_declared_world, tests_leader);
         }
         if tests_leader {
             generated["faults"] = self.follower_faults();
         } else if !has_own_faults {
-            let spare = scenario["spare"].as_u64().unwrap_or(0);
-            let is_stream = scenario["network"]["transport"] == "stream";
-            generated["faults"] = self.faults(&without, spare, is_stream);
+            generated["faults"] = self.faults(&without, given.spare, given.is_stream);
             if self.is_core_only() && wants(GeneratedField::End) {
                 generated["end"]["core_only"] = json!(true);
             }
@@ -236,43 +298,28 @@ impl Draft<'_> {
                 generated["buggify"] = json!(true);
             }
         }
-        if scenario["network"]["transport"] == "stream" {
+        if given.is_stream {
             generated["network"].as_object_mut().and_then(|network| network.remove("duplicate"));
         }
-        merge_missing(scenario, generated);
+        generated
     }
 
     /// Whether the protocol asks for a heal that reaches only a core of the hosts.
     fn is_core_only(&self) -> bool {
-        self.declared("end")["core_only"] == true && self.hosts.len() >= 3
-    }
-
-    /// A field that the protocol or its service declares, or `null`.
-    fn declared(&self, field: &str) -> &Value {
-        self.declared.get(field).unwrap_or(&Value::Null)
+        self.declared.core_only && self.hosts.len() >= 3
     }
 }
 
 /// Whether the protocol declares that the scenario of this seed must have no crash.
 pub(crate) fn excludes_crashes(params: &dyn AnyParams, seed: u64) -> bool {
-    let declared = declared_fields(params, GeneratorStreams::new(seed));
-    let without = declared.get("generate_without").and_then(Value::as_array);
-    without.is_some_and(|kinds| kinds.contains(&json!(RandomKind::Crash)))
+    let (service, protocol) = (params.generated_fields_of_service(), params.generated_fields());
+    let declared = ChosenFields::new(&service, &protocol, GeneratorStreams::new(seed));
+    declared.without_faults.contains(&RandomKind::Crash)
 }
 
-fn declared_fields(params: &dyn AnyParams, streams: GeneratorStreams) -> Map<String, Value> {
-    let mut fields = resolved(params.generated_fields_of_service(), "service", streams);
-    fields.extend(resolved(params.generated_fields(), "protocol", streams));
-    fields
-}
-
-/// The fields of a declaration, with its choices made.
-fn resolved(mut fields: Value, name: &str, streams: GeneratorStreams) -> Map<String, Value> {
-    resolve_choices(&mut fields, name, streams);
-    match fields {
-        Value::Object(fields) => fields,
-        _ => Map::new(),
-    }
+/// Whether the value of `network` asks for streams.
+fn is_stream(network: &Value) -> bool {
+    network["transport"] == "stream"
 }
 
 /// Adds the fields of `more` that `object` lacks, at any depth. A value with alternatives, such as

@@ -52,6 +52,7 @@ impl Pace {
         // Most runs begin calmly, so that clients store something that faults can lose.
         let earliest = if chance(rng, 1, 8) { 0 } else { heal_at / 12 };
         let faults_from = draw_between(rng, earliest, heal_at / 4);
+        assert!(faults_from < heal_at, "faults must start before the heal");
         Pace { bound, shortest, scale, faults_from, heal_at }
     }
 }

@@ -20,7 +20,7 @@ impl Draft<'_> {
     /// The value of `workloads`. With `only_first`, it omits further workloads, such as an
     /// operator.
     pub(super) fn workloads(&self, only_first: bool) -> Value {
-        let declared = self.declared("workloads").as_array().cloned();
+        let declared = self.declared.workloads.clone();
         let is_declared = declared.is_some();
         let mut workloads = declared.unwrap_or_else(|| self.some_workloads());
         if only_first {
@@ -80,7 +80,7 @@ impl Draft<'_> {
 
     /// The value of `checks`. The declared checks apply only if `has_declared_world`.
     pub(super) fn checks(&self, has_declared_world: bool, tests_leader: bool) -> Value {
-        let declared = self.declared("checks").as_array().filter(|_| has_declared_world);
+        let declared = self.declared.checks.as_ref().filter(|_| has_declared_world);
         let mut checks = declared.cloned().unwrap_or_else(|| vec![json!(PROMISED)]);
         if promised_checks(self.generator.protocol, &*self.params).is_empty() {
             checks.retain(|check| check != PROMISED);

@@ -290,7 +290,7 @@ fn callbacks(protocol: Protocol) -> ProtocolEntry {
             u64::try_from(bound.as_nanos()).ok().map(Nanos)
         }))),
         completion: Some(Callback(Arc::new(
-            move |scenario: &mut Value, request: &GenerateRequest| {
+            move |scenario: &mut Value, request: &GenerateRequest<'_>| {
                 generator.complete(scenario, request)
             },
         ))),

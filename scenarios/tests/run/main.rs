@@ -6,6 +6,7 @@ mod conditions;
 mod consensus;
 mod contract;
 mod crash_points;
+mod declarations;
 mod disks;
 mod ends;
 mod explanations;

@@ -21,7 +21,7 @@ mod store;
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, RandomKind, json};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
@@ -112,8 +112,8 @@ impl Protocol for PrimaryBackup {
     }
 
     /// If the only host with the state crashes while the others recover, they all wait for ever.
-    fn generated_fields(_: &PrimaryBackupParams) -> Json {
+    fn generated_fields(_: &PrimaryBackupParams) -> Declaration {
         let load = generated_load(&["get", "append"]);
-        json!({ "workloads": [load], "checks": [], "generate_without": ["crash"] })
+        Declaration::new().workloads([load]).checks(json!([])).without_faults([RandomKind::Crash])
     }
 }

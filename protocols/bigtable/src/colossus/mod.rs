@@ -52,7 +52,7 @@ mod stripe;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::units::Nanos;
@@ -182,22 +182,20 @@ impl Protocol for Colossus {
         Bigtable::liveness_bound(&params.bigtable, hosts) + 10 * params.retry.duration()
     }
 
-    fn generated_fields(params: &ColossusParams) -> Json {
+    fn generated_fields(params: &ColossusParams) -> Declaration {
         let fragments = params.data + params.parity;
-        let mut bigtable = Bigtable::generated_fields(&params.bigtable);
-        let mut nodes = bigtable["nodes"].take();
+        let mut nodes = crate::generated_nodes();
         nodes[D_SERVER] = between(fragments, fragments + 2);
-        json!({
-            "params": {
-                "bigtable": bigtable["params"],
+        Declaration::new()
+            .params(json!({
+                "bigtable": crate::generated_params(),
                 "data": between(1, 4),
                 "parity": between(1, 3),
-            },
-            "warm_up": "12s",
+            }))
+            .warm_up(Nanos::from_secs(12))
             // Priorities ignore the warm-up. The stack then starts too late for any checked write.
-            "network": { "priorities": null },
-            "nodes": nodes,
-        })
+            .network(json!({ "priorities": null }))
+            .nodes(nodes)
     }
 
     fn check_usual_params(params: &ColossusParams) -> Result<(), OptionsError> {

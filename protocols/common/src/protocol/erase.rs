@@ -11,9 +11,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_interface::{
-    AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, ClientHistory, ClientPlan, DecodeError,
-    FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout, OptionsError, Setup,
-    Snapshot, Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode,
+    AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, ClientHistory, ClientPlan, Declaration,
+    DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout,
+    OptionsError, Setup, Snapshot, Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode,
+    encode,
 };
 use seedbed_sim::{
     ClientRecord, Invariant, InvariantResult, Isolation, Kernel, Message, NodeId, Observation,
@@ -187,11 +188,11 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
         P::check_usual_params(&self.0)
     }
 
-    fn generated_fields(&self) -> Json {
+    fn generated_fields(&self) -> Declaration {
         P::generated_fields(&self.0)
     }
 
-    fn generated_fields_of_service(&self) -> Json {
+    fn generated_fields_of_service(&self) -> Declaration {
         P::Service::generated_fields(&P::guarantees(&self.0))
     }
 

@@ -19,7 +19,7 @@ use seedbed_interface::{
 use seedbed_sim::{Embeds, Invariant, Milestone, Node, NodeId, Rng, View};
 use serde::de::DeserializeOwned;
 
-use crate::generate::Json;
+use crate::generate::Declaration;
 use crate::{Flow, Measure, Schema, TestableService};
 
 /// A protocol that scenarios can name: a [`Node`] with its properties and its contract.
@@ -168,23 +168,21 @@ pub trait Protocol:
         Ok(())
     }
 
-    /// Scenario fields that replace the usual generator of `sweep --protocol`, written with the
-    /// choices of [`generate`](crate::generate). Use them for the roles that a cluster needs, or
-    /// for the workloads that the protocol supports. `workloads` and `checks` go together. Two more
-    /// fields exist only here: `generate_without` lists kinds of faults to omit, and `warm_up`
-    /// delays all faults.
+    /// The fields that this protocol sets in the scenarios of `sweep --protocol`, written with the
+    /// choices of [`generate`](crate::generate). Use them for the roles that a cluster needs, the
+    /// workloads that the protocol supports, or the kinds of faults to omit.
     ///
     /// The seed generates `params` first, so that field comes from a call with the default options.
     ///
     /// ```
-    /// # use seedbed_common::generate::{Json, between, json};
-    /// fn generated_fields(_params: &()) -> Json {
-    ///     json!({ "nodes": { "relay": 1, "worker": between(1, 4) } })
+    /// # use seedbed_common::generate::{Declaration, between, json};
+    /// fn generated_fields(_params: &()) -> Declaration {
+    ///     Declaration::new().nodes(json!({ "relay": 1, "worker": between(1, 4) }))
     /// }
     /// ```
-    fn generated_fields(params: &Self::Params) -> Json {
+    fn generated_fields(params: &Self::Params) -> Declaration {
         let _ = params;
-        Json::Null
+        Declaration::new()
     }
 
     /// Checks the number of hosts that a scenario gives each role. The error names the fix.

@@ -4,8 +4,7 @@
 use std::fmt;
 
 use seedbed_checkers::{HistoryError, Verdict};
-use seedbed_interface::AnyService;
-use seedbed_interface::OptionsError;
+use seedbed_interface::{AnyService, Declaration, OptionsError};
 use seedbed_sim::{ClientConfig, ClientRecord, Node, NodeId, Service, Target, Workload};
 use serde_json::Value;
 
@@ -135,9 +134,9 @@ pub trait TestableService: Service + Sized {
     /// The `workloads` and `checks` of generated scenarios, for a protocol with these guarantees;
     /// see [`Protocol::generated_fields`]. By default, a seed generates some of the workloads and
     /// their options, and checks the guarantees.
-    fn generated_fields(guarantees: &[&str]) -> Value {
+    fn generated_fields(guarantees: &[&str]) -> Declaration {
         let _ = guarantees;
-        Value::Null
+        Declaration::new()
     }
 
     /// Whether a result says something about the state, as that of a read does. A mere

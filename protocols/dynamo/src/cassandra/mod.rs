@@ -59,7 +59,7 @@ mod write;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, Json, RandomKind, between, json};
 use seedbed_common::units::Nanos;
 use seedbed_common::{Measure, OptionsError, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -137,14 +137,12 @@ impl Protocol for Cassandra {
         params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32
     }
 
-    fn generated_fields(params: &CassandraParams) -> Json {
+    fn generated_fields(params: &CassandraParams) -> Declaration {
         let with = |workloads: Json, checks: &[&str]| {
-            let mut fields = params.ring.generated_fields();
-            fields["workloads"] = workloads;
-            fields["checks"] = json!(checks);
+            let mut fields = params.ring.generated_fields().workloads(workloads).checks(checks);
             // With a periodic commit log, a crash loses acknowledged writes.
             if params.sync_period.is_some() {
-                fields["generate_without"] = json!(["crash"]);
+                fields = fields.without_faults([RandomKind::Crash]);
             }
             fields
         };
@@ -166,10 +164,9 @@ impl Protocol for Cassandra {
                 "read_level": "serial",
                 "mix": mix,
             }}]);
-            let mut fields = with(serial, &["linearizable"]);
-            fields["spare"] = json!(0);
+            let fields = with(serial, &["linearizable"]).spare(0);
             alternatives.extend([fields.clone(), fields]);
         }
-        one_of(alternatives)
+        Declaration::one_of(alternatives)
     }
 }

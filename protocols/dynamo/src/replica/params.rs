@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::options;
 use seedbed_common::units::Nanos;
 use serde::{Deserialize, Serialize};
@@ -59,10 +59,10 @@ impl RingParams {
     }
 
     /// The clusters of generated scenarios.
-    pub(crate) fn generated_fields(&self) -> Json {
+    pub(crate) fn generated_fields(&self) -> Declaration {
         let replicas = self.replicas;
-        json!({
-            "params": { "ring": {
+        Declaration::new()
+            .params(json!({ "ring": {
                 "replicas": one_of([1, 2, 3, 3, 3, 4]),
                 // Quorums for each zone need zones of the right size.
                 "per_zone": false,
@@ -70,11 +70,10 @@ impl RingParams {
                 "repair": between("100ms", "2s"),
                 // This option is for single hosts.
                 "leave_after": null,
-            }},
-            "nodes": one_of([json!(replicas), between(replicas + 1, replicas + 3)]),
+            }}))
+            .nodes(one_of([json!(replicas), between(replicas + 1, replicas + 3)]))
             // With one ring over several zones, a zone may have no replica for a local quorum.
-            "zones": {},
-            "spare": one_of([0, 0, 1]),
-        })
+            .zones(json!({}))
+            .spare(one_of([0, 0, 1]))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{BackoffParams, Contender};
 use crate::prelude::*;
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, between, json};
 
 impl Protocol for Contender {
     const NAME: &'static str = "backoff";
@@ -33,8 +33,8 @@ impl Protocol for Contender {
         ]
     }
 
-    fn generated_fields(_: &BackoffParams) -> Json {
-        json!({ "nodes": { "server": 1, "writer": between(1, 10) } })
+    fn generated_fields(_: &BackoffParams) -> Declaration {
+        Declaration::new().nodes(json!({ "server": 1, "writer": between(1, 10) }))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{FanOut, FanOutParams};
 use crate::prelude::*;
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, between, json};
 
 impl Protocol for FanOut {
     const NAME: &'static str = "fan-out";
@@ -59,8 +59,10 @@ impl Protocol for FanOut {
     }
 
     /// No deadline holds under every fault.
-    fn generated_fields(_: &FanOutParams) -> Json {
-        json!({ "params": { "deadline": "1000h" }, "nodes": { "web": 1, "cache": between(1, 5) } })
+    fn generated_fields(_: &FanOutParams) -> Declaration {
+        Declaration::new()
+            .params(json!({ "deadline": "1000h" }))
+            .nodes(json!({ "web": 1, "cache": between(1, 5) }))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The invariant that a forged heartbeat violates.
 
 use seedbed_common::Status;
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, json};
 use seedbed_common::parts::leader;
 use seedbed_raft::Message::AppendReply;
 use seedbed_raft::{AppendOutcome, Raft, RaftParams};
@@ -55,7 +55,7 @@ impl Protocol for ForgedRaft {
     }
 
     /// A forger shows what happens without authentication.
-    fn generated_fields(_: &ForgedRaftParams) -> Json {
-        json!({ "params": { "forge_after": null } })
+    fn generated_fields(_: &ForgedRaftParams) -> Declaration {
+        Declaration::new().params(json!({ "forge_after": null }))
     }
 }

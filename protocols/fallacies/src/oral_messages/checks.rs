@@ -2,7 +2,7 @@
 
 use super::{General, GeneralParams};
 use crate::prelude::*;
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, between, json};
 
 impl Protocol for General {
     const NAME: &'static str = "oral-messages";
@@ -37,12 +37,11 @@ impl Protocol for General {
     }
 
     /// `traitor` is for single hosts.
-    fn generated_fields(_: &GeneralParams) -> Json {
-        json!({
-            "params": { "traitor": false, "round": between("50ms", "1s") },
+    fn generated_fields(_: &GeneralParams) -> Declaration {
+        Declaration::new()
+            .params(json!({ "traitor": false, "round": between("50ms", "1s") }))
             // The first order must not arrive before its receiver has booted.
-            "network": { "latency": { "uniform": ["11ms", "20ms"] } },
-        })
+            .network(json!({ "latency": { "uniform": ["11ms", "20ms"] } }))
     }
 }
 

@@ -1,6 +1,6 @@
 //! The invariant and the measures compare the payer's records with the bank's.
 
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, between, json};
 use seedbed_sim::{InvariantError, InvariantResult, Milestone};
 
 use super::{Bank, Payer, TransferId, TransferParams, Transfers};
@@ -68,11 +68,10 @@ impl Protocol for Transfers {
     }
 
     /// The other settings show how transfers get lost or repeated.
-    fn generated_fields(_: &TransferParams) -> Json {
-        json!({
-            "params": { "retry": true, "deduplicate": true, "transfers": between(1, 1000) },
-            "nodes": { "bank": 1, "payer": 1 },
-        })
+    fn generated_fields(_: &TransferParams) -> Declaration {
+        Declaration::new()
+            .params(json!({ "retry": true, "deduplicate": true, "transfers": between(1, 1000) }))
+            .nodes(json!({ "bank": 1, "payer": 1 }))
     }
 }
 

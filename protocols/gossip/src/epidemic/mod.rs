@@ -56,7 +56,7 @@ mod rumors;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::generate::{Json, json, one_of};
+use seedbed_common::generate::{Declaration, RandomKind, json, one_of};
 use seedbed_common::parts::logarithm;
 use seedbed_common::units::Nanos;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
@@ -151,7 +151,7 @@ impl Protocol for Epidemic {
         vec!["reads-sound", STEADY_TRAFFIC]
     }
 
-    fn generated_fields(params: &EpidemicParams) -> Json {
+    fn generated_fields(params: &EpidemicParams) -> Declaration {
         // A withdrawn value returns if a host still has it after its certificates have expired.
         let keeps_certificates = params.withdrawals.keep_for >= Nanos::from_secs(3_600);
         let withdrawals = if keeps_certificates { "40%" } else { "0%" };
@@ -159,13 +159,14 @@ impl Protocol for Epidemic {
             "reads": one_of(["0%", "20%"]),
             "withdrawals": withdrawals,
         }}]);
-        let any_faults = json!({ "workloads": workloads, "checks": ["promised"] });
+        let any_faults = Declaration::new().workloads(workloads).checks(["promised"]);
         if params.anti_entropy.is_none() {
             return any_faults;
         }
-        let mut without_crashes = any_faults.clone();
-        without_crashes["generate_without"] = json!(["crash"]);
-        without_crashes["checks"] = json!(["promised", "nothing-lost"]);
-        one_of([any_faults, without_crashes])
+        let without_crashes = any_faults
+            .clone()
+            .without_faults([RandomKind::Crash])
+            .checks(["promised", "nothing-lost"]);
+        Declaration::one_of([any_faults, without_crashes])
     }
 }

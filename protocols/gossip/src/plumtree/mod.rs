@@ -46,7 +46,7 @@ mod views;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, RandomKind, between, json, one_of};
 use seedbed_common::parts::logarithm;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -119,18 +119,19 @@ impl Protocol for Plumtree {
         vec!["reads-sound", STEADY_TRAFFIC]
     }
 
-    fn generated_fields(params: &PlumtreeParams) -> Json {
+    fn generated_fields(params: &PlumtreeParams) -> Declaration {
         let workloads = json!([{ "broadcast": { "reads": one_of(["0%", "20%"]) } }]);
         let any_faults =
-            json!({ "nodes": between(2, 12), "workloads": workloads, "checks": ["promised"] });
+            Declaration::new().nodes(between(2, 12)).workloads(workloads).checks(["promised"]);
         let can_stay_split =
             matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none());
         if params.repair.is_none() || can_stay_split {
             return any_faults;
         }
-        let mut without_crashes = any_faults.clone();
-        without_crashes["generate_without"] = json!(["crash"]);
-        without_crashes["checks"] = json!(["promised", "nothing-lost"]);
-        one_of([any_faults, without_crashes])
+        let without_crashes = any_faults
+            .clone()
+            .without_faults([RandomKind::Crash])
+            .checks(["promised", "nothing-lost"]);
+        Declaration::one_of([any_faults, without_crashes])
     }
 }

@@ -41,7 +41,7 @@ mod message;
 mod node;
 mod partition;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{Measure, Protocol, Schema, Tolerance, options};
 use seedbed_services::kv::Text;
@@ -131,7 +131,7 @@ impl Protocol for Ramp {
     }
 
     /// RAMP rejects interactive transactions.
-    fn generated_fields(_: &RampParams) -> Json {
+    fn generated_fields(_: &RampParams) -> Declaration {
         let options = json!({
             "interactive": false,
             "shape": one_of(["mixed", "separate"]),
@@ -139,6 +139,8 @@ impl Protocol for Ramp {
             "length": between(1, 5),
             "sticky": one_of([false, true]),
         });
-        json!({ "workloads": [{ "transactions": options }], "checks": ["promised", "all-decided"] })
+        Declaration::new()
+            .workloads(json!([{ "transactions": options }]))
+            .checks(["promised", "all-decided"])
     }
 }

@@ -35,7 +35,7 @@ mod params;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::generate::Json;
+use seedbed_common::generate::Declaration;
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::logarithm;
@@ -118,7 +118,7 @@ impl Protocol for Heartbeat {
         check_margin("detector.after", timeout, "`forget_after`", params.forget_after)
     }
 
-    fn generated_fields(params: &HeartbeatParams) -> Json {
+    fn generated_fields(params: &HeartbeatParams) -> Declaration {
         crate::generated_fields::<Self>(params, params.period, params.forget_after)
     }
 }

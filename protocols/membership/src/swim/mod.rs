@@ -75,7 +75,7 @@ mod updates;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::parts::logarithm;
 use seedbed_common::{FaultClass, Measure, OptionsError, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -152,15 +152,15 @@ impl Protocol for Swim {
         vec!["rolls-agree", STEADY_TRAFFIC]
     }
 
-    fn generated_fields(params: &SwimParams) -> Json {
+    fn generated_fields(params: &SwimParams) -> Declaration {
         let mut fields =
             crate::generated_fields::<Self>(params, params.period, params.forget_after);
         // With `null`, the sides of a partition never merge, or a lost update stays lost.
         let period = between("1s", "30s");
-        fields["params"] = json!({ "reconnect": period, "compare": period });
+        fields = fields.params(json!({ "reconnect": period, "compare": period }));
         // Without suspicions, each lost probe kills a member, even at the final reads.
         if params.suspicion.is_none() {
-            fields["network"] = json!({ "loss": "0%" });
+            fields = fields.network(json!({ "loss": "0%" }));
         }
         fields
     }

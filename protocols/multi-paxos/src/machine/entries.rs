@@ -1,7 +1,7 @@
 //! The plain log, which offers the same service as Raft's log.
 
 use seedbed_common::BugInfo;
-use seedbed_common::generate::Json;
+use seedbed_common::generate::Declaration;
 use seedbed_services::log::generated_with_operator;
 use seedbed_services::log::{self, Committed, Log, LogOp, LogRet};
 use seedbed_sim::{OpId, codec};
@@ -47,7 +47,7 @@ impl StateMachine for Entries {
     const GUARANTEE: &'static str = "log-consistent";
     const BUGS: &'static [BugInfo] = bugs::OF_LOG;
 
-    fn generated_fields() -> Json {
+    fn generated_fields() -> Declaration {
         generated_with_operator()
     }
 

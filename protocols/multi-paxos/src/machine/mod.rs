@@ -5,7 +5,7 @@ mod store;
 
 use std::fmt::{Debug, Display};
 
-use seedbed_common::generate::Json;
+use seedbed_common::generate::Declaration;
 use seedbed_common::{BugInfo, TestableService};
 use seedbed_sim::{NodeId, OpId, Service};
 use serde::Serialize;
@@ -61,8 +61,8 @@ pub trait StateMachine: Clone + Debug + Default + Serialize + DeserializeOwned +
     const BUGS: &'static [BugInfo];
 
     /// See [`Protocol::generated_fields`](seedbed_common::Protocol::generated_fields).
-    fn generated_fields() -> Json {
-        Json::Null
+    fn generated_fields() -> Declaration {
+        Declaration::new()
     }
 
     /// Executes the command of a slot. Returns the item to deliver, if any.

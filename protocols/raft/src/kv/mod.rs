@@ -49,7 +49,7 @@ mod node;
 mod params;
 mod snapshots;
 
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::{Declaration, json};
 use std::time::Duration;
 
 use seedbed_common::parts::leader;
@@ -136,7 +136,7 @@ impl Protocol for Kv {
     }
 
     /// Without `noop`, reads may wait for ever.
-    fn generated_fields(_: &KvParams) -> Json {
-        json!({ "params": { "raft": { "noop": true } } })
+    fn generated_fields(_: &KvParams) -> Declaration {
+        Declaration::new().params(json!({ "raft": { "noop": true } }))
     }
 }

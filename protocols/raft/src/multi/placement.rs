@@ -1,6 +1,6 @@
 //! The hosts of each group, and the group of each key.
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::options;
 use seedbed_common::parts::journal;
 use seedbed_common::units::Nanos;
@@ -67,10 +67,10 @@ impl GroupParams {
     }
 
     /// The clusters of generated scenarios, for a protocol that has these options as `groups`.
-    pub fn generated_fields(&self) -> Json {
-        json!({
+    pub fn generated_fields(&self) -> Declaration {
+        Declaration::new()
             // Each group has its own heartbeats.
-            "params": { "groups": {
+            .params(json!({ "groups": {
                 "count": between(2, 4),
                 "replicas": one_of([1, 3, 3, 3]),
                 "raft": {
@@ -79,9 +79,8 @@ impl GroupParams {
                     // With smaller batches, retries can fill the log faster than it commits.
                     "batch_max": between(8, 1000),
                 },
-            }},
-            "nodes": between(self.replicas, self.replicas + 2),
-        })
+            }}))
+            .nodes(between(self.replicas, self.replicas + 2))
     }
 
     /// The options of the replica of `group` on the host `me`.

@@ -51,7 +51,7 @@
 
 use std::fmt;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Probability;
 use seedbed_common::{
     Call, CheckKind, ClientState, OperationMix, TestableService, WorkloadKind, compile_once,
@@ -268,10 +268,10 @@ impl TestableService for AtomicCommit {
         vec![CheckKind::from_calls("serializable", about, check_serializable)]
     }
 
-    fn generated_fields(_: &[&str]) -> Json {
+    fn generated_fields(_: &[&str]) -> Declaration {
         let share = one_of(["0%", "5%", "30%"]);
         let options = json!({ "keys": between(1, 10), "no": share, "read_only": share });
-        json!({ "workloads": [{ "transactions": options }], "checks": ["promised"] })
+        Declaration::new().workloads(json!([{ "transactions": options }])).checks(["promised"])
     }
 }
 

@@ -43,7 +43,7 @@
 
 use std::fmt;
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::units::{Nanos, Rate};
 use seedbed_common::{
     Call, CheckKind, OptionsError, Properties, Protocol, TestableService, WorkloadKind,
@@ -162,13 +162,13 @@ impl TestableService for Consensus {
         Properties { invariants: vec![agreement()], ..Properties::default() }
     }
 
-    fn generated_fields(_: &[&str]) -> Json {
+    fn generated_fields(_: &[&str]) -> Declaration {
         let paced = json!({ "clients": between(1, 9), "values": one_of([2, 1000]) });
         // Without a rate, the clients stay in step and compete in each instance.
         let mut competing = paced.clone();
         competing["rate"] = Json::Null;
         let proposals = one_of([paced.clone(), paced, competing]);
-        json!({ "workloads": [{ "proposals": proposals }], "checks": ["promised"] })
+        Declaration::new().workloads(json!([{ "proposals": proposals }])).checks(["promised"])
     }
 }
 

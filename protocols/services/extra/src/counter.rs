@@ -49,7 +49,7 @@
 #[doc(inline)]
 pub use seedbed_checkers::{CounterOp, CounterRet};
 use seedbed_checkers::{Explanation, Outcome, Verdict};
-use seedbed_common::generate::{json, one_of};
+use seedbed_common::generate::{Declaration, json, one_of};
 use seedbed_common::units::Probability;
 use seedbed_common::{
     CheckKind, HistoryRecord, OperationMix, OptionsError, TestableService, WorkloadKind,
@@ -119,10 +119,10 @@ impl TestableService for Counter {
         }
     }
 
-    fn generated_fields(_: &[&str]) -> Value {
+    fn generated_fields(_: &[&str]) -> Declaration {
         let share = one_of(["0%", "10%", "40%"]);
         let adds = json!({ "adds": { "reads": share, "decrements": share } });
-        json!({ "workloads": [adds], "checks": ["promised"] })
+        Declaration::new().workloads([adds]).checks(["promised"])
     }
 }
 

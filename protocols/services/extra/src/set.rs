@@ -50,7 +50,7 @@
 
 #[doc(inline)]
 pub use seedbed_checkers::{SetOp, SetRet};
-use seedbed_common::generate::{between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::units::Probability;
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, OperationMix, OptionsError, TestableService,
@@ -119,16 +119,18 @@ impl TestableService for Set {
         })
     }
 
-    fn generated_fields(guarantees: &[&str]) -> Value {
+    fn generated_fields(guarantees: &[&str]) -> Declaration {
         // Without a removal, this check is unknown.
         let mut checks = guarantees.to_vec();
         checks.retain(|name| *name != "nothing-revived");
-        let additions = json!({ "workloads": [{ "elements": {} }], "checks": checks });
+        let additions =
+            Declaration::new().workloads(json!([{ "elements": {} }])).checks(checks.clone());
         if checks == guarantees {
             return additions;
         }
         let elements = json!({ "elements": { "removals": between("30%", "45%") } });
-        one_of([additions, json!({ "workloads": [elements], "checks": ["promised"] })])
+        let removals = Declaration::new().workloads([elements]).checks(["promised"]);
+        Declaration::one_of([additions, removals])
     }
 }
 

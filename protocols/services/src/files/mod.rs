@@ -75,7 +75,7 @@ use serde_json::Value;
 pub use costs::{StorageCosts, StoredPiece, cost_measures};
 
 use seedbed_common::compile_once;
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::{
     CheckKind, Content, HistoryMeasure, HistoryRecord, OptionsError, Protocol, TestableService,
     WorkloadKind,
@@ -328,7 +328,7 @@ impl TestableService for Files {
         parse::operation(value)
     }
 
-    fn generated_fields(guarantees: &[&str]) -> Json {
+    fn generated_fields(guarantees: &[&str]) -> Declaration {
         let size = between("24B", "64B");
         let appends =
             json!({ "appends": { "reads": one_of(["0%", "10%", "50%"]), "record": size } });
@@ -336,10 +336,11 @@ impl TestableService for Files {
         let names = json!({ "names": {} });
         // A check is unknown without the workload that it judges.
         let with = |workloads: Json, checks: &[&str]| {
-            let checks: Vec<_> = checks.iter().filter(|name| guarantees.contains(name)).collect();
-            json!({ "workloads": workloads, "checks": checks })
+            let checks: Vec<_> =
+                checks.iter().copied().filter(|name| guarantees.contains(name)).collect();
+            Declaration::new().workloads(workloads).checks(checks)
         };
-        one_of([
+        Declaration::one_of([
             with(json!([appends]), &["appends-kept", "records-sound"]),
             with(json!([writes]), &["writes-kept"]),
             with(json!([names]), &["names-kept"]),

@@ -1,6 +1,6 @@
 //! The workloads and checks of generated scenarios.
 
-use seedbed_common::generate::{Json, between, json, one_of};
+use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 
 /// The operations of the workload `kv`, besides `put`.
 const OPERATIONS: [&str; 6] = ["get", "append", "delete", "compare_and_set", "versioned", "scan"];
@@ -16,8 +16,12 @@ const OPERATIONS: [&str; 6] = ["get", "append", "delete", "compare_and_set", "ve
 pub fn generated_load(operations: &[&str]) -> Json {
     let mut mix = json!({ "put": between(1, 5) });
     for name in OPERATIONS {
+        mix[name] = json!(0);
+    }
+    // A misspelt operation becomes a key too, so that loading reports it.
+    for &name in operations {
         mix[name] = match name {
-            _ if !operations.contains(&name) => json!(0),
+            "put" => continue,
             "get" => between(1, 10),
             _ => one_of([json!(0), between(1, 5)]),
         };
@@ -31,15 +35,14 @@ pub fn generated_load(operations: &[&str]) -> Json {
     }})
 }
 
-pub(super) fn fields(guarantees: &[&str]) -> Json {
+pub(super) fn fields(guarantees: &[&str]) -> Declaration {
     if !guarantees.contains(&"linearizable") {
         // The checkers of weaker models know only reads and writes.
-        return json!({ "workloads": [generated_load(&["get"])], "checks": ["promised"] });
+        return Declaration::new().workloads([generated_load(&["get"])]).checks(["promised"]);
     }
-    let load = json!({ "workloads": [generated_load(&OPERATIONS)], "checks": ["promised"] });
-    let cart = json!({
-        "workloads": [{ "cart": { "by": one_of(["compare-and-set", "append"]) } }],
-        "checks": ["promised", "nothing-lost", "reads-sound"],
-    });
-    one_of([load.clone(), load.clone(), load.clone(), load.clone(), load, cart])
+    let load = Declaration::new().workloads([generated_load(&OPERATIONS)]).checks(["promised"]);
+    let cart = Declaration::new()
+        .workloads(json!([{ "cart": { "by": one_of(["compare-and-set", "append"]) } }]))
+        .checks(["promised", "nothing-lost", "reads-sound"]);
+    Declaration::one_of([load.clone(), load.clone(), load.clone(), load.clone(), load, cart])
 }

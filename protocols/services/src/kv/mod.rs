@@ -129,6 +129,7 @@ pub use shards::{ShardConfig, ShardOp};
 
 use crate::ordered::{self, EntryContent, Position};
 use seedbed_common::compile_once;
+use seedbed_common::generate::Declaration;
 use seedbed_common::parts::causality::CausalContext;
 use seedbed_common::words::bracketed;
 use seedbed_common::{
@@ -438,7 +439,7 @@ impl TestableService for Kv {
         Properties { invariants, ..Properties::default() }
     }
 
-    fn generated_fields(guarantees: &[&str]) -> Value {
+    fn generated_fields(guarantees: &[&str]) -> Declaration {
         generated::fields(guarantees)
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_common::generate::Json;
+use seedbed_common::generate::Declaration;
 use seedbed_common::parts::leader;
 use seedbed_common::{
     BugInfo, FaultClass, FileRange, OptionsError, Properties, Protocol, Schema, Selector, Status,
@@ -288,10 +288,8 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
         L::check_roles(params, count)
     }
 
-    fn generated_fields(params: &L::Params) -> Json {
-        let mut fields = L::generated_fields(params);
-        remove_clients(&mut fields);
-        fields
+    fn generated_fields(params: &L::Params) -> Declaration {
+        L::generated_fields(params).without_workloads_and_checks()
     }
 
     fn tolerance(params: &L::Params, hosts: usize) -> Tolerance {
@@ -313,15 +311,5 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
 
     fn liveness_bound(params: &L::Params, hosts: usize) -> Duration {
         L::liveness_bound(params, hosts)
-    }
-}
-
-/// Removes the log's workloads and checks from its generated fields, and from their alternatives.
-fn remove_clients(fields: &mut Json) {
-    let Some(fields) = fields.as_object_mut() else { return };
-    fields.retain(|name, _| name != "workloads" && name != "checks");
-    for alternative in fields.get_mut("$one_of").and_then(Json::as_array_mut).into_iter().flatten()
-    {
-        remove_clients(alternative);
     }
 }

@@ -84,7 +84,7 @@ pub use properties::{DURABLE_TERM, election_safety, state_machine_safety};
 
 use seedbed_common::compile_once;
 use seedbed_common::eight_attempts;
-use seedbed_common::generate::{between, json, maybe, one_of};
+use seedbed_common::generate::{Declaration, between, json, maybe, one_of};
 use seedbed_common::process_of;
 use seedbed_common::units::{Nanos, Probability, Rate, Size};
 use seedbed_common::{
@@ -319,12 +319,14 @@ impl TestableService for Log {
         properties::all(guarantees)
     }
 
-    fn generated_fields(_: &[&str]) -> Value {
-        json!({ "workloads": [generated_clients()], "checks": ["promised"] })
+    fn generated_fields(_: &[&str]) -> Declaration {
+        Declaration::new().workloads([generated_clients()]).checks(["promised"])
     }
 }
 
-fn generated_clients() -> Value {
+/// The workload `log`, with choices for its options.
+#[must_use]
+pub fn generated_clients() -> Value {
     json!({ "log": {
         "reads": one_of(["0%", "5%", "20%", "50%"]),
         "payload": one_of([Value::Null, Value::Null, between("10B", "1500B")]),
@@ -333,9 +335,10 @@ fn generated_clients() -> Value {
 
 /// The [`generated_fields`](seedbed_common::Protocol::generated_fields) of a log that can change
 /// its members. Half of the scenarios then have an operator.
-#[must_use]
-pub fn generated_with_operator() -> Value {
-    json!({ "workloads": [generated_clients(), maybe(generated_operator())], "checks": ["promised"] })
+pub fn generated_with_operator() -> Declaration {
+    Declaration::new()
+        .workloads([generated_clients(), maybe(generated_operator())])
+        .checks(["promised"])
 }
 
 /// The workload `operator`, with choices for its options.

@@ -66,7 +66,7 @@ mod load;
 use std::fmt;
 
 use seedbed_checkers::HistoryError;
-use seedbed_common::generate::{Json, between, json, one_of, some_of};
+use seedbed_common::generate::{Declaration, between, json, one_of, some_of};
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, TestableService, WorkloadKind, compile_once, words,
 };
@@ -190,7 +190,7 @@ impl TestableService for Transactions {
         vec!["serializable"]
     }
 
-    fn generated_fields(_: &[&str]) -> Json {
+    fn generated_fields(_: &[&str]) -> Declaration {
         let group = |shapes: &[&str], is_interactive: bool| {
             json!({ "transactions": {
                 "shape": one_of(shapes),
@@ -203,6 +203,6 @@ impl TestableService for Transactions {
         };
         let interactive = group(&["mixed", "mixed", "withdrawal", "on-call"], true);
         let one_shot = group(&["mixed", "separate", "separate"], false);
-        json!({ "workloads": some_of([interactive, one_shot]), "checks": ["promised"] })
+        Declaration::new().workloads(some_of([interactive, one_shot])).checks(["promised"])
     }
 }

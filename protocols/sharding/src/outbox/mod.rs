@@ -41,7 +41,7 @@ mod session;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, json};
+use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
@@ -137,9 +137,7 @@ impl Protocol for Outbox {
         Raft::check_usual_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
-    fn generated_fields(params: &OutboxParams) -> Json {
-        let mut fields = params.groups.generated_fields();
-        fields["checks"] = json!(["promised", "all-settled"]);
-        fields
+    fn generated_fields(params: &OutboxParams) -> Declaration {
+        params.groups.generated_fields().checks(["promised", "all-settled"])
     }
 }

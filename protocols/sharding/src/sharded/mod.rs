@@ -52,7 +52,7 @@ mod router;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::units::Nanos;
 use seedbed_common::{OptionsError, Protocol, Schema, Selector, Status, Tolerance, options};
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
@@ -151,7 +151,7 @@ impl Protocol for ShardedKv {
         Raft::check_usual_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
-    fn generated_fields(params: &ShardedParams) -> Json {
+    fn generated_fields(params: &ShardedParams) -> Declaration {
         let reshard = json!({ "reshard": {
             "clients": between(1, 2),
             "groups": params.groups.count - 1,
@@ -159,14 +159,14 @@ impl Protocol for ShardedKv {
             "pause": between("50ms", "1s"),
         }});
         let load = generated_load(&["get", "append", "delete", "compare_and_set", "versioned"]);
-        let mut fields = params.groups.generated_fields();
-        fields["workloads"] = json!([load, reshard]);
-        fields["checks"] = json!(["promised", "shards-settled"]);
-        // Without a group, clients wait until the operator succeeds, which may be never.
-        fields["params"]["joined"] = json!(1);
-        // Each moving shard repeats its requests, so more of them can swamp the logs.
-        fields["params"]["shards"] = between(2, 12);
-        fields["params"]["retry"] = between("50ms", "500ms");
-        fields
+        let options = json!({
+            // Without a group, clients wait until the operator succeeds, which may be never.
+            "joined": 1,
+            // Each moving shard repeats its requests, so more of them can swamp the logs.
+            "shards": between(2, 12),
+            "retry": between("50ms", "500ms"),
+        });
+        let fields = params.groups.generated_fields().params(options);
+        fields.workloads([load, reshard]).checks(["promised", "shards-settled"])
     }
 }

@@ -87,7 +87,7 @@ mod true_time;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Json, between, json};
+use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     FaultClass, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
@@ -258,12 +258,13 @@ impl Protocol for Spanner {
         Raft::check_usual_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
-    fn generated_fields(params: &SpannerParams) -> Json {
+    fn generated_fields(params: &SpannerParams) -> Declaration {
         let uncertainty =
             json!({ "poll": between("100ms", "2s"), "error": between("100us", "30ms") });
-        let mut fields = params.groups.generated_fields();
-        fields["hosts"] = json!([{ "select": "all", "clock": { "uncertainty": uncertainty } }]);
-        fields["checks"] = json!(["promised", "all-resolved"]);
-        fields
+        params
+            .groups
+            .generated_fields()
+            .hosts(json!([{ "select": "all", "clock": { "uncertainty": uncertainty } }]))
+            .checks(["promised", "all-resolved"])
     }
 }

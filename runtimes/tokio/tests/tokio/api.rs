@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use seedbed::generate::Declaration;
 use seedbed::prelude::*;
 use seedbed::services::kv::{Keys, Kv};
 use seedbed_scenarios::run::RunOptions;
@@ -116,8 +117,8 @@ impl Protocol for FileStore {
     const NAME: &'static str = "file-store";
     const OPTIONS: fn() -> Schema = StoreParams::schema;
 
-    fn generated_fields(_: &StoreParams) -> serde_json::Value {
-        json!({ "nodes": 1, "params": { "skips_directory_sync": false } })
+    fn generated_fields(_: &StoreParams) -> Declaration {
+        Declaration::new().nodes(1).params(json!({ "skips_directory_sync": false }))
     }
 
     fn selectors() -> Vec<Selector<FileStore>> {

@@ -33,7 +33,10 @@ pub(super) fn has_choices(value: &Value) -> bool {
 }
 
 /// Checks the form of every choice, including those that few seeds reach.
-pub(super) fn check_choices(value: &Value, path: &Path) -> Result<(), OptionsError> {
+///
+/// # Errors
+/// Returns the first malformed choice.
+pub fn check_choices(value: &Value, path: &Path) -> Result<(), OptionsError> {
     if let Some((key, argument)) = as_choice(value) {
         let is_alone = value.as_object().is_some_and(|fields| fields.len() == 1);
         let items = argument.as_array().map_or(&[][..], Vec::as_slice);
@@ -57,6 +60,41 @@ pub(super) fn check_choices(value: &Value, path: &Path) -> Result<(), OptionsErr
         check_choices(item, &path.index(index))?;
     }
     Ok(())
+}
+
+/// Values without choices that together take every branch of every choice, and both ends of every
+/// range. They do not cover all combinations. `value` must have passed [`check_choices`].
+#[must_use]
+pub fn sample_choices(value: &Value) -> Vec<Value> {
+    match (as_choice(value), value) {
+        (Some((SOME_OF, items)), _) => sample_choices(items),
+        (Some((_, Value::Array(items))), _) => {
+            let mut samples: Vec<Value> = items.iter().flat_map(sample_choices).collect();
+            samples.dedup();
+            samples
+        }
+        (_, Value::Object(fields)) => {
+            let object = |row: Vec<Value>| fields.keys().cloned().zip(row).collect();
+            sample_together(fields.values().collect()).into_iter().map(object).collect()
+        }
+        (_, Value::Array(items)) => {
+            let list = |row: Vec<Value>| {
+                let pairs = row.into_iter().zip(items);
+                let kept = pairs.filter(|(sample, item)| item.is_null() || !sample.is_null());
+                kept.map(|(sample, _)| sample).collect()
+            };
+            sample_together(items.iter().collect()).into_iter().map(list).collect()
+        }
+        _ => vec![value.clone()],
+    }
+}
+
+/// Each row has one sample of each part. A part with few samples repeats them.
+fn sample_together(parts: Vec<&Value>) -> Vec<Vec<Value>> {
+    let columns: Vec<Vec<Value>> = parts.into_iter().map(sample_choices).collect();
+    let rows = columns.iter().map(Vec::len).max().unwrap_or(1);
+    let row = |index: usize| columns.iter().map(move |column| column[index % column.len()].clone());
+    (0..rows).map(|index| row(index).collect()).collect()
 }
 
 /// The ends of a `$between`.

@@ -23,8 +23,10 @@ use serde_json::Value;
 
 use crate::extends::{Files, MemoryFiles};
 use crate::notation::{Notations, deserialize_by_notations, read_list};
-use crate::{Catalog, Document, Errors, LoadedScenario, Path, RandomKind, Scenario, inputs};
-pub use choices::resolve_choices;
+use crate::{
+    Catalog, Document, Error, ErrorKind, Errors, LoadedScenario, Path, RandomKind, Scenario, inputs,
+};
+pub use choices::{check_choices, resolve_choices, sample_choices};
 pub use range::{Magnitude, MagnitudeUnit, draw_between};
 
 /// Loading validates the scenarios of this many seeds, so that it reports most mistakes in choices.
@@ -103,7 +105,7 @@ impl GeneratorStreams {
         GeneratorStreams { seed, attempt: 0 }
     }
 
-    /// Other streams, for a generation that repeats until its result is acceptable.
+    /// Other streams, for another attempt to generate an acceptable value.
     #[must_use]
     pub fn attempt(self, attempt: u64) -> GeneratorStreams {
         GeneratorStreams { attempt, ..self }
@@ -118,18 +120,40 @@ impl GeneratorStreams {
 
 /// The input of a [`Completion`].
 #[derive(Clone, Debug)]
-pub struct GenerateRequest {
+pub struct GenerateRequest<'a> {
     /// The fields to generate. The values that the scenario has must stay.
     pub fields: Vec<GeneratedField>,
     /// The kinds of faults to leave out.
     pub without: Vec<RandomKind>,
     /// The source of all decisions.
     pub streams: GeneratorStreams,
+    /// The names that a declaration may use.
+    pub catalog: &'a Catalog,
 }
 
-/// Adds the requested fields to a scenario. An error has a path from the root of the scenario.
+/// Why a [`Completion`] failed.
+#[derive(Clone, Debug)]
+pub enum GenerateError {
+    /// The scenario has a mistake. The path starts at its root.
+    Scenario(OptionsError),
+    /// The `generated_fields` of the protocol or its service have a mistake.
+    Declaration {
+        /// The error message, with the place in the source code.
+        message: String,
+        /// A suggested fix.
+        help: Option<String>,
+    },
+}
+
+impl From<OptionsError> for GenerateError {
+    fn from(error: OptionsError) -> GenerateError {
+        GenerateError::Scenario(error)
+    }
+}
+
+/// Adds the requested fields to a scenario.
 pub type Completion =
-    dyn Fn(&mut Value, &GenerateRequest) -> Result<(), OptionsError> + Send + Sync;
+    dyn Fn(&mut Value, &GenerateRequest<'_>) -> Result<(), GenerateError> + Send + Sync;
 
 /// A scenario that leaves fields to the seed. Cloning is cheap.
 #[derive(Clone)]
@@ -184,8 +208,7 @@ pub(crate) fn load_template(
     document: Document,
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
-    choices::check_choices(document.value(), &Path::root())
-        .map_err(|error| locate(&document, error))?;
+    check_choices(document.value(), &Path::root()).map_err(|error| locate(&document, error))?;
     let (generated, mut first) = generate_valid(&document, catalog, 0)?;
     first.given = inputs::read_inputs(files, &generated, &first)?;
 
@@ -239,8 +262,13 @@ fn complete(
         let (message, help) = catalog.unknown_protocol(name);
         return Err(document.error(&place, message, Some(help)).into());
     };
-    let request = GenerateRequest { fields, without, streams };
-    (completion.0)(&mut document.value, &request).map_err(|error| locate(document, error))
+    let request = GenerateRequest { fields, without, streams, catalog };
+    (completion.0)(&mut document.value, &request).map_err(|error| match error {
+        GenerateError::Scenario(error) => locate(document, error),
+        GenerateError::Declaration { message, help } => {
+            Error::new(ErrorKind::Declaration, Path::root(), message).help(help).into()
+        }
+    })
 }
 
 /// Removes a top-level field, and decodes it.

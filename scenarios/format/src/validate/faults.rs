@@ -165,7 +165,7 @@ pub(crate) fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
     for (index, (kind, at)) in at.each(&random.kinds).enumerate() {
         at.error_if(random.kinds[..index].contains(kind), "this kind is listed twice");
         check_effect_on_streams(kind.key(), &at);
-        contract::check_tolerated(kind.fault_class(), &at);
+        contract::check_tolerated(crate::fault_class_of(*kind), &at);
     }
 }
 

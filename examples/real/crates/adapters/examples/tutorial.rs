@@ -2,6 +2,7 @@ use omnipaxos::messages::Message as Packet;
 use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig, storage};
 use omnipaxos_storage::memory_storage::MemoryStorage;
+use seedbed::generate::Declaration;
 use seedbed::prelude::*;
 use seedbed::services::log::{AppliedLog, Log, LogOp, Proposal};
 
@@ -106,8 +107,8 @@ impl Protocol for Host {
     }
 
     /// The crate needs several hosts, and links that keep the order of messages.
-    fn generated_fields(_: &()) -> seedbed::generate::Json {
-        json!({ "nodes": 3, "network": { "transport": "stream" } })
+    fn generated_fields(_: &()) -> Declaration {
+        Declaration::new().nodes(3).network(json!({ "transport": "stream" }))
     }
 }
 

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use foca::{Codec, Foca, Header, Identity, Message as Kind, Notification, PostcardCodec, State};
-use seedbed::generate::{Json, between};
+use seedbed::generate::{Declaration, between};
 use seedbed::prelude::*;
 use seedbed::services::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
@@ -271,9 +271,9 @@ impl Protocol for FocaMember {
     const ABOUT: &'static str = "the crate foca 2.0.0, which implements SWIM";
     const OPTIONS: fn() -> Schema = FocaParams::schema;
 
-    fn generated_fields(_: &FocaParams) -> Json {
+    fn generated_fields(_: &FocaParams) -> Declaration {
         // An identity that cannot renew needs an operator after each long partition.
-        json!({ "nodes": between(2, 8), "params": { "renew": true } })
+        Declaration::new().nodes(between(2, 8)).params(json!({ "renew": true }))
     }
 
     fn tolerance(_: &FocaParams, hosts: usize) -> Tolerance {

@@ -10,7 +10,7 @@ use memberlist::delegate::{CompositeDelegate, EventDelegate, VoidDelegate};
 use memberlist::net::NetTransportOptions;
 use memberlist::proto::{MaybeResolvedAddress, NodeState};
 use memberlist::tokio::{TokioSocketAddrResolver, TokioTcpMemberlist};
-use seedbed::generate::{Json, between};
+use seedbed::generate::{Declaration, between};
 use seedbed::prelude::*;
 use seedbed::services::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
@@ -204,8 +204,8 @@ impl Protocol for MemberlistMember {
         })]
     }
 
-    fn generated_fields(_: &MemberlistParams) -> Json {
-        json!({ "nodes": between(2, 6) })
+    fn generated_fields(_: &MemberlistParams) -> Declaration {
+        Declaration::new().nodes(between(2, 6))
     }
 
     fn tolerance(_: &MemberlistParams, hosts: usize) -> Tolerance {

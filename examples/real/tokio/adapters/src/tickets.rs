@@ -1,6 +1,6 @@
 //! The ticket server on axum or tonic. All hosts call it through reqwest or tonic's own client.
 
-use seedbed::generate::{Json, between};
+use seedbed::generate::{Declaration, between};
 use seedbed::prelude::*;
 use seedbed_tokio::{Host, Program, Result, hosted};
 use servers::tickets::grpc::{TakeRequest, TicketsClient};
@@ -125,7 +125,7 @@ impl Protocol for TicketHost {
         BUGS
     }
 
-    fn generated_fields(_: &TicketParams) -> Json {
-        json!({ "nodes": { SERVER: 1, CLIENT: between(1, 3) } })
+    fn generated_fields(_: &TicketParams) -> Declaration {
+        Declaration::new().nodes(json!({ SERVER: 1, CLIENT: between(1, 3) }))
     }
 }

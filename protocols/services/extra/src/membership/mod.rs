@@ -65,7 +65,7 @@ use serde_json::Value;
 pub use invariants::no_resurrection;
 
 use seedbed_common::compile_once;
-use seedbed_common::generate::{Json, between, json, maybe};
+use seedbed_common::generate::{Declaration, between, json, maybe};
 use seedbed_common::{
     CheckKind, HistoryRecord, Measure, OptionsError, Properties, Protocol, TestableService,
     WorkloadKind, checker_history, words,
@@ -267,13 +267,13 @@ impl TestableService for Membership {
         Properties { invariants: vec![no_resurrection()], ..Properties::default() }
     }
 
-    fn generated_fields(_: &[&str]) -> Json {
+    fn generated_fields(_: &[&str]) -> Declaration {
         let churn = json!({ "churn": {
             "clients": between(1, 2),
             "away": between("100ms", "10s"),
             "between": between("100ms", "10s"),
         }});
-        json!({ "workloads": [{ "readers": {} }, maybe(churn)], "checks": ["promised"] })
+        Declaration::new().workloads(json!([{ "readers": {} }, maybe(churn)])).checks(["promised"])
     }
 }
 

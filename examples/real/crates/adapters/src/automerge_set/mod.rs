@@ -6,7 +6,7 @@ use std::fmt;
 
 use automerge::sync::{self, SyncDoc};
 use automerge::{ActorId, AutoCommit, ROOT, ReadDoc, hydrate};
-use seedbed::generate::{Json, between};
+use seedbed::generate::{Declaration, between};
 use seedbed::parts::journal::JournalFile;
 use seedbed::prelude::*;
 use seedbed::services::set::{Set, SetOp, SetRet};
@@ -254,12 +254,11 @@ impl Protocol for AutomergeSet {
         ]
     }
 
-    fn generated_fields(_: &AutomergeParams) -> Json {
-        json!({
-            "nodes": between(2, 4),
-            "params": { "durable": true },
-            "network": { "transport": "stream" },
-        })
+    fn generated_fields(_: &AutomergeParams) -> Declaration {
+        Declaration::new()
+            .nodes(between(2, 4))
+            .params(json!({ "durable": true }))
+            .network(json!({ "transport": "stream" }))
     }
 
     fn convergence_bound(params: &AutomergeParams, _: usize) -> Duration {

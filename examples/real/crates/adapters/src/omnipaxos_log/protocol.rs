@@ -4,7 +4,7 @@ use omnipaxos::ServerConfig;
 use omnipaxos::messages::Message::{BLE, SequencePaxos};
 use omnipaxos::messages::ballot_leader_election::{BLEMessage, HeartbeatMsg};
 use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg};
-use seedbed::generate::{Json, between};
+use seedbed::generate::{Declaration, between};
 use seedbed::prelude::*;
 use seedbed::services::log::generated_with_operator;
 
@@ -101,13 +101,12 @@ impl Protocol for OmniPaxosLog {
         Ok(())
     }
 
-    fn generated_fields(_: &PaxosParams) -> Json {
-        let mut fields = generated_with_operator();
-        // The crate needs at least two hosts.
-        fields["nodes"] = between(2, 5);
-        // The paper assumes links that keep the order of messages (Ng et al. 2023, section 3).
-        fields["network"] = json!({ "transport": "stream" });
-        fields
+    fn generated_fields(_: &PaxosParams) -> Declaration {
+        generated_with_operator()
+            // The crate needs at least two hosts.
+            .nodes(between(2, 5))
+            // The paper assumes links that keep the order of messages (Ng et al. 2023, section 3).
+            .network(json!({ "transport": "stream" }))
     }
 
     fn tolerance(_: &PaxosParams, hosts: usize) -> Tolerance {

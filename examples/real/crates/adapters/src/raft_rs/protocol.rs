@@ -1,7 +1,7 @@
 //! The options of the adapter, and what it tells seedbed about the crate.
 
 use raft::{RawNode, ReadOnlyOption, StateRole};
-use seedbed::generate::Json;
+use seedbed::generate::{Declaration, RandomKind};
 use seedbed::prelude::*;
 use seedbed::services::log::generated_with_operator;
 
@@ -103,11 +103,11 @@ impl Protocol for RaftRs {
         Ok(())
     }
 
-    fn generated_fields(params: &RaftParams) -> Json {
+    fn generated_fields(params: &RaftParams) -> Declaration {
         let mut fields = generated_with_operator();
         // A lease counts ticks. A host that pauses or is slow misses some, like a slow clock.
         if params.lease_reads {
-            fields["generate_without"] = json!(["pause", "slow"]);
+            fields = fields.without_faults([RandomKind::Pause, RandomKind::Slow]);
         }
         fields
     }

@@ -7,7 +7,7 @@ mod document;
 
 use std::fmt;
 
-use seedbed::generate::{Json, between};
+use seedbed::generate::{Declaration, between};
 use seedbed::parts::journal::JournalFile;
 use seedbed::prelude::*;
 use seedbed::services::set::{Set, SetOp, SetRet};
@@ -228,8 +228,10 @@ impl Protocol for YrsSet {
         })]
     }
 
-    fn generated_fields(_: &YrsParams) -> Json {
-        json!({ "nodes": between(2, 5), "params": { "durable": true, "check_clock": true } })
+    fn generated_fields(_: &YrsParams) -> Declaration {
+        Declaration::new()
+            .nodes(between(2, 5))
+            .params(json!({ "durable": true, "check_clock": true }))
     }
 
     fn convergence_bound(params: &YrsParams, _: usize) -> Duration {

@@ -1,0 +1,214 @@
+//! The fields that a protocol or a service declares for its generated scenarios.
+
+use std::panic::Location;
+
+use serde_json::Value as Json;
+
+use crate::RandomKind;
+use crate::units::Nanos;
+
+/// The fields that a protocol or a service sets in its generated scenarios. The generator fills in
+/// all others.
+///
+/// A JSON value has the notation of a scenario file, and may contain choices. Loading a generated
+/// scenario checks every branch of them. An error names the line that declares the field.
+///
+/// ```
+/// # use seedbed_interface::{Declaration, RandomKind};
+/// let any_faults = Declaration::new().nodes(3).checks(["promised"]);
+/// let without_crashes =
+///     any_faults.clone().without_faults([RandomKind::Crash]).checks(["promised", "nothing-lost"]);
+/// let declaration = Declaration::one_of([any_faults, without_crashes]);
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+pub enum Declaration {
+    /// The same fields for every seed.
+    Fields(DeclaredFields),
+    /// Each seed takes one of these alternatives.
+    OneOf(Vec<Declaration>),
+}
+
+/// One alternative of a [`Declaration`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DeclaredFields {
+    /// Invariant: only [`JsonField::Params`] occurs more than once.
+    pub values: Vec<DeclaredValue>,
+    /// See [`Declaration::without_faults`].
+    pub without_faults: Vec<RandomKind>,
+    /// See [`Declaration::warm_up`].
+    pub warm_up: Option<Nanos>,
+    /// See [`Declaration::core_only`].
+    pub core_only: bool,
+}
+
+/// The value of a [`JsonField`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeclaredValue {
+    /// The field.
+    pub field: JsonField,
+    /// Its value, which may contain choices.
+    pub json: Json,
+    /// The call that declared it.
+    pub location: &'static Location<'static>,
+}
+
+/// A field that a [`Declaration`] gives as JSON.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the methods of `Declaration` describe the fields")]
+pub enum JsonField {
+    Params,
+    Nodes,
+    Spare,
+    Zones,
+    Hosts,
+    Network,
+    Inputs,
+    Workloads,
+    Checks,
+}
+
+impl JsonField {
+    /// The name in scenario files. It also names the random streams of the field's choices.
+    #[must_use]
+    pub fn key(self) -> &'static str {
+        match self {
+            JsonField::Params => "params",
+            JsonField::Nodes => "nodes",
+            JsonField::Spare => "spare",
+            JsonField::Zones => "zones",
+            JsonField::Hosts => "hosts",
+            JsonField::Network => "network",
+            JsonField::Inputs => "inputs",
+            JsonField::Workloads => "workloads",
+            JsonField::Checks => "checks",
+        }
+    }
+}
+
+impl Default for Declaration {
+    fn default() -> Self {
+        Declaration::new()
+    }
+}
+
+impl Declaration {
+    /// Leaves every field to the generator.
+    pub fn new() -> Self {
+        Declaration::Fields(DeclaredFields::default())
+    }
+
+    /// One of the alternatives, each with the same probability. Later calls change all of them.
+    ///
+    /// # Panics
+    /// Panics if there is no alternative.
+    #[track_caller]
+    pub fn one_of(alternatives: impl Into<Vec<Declaration>>) -> Self {
+        let alternatives = alternatives.into();
+        assert!(!alternatives.is_empty(), "`one_of` needs at least one alternative");
+        Declaration::OneOf(alternatives)
+    }
+
+    /// Sets some options of the protocol, in addition to those of earlier calls. A service cannot
+    /// set options.
+    #[track_caller]
+    pub fn params(self, options: Json) -> Self {
+        self.set(JsonField::Params, options)
+    }
+
+    /// Sets the number of hosts, or the hosts of each role. A role may have 0 hosts.
+    #[track_caller]
+    pub fn nodes(self, nodes: impl Into<Json>) -> Self {
+        self.set(JsonField::Nodes, nodes.into())
+    }
+
+    /// Sets the number of hosts that join during the run.
+    #[track_caller]
+    pub fn spare(self, count: impl Into<Json>) -> Self {
+        self.set(JsonField::Spare, count.into())
+    }
+
+    /// Sets the zones. With an empty object, no scenario has zones.
+    #[track_caller]
+    pub fn zones(self, zones: Json) -> Self {
+        self.set(JsonField::Zones, zones)
+    }
+
+    /// Sets a list of host settings, which override the generated ones.
+    #[track_caller]
+    pub fn hosts(self, settings: impl Into<Json>) -> Self {
+        self.set(JsonField::Hosts, settings.into())
+    }
+
+    /// Sets some settings of the network.
+    #[track_caller]
+    pub fn network(self, settings: Json) -> Self {
+        self.set(JsonField::Network, settings)
+    }
+
+    /// Sets the list of input files.
+    #[track_caller]
+    pub fn inputs(self, inputs: impl Into<Json>) -> Self {
+        self.set(JsonField::Inputs, inputs.into())
+    }
+
+    /// Sets the list of workloads. The generator adds `clients`, `rate` and `timeout` where they
+    /// are missing. An option that is `null` keeps its default.
+    ///
+    /// Also set [`checks`](Self::checks), because those of the service may need other workloads.
+    #[track_caller]
+    pub fn workloads(self, workloads: impl Into<Json>) -> Self {
+        self.set(JsonField::Workloads, workloads.into())
+    }
+
+    /// Sets the list of checks. It may name a milestone, which must then hold after the heal.
+    #[track_caller]
+    pub fn checks(self, checks: impl Into<Json>) -> Self {
+        self.set(JsonField::Checks, checks.into())
+    }
+
+    /// Omits these kinds of faults, in addition to those of earlier calls.
+    pub fn without_faults(self, kinds: impl AsRef<[RandomKind]>) -> Self {
+        self.edit(&|fields| fields.without_faults.extend_from_slice(kinds.as_ref()))
+    }
+
+    /// Delays all faults, and the heal, by this time.
+    pub fn warm_up(self, time: Nanos) -> Self {
+        self.edit(&|fields| fields.warm_up = Some(time))
+    }
+
+    /// Heals only a core of the hosts, in clusters of at least three.
+    pub fn core_only(self) -> Self {
+        self.edit(&|fields| fields.core_only = true)
+    }
+
+    /// Removes the workloads and the checks, for a protocol that offers another service.
+    pub fn without_workloads_and_checks(self) -> Self {
+        let removed = [JsonField::Workloads, JsonField::Checks];
+        self.edit(&|fields| fields.values.retain(|value| !removed.contains(&value.field)))
+    }
+
+    #[track_caller]
+    fn set(self, field: JsonField, json: Json) -> Self {
+        let value = DeclaredValue { field, json, location: Location::caller() };
+        self.edit(&|fields| {
+            if field != JsonField::Params {
+                fields.values.retain(|earlier| earlier.field != field);
+            }
+            fields.values.push(value.clone());
+        })
+    }
+
+    /// Applies `change` to every alternative.
+    fn edit(mut self, change: &dyn Fn(&mut DeclaredFields)) -> Self {
+        match &mut self {
+            Declaration::Fields(fields) => change(fields),
+            Declaration::OneOf(alternatives) => {
+                for alternative in alternatives {
+                    *alternative = std::mem::take(alternative).edit(change);
+                }
+            }
+        }
+        self
+    }
+}

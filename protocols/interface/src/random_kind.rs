@@ -1,0 +1,89 @@
+//! The kinds of faults that a seed can generate.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
+
+/// A fault kind that `random` can choose, because it needs no settings.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    IntoStaticStr,
+)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum RandomKind {
+    /// A host loses power, or its process is killed. It then restarts.
+    Crash,
+    /// A host's process pauses and resumes.
+    Pause,
+    /// The handlers of a host take longer.
+    Slow,
+    /// The wall clock of a host jumps once.
+    ClockStep,
+    /// The clocks of a host run faster or slower.
+    ClockDrift,
+    /// The wall clock of a host jumps back and forth.
+    ClockStrobe,
+    /// The clocks of a host freeze.
+    ClockFreeze,
+    /// The partition cuts off a random minority or one host. It may cut off a single host in
+    /// one direction only.
+    Partition,
+    /// A partition of the form `bridge`, `majorities_ring` or `one_way`.
+    PartialPartition,
+    /// A host's links are clogged.
+    Clog,
+    /// A disk loses acknowledged writes.
+    LostWrites,
+    /// A disk tears acknowledged writes.
+    TornWrites,
+    /// A disk misdirects acknowledged writes.
+    MisdirectedWrites,
+    /// Bits on a disk flip, and are restored when the fault ends.
+    BitRot,
+    /// Reads of a disk fail.
+    ReadErrors,
+    /// Writes to a disk fail.
+    WriteErrors,
+    /// Syncs of a disk fail.
+    FailedSync,
+    /// A disk is full.
+    DiskFull,
+    /// A disk is slow.
+    DiskSlow,
+    /// A disk stops responding.
+    DiskStuck,
+    /// Hosts are clogged one by one, and unclogged in another order.
+    SwizzleClog,
+    /// Messages are lost, either on all links or on the links of one host.
+    Loss,
+    /// Messages arrive twice.
+    Duplicate,
+    /// Messages overtake each other.
+    Reorder,
+    /// Messages are delayed, up to a random maximum.
+    Delay,
+    /// Bits of messages flip.
+    Corrupt,
+    /// Messages reach the wrong host.
+    Misdirect,
+    /// The bandwidth of links is limited to a random rate.
+    Bandwidth,
+}
+
+impl RandomKind {
+    /// The name in scenario files.
+    #[must_use]
+    pub fn key(self) -> &'static str {
+        self.into()
+    }
+}
