@@ -1,8 +1,7 @@
 //! Writes a plot to `NAME.svg`, `NAME.png` and `NAME.csv`.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use crate::draw;
 use crate::figure::{Figure, to_csv};

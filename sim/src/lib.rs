@@ -102,8 +102,8 @@
 //! - No selectors, schedules, random faults or verdicts. The caller chooses the faults and checks
 //!   the histories.
 
-// A folder imports only folders that come before it in this order, which `xtask/tests/layers.rs` checks:
-// util, clock, disk, network, node, check, kernel.
+// A folder imports only folders that come before it in this order, which `xtask/tests/layers.rs`
+// checks: util, clock, disk, network, node, check, kernel.
 mod check;
 pub mod clock;
 pub mod disk;

@@ -7,9 +7,9 @@ use seedbed_interface::AnyProtocol;
 use seedbed_interface::units::Nanos;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Expect, load_text};
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{MessageFate, OutcomeKind};
-use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, TraceLine, Verdict};
+use seedbed_scenarios::run::{
+    MessageFate, OutcomeKind, RunOptions, RunRecord, TraceKind, TraceLevel, TraceLine, Verdict,
+};
 use snapbox::data::Inline;
 use snapbox::{IntoData, assert_data_eq};
 

@@ -1,8 +1,7 @@
 //! Finds `Debug` output in texts that are meant for people.
 
 use regex_lite::Regex;
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::TraceLine;
+use seedbed_scenarios::run::{TraceKind, TraceLine};
 
 /// The traces of `Debug`: a variant with fields, a name in camel case, or an absent option.
 const DEBUG_OUTPUT: &str = r"\b[A-Z]\w*(\(| \{)|\b([A-Z][a-z]+){2,}\b|\bNone\b";

@@ -10,9 +10,8 @@ use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape};
 use crate::results::{Group, Quantity};
 
 use super::context::{PlotContext, count_of, study_label};
-use super::published;
-use super::titles;
 use super::unit::{Unit, numbers, value_text};
+use super::{published, titles};
 
 /// The x axis of a varied parameter, with the position of each value.
 struct ParameterAxis {

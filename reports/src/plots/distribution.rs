@@ -8,9 +8,8 @@ use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style
 use crate::results::Quantity;
 
 use super::context::{PlotContext, count_of};
-use super::published;
-use super::titles;
 use super::unit::Unit;
+use super::{published, titles};
 
 /// The marked quantiles, in thousandths, with their labels.
 const MARKED: [(u64, &str); 3] = [(500, "p50"), (900, "p90"), (990, "p99")];

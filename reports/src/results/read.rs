@@ -5,11 +5,8 @@ use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::VecMap;
-use seedbed_scenarios::format::Study;
-use seedbed_scenarios::format::{open_regular, read_regular};
-use seedbed_scenarios::load::Convergence;
-use seedbed_scenarios::load::Criteria;
-use seedbed_scenarios::load::Point;
+use seedbed_scenarios::format::{Study, open_regular, read_regular};
+use seedbed_scenarios::load::{Convergence, Criteria, Point};
 use seedbed_scenarios::run::{Messages, RunRecord, Series, Verdict};
 use seedbed_scenarios::sweep::{Header, Spread};
 use seedbed_scenarios::util::sample::Precision;

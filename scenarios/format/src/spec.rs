@@ -14,8 +14,7 @@ use serde_with::skip_serializing_none;
 
 use super::end::{End, Limits};
 use super::expect::{Check, Contract, Expect, Measure};
-use super::faults::FaultKind;
-use super::faults::{Fault, RandomKind};
+use super::faults::{Fault, FaultKind, RandomKind};
 use super::generate::{GeneratedFields, Template};
 use super::hosts::{HOSTS_MAX, HostSettings, Nodes};
 use super::inputs::{Input, LoadedInputs};

@@ -12,9 +12,8 @@ use serde_json::{Value, json};
 
 use crate::format::{LoadedInputs, read_regular};
 use crate::load::Unit;
-use crate::run::RunDigest;
 use crate::run::programs::ExternalInputs;
-use crate::run::{Recording, RunOutput, TraceWindow};
+use crate::run::{Recording, RunDigest, RunOutput, TraceWindow};
 use crate::util::canonical::{self, hex};
 
 /// The version of the file's layout that this build writes and reads.

@@ -16,7 +16,7 @@ fn failure() -> Failure {
         event: 10,
         virtual_time_ns: 5_000_000,
         signature: "no-repeat/0011aabb".to_owned(),
-        digest: hex(77),
+        digest: RunDigest(77),
         checkpoints: checkpoints(&[1, 2, 3, 4, 5]),
         tail: tail(&[1, 2, 3, 4, 5]),
         inputs: VecMap::new(),

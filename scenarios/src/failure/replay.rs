@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::failure::difference::{EventDifference, EventLog};
 use crate::failure::{Build, Failure};
 use crate::load::{Runner, Unit};
-use crate::run::RunDigest;
-use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
+use crate::run::{RunDigest, RunOptions, RunOutput, RunRecord, TraceLevel};
 use crate::util::threads::parallel_for;
 use seedbed_sim::VecMap;
 

@@ -7,6 +7,7 @@
 use seedbed_interface::{CLIENTS_FINISHED, FaultClass, Tolerance};
 use seedbed_sim::Rng;
 use serde_json::{Value, json};
+use strum::EnumCount;
 
 use super::pace::Pace;
 use super::{Draft, chance, pick};
@@ -16,8 +17,9 @@ use crate::format::{FaultKind, Nanos, RandomKind};
 /// The value of `optional`. A sweep counts the faults that took effect, over all seeds.
 const OPTIONAL: &str = "generated";
 
-/// Each kind of fault, with its chances in 12 to be part of a storm.
-const KINDS: [(RandomKind, u64); 28] = [
+/// Each kind of fault, with its chances in 12 to be part of a storm. Add a new kind at the end.
+/// Any change here changes the generated scenarios, and so their digests.
+const KINDS: [(RandomKind, u64); RandomKind::COUNT] = [
     (RandomKind::Crash, 8),
     (RandomKind::Partition, 8),
     (RandomKind::Pause, 4),

@@ -20,11 +20,12 @@ use crate::format::{
 use crate::generate::Generator;
 use crate::load::Reachable;
 use crate::load::library::{DiskAndLibrary, Library};
-use crate::run::RunRequest;
 use crate::run::programs::AllowedPrograms;
 use crate::run::setup::build::build;
 use crate::run::setup::topology::NO_ROLE;
-use crate::run::{PROPERTIES, QUALITY_CHECKS, RunOptions, RunOutput, execute, measure_names};
+use crate::run::{
+    PROPERTIES, QUALITY_CHECKS, RunOptions, RunOutput, RunRequest, execute, measure_names,
+};
 
 type Protocol = &'static dyn AnyProtocol;
 
@@ -297,7 +298,7 @@ fn callbacks(protocol: Protocol) -> ProtocolEntry {
             u64::try_from(bound.as_nanos()).ok().map(Nanos)
         }))),
         completion: Some(Callback(Arc::new(
-            move |scenario: &mut Value, request: &GenerateRequest| {
+            move |scenario: &mut Value, request: &GenerateRequest<'_>| {
                 generator.complete(scenario, request)
             },
         ))),

@@ -1,9 +1,8 @@
 //! External programs: the user's consent to start them, and the inputs that a replay depends on.
 
-use std::fs;
-use std::io;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
+use std::{fs, io};
 
 use seedbed_sim::{Footprint, VecMap};
 use serde::{Deserialize, Serialize};

@@ -18,8 +18,7 @@ use super::measure::meter::Meter;
 use super::setup::build::{RunSetup, read_params};
 use super::setup::topology::distinct;
 use super::trace::tracer::Recorder;
-use crate::format::FaultKind;
-use crate::format::Scenario;
+use crate::format::{FaultKind, Scenario};
 
 /// A host's reply to an operation of the script.
 #[derive(Clone, Debug, PartialEq)]

@@ -13,8 +13,7 @@ use serde_json::{Value, json};
 
 use crate::format::CrashLoss;
 use crate::generate;
-use crate::load::{RegistryRunner, ScenarioLoader};
-use crate::load::{Runner, Unit};
+use crate::load::{RegistryRunner, Runner, ScenarioLoader, Unit};
 use crate::run::{RunOptions, RunOutput, RunRecord, Verdict};
 use crate::util::threads::parallel_for;
 

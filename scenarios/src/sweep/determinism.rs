@@ -16,10 +16,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::failure::difference::EventLog;
-use crate::load::Runner;
-use crate::load::ScenarioLoader;
-use crate::run::RunDigest;
-use crate::run::RunOptions;
+use crate::load::{Runner, ScenarioLoader};
+use crate::run::{RunDigest, RunOptions};
 use crate::sweep::{DigestMismatch, Job, SweepPlan};
 use crate::util::threads::STACK_BYTES;
 

@@ -1,9 +1,8 @@
 //! Keeps the shortest failing runs of each signature, and writes their failure files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use super::plan::{Job, SweepPlan};
 use crate::failure::{Build, Failure, FailureReport};

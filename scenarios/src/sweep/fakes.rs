@@ -13,9 +13,8 @@ use super::*;
 use crate::failure::Build;
 use crate::format::Scenario;
 use crate::load::{Point, Runner, ScenarioGrid, Unit};
-use crate::run::RunDigest;
 use crate::run::{
-    RECORD_VERSION, Recording, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
+    RECORD_VERSION, Recording, RunDigest, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
     ViolationPoint,
 };
 

@@ -1,9 +1,8 @@
 //! Merges the shards of a sweep. Except for timings, the files equal those of an unsharded sweep.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use super::failures::{ShortestFailures, remove_page};
 use super::header::Header;

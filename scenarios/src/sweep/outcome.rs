@@ -27,8 +27,7 @@ use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::failure::Build;
 use crate::failure::difference::EventDifference;
 use crate::load::{Convergence, Runner};
-use crate::run::RunDigest;
-use crate::run::{RunRecord, Warning};
+use crate::run::{RunDigest, RunRecord, Warning};
 use crate::util::canonical;
 
 /// The result of a sweep.

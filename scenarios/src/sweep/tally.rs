@@ -10,10 +10,10 @@ use super::store::Row;
 use super::workers::NEVER_ENDS;
 use crate::format::Expect;
 use crate::load::Criteria;
-use crate::run::INVALID_SCENARIO;
 use crate::run::programs::NOT_ALLOWED;
 use crate::run::{
-    OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, Warning, add_received,
+    INVALID_SCENARIO, OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, Warning,
+    add_received,
 };
 use crate::util::sample::{Precision, Sample};
 

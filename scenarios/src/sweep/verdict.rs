@@ -4,8 +4,7 @@ use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally, WarningTally};
 use crate::format::{Expect, ExpectedViolation, Statistic};
 use crate::load::{Criteria, point_plants_bug};
-use crate::run::describe_miss;
-use crate::run::{RUN_PANICKED, Warning};
+use crate::run::{RUN_PANICKED, Warning, describe_miss};
 use crate::util::quantile::percentile;
 use crate::util::text::count_of;
 

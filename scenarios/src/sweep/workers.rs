@@ -17,8 +17,7 @@ use super::turns::Turns;
 use crate::failure::difference::EventLog;
 use crate::failure::{Build, FailureReport};
 use crate::load::{Criteria, Runner};
-use crate::run::RunDigest;
-use crate::run::{Interrupt, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
+use crate::run::{Interrupt, RunDigest, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::util::threads::STACK_BYTES;
 
 /// The interval at which the watchdog checks the workers.

@@ -1,8 +1,7 @@
 //! Checks that the generated reference pages are up to date and complete.
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::FaultKind;
-use seedbed_scenarios::format::{Area, Fault, Step};
+use seedbed_scenarios::format::{Area, Fault, FaultKind, Step};
 use seedbed_scenarios::load::reference::faults;
 
 use crate::assert_golden;

@@ -5,8 +5,7 @@ use std::path::Path;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::explain::{ExplainedRun, Explanation, Fate, explain};
 use seedbed_scenarios::format::load;
-use seedbed_scenarios::load::RegistryRunner;
-use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::{RegistryRunner, ScenarioLoader};
 
 /// Explains a library scenario, and checks the structure that every explanation has.
 fn explain_seed(name: &str, seed: u64) -> ExplainedRun {

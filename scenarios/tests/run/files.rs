@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use seedbed_common::Protocol;
 use seedbed_scenarios::format::load_text;
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
 use seedbed_sim::{
     Context, DiskResult, FileSystem, Invariant, LogLevel, Message, Node, NodeId, Observation,

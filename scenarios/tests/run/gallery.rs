@@ -3,9 +3,7 @@
 use std::path::Path;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::load::RegistryRunner;
-use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::Value;
 

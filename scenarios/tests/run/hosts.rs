@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, Verdict};
 use serde_json::{Value, json};
 
-use super::{fault_lines, lines, plan, run, ticks, traced};
+use super::{fault_lines, is_named, lines, plan, run, ticks, traced};
 
 /// A run with these faults and a client.
 fn with(faults: Value) -> RunOutput {
@@ -20,9 +19,9 @@ fn with_one(fault: Value) -> RunOutput {
 }
 
 /// The times, in milliseconds, of a host's trace lines of type `what`, such as `boot`.
-fn times_of(output: &RunOutput, what: &str, host: &str) -> Vec<u64> {
+fn times_of(output: &RunOutput, what: TraceKind, host: &str) -> Vec<u64> {
     let events = lines(output).iter();
-    let events = events.filter(|line| line.what == what && line.host.as_deref() == Some(host));
+    let events = events.filter(|line| line.what == what && is_named(line.host, host));
     events.map(|line| line.time_ns / 1_000_000).collect()
 }
 
@@ -65,15 +64,19 @@ fn cpu_settings_slow_a_host_down() {
 #[test]
 fn a_host_that_leaves_stays_down_until_join_or_restart() {
     let output = with_one(json!({ "leave": { "at": "500ms", "select": "n3" } }));
-    assert_eq!(times_of(&output, "stopped", "n3"), [500]);
-    assert_eq!(times_of(&output, "boot", "n3"), [0], "heal does not restart a host that left");
+    assert_eq!(times_of(&output, TraceKind::Stopped, "n3"), [500]);
+    assert_eq!(
+        times_of(&output, TraceKind::Boot, "n3"),
+        [0],
+        "heal does not restart a host that left"
+    );
     let back = with(json!([
         { "leave": { "at": "500ms", "select": "n3" } },
         // `all` excludes hosts that have left.
         { "pause": { "at": "600ms", "select": "all", "for": "100ms" } },
         { "join": { "at": "1s", "select": "n3" } },
     ]));
-    assert_eq!(times_of(&back, "boot", "n3"), [0, 1000]);
+    assert_eq!(times_of(&back, TraceKind::Boot, "n3"), [0, 1000]);
     assert_eq!(ticks(&back, "n3", "n1", 1000..1900), 89);
     let faults = fault_lines(&back);
     assert_eq!(faults[0], (500, "leave n3".to_owned()));
@@ -82,7 +85,7 @@ fn a_host_that_leaves_stays_down_until_join_or_restart() {
         { "leave": { "at": "500ms", "select": "n3" } },
         { "restart": { "at": "1s", "select": "n3" } },
     ]));
-    assert_eq!(times_of(&again, "boot", "n3"), [0, 1000]);
+    assert_eq!(times_of(&again, TraceKind::Boot, "n3"), [0, 1000]);
 }
 
 #[test]
@@ -101,8 +104,8 @@ fn a_spare_does_not_run_or_match_all_until_it_joins() {
     // n4 knows the other hosts, but they do not know n4. The heal restarts it.
     assert_eq!(ticks(&output, "n4", "n1", 500..695), 19);
     assert_eq!(ticks(&output, "n1", "n4", 0..4000), 0);
-    assert_eq!(times_of(&output, "boot", "n4"), [500, 2000]);
-    assert_eq!(times_of(&output, "boot", "n5"), Vec::<u64>::new());
+    assert_eq!(times_of(&output, TraceKind::Boot, "n4"), [500, 2000]);
+    assert_eq!(times_of(&output, TraceKind::Boot, "n5"), Vec::<u64>::new());
 }
 
 #[test]
@@ -140,10 +143,10 @@ fn a_rolling_restart_changes_params_host_by_host() {
     let output = with_one(json!({ "rolling_restart": { "at": "500ms", "select": "all",
         "params": { "seasoned": 3 }, "down": "100ms", "gap": "200ms" } }));
     for (host, stops) in [("n1", 500), ("n2", 800), ("n3", 1100)] {
-        let boots = times_of(&output, "boot", host);
-        assert_eq!(times_of(&output, "stopped", host).len(), 1);
+        let boots = times_of(&output, TraceKind::Boot, host);
+        assert_eq!(times_of(&output, TraceKind::Stopped, host).len(), 1);
         assert!(
-            times_of(&output, "stopped", host)[0] - stops <= 20,
+            times_of(&output, TraceKind::Stopped, host)[0] - stops <= 20,
             "a host must stop within 20 ms, including its final sync"
         );
         assert_eq!(boots, [0, stops + 100]);
@@ -155,8 +158,8 @@ fn a_rolling_restart_changes_params_host_by_host() {
     // The heal ends the rolling restart, and no host stays down.
     let cut = traced(json!({ "faults": [{ "rolling_restart": { "at": "1900ms", "select": "all",
         "down": "5s" } }] }));
-    assert_eq!(times_of(&cut, "boot", "n1"), [0, 2000]);
-    assert_eq!(times_of(&cut, "stopped", "n2"), Vec::<u64>::new());
+    assert_eq!(times_of(&cut, TraceKind::Boot, "n1"), [0, 2000]);
+    assert_eq!(times_of(&cut, TraceKind::Stopped, "n2"), Vec::<u64>::new());
     // A plain restart can also change params.
     let record = run(json!({ "faults": [
         { "crash": { "at": "500ms", "select": "n2" } },
@@ -185,11 +188,11 @@ fn a_crash_can_wait_for_a_write_send_or_step() {
     // n1 writes only when it handles a client request.
     let written = with_one(json!({ "crash":
         { "at": "500ms", "select": "n1", "in": "write", "for": "100ms" } }));
-    let crash = times_of(&written, "crash", "n1");
+    let crash = times_of(&written, TraceKind::Crash, "n1");
     assert_eq!((crash.len(), written.record.faults["crash"]), (1, 1));
     assert!(crash[0] < 600, "{crash:?}");
     assert_eq!(
-        times_of(&written, "boot", "n1"),
+        times_of(&written, TraceKind::Boot, "n1"),
         [0, crash[0] + 100],
         "`for` counts from the crash"
     );
@@ -197,7 +200,7 @@ fn a_crash_can_wait_for_a_write_send_or_step() {
 
     let sent = with_one(json!({ "crash":
         { "at": "500ms", "select": "n1", "in": "send", "kind": "added", "for": "100ms" } }));
-    let at = times_of(&sent, "crash", "n1")[0];
+    let at = times_of(&sent, TraceKind::Crash, "n1")[0];
     let added = |output: &RunOutput, ms: u64| {
         lines(output)
             .iter()
@@ -209,7 +212,7 @@ fn a_crash_can_wait_for_a_write_send_or_step() {
 
     let stepped = with_one(json!({ "crash":
         { "at": "500ms", "select": "n2", "in": "step", "for": "100ms" } }));
-    assert_eq!(times_of(&stepped, "crash", "n2"), [500], "n2 must crash at its next tick");
+    assert_eq!(times_of(&stepped, TraceKind::Crash, "n2"), [500], "n2 must crash at its next tick");
 }
 
 #[test]
@@ -348,7 +351,7 @@ fn a_range_matches_spare_hosts_like_a_list() {
             { "partition": { "at": "200ms", "isolate": select, "for": "100ms" } },
             { "join": { "at": "500ms", "select": select } },
         ] }));
-        assert_eq!(times_of(&output, "boot", "n5"), [500]);
+        assert_eq!(times_of(&output, TraceKind::Boot, "n5"), [500]);
         fault_lines(&output)
     };
     assert_eq!(faults(json!("n4..n5")), faults(json!(["n4", "n5"])));

@@ -1,9 +1,8 @@
 //! Link bandwidth, queues and the stream transport, configured through scenarios.
 
 use seedbed_scenarios::format::load_text;
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOutput, TraceLevel, Verdict};
-use seedbed_sim::MessageFate;
+use seedbed_scenarios::run::{RunOutput, TraceKind, TraceLevel, Verdict};
+use seedbed_sim::{MessageFate, NodeId};
 use serde_json::{Value, json};
 
 use super::{RunOptions, fault_lines, lines, plan, run, ticks, traced};
@@ -115,7 +114,7 @@ fn disconnects(output: &RunOutput) -> Vec<(u64, String, String)> {
     let events = lines(output).iter().filter(|line| line.what == TraceKind::Disconnected);
     events
         .map(|line| {
-            let name = |name: &Option<String>| name.clone().unwrap_or_default();
+            let name = |name: &Option<NodeId>| name.expect("a host").to_string();
             (line.time_ns / 1_000_000, name(&line.host), name(&line.peer))
         })
         .collect()

@@ -6,6 +6,7 @@ mod conditions;
 mod consensus;
 mod contract;
 mod crash_points;
+mod declarations;
 mod disks;
 mod ends;
 mod explanations;
@@ -15,6 +16,7 @@ mod gallery;
 mod generated;
 mod gossip;
 mod hosts;
+mod kinds;
 mod labs;
 mod large;
 mod latency;
@@ -41,9 +43,9 @@ mod vacuity;
 use std::path::Path;
 
 use seedbed_scenarios::format::load_text;
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, TraceLevel, TraceLine};
+use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, TraceKind, TraceLevel, TraceLine};
 use seedbed_scenarios::{Registry, RunPlan};
+use seedbed_sim::NodeId;
 use serde_json::{Value, json};
 
 use tick::Tick;
@@ -91,13 +93,18 @@ fn lines(output: &RunOutput) -> &[TraceLine] {
     &output.recording.as_ref().expect("a trace").lines
 }
 
+/// Whether the host or peer of a trace line has this name.
+fn is_named(node: Option<NodeId>, name: &str) -> bool {
+    node == Some(name.parse().expect("a name"))
+}
+
 /// Counts the ticks on one link that the receiver handled in the interval `ms`.
 fn ticks(output: &RunOutput, from: &str, to: &str, ms: std::ops::Range<u64>) -> usize {
     let handled = lines(output).iter().filter(|line| {
         line.what == TraceKind::Handled
             && line.kind.as_deref() == Some("tick")
-            && line.host.as_deref() == Some(to)
-            && line.peer.as_deref() == Some(from)
+            && is_named(line.host, to)
+            && is_named(line.peer, from)
             && ms.contains(&(line.time_ns / 1_000_000))
     });
     handled.count()

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOutput, Verdict};
+use seedbed_scenarios::run::{RunOutput, TraceKind, Verdict};
 use serde_json::{Value, json};
 
-use super::{fault_lines, lines, run, ticks, traced};
+use super::{fault_lines, is_named, lines, run, ticks, traced};
 
 /// A run with one fault from 500 ms to 1 s.
 fn with(mut fault: Value) -> RunOutput {
@@ -30,8 +29,8 @@ fn latencies(output: &RunOutput, from: &str, to: &str) -> Vec<u64> {
     let handled = lines(output).iter().filter(|line| {
         line.what == TraceKind::Handled
             && line.kind.as_deref() == Some("tick")
-            && line.host.as_deref() == Some(to)
-            && line.peer.as_deref() == Some(from)
+            && is_named(line.host, to)
+            && is_named(line.peer, from)
     });
     handled.map(|line| (line.time_ns - times[&line.cause.unwrap()]) / 1000).collect()
 }
@@ -47,8 +46,8 @@ fn corruption_affects_only_the_selected_links() {
     assert!(it.messages.corrupted >= it.messages.undecodable);
     assert_eq!((it.faults["corrupt"], it.messages.misdirected), (1, 0));
     assert_eq!(fault_lines(&output)[0].1, "corruption of 1 n1 -> n2 for 500ms");
-    let count = |what: &str| lines(&output).iter().filter(|line| line.what == what).count() as u64;
-    assert_eq!(count("corrupted"), it.messages.corrupted);
+    let count = |what| lines(&output).iter().filter(|line| line.what == what).count() as u64;
+    assert_eq!(count(TraceKind::Corrupted), it.messages.corrupted);
 }
 
 #[test]
@@ -94,8 +93,8 @@ fn longest_silence(output: &RunOutput) -> u64 {
         for line in lines(output) {
             if line.kind.as_deref() == Some("tick")
                 && line.what == TraceKind::Handled
-                && line.host.as_deref() == Some(to)
-                && line.peer.as_deref() == Some(from)
+                && is_named(line.host, to)
+                && is_named(line.peer, from)
             {
                 longest = longest.max((line.time_ns - last) / 10_000_000);
                 last = line.time_ns;

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, TraceLevel, Verdict};
 use serde_json::{Value, json};
 
-use super::{fault_lines, plan, run, ticks, traced};
+use super::{fault_lines, is_named, plan, run, ticks, traced};
 
 const NAMES: [&str; 7] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7"];
 
@@ -111,8 +110,8 @@ fn a_client_partition_keeps_hosts_connected() {
     let received = |output: &RunOutput, client: &str| {
         let lines = super::lines(output).iter().filter(|line| {
             line.what == TraceKind::Handled
-                && line.host.as_deref() == Some("n1")
-                && line.peer.as_deref() == Some(client)
+                && is_named(line.host, "n1")
+                && is_named(line.peer, client)
                 && (550..950).contains(&(line.time_ns / 1_000_000))
         });
         lines.count()
@@ -132,7 +131,7 @@ fn a_partition_with_kinds_drops_only_those_kinds() {
         let lines = super::lines(output).iter().filter(|line| {
             line.what == TraceKind::Handled
                 && line.kind.as_deref() == Some("added")
-                && line.host.as_deref() == Some(host)
+                && is_named(line.host, host)
                 && ms.contains(&(line.time_ns / 1_000_000))
         });
         lines.count()

@@ -1,8 +1,7 @@
 //! When faults start, how they wait for their selectors, and how `random` and `swarm` choose them.
 
 use seedbed_scenarios::format::units::Nanos;
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, Verdict};
 use serde_json::{Value, json};
 
 use super::{fault_lines, plan, run, traced};
@@ -164,9 +163,9 @@ fn random_crashes_stay_within_the_tolerance() {
     let mut down: u64 = 0;
     let mut most = 0;
     for line in super::lines(&tolerant) {
-        match line.what.as_str() {
-            "crash" | "process-crash" => down += 1,
-            "boot" if line.incarnation != Some(1) => down -= 1,
+        match line.what {
+            TraceKind::Crash | TraceKind::ProcessCrash => down += 1,
+            TraceKind::Boot if line.incarnation != Some(1) => down -= 1,
             _ => {}
         }
         most = most.max(down);

@@ -5,11 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::explain::causality::{CausalityOptions, MOMENTS_MAX, causality};
 use seedbed_scenarios::failure::{Build, FailureReport};
-use seedbed_scenarios::load::RegistryRunner;
-use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::load::ScenarioLoader;
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
+use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
+use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, Verdict};
+use seedbed_sim::NodeId;
 use serde_json::{Value, json};
 
 use super::tick::Tick;
@@ -52,7 +50,7 @@ fn a_reseed_changes_only_later_random_choices() {
 
 /// For each link, the latency of the last tick to arrive, in milliseconds. Only ticks sent during
 /// `ms` count.
-fn latencies(output: &RunOutput, ms: std::ops::Range<u64>) -> BTreeMap<(&str, &str), u64> {
+fn latencies(output: &RunOutput, ms: std::ops::Range<u64>) -> BTreeMap<(NodeId, NodeId), u64> {
     let sent: BTreeMap<u64, u64> =
         lines(output).iter().map(|line| (line.event, line.time_ns)).collect();
     let mut found = BTreeMap::new();
@@ -61,7 +59,7 @@ fn latencies(output: &RunOutput, ms: std::ops::Range<u64>) -> BTreeMap<(&str, &s
             && line.what == TraceKind::Handled
             && ms.contains(&(sent[&cause] / 1_000_000))
         {
-            found.insert((&**from, &**to), (line.time_ns - sent[&cause]) / 1_000_000);
+            found.insert((*from, *to), (line.time_ns - sent[&cause]) / 1_000_000);
         }
     }
     found

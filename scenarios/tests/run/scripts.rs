@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOutput, RunRecord, Verdict};
+use seedbed_scenarios::run::{RunOutput, RunRecord, TraceKind, Verdict};
 use serde_json::{Value, json};
 
-use super::{fault_lines, run, ticks, traced};
+use super::{fault_lines, is_named, run, ticks, traced};
 
 fn script(steps: Value) -> RunRecord {
     run(json!({ "script": steps, "end": null }))
@@ -278,7 +277,7 @@ fn numbers_added(output: &RunOutput) -> Vec<String> {
     let sent = super::lines(output).iter().filter(|line| {
         line.what == TraceKind::Sent
             && line.kind.as_deref() == Some("added")
-            && line.peer.as_deref() == Some("n2")
+            && is_named(line.peer, "n2")
     });
     sent.map(|line| line.text.clone()).collect()
 }

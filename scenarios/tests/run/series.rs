@@ -1,7 +1,8 @@
 //! Series. The tests recompute each value from the trace or from shorter runs.
 
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RunOptions, RunOutput, Series, SeriesOptions, TraceLevel, TraceLine};
+use seedbed_scenarios::run::{
+    RunOptions, RunOutput, Series, SeriesOptions, TraceKind, TraceLevel, TraceLine,
+};
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
@@ -95,15 +96,15 @@ fn operations_and_latencies_match_the_trace() {
     let ended = super::lines(&output).iter().filter(|line| line.what == TraceKind::Ended);
     assert_eq!(series.operations, binned(ended, series.bin_ns));
     // The workload is a closed loop, so each operation starts at its intended time.
-    let mut begun: VecMap<&str, u64> = VecMap::new();
+    let mut begun = VecMap::new();
     let mut by_bin: VecMap<usize, Vec<u64>> = VecMap::new();
     for line in super::lines(&output) {
-        let (op, rest) = line.text.split_once(' ').unwrap_or((&line.text, ""));
+        let Some(op) = line.operation else { continue };
         // Latencies exclude the final operation.
-        if line.what == TraceKind::Invoke && rest != "7777" {
+        if line.what == TraceKind::Invoke && line.text != "7777" {
             begun.insert(op, line.time_ns);
         } else if line.what == TraceKind::Ended && line.kind.as_deref() == Some("ok") {
-            let Some(start) = begun.remove(op) else { continue };
+            let Some(start) = begun.remove(&op) else { continue };
             let bin = (line.time_ns / series.bin_ns) as usize;
             by_bin.entry(bin).or_default().push(line.time_ns - start);
         }
@@ -155,7 +156,7 @@ fn host_milestone_times_match_the_trace() {
     let mut heard: VecMap<String, u64> = VecMap::new();
     let mut tenth: VecMap<String, u64> = VecMap::new();
     for line in super::lines(&output) {
-        let host = line.host.clone().unwrap_or_default();
+        let host = line.host.map(|host| host.to_string()).unwrap_or_default();
         if line.what == TraceKind::Handled && line.kind.as_deref() == Some("tick") {
             let count = heard.entry(host.clone()).or_default();
             *count += 1;

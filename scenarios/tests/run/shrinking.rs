@@ -7,9 +7,7 @@ use seedbed_scenarios::failure::explain::explain;
 use seedbed_scenarios::failure::shrink::{ShrinkOptions, ShrinkOutcome, shrink, text_of};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::format::load;
-use seedbed_scenarios::load::RegistryRunner;
-use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
 use seedbed_scenarios::run::{RunOptions, TraceLevel, Verdict};
 use serde_json::{Value, json};
 

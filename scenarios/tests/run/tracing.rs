@@ -5,17 +5,16 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use seedbed_scenarios::format::load_text;
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::{RoleKind, RunOptions, RunOutput, TraceLevel, TraceLine};
+use seedbed_scenarios::run::{RoleKind, RunOptions, RunOutput, TraceKind, TraceLevel, TraceLine};
 use serde_json::{Value, json};
 
-use super::{lines, plan, run, traced};
+use super::{is_named, lines, plan, run, traced};
 
 fn storm() -> Value {
     json!({ "workloads": [{ "adds": { "clients": 2 } }],
         "network": { "latency": { "uniform": ["1ms", "10ms"] }, "loss": "2%" },
         "faults": [{ "random": { "from": "100ms", "until": "1900ms",
-            "kinds": ["crash", "pause", "partition", "delay"],
+            "kinds": [TraceKind::Crash, "pause", "partition", "delay"],
             "times": [5, 9], "for": ["50ms", "400ms"] } }] })
 }
 
@@ -53,7 +52,10 @@ fn a_violation_names_its_host() {
     let point = output.violation.expect("a violation");
     let handled = |line: &&TraceLine| line.event == point.event && line.what == TraceKind::Handled;
     let lines = output.recording.expect("a trace").lines;
-    assert_eq!(lines.iter().find(handled).expect("a tick").host, point.host);
+    assert_eq!(
+        lines.iter().find(handled).expect("a tick").host.map(|host| host.to_string()),
+        point.host
+    );
 }
 
 #[test]
@@ -114,7 +116,7 @@ static RAFT_RUNS: LazyLock<[RunOutput; 2]> = LazyLock::new(|| {
 });
 
 /// The trace lines of one type in all Raft runs. Each comes with the lines that precede it.
-fn raft_lines(what: &str) -> Vec<(&'static TraceLine, &'static [TraceLine])> {
+fn raft_lines(what: TraceKind) -> Vec<(&'static TraceLine, &'static [TraceLine])> {
     let all =
         RAFT_RUNS.iter().map(lines).flat_map(|run| (0..run.len()).map(|at| (&run[at], &run[..at])));
     let found: Vec<_> = all.filter(|(line, _)| line.what == what).collect();
@@ -133,23 +135,23 @@ fn each_message_and_duplicate_has_its_own_number_and_arrives_at_most_once() {
         let mut in_flight = vec![None];
         for line in lines(output).iter().filter(|line| line.host != line.peer) {
             let number = line.message.unwrap_or(0) as usize;
-            if matches!(&*line.what, "sent" | "copied") {
+            if matches!(line.what, TraceKind::Sent | TraceKind::Copied) {
                 assert_eq!(number, in_flight.len());
                 in_flight
                     .push(line.copy_of.map_or(Some(line), |original| in_flight[original as usize]));
-            } else if matches!(&*line.what, "handled" | "dropped") {
+            } else if matches!(line.what, TraceKind::Handled | TraceKind::Dropped) {
                 let sent = in_flight[number].take().expect("a message in flight");
                 assert_eq!((line.cause, &line.peer), (Some(sent.event), &sent.host));
                 assert!(line.what == TraceKind::Dropped || line.text == sent.text, "{line:?}");
             }
         }
     }
-    assert!(raft_lines("copied").len() > 10);
+    assert!(raft_lines(TraceKind::Copied).len() > 10);
 }
 
 #[test]
 fn a_timer_is_caused_by_the_handler_that_last_set_it() {
-    for (line, before) in raft_lines("timer-fired") {
+    for (line, before) in raft_lines(TraceKind::TimerFired) {
         let mut sets = before
             .iter()
             .filter(|other| other.what == TraceKind::TimerSet && other.host == line.host);
@@ -160,20 +162,25 @@ fn a_timer_is_caused_by_the_handler_that_last_set_it() {
 
 #[test]
 fn sync_results_disk_errors_and_restarts_name_their_causes() {
-    for (line, before) in [raft_lines("durable"), raft_lines("sync-failed")].concat() {
+    for (line, before) in
+        [raft_lines(TraceKind::Durable), raft_lines(TraceKind::SyncFailed)].concat()
+    {
         let mut syncs = before
             .iter()
             .rev()
             .filter(|other| other.what == TraceKind::Sync && other.host == line.host);
         assert!(syncs.any(|other| Some(producer(other)) == line.cause), "{line:?}");
     }
-    for (what, causes) in [("disk-error", &["sync-failed"][..]), ("boot", &["crash", "stopped"])] {
+    for (what, causes) in [
+        (TraceKind::DiskError, &[TraceKind::SyncFailed][..]),
+        (TraceKind::Boot, &[TraceKind::Crash, TraceKind::Stopped]),
+    ] {
         for (line, before) in
             raft_lines(what).into_iter().filter(|other| other.0.incarnation != Some(1))
         {
             let mut own = before.iter().filter(|other| other.host == line.host);
             assert!(
-                own.any(|other| Some(other.event) == line.cause && causes.contains(&&*other.what))
+                own.any(|other| Some(other.event) == line.cause && causes.contains(&other.what))
             );
         }
     }
@@ -186,12 +193,12 @@ fn a_message_is_caused_by_its_handler_after_a_sync_or_a_slow_step() {
         "script": [{ "submit": { "to": "n1", "op": 1 } }], "faults": [
         { "slow": { "at": "100ms", "select": "n1", "step": "1ms", "for": "1s" } },
         { "failed_sync": { "at": "500ms", "select": "n1", "chance": "20%", "for": "1s" } }] }));
-    let own = || lines(&output).iter().filter(|line| line.host.as_deref() == Some("n1"));
+    let own = || lines(&output).iter().filter(|line| is_named(line.host, "n1"));
     let mut waited = 0;
     for line in own().filter(|line| line.what == TraceKind::Sent) {
         let handler = own().find(|other| other.event == producer(line)).expect("a handler");
         if line.kind.as_deref() == Some("tick") {
-            assert_eq!(handler.what, "timer-fired", "{line:?}");
+            assert_eq!(handler.what, TraceKind::TimerFired, "{line:?}");
         } else if line.operation.is_some() {
             assert!(handler.operation == line.operation && handler.event < line.event, "{line:?}");
             waited += 1;
@@ -203,7 +210,7 @@ fn a_message_is_caused_by_its_handler_after_a_sync_or_a_slow_step() {
 #[test]
 fn a_message_to_oneself_has_a_cause_but_no_number() {
     // A Raft node sends itself a message after it syncs its log or its vote.
-    let mut own = raft_lines("handled");
+    let mut own = raft_lines(TraceKind::Handled);
     own.retain(|(line, _)| line.host == line.peer);
     assert!(own.len() > 20);
     for (line, before) in own {
@@ -218,9 +225,9 @@ fn a_message_to_oneself_has_a_cause_but_no_number() {
 
 #[test]
 fn the_requests_and_the_end_of_an_operation_are_caused_by_its_invocation() {
-    let mut requests = raft_lines("sent");
+    let mut requests = raft_lines(TraceKind::Sent);
     requests.retain(|(line, _)| line.kind.as_deref() == Some("client-request"));
-    for (line, before) in [requests, raft_lines("ended")].concat() {
+    for (line, before) in [requests, raft_lines(TraceKind::Ended)].concat() {
         let invoked = before
             .iter()
             .rfind(|other| other.what == TraceKind::Invoke && other.operation == line.operation);
@@ -233,12 +240,14 @@ fn a_status_is_recorded_at_each_boot_and_each_change() {
     let (mut statuses, mut loopbacks) = (BTreeMap::new(), 0);
     for line in lines(&RAFT_RUNS[0]) {
         let known = statuses.entry(&line.host).or_insert(None);
-        match &*line.what {
-            "boot" => *known = None,
-            "status" => assert_ne!(std::mem::replace(known, line.status.clone()), line.status),
-            "timer-fired" | "state" => assert!(known.is_some(), "{line:?}"),
+        match line.what {
+            TraceKind::Boot => *known = None,
+            TraceKind::Status => {
+                assert_ne!(std::mem::replace(known, line.status.clone()), line.status)
+            }
+            TraceKind::TimerFired | TraceKind::State => assert!(known.is_some(), "{line:?}"),
             // Only a leader sends itself this message.
-            "handled" if line.kind.as_deref() == Some("persisted") => {
+            TraceKind::Handled if line.kind.as_deref() == Some("persisted") => {
                 let status = known.as_ref().expect("a status");
                 let term = format!("term {},", status.epoch.expect("a term"));
                 assert_eq!(status.kind == RoleKind::Leader, line.text.contains(&term), "{line:?}");
@@ -248,8 +257,8 @@ fn a_status_is_recorded_at_each_boot_and_each_change() {
         }
     }
     assert!(loopbacks > 10);
-    let states = raft_lines("state");
-    for (boot, _) in raft_lines("boot") {
+    let states = raft_lines(TraceKind::State);
+    for (boot, _) in raft_lines(TraceKind::Boot) {
         assert!(
             states.iter().any(|(state, _)| (state.event, &state.host) == (boot.event, &boot.host))
         );
@@ -282,7 +291,7 @@ fn flatten(path: &str, value: &Value, fields: &mut BTreeMap<String, String>) {
 #[test]
 fn state_differences_add_up_to_the_shown_state() {
     for (host, shown) in &RAFT_RUNS[0].shown {
-        let own = lines(&RAFT_RUNS[0]).iter().filter(|line| line.host.as_ref() == Some(host));
+        let own = lines(&RAFT_RUNS[0]).iter().filter(|line| is_named(line.host, host));
         let (mut fields, mut expected) = (BTreeMap::new(), BTreeMap::new());
         for change in own.flat_map(|line| &line.changed) {
             assert_eq!(fields.remove(&change.path), change.before, "{change:?}");
@@ -308,7 +317,10 @@ fn a_fault_has_its_hosts_its_span_and_its_source() {
         { "loss": { "at": "900ms", "chance": "5%", "to": "n4" } },
         { "loss": { "at": "1s", "chance": "5%" } }] }));
     let spans = lines(&output).iter().filter_map(|line| {
-        let (span, hosts) = (line.span.as_ref()?, line.hosts.join(" "));
+        let (span, hosts) = (
+            line.span.as_ref()?,
+            line.hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "),
+        );
         let [from, until] = [line.time_ns, span.until_ns?].map(|ns| ns / 1_000_000);
         Some(json!([span.source.map(|source| source.entry), hosts, from, until]))
     });
@@ -332,7 +344,7 @@ fn a_fault_has_its_hosts_its_span_and_its_source() {
 fn every_random_fault_names_its_draw() {
     // No host writes, so a crash that waits for a write is replaced by a plain one.
     let output = traced(json!({ "nodes": 9, "faults": [{ "random": { "from": "100ms",
-        "until": "1500ms", "kinds": ["crash", "clock_step"], "times": [20, 20],
+        "until": "1500ms", "kinds": [TraceKind::Crash, "clock_step"], "times": [20, 20],
         "for": ["5ms", "9ms"] } }] }));
     let faults = || lines(&output).iter().filter(|line| line.what == TraceKind::Fault);
     for text in ["in a write", "clock step"] {
@@ -359,7 +371,7 @@ fn the_document_names_every_line_type_and_field() {
     let others = [failed, super::files::traced_storm(), super::transport::traced_greetings()];
     let mut seen = BTreeMap::new();
     for line in RAFT_RUNS.iter().chain(&others).flat_map(lines) {
-        let listed = *seen.entry(&line.what).or_insert_with(|| row(types, &line.what));
+        let listed = *seen.entry(line.what.to_string()).or_insert_with_key(|what| row(types, what));
         let json = json!(line);
         for field in json.as_object().expect("an object").keys() {
             let is_common = ["event", "time_ns", "what"].contains(&&**field);
@@ -371,7 +383,8 @@ fn the_document_names_every_line_type_and_field() {
             .iter()
             .filter_map(|part| part.as_object())
             .flat_map(|object| object.keys())
-            .chain(&line.fate)
+            .map(String::as_str)
+            .chain(json["fate"].as_str())
         {
             row(document, name);
         }

@@ -1,7 +1,6 @@
 //! Each condition that makes a run vacuous, and the message that reports it.
 
-use seedbed_scenarios::run::TraceKind;
-use seedbed_scenarios::run::Verdict;
+use seedbed_scenarios::run::{TraceKind, Verdict};
 use serde_json::{Value, json};
 
 use super::run;

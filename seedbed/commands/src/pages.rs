@@ -10,6 +10,7 @@ use seedbed_scenarios::failure::explain::{Effort, Explanation, explain, explain_
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::read_regular;
 use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::run::RunDigest;
 use seedbed_scenarios::run::{RUN_PANICKED, TraceWindow};
 use seedbed_scenarios::util::threads::parallel_for;
 use serde::{Deserialize, Serialize};
@@ -30,7 +31,7 @@ const EVENTS_MAX: u64 = 500_000;
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ShrunkRun {
     /// The digest of the original failure.
-    pub of: String,
+    pub of: RunDigest,
     pub scenario: Value,
     pub seed: u64,
     /// The file to which the scenario was written, if an option named one.

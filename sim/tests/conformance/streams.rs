@@ -176,7 +176,7 @@ fn a_short_cut_only_delays() {
 
 fn reached(world: &World) -> Option<u64> {
     let broken = world.sim.milestones().find(|times| times.name == STREAM_BROKEN);
-    broken.unwrap().1.map(|time| time.nanos() / MILLISECOND)
+    broken.unwrap().first.map(|time| time.nanos() / MILLISECOND)
 }
 
 /// A cut breaks the stream after the `dead_link` timeout. Pending messages are lost, each end

@@ -29,7 +29,7 @@ type Times = (Option<SimTime>, Option<SimTime>);
 
 fn times(world: &World, name: &str) -> Times {
     let found = world.sim.milestones().find(|times| times.name == name).unwrap();
-    (found.1, found.2)
+    (found.first, found.after_heal)
 }
 
 /// `anywhere` needs one host, and `everywhere` needs all hosts that are up.

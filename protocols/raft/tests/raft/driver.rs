@@ -257,7 +257,7 @@ impl Run {
             ok: self.sim.operations().ok,
             digest: self.sim.digest(),
             events: self.sim.events(),
-            milestones: reached.map(|(name, _, _)| name).collect(),
+            milestones: reached.map(|times| times.name).collect(),
         }
     }
 }

@@ -120,7 +120,7 @@ fn an_embedded_raft_elects_commits_and_recovers() {
     run_for(&mut sim, 1000);
     assert_eq!(sim.view().node(first).map(|wrapper| wrapper.raft.commit()), Some(3));
     let reached = sim.milestones().filter(|times| times.first.is_some());
-    let reached: Vec<_> = reached.map(|(name, _, _)| name).collect();
+    let reached: Vec<_> = reached.map(|times| times.name).collect();
     assert!(reached.contains(&"leader-elected") && reached.contains(&"commit-after-restart"));
     assert_eq!(sim.violations(), []);
 }

@@ -112,5 +112,5 @@ impl Trial {
 /// The texts of the trace lines of one type, such as `sent`.
 pub fn lines<'a>(output: &'a RunOutput, what: &str) -> Vec<&'a str> {
     let all = &output.recording.as_ref().expect("a traced run").lines;
-    all.iter().filter(|line| line.what == what).map(|line| line.text.as_str()).collect()
+    all.iter().filter(|line| line.what.to_string() == what).map(|line| line.text.as_str()).collect()
 }

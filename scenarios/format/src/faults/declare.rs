@@ -235,4 +235,6 @@ macro_rules! duration {
     };
 }
 
-pub(super) use {duration, fault, manual};
+pub(super) use duration;
+pub(super) use fault;
+pub(super) use manual;

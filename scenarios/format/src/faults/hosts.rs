@@ -5,9 +5,8 @@ use seedbed_interface::FaultClass;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::FaultKind;
 use super::declare::{Area, FaultSettings, fault};
-use super::{Fault, RandomKind};
+use super::{Fault, FaultKind, RandomKind};
 use crate::notation::is_default;
 use crate::path::Path;
 use crate::ranges::Ranges;

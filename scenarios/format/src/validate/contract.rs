@@ -3,8 +3,7 @@
 use seedbed_interface::FaultClass;
 
 use crate::expect::Contract;
-use crate::faults::Fault;
-use crate::faults::FaultKind;
+use crate::faults::{Fault, FaultKind};
 use crate::selector::Targets;
 
 use super::Cursor;

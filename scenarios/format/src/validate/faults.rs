@@ -6,8 +6,7 @@ use seedbed_sim::VecMap;
 
 use seedbed_interface::FaultClass;
 
-use crate::faults::FaultKind;
-use crate::faults::{CommonFields, CrashLoss, Fault, RandomFaults, RandomKind};
+use crate::faults::{CommonFields, CrashLoss, Fault, FaultKind, RandomFaults, RandomKind};
 use crate::path::Path;
 use crate::placement::{Condition, Every};
 use crate::selector::{Selector, Targets};

@@ -10,8 +10,7 @@ use super::read::OPERATORS;
 use super::symptom::Symptom;
 use crate::failure::edit::{disable_step, entries, top};
 use crate::format::{FaultKind, Path};
-use crate::load::ScenarioLoader;
-use crate::load::Unit;
+use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOptions, RunOutput, Verdict};
 use crate::util::text::{count_of, seconds};
 

@@ -55,8 +55,7 @@ pub use self::graph::{
     Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, Trigger,
 };
 use crate::failure::replay::run_with_digests;
-use crate::load::ScenarioLoader;
-use crate::load::Unit;
+use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOutput, TraceWindow};
 
 /// A failing run and its causes.

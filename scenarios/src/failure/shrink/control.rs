@@ -11,8 +11,7 @@ use super::faults::is_setup;
 use super::noise::without_noise;
 use super::script::assertions;
 use crate::failure::edit::{disable_step, entries, remove, remove_empty_fields};
-use crate::format::Path;
-use crate::format::{Band, Check, Scenario};
+use crate::format::{Band, Check, Path, Scenario};
 
 /// The result of a scenario without its faults.
 #[derive(Clone, Copy, Debug)]

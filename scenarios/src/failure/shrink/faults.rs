@@ -9,8 +9,7 @@ use super::Case;
 use crate::failure::edit::{
     Entry, body_of, chunks, entries, items, shorter_lists, top, with, without,
 };
-use crate::format::{Every, Fault, Nanos, Selector};
-use crate::format::{FaultKind, Path};
+use crate::format::{Every, Fault, FaultKind, Nanos, Path, Selector};
 use crate::run::Decision;
 
 /// The maximum number of firings into which a repeated fault is unrolled.
@@ -185,7 +184,8 @@ pub(super) fn fewer_draws(case: &Case) -> Vec<Value> {
 
 /// Replaces random faults by explicit ones: first all at once, then one at a time.
 pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
-    // An explicit partial partition has the kind `partition`, so such a heal would no longer end it.
+    // An explicit partial partition has the kind `partition`, so such a heal would no longer end
+    // it.
     let heals_only_partial = |fault: &Fault| match fault {
         Fault::Heal(heal) => {
             heal.ends(FaultKind::PartialPartition) && !heal.ends(FaultKind::Partition)

@@ -11,8 +11,7 @@ use serde_json::{Value, json};
 use super::values::counts_below;
 use super::{Case, losses};
 use crate::failure::edit::{chunks, entries, top, value_at, with};
-use crate::format::FaultKind;
-use crate::format::{Contract, Fault, Host, SampleSize, Selector};
+use crate::format::{Contract, Fault, FaultKind, Host, SampleSize, Selector};
 
 /// Larger clusters shrink only by count, because a list of their names would be too long.
 const NAMED_MAX: usize = 50;

@@ -3,9 +3,7 @@
 //! The random choices for a message depend only on its sender and its sequence number. So the
 //! replacement does not affect other messages, and the run stays the same.
 
-use seedbed_sim::MessageFate;
-use seedbed_sim::NodeId;
-use seedbed_sim::VecMap;
+use seedbed_sim::{MessageFate, NodeId, VecMap};
 use serde_json::{Value, json};
 
 use super::Case;
@@ -13,8 +11,7 @@ use super::noise::without_settings;
 use super::trials::Trials;
 use crate::failure::edit::{body_of, items, top};
 use crate::format::FaultKind;
-use crate::run::TraceKind;
-use crate::run::TraceLine;
+use crate::run::{TraceKind, TraceLine};
 
 /// Runs that lose more messages than this are not converted.
 const LOST_MAX: usize = 2000;

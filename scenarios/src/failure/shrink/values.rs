@@ -5,8 +5,7 @@ use serde_json::{Value, json};
 use super::Case;
 use super::faults::is_setup;
 use crate::failure::edit::{entries, items, shorter_lists, time_of, top, with};
-use crate::format::FaultKind;
-use crate::format::Nanos;
+use crate::format::{FaultKind, Nanos};
 
 /// Round counts and rates.
 const COUNTS: [u64; 14] = [1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 50, 100, 200, 500];

@@ -8,8 +8,7 @@ use serde::Serialize;
 
 pub use pretty::pretty;
 
-use crate::format::FaultKind;
-use crate::format::schema;
+use crate::format::{FaultKind, schema};
 use words::{Field, SchemaDescriber};
 
 /// The keys that all kinds of fault share.

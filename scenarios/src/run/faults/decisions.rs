@@ -12,8 +12,7 @@ use super::holds::FaultTarget;
 use super::network::effect_of;
 use super::random::Draw;
 use super::{FaultInjector, Firing};
-use crate::format::FaultKind;
-use crate::format::{Bandwidth, Nanos, SignedNanos, Size};
+use crate::format::{Bandwidth, FaultKind, Nanos, SignedNanos, Size};
 use crate::run::FaultSource;
 use crate::run::world::World;
 

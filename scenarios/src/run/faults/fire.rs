@@ -13,8 +13,7 @@ use super::network::target_clog;
 use super::plan::FaultState;
 use super::select::Resolver;
 use super::{FaultInjector, FireResult, Firing};
-use crate::format::FaultKind;
-use crate::format::{Fault, Heal, Partition};
+use crate::format::{Fault, FaultKind, Heal, Partition};
 use crate::run::world::World;
 
 impl FaultInjector {

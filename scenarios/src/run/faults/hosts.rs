@@ -8,10 +8,9 @@ use seedbed_sim::{ClockFault, CrashModel, CrashPoint, CrashTiming, Fault, NodeId
 use super::fire::repaired;
 use super::holds::{FaultTarget, Hold, list};
 use super::{Action, FaultInjector, FireResult, Firing};
-use crate::format::FaultKind;
 use crate::format::{
-    self, ClockDrift, ClockFreeze, ClockStrobe, Crash, CrashLoss, CrashMoment, Nanos, Restart,
-    RestartDisk, SignedNanos, Slow, WhichClocks,
+    self, ClockDrift, ClockFreeze, ClockStrobe, Crash, CrashLoss, CrashMoment, FaultKind, Nanos,
+    Restart, RestartDisk, SignedNanos, Slow, WhichClocks,
 };
 use crate::run::setup::build::{cpu, duration};
 use crate::run::world::World;

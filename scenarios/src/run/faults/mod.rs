@@ -37,9 +37,8 @@ use super::FaultSource;
 use super::setup::build::{RunSetup, duration};
 use super::setup::topology::Topology;
 use super::world::World;
-use crate::format::FaultKind;
 use crate::format::{
-    self, Contract, EndShape, Every, Fault, MilestoneCheck, Nanos, Placement, Scenario,
+    self, Contract, EndShape, Every, Fault, FaultKind, MilestoneCheck, Nanos, Placement, Scenario,
     SequenceStep,
 };
 

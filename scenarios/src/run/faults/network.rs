@@ -119,7 +119,8 @@ pub(super) fn target_clog(links: Links, text: &str) -> FaultTarget {
     FaultTarget::of_links(format!("clog {text}"), Fault::Clog(links))
 }
 
-/// The name and probability of a shaping fault's effect. Each fault has only one effect. `None` for a delay, which affects all messages.
+/// The name and probability of a shaping fault's effect. Each fault has only one effect. `None` for
+/// a delay, which affects all messages.
 pub(super) fn effect_of(shaping: &Shaping) -> Option<(&'static str, Probability)> {
     let harms = [
         ("loss", shaping.loss),

@@ -8,8 +8,7 @@ use seedbed_sim::{Fault, HoldId, NodeId, NodeSet, SimTime};
 use super::holds::{Hold, links_of, list};
 use super::random::draw_between;
 use super::{Action, FaultInjector, FireResult, Firing};
-use crate::format::FaultKind;
-use crate::format::{Flap, Nanos};
+use crate::format::{FaultKind, Flap, Nanos};
 use crate::run::setup::build::duration;
 use crate::run::world::World;
 

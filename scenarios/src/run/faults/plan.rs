@@ -4,11 +4,8 @@ use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{SimTime, VecSet};
 
 use super::FaultInjector;
-use crate::format::Fault;
-use crate::format::FaultKind;
-use crate::format::{Path, Segment};
-use crate::run::FaultSource;
-use crate::run::Reason;
+use crate::format::{Fault, FaultKind, Path, Segment};
+use crate::run::{FaultSource, Reason};
 
 /// The state of one fault of the scenario, across all its firings.
 #[derive(Clone, Debug)]

@@ -14,8 +14,7 @@ use super::hosts::{describe_clock, step_clocks};
 use super::random_targets::{draw_offset, draw_some};
 use super::waiting::WRITE_TIMEOUT;
 use super::{Action, FaultInjector, FireResult, Firing, POLL, SELECTOR_TIMEOUT};
-use crate::format::FaultKind;
-use crate::format::{self, Nanos, RandomFaults, RandomKind};
+use crate::format::{self, FaultKind, Nanos, RandomFaults, RandomKind};
 use crate::run::setup::build::duration;
 use crate::run::world::World;
 

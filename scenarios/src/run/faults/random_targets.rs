@@ -3,10 +3,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use seedbed_sim::FailureMode;
 use seedbed_sim::rng::{Rng, mix};
 use seedbed_sim::{
-    ClockFault, Cpu, CrashPoint, Distribution, Fault, Links, NodeId, NodeSet, Probability, Shaping,
+    ClockFault, Cpu, CrashPoint, Distribution, FailureMode, Fault, Links, NodeId, NodeSet,
+    Probability, Shaping,
 };
 
 use super::disks::DiskSeverity;

@@ -3,8 +3,7 @@
 use std::borrow::Cow;
 
 use seedbed_interface::ClientHistory;
-use seedbed_sim::MessageCounts;
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, VecMap};
+use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, VecMap};
 
 use super::latency::{
     AVAILABILITY, Demand, LATENCY_P50, LATENCY_P99, LONGEST_SILENCE, SERVICE_TIME_P50,

@@ -17,7 +17,8 @@ pub(super) fn line_of(entry: &TraceEntry<'_>) -> TraceLine {
 
 /// A line that has only the type, the kind and the peer of an event.
 fn classify(event: TraceEvent<'_>) -> TraceLine {
-    use {TraceEvent as E, TraceKind as K};
+    use TraceEvent as E;
+    use TraceKind as K;
     let plain = |what| TraceLine { what, ..TraceLine::default() };
     let named = |what, kind: &str| TraceLine { kind: Some(kind.to_owned()), ..plain(what) };
     let with_peer = |peer, line| TraceLine { peer: Some(peer), ..line };

@@ -7,12 +7,11 @@ use seedbed_sim::{NodeId, SimTime};
 use serde_json::Value;
 
 use crate::format::{Bandwidth, Nanos, Scenario};
-use crate::run::CLIENTS_FINISHED;
 use crate::run::drive::liveness::slowest_round_trip;
 use crate::run::faults::{join_cut, list};
-use crate::run::measure_names;
 use crate::run::setup::topology::Topology;
 use crate::run::world::{ParamChange, World};
+use crate::run::{CLIENTS_FINISHED, measure_names};
 use crate::util::text::count_of;
 
 /// A link counts as saturated if it sends this many messages without a pause, and for this many

@@ -110,7 +110,7 @@ impl MergeArgs {
 /// Prints the question and the table, if the shards belong to a study.
 fn print_study(console: &Console, out: &Path) {
     let header = peek_header(&out.join("results.jsonl"));
-    if header.is_some_and(|header| header.study().is_some())
+    if header.is_ok_and(|header| header.study.is_some())
         && let Ok(results) = results::read(&[out.to_owned()])
     {
         console.print_aside(&describe_study(&results, &[]));

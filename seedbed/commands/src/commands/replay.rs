@@ -10,6 +10,7 @@ use seedbed_scenarios::failure::replay::{
 };
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::run::RunDigest;
 use seedbed_scenarios::run::Verdict;
 use seedbed_scenarios::sweep::trace_failure;
 use seedbed_scenarios::util::canonical;
@@ -37,18 +38,14 @@ pub struct ReplayArgs {
     #[command(flatten)]
     pub(super) run: OneRunArgs,
     /// The digest that the run must have.
-    #[arg(long, value_name = "HEX", value_parser = read_digest)]
-    digest: Option<u64>,
+    #[arg(long, value_name = "HEX")]
+    digest: Option<RunDigest>,
     /// Uses exit codes for `git bisect run`: 100 if the property is violated again, 0 if not, and
     /// 125 if this build cannot be tested.
     #[arg(long, conflicts_with_all = ["seed", "digest", "set", "protocol", "program"])]
     bisect: bool,
     #[command(flatten)]
     jobs: JobsFlag,
-}
-
-fn read_digest(text: &str) -> Result<u64, String> {
-    canonical::parse_hex(text).ok_or_else(|| "expected 16 hex digits".to_owned())
 }
 
 impl ReplayArgs {
@@ -154,7 +151,7 @@ impl ReplayArgs {
         let record = &twice.output.record;
         let (digest, second) = (&record.digest, &twice.second_digest);
         let mut text = format!("{} seed {}: ", record.scenario, record.seed);
-        let wanted = self.digest.map(canonical::hex).filter(|wanted| wanted != digest);
+        let wanted = self.digest.filter(|wanted| wanted != digest);
         text += &match (&twice.difference, &wanted) {
             (Some(difference), _) => format!("digests {digest} and {second}: {difference}"),
             _ if digest != second => {

@@ -39,7 +39,7 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     line("also", &record.also.join(", "));
     // A failure needs the room for its message, and its file has the digest.
     if is_verbose || !has_failed {
-        line("digest", &record.digest);
+        line("digest", &record.digest.to_string());
         line("messages", &count_messages(record));
     }
     let operations = &record.operations;

@@ -49,7 +49,7 @@ impl ShrinkArgs {
         let from = ShrunkRun::read(&progress, &failure).map(|run| (run.scenario, run.seed));
         let save = |path: &Path, case: &Case| {
             let file = self.output.out.as_ref().map(|file| file.display().to_string());
-            let of = failure.digest.clone();
+            let of = failure.digest;
             let run = ShrunkRun { of, scenario: case.scenario.clone(), seed: case.seed, file };
             write(path, &format!("{}\n", canonical::line(&json!(run))))
         };

@@ -135,7 +135,7 @@ impl SweepArgs {
         };
         let mut header = header_of(&plan, &build, &made);
         if !invalid.is_empty() {
-            header.0["invalid_files"] = json!(invalid.len());
+            header.invalid_files = Some(invalid.len() as u64);
             console.print_stderr(
                 "some files are invalid; their errors follow after the valid files have run\n",
             );
@@ -338,7 +338,7 @@ impl SweepArgs {
         if let SeedRange::Random(count) = range
             && let Some(out) = self.output.out.as_ref().filter(|_| self.resume)
             && let Some(seeds @ Seeds::Random { count: known, .. }) =
-                read_header(out)?.and_then(|header| header.seeds())
+                read_header(out)?.and_then(|header| header.seeds)
             && known == count
         {
             return Ok(seeds);

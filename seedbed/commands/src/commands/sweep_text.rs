@@ -362,7 +362,7 @@ fn fault_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
             continue;
         }
         for kind in unit.scenario.fault_kinds() {
-            *runs.entry(kind).or_default() += verdict.runs;
+            *runs.entry(kind.key()).or_default() += verdict.runs;
         }
         if !unit.scenario.buggify.is_off() {
             for place in summary.faults.keys().filter(|kind| kind.starts_with("buggify:")) {

@@ -5,9 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::format::{Expect, load};
-use seedbed_scenarios::load::RegistryRunner;
-use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
 use seedbed_scenarios::run::RunOptions;
 use walkdir::WalkDir;
 

@@ -13,9 +13,7 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 use clap::Args;
 use seedbed_scenarios::failure::shrink::{Case, ShrinkOptions, ShrinkOutcome, shrink, text_of};
-use seedbed_scenarios::load::RegistryRunner;
-use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
 use serde_json::Value;
 
