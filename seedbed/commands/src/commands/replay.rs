@@ -13,7 +13,6 @@ use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunDigest;
 use seedbed_scenarios::run::Verdict;
 use seedbed_scenarios::sweep::trace_failure;
-use seedbed_scenarios::util::canonical;
 use serde_json::json;
 
 use super::run::exit_of;

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use clap::Args;
-use seedbed_scenarios::format::{Fault, FaultKind, load, load_text, schema};
+use seedbed_scenarios::format::{FaultKind, load, load_text, schema};
 use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::{Value, json};
 
