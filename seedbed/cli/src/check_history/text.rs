@@ -64,35 +64,11 @@ impl CheckedHistory {
 
     /// Formats the result as text. `html` is the timeline file, if one was requested.
     pub fn describe(&self, console: &Console, config: &CheckConfig, html: Option<&Path>) -> String {
-        let CheckResult { verdict, evidence_lines, counts, spent, measures, timeline, notes } =
-            &self.result;
+        let CheckResult { counts, spent, measures, timeline, notes, .. } = &self.result;
         let (model, level) = (config.model.name, config.level.name());
         let word = console.verdict(self.verdict());
         let mut text = format!("{word} {}   {model} {level}\n", self.title());
-        match verdict {
-            Answer::Pass if counts.total() == 0 => {
-                text += "     the history is empty, so nothing was checked\n";
-            }
-            Answer::Pass if counts.ok == 0 => {
-                text += "     no operation succeeded, so nothing was checked\n";
-            }
-            Answer::Pass => {}
-            Answer::Unknown(reason) => text += &format!("     {reason}\n"),
-            Answer::Fail(explanation) => {
-                let summary = format!("{}: {}", explanation.clause, explanation.summary);
-                text += &indented(&summary, 5);
-                let place = |lines: &_| self.locations.describe(*lines);
-                let places: Vec<String> = evidence_lines.iter().map(place).collect();
-                let width = places.iter().map(String::len).max().unwrap_or(0);
-                let hidden = places.len().saturating_sub(EVIDENCE_MAX);
-                if hidden > 0 {
-                    let _ = writeln!(text, "       ({hidden} omitted; `--format json` lists all)");
-                }
-                for (evidence, place) in explanation.operations.iter().zip(&places).skip(hidden) {
-                    let _ = writeln!(text, "       {place:width$}  {}", evidence.line);
-                }
-            }
-        }
+        text += &self.describe_verdict();
         text += &glossary_hint(self.verdict() == Verdict::Vacuous);
         let mut line = |name: &str, content: String| push_field(&mut text, name, &content);
         let (ok, fail, info, format) = (counts.ok, counts.fail, counts.info, self.format);
@@ -130,6 +106,37 @@ impl CheckedHistory {
                     let command =
                         format!("{program} check-history {path} --model {model} --level {level}");
                     line(name, format!("{command} {options}"));
+                }
+            }
+        }
+        text
+    }
+
+    /// The reason for the verdict, with the operations that show it.
+    fn describe_verdict(&self) -> String {
+        let CheckResult { verdict, evidence_lines, counts, .. } = &self.result;
+        let mut text = String::new();
+        match verdict {
+            Answer::Pass if counts.total() == 0 => {
+                text += "     the history is empty, so nothing was checked\n";
+            }
+            Answer::Pass if counts.ok == 0 => {
+                text += "     no operation succeeded, so nothing was checked\n";
+            }
+            Answer::Pass => {}
+            Answer::Unknown(reason) => text += &format!("     {reason}\n"),
+            Answer::Fail(explanation) => {
+                let summary = format!("{}: {}", explanation.clause, explanation.summary);
+                text += &indented(&summary, 5);
+                let place = |lines: &_| self.locations.describe(*lines);
+                let places: Vec<String> = evidence_lines.iter().map(place).collect();
+                let width = places.iter().map(String::len).max().unwrap_or(0);
+                let hidden = places.len().saturating_sub(EVIDENCE_MAX);
+                if hidden > 0 {
+                    let _ = writeln!(text, "       ({hidden} omitted; `--format json` lists all)");
+                }
+                for (evidence, place) in explanation.operations.iter().zip(&places).skip(hidden) {
+                    let _ = writeln!(text, "       {place:width$}  {}", evidence.line);
                 }
             }
         }

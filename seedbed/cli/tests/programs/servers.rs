@@ -83,7 +83,7 @@ fn run_with_options(options: &str, change: impl FnOnce(&mut Value)) -> CommandOu
 #[test]
 #[ignore = "needs python3 and user namespaces"]
 fn a_correct_server_survives_a_power_failure_of_the_leader() {
-    let output = run_with(|_| {});
+    let output = run_with_options("-v", |_| {});
     assert_says(&output, 0, &["leader-elected", "faults crash 1"]);
 }
 

@@ -27,7 +27,7 @@ fn a_broadcast_needs_retries_to_survive_partitions() {
     let test = "maelstrom test -w broadcast --nodes n1,n2 --time-limit 3 --rate 10 \
                 --nemesis partition --nemesis-interval 1 --set params.recovery=2s";
     let correct = folder.run(&format!("{test} {}", example("python/broadcast.py")));
-    assert_says(&correct, 0, &["partition 1 of 1 seeds"]);
+    assert_says(&correct, 0, &["faults partition"]);
     let wrong = folder.run(&format!("{test} {}", example("wrong/3c_no_retry.py")));
     assert_says(&wrong, 100, &["nothing-lost"]);
 }
