@@ -126,7 +126,7 @@ impl LogClause {
     }
 }
 
-/// Judges a history of a replicated log: passes, or fails with the first violated clause.
+/// Checks a history of a replicated log: passes, or fails with the first violated clause.
 pub fn log_consistent<V: Ord + fmt::Debug>(history: &LogHistory<V>) -> Verdict {
     match log_violations(history).into_iter().next() {
         Some(explanation) => Verdict::Fail(explanation),

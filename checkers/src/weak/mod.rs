@@ -79,7 +79,7 @@ mod view;
 pub use convergence::{ABOUT_CONVERGENCE, EVENTUAL_CONVERGENCE, eventually_converges};
 pub use level::{ConsistencyLevel, ParseConsistencyLevelError};
 pub use registers::{RegisterAccess, Registers};
-pub use sequential::judge_parts;
+pub use sequential::check_parts;
 pub use sequential::{sequential, sequential_registers};
 
 use crate::budget::{Budget, Spent};
@@ -92,7 +92,7 @@ use guarantees::WeakChecker;
 use inconsistency::{Describer, Inconsistency};
 use sources::{Check, MatchResult, match_sources};
 
-/// Judges whether a history of registers is consistent at `level`.
+/// Checks whether a history of registers is consistent at `level`.
 pub fn consistent<M: Registers>(
     level: ConsistencyLevel,
     model: &M,

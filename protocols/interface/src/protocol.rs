@@ -185,7 +185,7 @@ pub struct Setup<'a> {
     /// The params of each host.
     pub host_params: Vec<Rc<dyn AnyParams>>,
     /// Whether an invariant is checked in this run.
-    pub is_judged: &'a dyn Fn(&str) -> bool,
+    pub is_checked: &'a dyn Fn(&str) -> bool,
     /// Whether a measure is taken in this run.
     pub is_measured: &'a dyn Fn(&str) -> bool,
 }
@@ -297,7 +297,7 @@ pub trait AnyService: Sync {
     /// The checkers whose violation may go away if the final operations run later.
     fn eventual_checks(&self) -> Vec<&'static str>;
     /// The verdicts of these checkers on a history; `None` for an unknown checker.
-    fn judge(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>>;
+    fn check_history(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>>;
     /// The measures that can be computed from a history.
     fn history_measures(&self) -> Vec<NameAndAbout>;
     /// Computes the requested measures from a history.

@@ -88,15 +88,15 @@ impl FinalReads {
         clause: &str,
         wrong: impl Fn(OperationId, &BTreeSet<u64>) -> Option<(String, Vec<OperationId>)>,
     ) -> Verdict {
-        let mut is_judged = false;
+        let mut is_checked = false;
         for (id, members) in self.reads() {
-            is_judged = true;
+            is_checked = true;
             if let Some((summary, evidence)) = wrong(id, &members) {
                 let evidence = evidence.into_iter().chain([id]);
                 return Verdict::Fail(Explanation::new(clause, summary, &self.history, evidence));
             }
         }
-        if is_judged {
+        if is_checked {
             Verdict::Pass
         } else {
             Verdict::unknown(format!("{clause}: no final read completed"))

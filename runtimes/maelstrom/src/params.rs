@@ -22,7 +22,7 @@ options! {
         pub(crate) consistency_models: Vec<IsolationLevel> =
             vec![IsolationLevel::StrictSerializable],
         /// The faults beyond Maelstrom's that the program survives: `crashes`, `clocks` and
-        /// `duplicates`. A seed draws them only if they are listed.
+        /// `duplicates`. A seed generates them only if they are listed.
         pub(crate) tolerates: Vec<ExtraFault> = Vec::new(),
         /// The number in the lowest node id. With 0, the program knows the last host as `n0`.
         #[range("0..1", usual = "0..1")]

@@ -99,7 +99,7 @@ fn missing_promise(world: &World) -> Option<&'static str> {
 /// Fills in the verdicts of the history checkers among `results`.
 fn run_checkers(world: &World, history: &ClientHistory, results: Vec<&mut CheckResult>) {
     let names: Vec<&str> = results.iter().map(|result| result.check.name.as_str()).collect();
-    let verdicts = world.service.judge(history, &names);
+    let verdicts = world.service.check_history(history, &names);
     assert_eq!(verdicts.len(), results.len(), "a service answers each check, or it would pass");
     for (result, verdict) in results.into_iter().zip(verdicts) {
         if verdict.is_some() {

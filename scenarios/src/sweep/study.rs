@@ -200,24 +200,24 @@ impl Checker<'_> {
                 names.push(name);
             }
         }
-        for (index, drawn) in self.study.measures.iter().enumerate() {
+        for (index, plot) in self.study.measures.iter().enumerate() {
             let place = Path::root().key("measures").index(index);
-            let is_offered = |scenario: &Scenario| is_untaken(&drawn.name, scenario, catalog);
-            if !names.contains(&drawn.name) && variations.iter().any(is_offered) {
-                let message = format!("the scenario does not measure `{}`", drawn.name);
-                let help = format!("add {{ \"name\": \"{}\" }} to its `measures`", drawn.name);
+            let is_offered = |scenario: &Scenario| is_untaken(&plot.name, scenario, catalog);
+            if !names.contains(&plot.name) && variations.iter().any(is_offered) {
+                let message = format!("the scenario does not measure `{}`", plot.name);
+                let help = format!("add {{ \"name\": \"{}\" }} to its `measures`", plot.name);
                 self.add(&place.key("name"), message, Some(help));
             } else {
-                self.require(&place.key("name"), "measure", &drawn.name, &names);
+                self.require(&place.key("name"), "measure", &plot.name, &names);
             }
-            if let Some(against) = &drawn.against {
+            if let Some(against) = &plot.against {
                 self.require_varied(&place.key("against"), against);
             }
         }
     }
 
     fn check_published(&mut self) {
-        let measures = self.study.measures.iter().map(|drawn| drawn.name.clone());
+        let measures = self.study.measures.iter().map(|plot| plot.name.clone());
         let measures: Vec<String> = measures.collect();
         for (index, published) in self.study.published.iter().enumerate() {
             let place = Path::root().key("published").index(index);
@@ -262,7 +262,7 @@ impl Checker<'_> {
             );
             self.add(&place.key("y"), message, None);
         }
-        let is_drawn = |drawn: &PlotSpec| drawn.name == measure && drawn.against == curve.against;
+        let is_drawn = |plot: &PlotSpec| plot.name == measure && plot.against == curve.against;
         if !self.study.measures.iter().any(is_drawn) {
             let message = match &curve.against {
                 Some(path) => format!("`{measure}` is not plotted against `{path}`"),

@@ -12,7 +12,7 @@ fn scenario_with(fault: &Value) -> Value {
     json!({
         "nodes": 3,
         "contract": "beyond",
-        "workloads": ["submit"],
+        "workloads": [{ "log": { "clients": 2, "rate": "40/s" } }],
         "faults": [fault],
         "end": { "heal_at": "2s", "settle": "10s" },
     })

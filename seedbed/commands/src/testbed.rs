@@ -256,7 +256,7 @@ pub fn describe_skip(file: &Path, errors: &Errors) -> String {
 
 fn point_of(settings: &[String]) -> Result<Point, CommandError> {
     let points = grid_points(&read_settings(settings)?, &[]);
-    Ok(points.map_err(|error| CommandError::usage(error))?.remove(0))
+    Ok(points.map_err(CommandError::usage)?.remove(0))
 }
 
 /// The units of a scenario, one for each of its protocols.

@@ -110,7 +110,7 @@ pub(super) fn object<M: Model>(
 fn check_parts(parts: &SplitHistory<'_>, file: FileFacts<'_>, config: &CheckConfig) -> CheckResult {
     let history = parts.history;
     if matches!(config.level, Level::Weak(_)) {
-        let verdict = weak::judge_parts(parts, config.budget);
+        let verdict = weak::check_parts(parts, config.budget);
         return CheckResult::of(history, file, verdict, None);
     }
     let Report { verdict, spent, violation } = check_split(parts, config.budget);

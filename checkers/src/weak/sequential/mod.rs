@@ -43,17 +43,17 @@ use search::{InterleavingResult, InterleavingSearch, Session};
 /// The maximum number of blocked operations in the evidence.
 const NAMED: usize = 8;
 
-/// Judges whether a history of any object is sequentially consistent, by search alone.
+/// Checks whether a history of any object is sequentially consistent, by search alone.
 pub fn sequential<M: Model>(
     model: &M,
     history: &History<M::Op, M::Ret>,
     budget: Budget,
 ) -> Verdict {
-    judge_parts(&SplitHistory::of(model, history), budget)
+    check_parts(&SplitHistory::of(model, history), budget)
 }
 
 /// [`sequential`] for the parts of a history.
-pub fn judge_parts(parts: &SplitHistory<'_>, budget: Budget) -> Verdict {
+pub fn check_parts(parts: &SplitHistory<'_>, budget: Budget) -> Verdict {
     if is_proven_linearizable(parts, budget) {
         return Verdict::Pass;
     }
@@ -100,7 +100,7 @@ pub fn sequential_registers<M: Registers>(
     let parts = SplitHistory::of(model, history);
     match Accesses::of(model, history) {
         Ok(accesses) => judge_registers(&parts, &accesses, budget),
-        Err(_) => judge_parts(&parts, budget),
+        Err(_) => check_parts(&parts, budget),
     }
 }
 

@@ -94,7 +94,7 @@ fn fencing(calls: &[Call<Locks>]) -> InvariantResult {
     Ok(())
 }
 
-/// Judges the files as the keys of a key/value store.
+/// Checks the files as the keys of a key/value store.
 fn linearizable(records: &[HistoryRecord<Locks>]) -> Verdict {
     if calls::<Locks>(records).iter().any(depends_on_sessions) {
         return Verdict::unknown(

@@ -328,7 +328,7 @@ mod tests {
             *sum += op;
             *sum
         });
-        let judge = |calls: &[_]| (check.judge)(&history(calls));
+        let judge = |calls: &[_]| (check.checker)(&history(calls));
         assert!(judge(&[(1, Ok(1)), (2, Info), (0, Ok(1)), (0, Ok(3))]).is_pass());
         assert!(matches!(judge(&[(2, Fail), (0, Ok(2))]), Verdict::Fail(_)));
         assert!(matches!(judge(&[(1, Info), (2, Fail)]), Verdict::Unknown(_)));
@@ -345,7 +345,7 @@ mod tests {
                 InvariantError::from("overlap").item(calls[1].id)
             })
         });
-        let judge = |first| (check.judge)(&history(&[(1, first), (1, HistoryEvent::Fail)]));
+        let judge = |first| (check.checker)(&history(&[(1, first), (1, HistoryEvent::Fail)]));
         assert!(judge(HistoryEvent::Ok(1)).is_pass());
         assert!(matches!(judge(HistoryEvent::Fail), Verdict::Unknown(_)));
         let Verdict::Fail(found) = judge(HistoryEvent::Info) else { panic!("an overlap passed") };

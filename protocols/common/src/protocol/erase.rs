@@ -139,7 +139,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         let mut sim = Sim::with_params(setup.config, params.collect());
         let Properties { mut invariants, milestones, selectors, observer } =
             Properties::<P>::of_protocol(typed::<P>(&*setup.params));
-        invariants.retain(|invariant| (setup.is_judged)(invariant.name()));
+        invariants.retain(|invariant| (setup.is_checked)(invariant.name()));
         invariants.extend(observer);
         let mut active = Vec::new();
         for measure in measures::<P>() {
@@ -389,12 +389,12 @@ impl<S: TestableService> AnyService for Typed<S> {
         S::checks().iter().filter(|check| check.is_eventual).map(|check| check.name).collect()
     }
 
-    fn judge(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>> {
+    fn check_history(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>> {
         let known = S::checks();
         let typed = typed_history::<S>(history);
         let judge = |name: &&str| {
             let check = known.iter().find(|check| check.name == *name)?;
-            let mut found = (check.judge)(&typed);
+            let mut found = (check.checker)(&typed);
             if found.is_pass() && !has_observation::<S>(&typed) {
                 found = seedbed_checkers::Verdict::unobserved(check.name);
             }

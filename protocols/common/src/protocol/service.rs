@@ -213,7 +213,7 @@ pub struct WorkloadKind<S: Service> {
 }
 
 type BuildFn<S> = Box<dyn Fn(&Value) -> Result<WorkloadPlan<S>, OptionsError>>;
-type JudgeFn<S> = Box<dyn Fn(&[HistoryRecord<S>]) -> Verdict>;
+type CheckerFn<S> = Box<dyn Fn(&[HistoryRecord<S>]) -> Verdict>;
 
 crate::workload_options! {
     /// The options of [`WorkloadKind::from_fn`].
@@ -319,8 +319,8 @@ pub struct CheckKind<S: Service> {
     pub name: &'static str,
     /// A one-line description.
     pub about: &'static str,
-    /// Judges a history.
-    pub judge: JudgeFn<S>,
+    /// Checks a history.
+    pub checker: CheckerFn<S>,
     /// See [`CheckKind::eventual`].
     pub is_eventual: bool,
 }
@@ -331,9 +331,9 @@ impl<S: Service> CheckKind<S> {
     pub fn new(
         name: &'static str,
         about: &'static str,
-        judge: impl Fn(&[HistoryRecord<S>]) -> Verdict + 'static,
+        checker: impl Fn(&[HistoryRecord<S>]) -> Verdict + 'static,
     ) -> Self {
-        CheckKind { name, about, judge: Box::new(judge), is_eventual: false }
+        CheckKind { name, about, checker: Box::new(checker), is_eventual: false }
     }
 
     /// Marks a check that judges whether the hosts have converged by the final operations.

@@ -45,7 +45,7 @@ fn needing_final_read(
     about: &'static str,
     check: fn(&Calls) -> InvariantResult,
 ) -> CheckKind<Messages> {
-    let judge = CheckKind::<Messages>::from_calls(name, about, check).judge;
+    let judge = CheckKind::<Messages>::from_calls(name, about, check).checker;
     CheckKind::new(name, about, move |records| match final_read(&calls(records)) {
         Some(_) => judge(records),
         None => Verdict::unknown(format!("{name}: no `read-all` succeeded")),

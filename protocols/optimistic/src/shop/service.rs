@@ -178,7 +178,7 @@ fn lost_sales(calls: &[Call<Orders>]) -> Option<f64> {
     Some(empty_seats.min(refused_seats) as f64)
 }
 
-/// Judges the first final statement. All others must be equal to it.
+/// Checks the first final statement. All others must be equal to it.
 fn promises_kept(calls: &[Call<Orders>]) -> InvariantResult {
     let Some(first) = final_statements(calls).next() else { return Ok(()) };
     first.check_charges(calls)?;

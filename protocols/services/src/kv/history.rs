@@ -107,7 +107,7 @@ fn converged(records: &[HistoryRecord<Kv>], mut keys: KeyUsage) -> Verdict {
     } else {
         judge_level(Level::EventualConvergence, records, &keys)
     };
-    registers.merge((agreement.judge)(records))
+    registers.merge((agreement.checker)(records))
 }
 
 /// A consistency level of a key/value store.

@@ -118,7 +118,7 @@ pub(super) fn check() -> CheckKind<Kv> {
                 "{name} judges only keys whose writes are `put` or `delete`"
             )),
         };
-        (judged.judge)(records).merge(coverage)
+        (judged.checker)(records).merge(coverage)
     })
 }
 

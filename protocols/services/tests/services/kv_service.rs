@@ -29,7 +29,7 @@ fn history(lines: Vec<(u32, u64, u64, KvOp, Option<KvRet>)>) -> Vec<HistoryRecor
 
 fn judge(check: &str, records: &[HistoryRecord<Kv>]) -> Verdict {
     let checks = Kv::checks();
-    (checks.iter().find(|kind| kind.name == check).expect("a check").judge)(records)
+    (checks.iter().find(|kind| kind.name == check).expect("a check").checker)(records)
 }
 
 fn put(value: &str) -> KvOp {

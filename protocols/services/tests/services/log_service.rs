@@ -107,7 +107,7 @@ fn history(last: bool, log: Vec<Option<Command>>) -> Vec<HistoryRecord<Log>> {
 
 #[test]
 fn every_read_must_be_complete() {
-    let judge = |records: &[HistoryRecord<Log>]| (Log::checks()[0].judge)(records);
+    let judge = |records: &[HistoryRecord<Log>]| (Log::checks()[0].checker)(records);
     assert_eq!(Log::checks()[0].name, "log-consistent");
     let kept = vec![Some(Command::Number(7))];
     assert!(judge(&history(true, kept)).is_pass());

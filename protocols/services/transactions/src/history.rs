@@ -125,8 +125,8 @@ fn is_committed<O, R>(operation: &Operation<O, R>) -> bool {
 pub(super) fn checks() -> Vec<CheckKind<Transactions>> {
     let mut checks = Vec::new();
     for (level, about) in LEVELS {
-        let judge = move |history: &Joined| check(level, history, &Options::default());
-        checks.push(check_of_joined(level.name(), about, judge));
+        let checker = move |history: &Joined| check(level, history, &Options::default());
+        checks.push(check_of_joined(level.name(), about, checker));
     }
     let about = "a transaction that reads a key twice gets the same value";
     checks.push(check_of_joined("item-cut", about, item_cut));
@@ -141,14 +141,14 @@ pub(super) fn checks() -> Vec<CheckKind<Transactions>> {
 fn check_of_joined(
     name: &'static str,
     about: &'static str,
-    judge: impl Fn(&Joined) -> Verdict + 'static,
+    checker: impl Fn(&Joined) -> Verdict + 'static,
 ) -> CheckKind<Transactions> {
     CheckKind::new(name, about, move |records| {
         let history = transactions(records);
         if !history.operations().iter().any(is_committed) {
             return Verdict::unknown(format!("{name}: no transaction committed"));
         }
-        judge(&history)
+        checker(&history)
     })
 }
 

@@ -78,7 +78,7 @@ pub(crate) fn all() -> Vec<CheckKind<Maelstrom>> {
 fn each_type_tested() -> CheckKind<Maelstrom> {
     let about = "the run is unknown unless each type of request succeeds";
     let strict = CheckKind::from_calls(EACH_TYPE_TESTED, about, general::each_type_succeeds);
-    CheckKind::new(EACH_TYPE_TESTED, about, move |records| match (strict.judge)(records) {
+    CheckKind::new(EACH_TYPE_TESTED, about, move |records| match (strict.checker)(records) {
         Verdict::Fail(explanation) => Verdict::Unknown(UnknownReason {
             message: explanation.summary,
             is_out_of_budget: false,

@@ -50,7 +50,7 @@ fn judge(check: &str, exchanges: Vec<Exchange>) -> Verdict {
             });
         }
     }
-    (all().into_iter().find(|kind| kind.name == check).unwrap().judge)(&records)
+    (all().into_iter().find(|kind| kind.name == check).unwrap().checker)(&records)
 }
 
 /// Checks the history for a correct and for a wrong value.

@@ -13,9 +13,9 @@ use super::hosts::static_hosts;
 /// [`check_crashes`] checks the number of crashes.
 pub(super) fn check_tolerated(fault_class: Option<FaultClass>, at: &Cursor<'_>) {
     let scenario = at.scenario;
-    let is_judged = scenario.contract == Contract::Within;
+    let is_checked = scenario.contract == Contract::Within;
     let unshielded = fault_class.filter(|fault_class| !scenario.network.shields_from(*fault_class));
-    let Some(fault_class) = unshielded.filter(|_| is_judged) else {
+    let Some(fault_class) = unshielded.filter(|_| is_checked) else {
         return;
     };
     let hosts = scenario.nodes.count();

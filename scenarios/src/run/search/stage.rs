@@ -77,7 +77,7 @@ impl Stage<'_> {
             |goal: &Option<SearchGoal>| goal.iter().any(|goal| self.meets(goal, kernel, last));
         if !kernel.replies().is_empty()
             && !self.checks.is_empty()
-            && self.service.judge(kernel.records(), self.checks).iter().any(is_wrong)
+            && self.service.check_history(kernel.records(), self.checks).iter().any(is_wrong)
         {
             Some(StageEnd::WrongHistory)
         } else if meets(&self.given.never) {

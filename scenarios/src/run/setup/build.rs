@@ -111,14 +111,14 @@ impl RunSetup {
     pub(crate) fn simulation(
         &self,
         protocol: &dyn AnyProtocol,
-        is_judged: &dyn Fn(&str) -> bool,
+        is_checked: &dyn Fn(&str) -> bool,
         is_measured: &dyn Fn(&str) -> bool,
     ) -> Box<dyn AnyRun> {
         let mut run = protocol.start(Setup {
             config: self.config.clone(),
             params: self.params.clone(),
             host_params: self.host_params.iter().map(|(params, _)| params.clone()).collect(),
-            is_judged,
+            is_checked,
             is_measured,
         });
         // Clients begin when every host has booted.

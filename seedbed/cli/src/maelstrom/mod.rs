@@ -34,7 +34,7 @@ pub enum MaelstromCommand {
     /// Tests a node. It takes the options of `maelstrom test`, and runs several seeds.
     Test(Box<TestArgs>),
     /// Grades solutions of the Gossip Glomers challenges.
-    Glomers(glomers::GlomersArgs),
+    Glomers(Box<glomers::GlomersArgs>),
 }
 
 impl MaelstromCommand {

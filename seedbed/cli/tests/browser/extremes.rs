@@ -5,6 +5,7 @@ use seedbed_scenarios::failure::explain::{
     Event, EventGraph, ExplainedRun, Explanation, Fate, FaultSpan, Lane, Message, Operation, Step,
     Wait,
 };
+use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::run::{Change, RunOutput, Status};
 
 use crate::chromium::Browser;
@@ -64,7 +65,16 @@ fn crowded() -> ExplainedRun {
         });
     }
     graph.operations.push(Operation { request: text(), ..Operation::default() });
-    graph.faults.push(FaultSpan { kind: text(), text: text(), ..FaultSpan::default() });
+    graph.faults.push(FaultSpan {
+        kind: FaultKind::Pause,
+        text: text(),
+        lanes: Vec::new(),
+        from_ns: 0,
+        until_ns: 0,
+        source: None,
+        is_needed: None,
+        is_in_needed_group: false,
+    });
     (explanation.title, explanation.how, explanation.faults) =
         (text() + &"w".repeat(200), text(), vec![text()]);
     (explanation.lanes, explanation.operations, explanation.past) =

@@ -39,6 +39,7 @@ const SINGLE_RUN_FLAGS: [&str; 11] = [
 
 /// The options of `run` that concern crash points.
 #[derive(Debug, Args)]
+#[allow(clippy::duplicated_attributes, reason = "each `mut_arg` changes another flag")]
 #[command(mut_arg("for", only_for_crash_points), mut_arg("jobs", only_for_crash_points))]
 pub struct CrashPointArgs {
     /// Repeats the run with a crash at each step, disk operation and send of each host. Unsynced
@@ -79,8 +80,7 @@ impl CrashPointArgs {
         unit: &Unit,
         seed: u64,
     ) -> Result<Exit, CommandError> {
-        let points = CrashPoints::new(&testbed.bench, unit, seed)
-            .map_err(|problem| CommandError::usage(problem))?;
+        let points = CrashPoints::new(&testbed.bench, unit, seed).map_err(CommandError::usage)?;
         let mut round = points.first_round().map_err(|record| {
             let property = record.property.unwrap_or_default();
             let message = format!(

@@ -460,7 +460,7 @@ impl SweepRequest {
         console: &Console,
     ) -> Result<(Vec<Unit>, Vec<Errors>), CommandError> {
         let points = grid_points(&self.set, &self.vary);
-        let points = points.map_err(|error| CommandError::usage(error))?;
+        let points = points.map_err(CommandError::usage)?;
         let variants = self.study.as_ref().map_or(&[][..], |study| &study.variants);
         let (scenarios, wrong) = load_all(&self.files, &points, variants, testbed, console);
         if scenarios.is_empty() && wrong.is_empty() {
