@@ -19,6 +19,8 @@ pub struct Process {
 }
 
 const OPERATOR_CLIENT: u32 = u32::MAX;
+/// The generations from here on number the [parts](Process::part) of operations.
+const FIRST_PART: u32 = 1 << 31;
 
 impl Process {
     /// The first generation of the operator, which runs a scenario's script.
@@ -27,6 +29,21 @@ impl Process {
     /// The first generation of client `number`.
     pub const fn client(number: u32) -> Process {
         Process { client: number, generation: 1 }
+    }
+
+    /// A process for one of the concurrent parts of an operation, such as one key of a scan. It is
+    /// displayed as its client.
+    pub const fn part(self, number: u32) -> Process {
+        Process { generation: FIRST_PART | number, ..self }
+    }
+
+    /// Whether this is `other`, or performs a part of an operation of the same client.
+    pub fn acts_for(self, other: Process) -> bool {
+        self == other || (self.is_part() && self.client == other.client)
+    }
+
+    fn is_part(self) -> bool {
+        self.generation >= FIRST_PART
     }
 
     /// The process that replaces this one after an operation with an unknown outcome.
@@ -51,7 +68,11 @@ impl fmt::Display for Process {
         } else {
             write!(formatter, "c{}", self.client)?;
         }
-        if self.generation == 1 { Ok(()) } else { write!(formatter, ".{}", self.generation) }
+        if self.generation == 1 || self.is_part() {
+            Ok(())
+        } else {
+            write!(formatter, ".{}", self.generation)
+        }
     }
 }
 

@@ -18,7 +18,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: sweep
-          image: registry.example/your-laboratory
+          image: registry.example/your-tests
           env:
             # Kubernetes provides the index of a pod, but not the number of pods.
             - { name: SEEDBED_SHARD_TOTAL, value: "16" }

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
-/// A fault kind that `random` can choose, because it needs no settings.
+/// A fault kind that `random` can choose. The seed also chooses its hosts and settings.
 #[derive(
     Clone,
     Copy,

@@ -1,5 +1,6 @@
 //! Messages, bytes, operations and latency over virtual time, with the times of faults.
 
+use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::sweep::{OverTime, Timeline};
 use seedbed_scenarios::{VecMap, VecSet};
@@ -16,7 +17,7 @@ const GROUPS_BY_KIND_MAX: usize = 6;
 /// The number of shading levels for faults.
 const SHADES: f64 = 20.0;
 /// The name of the heal event in result files.
-const HEAL: &str = "heal";
+const HEAL: &str = FaultKind::Heal.key();
 
 /// All time plots of a scenario. Empty if the sweep recorded no series.
 pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {

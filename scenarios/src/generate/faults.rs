@@ -133,10 +133,10 @@ impl Draft<'_> {
         rng.shuffle(&mut victims);
         victims.truncate(count);
         for fault in faults {
-            if let Some(crash) = fault.get_mut("crash") {
+            if let Some(crash) = fault.get_mut(FaultKind::Crash.key()) {
                 crash["lose"] = json!("nothing");
             }
-            let Some(random) = fault.get_mut("random") else { continue };
+            let Some(random) = fault.get_mut(FaultKind::Random.key()) else { continue };
             let has = |kind: RandomKind| {
                 random["kinds"].as_array().is_some_and(|kinds| kinds.contains(&json!(kind)))
             };

@@ -122,11 +122,13 @@ pub fn write_failure(folder: &Path, file_stem: &str, failure: &Failure) -> io::R
     Ok(path)
 }
 
-/// A path for `failure` that does not hold the failure of another scenario. The scenarios `a/b` and
-/// `a-b` have the same file stem, so the later one gets the stem `a-b@2`.
+/// A path for `failure` that does not hold the failure of another scenario, or of other settings.
+/// The scenarios `a/b` and `a-b` have the same file stem, so the later one gets the stem `a-b@2`.
 fn unclaimed_path(folder: &Path, file_stem: &str, failure: &Failure) -> PathBuf {
     let is_claimed = |path: &Path| {
-        Failure::read(path).is_ok_and(|other| other.scenario["name"] != failure.scenario["name"])
+        Failure::read(path).is_ok_and(|other| {
+            other.scenario["name"] != failure.scenario["name"] || other.point != failure.point
+        })
     };
     let mut path = failure_path(folder, file_stem, failure.seed);
     let mut number = 1;

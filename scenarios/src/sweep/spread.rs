@@ -137,11 +137,11 @@ mod scaled {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fakes::{Fake, Folder, NoObserver, at_points, build};
-    use super::super::*;
     use super::*;
     use crate::load::{Runner, plan_units};
     use crate::run::Series;
+    use crate::sweep::fakes::{Fake, Folder, NoObserver, at_points, build};
+    use crate::sweep::*;
     use crate::util::canonical;
 
     fn times(rows: &[Row], of: fn(&RunRecord) -> &VecMap<String, u64>, name: &str) -> Histogram {

@@ -159,8 +159,8 @@ impl Page<'_> {
         let example = format!("{{ \"faults\": [ {} ]{needs}{} }}", fault.example, fault.needs);
         self.json(&example);
         self.line(&format!("**In the results.** {}", sentence(fault.evidence)));
-        if let Some(drawn) = &fault.drawn {
-            self.line(&format!("**In `random`:** {drawn}"));
+        if let Some(random) = &fault.random {
+            self.line(&format!("**In `random`:** {random}"));
         }
     }
 

@@ -34,7 +34,7 @@ const FIXED: [&str; 12] = [
     "$schema",
     "$comment",
     "extends",
-    "draw",
+    "generate",
     "generate_without",
     "known",
     "format_version",

@@ -258,3 +258,20 @@ fn a_crash_loop_shows_the_crash_that_started_it() {
     let explanation = explain_seed("raft/bugs/torn-tail-is-damage", 2).explanation;
     assert_steps(&explanation, &["bytes lost", "cannot boot"]);
 }
+
+/// The checker splits a final read of all keys into one read for each key.
+#[test]
+fn a_stale_final_read_is_blamed_and_not_the_write_of_its_value() {
+    let runner = super::templates::runner();
+    let fields = serde_json::json!({
+        "params": { "bug": "reads-own-state" }, "nodes": 2, "checks": ["linearizable"],
+        "workloads": [{ "kv": { "clients": 2, "rate": "2/s" } }],
+        "end": { "heal_at": "3s", "settle": "10s" },
+    });
+    let unit = super::templates::unit(&runner, "kv", fields);
+    let ExplainedRun { explanation, output, .. } = explain(&runner, &unit, 50).expect("a failure");
+    assert_eq!(explanation.operations.len(), 3);
+    assert!(explanation.time_ns > 3_000_000_000, "{}", explanation.title);
+    let message = output.record.message.expect("a message");
+    assert!(message.contains(" c1 get ") || message.contains(" c2 get "), "{message}");
+}

@@ -106,3 +106,36 @@ fn check_history_writes_junit_and_keeps_earlier_files() {
     }
     assert!(run(&format!("{check} --quiet-from 1s"), 2).contains("needs --level"));
 }
+
+#[test]
+fn one_output_cannot_replace_another() {
+    for line in [
+        "run raft/calm --trace a.jsonl --history ./a.jsonl",
+        "run raft/calm --out a --trace a/run.json",
+        "sweep raft/calm --seeds 2 --out a --junit a/results.jsonl",
+    ] {
+        assert!(run(line, 2).contains("is named for two outputs"), "{line}");
+    }
+}
+
+#[test]
+fn resuming_replaces_no_unrelated_file() {
+    let folder = TestDir::new();
+    for (line, code) in [
+        ("copy raft/calm --out a.json", 0),
+        ("shrink raft/bugs/commit-by-half --for 1ms --out a.txt", 0),
+        ("shrink raft/bugs/commit-by-half --for 1ms --out a.txt", 0),
+        ("shrink raft/bugs/commit-by-half --for 1ms --out a.json", 2),
+        ("sweep raft/calm --seeds 2 --out b --junit b.xml", 0),
+        ("sweep raft/calm --seeds 2 --out b --resume --junit b.xml", 0),
+        ("sweep raft/calm --seeds 2 --out b --resume --junit a.json", 2),
+    ] {
+        let output = folder.run(line);
+        assert_eq!(output.code, code, "{line}: {output:?}");
+    }
+}
+
+#[test]
+fn the_former_base_of_generated_scenarios_still_loads() {
+    run("run suites/drawn.base --protocol raft", 0);
+}

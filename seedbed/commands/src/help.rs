@@ -10,7 +10,8 @@ use crate::text::wrap;
 /// The first lines of the help.
 pub const ABOUT: &str = "\
 seedbed: deterministic simulation testing for distributed systems.
-A scenario describes hosts, clients and faults. Each seed gives one run of it.";
+A scenario describes hosts, clients and faults. Each seed gives one run of it.
+Start with `seedbed sweep raft/quickstart`. `seedbed sweep --protocol raft` generates scenarios.";
 
 /// The commands of all programs, with the main job first. A program shows those that it has.
 const GROUPS: [(&str, &[&str]); 6] = [

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use seedbed_scenarios::format::read_regular;
 
 use crate::files::write_file;
 use crate::{CommandError, Console, Exit};
@@ -83,4 +84,9 @@ pub fn write(console: &Console, file: &Path, suite: &str, tests: &[TestResult]) 
         Ok(()) => Exit::Success,
         Err(error) => error.report(console),
     }
+}
+
+/// Whether a file has a JUnit report.
+pub(crate) fn is_report(path: &Path) -> bool {
+    read_regular(path).is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains("<testsuites"))
 }

@@ -44,10 +44,15 @@ impl ShrunkRun {
         failure.with_extension("shrunk.run")
     }
 
+    /// Reads a saved result of any failure. Its scenario must not be run.
+    pub fn read_any(path: &Path) -> Option<ShrunkRun> {
+        serde_json::from_slice(&read_regular(path).ok()?).ok()
+    }
+
     /// Reads a saved result. Returns `None` if it belongs to another failure, or if its scenario
     /// could read files that the original does not.
     pub fn read(path: &Path, failure: &Failure) -> Option<ShrunkRun> {
-        let run: ShrunkRun = serde_json::from_slice(&read_regular(path).ok()?).ok()?;
+        let run = ShrunkRun::read_any(path)?;
         let is_safe = run.scenario.get("extends").is_none()
             && allow_inputs(&run.scenario) == allow_inputs(&failure.scenario);
         (run.of == failure.digest && is_safe).then_some(run)

@@ -27,7 +27,8 @@ pub fn describe(error: &clap::Error, command: Option<&str>) -> Option<String> {
         ErrorKind::InvalidSubcommand => {
             let name = error.get(ContextKind::InvalidSubcommand)?.to_string();
             let (old, new) = COMMANDS.iter().find(|(old, _)| *old == name)?;
-            Some(format!("the command `{old}` is now `{new}`"))
+            let other = if *old == "check" { "; for a history, use `check-history`" } else { "" };
+            Some(format!("the command `{old}` is now `{new}`{other}"))
         }
         ErrorKind::UnknownArgument => {
             let name = error.get(ContextKind::InvalidArg)?.to_string();

@@ -57,7 +57,7 @@ impl Execute for LabCommand {
 
 /// The arguments of `grade`.
 #[derive(Debug, Args)]
-#[command(mut_arg("program", with_note("It replaces the package in Rust")))]
+#[command(mut_arg("program", with_note("Grades this program instead of the Rust package")))]
 #[command(mut_arg("seeds", with_note("Defaults to each test's own number")))]
 #[command(mut_arg("seed_from", with_note("A teacher gets seeds that no student has seen")))]
 #[command(mut_arg(
@@ -65,7 +65,7 @@ impl Execute for LabCommand {
     with_note("Each test gets the same share of it, and gives no points if it does not finish")
 ))]
 #[command(mut_arg("fail_fast", with_note("The grading continues with the next test")))]
-#[command(mut_arg("out", with_note("It is a folder for marks.json and failures/")))]
+#[command(mut_arg("out", with_note("PATH is a folder for marks.json and failures/")))]
 #[command(mut_arg("program", |flag| flag.requires("lab")))]
 pub struct GradeArgs {
     /// The parts or tests to run, such as `A` or `re-election`. Defaults to all.

@@ -34,9 +34,11 @@ pub fn has_observation<S: TestableService>(records: &[HistoryRecord<S>]) -> bool
 /// The client operations that a checker cites as evidence.
 pub(crate) fn subject_of(explanation: &Explanation, records: &ClientHistory) -> Subject {
     let cited = records.iter().filter(|record| {
-        let invocation = Some((process_of(record), record.time.nanos()));
+        let mut invocations = explanation.operations.iter().filter_map(|cited| cited.invocation);
         matches!(record.event, HistoryEvent::Invoke { .. })
-            && explanation.operations.iter().any(|evidence| evidence.invocation == invocation)
+            && invocations.any(|(process, time_ns)| {
+                process.acts_for(process_of(record)) && time_ns == record.time.nanos()
+            })
     });
     Subject { hosts: Vec::new(), items: cited.map(|record| record.op.to_string()).collect() }
 }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use seedbed_checkers::stores::{self, KvHistory, VersionedKvHistory};
 use seedbed_checkers::weak::{ABOUT_CONVERGENCE, ConsistencyLevel, EVENTUAL_CONVERGENCE};
 use seedbed_checkers::{
-    Budget, History, HistoryError, KvOp as MapOp, KvRet as MapRet, OperationId, Process, Value,
-    Verdict, VersionedKvOp as VersionedOp, VersionedKvRet as VersionedRet,
+    Budget, History, HistoryError, KvOp as MapOp, KvRet as MapRet, OperationId, Value, Verdict,
+    VersionedKvOp as VersionedOp, VersionedKvRet as VersionedRet,
 };
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, encoded_history, has_observation, process_of,
@@ -14,10 +14,6 @@ use seedbed_common::{
 use seedbed_sim::{HistoryEvent, InvariantError, OpId, SimTime, ensure};
 
 use super::{Kv, KvOp, KvRet, Text};
-
-/// The first number for synthetic processes. The conversion splits a `ReadAll` into one get per
-/// key, and assigns each get to such a process.
-const READERS_FROM: u32 = 1 << 24;
 
 pub(super) fn linearizable() -> CheckKind<Kv> {
     CheckKind::new(
@@ -348,7 +344,7 @@ fn by_key<O, R>(
     let mut history = History::new();
     // Each operation in flight, with the single-key operations that stand for it.
     let mut open: BTreeMap<OpId, (_, Vec<(OperationId, Text)>)> = BTreeMap::new();
-    let mut readers = READERS_FROM;
+    let mut parts = 0;
     for record in records {
         let process = process_of(record);
         let time_ns = record.time.nanos();
@@ -359,8 +355,8 @@ fn by_key<O, R>(
                 begun.push((history.invoke(process, time_ns, op), key.clone()));
             } else if reads == ReadAllSplit::Concurrent {
                 for key in keys.iter().filter(|key| op.scans(key)) {
-                    readers += 1;
-                    let process = Process { client: readers, generation: 1 };
+                    parts += 1;
+                    let process = process.part(parts);
                     let id = history.invoke(process, time_ns, (translation.get)(key));
                     begun.push((id, key.clone()));
                 }

@@ -108,6 +108,7 @@ shaping_fault! {
          two-state Markov chain (Gilbert 1960); compare tc-netem's `loss 20% 25%`.",
     example: r#"{ "loss": { "at": "2s", "chance": "30%", "correlation": "50%", "for": "2s" } }"#,
     evidence: "`messages.lost`.",
+    fault_class: None,
 }
 
 impl FaultSettings for Loss {
@@ -130,6 +131,7 @@ shaping_fault! {
     models: "A sender or switch that retransmits a packet that has already arrived.",
     example: r#"{ "duplicate": { "at": "2s", "chance": "30%", "for": "2s" } }"#,
     evidence: "`messages.duplicated`.",
+    fault_class: None,
 }
 
 impl FaultSettings for Duplicate {
@@ -154,6 +156,7 @@ shaping_fault! {
     example: r#"{ "reorder": { "at": "2s", "chance": "30%", "by": { "uniform": ["50ms", "500ms"] },
         "for": "2s" } }"#,
     evidence: "The trace shows later messages of a link arriving before earlier ones.",
+    fault_class: None,
 }
 
 impl FaultSettings for Reorder {
@@ -175,6 +178,7 @@ shaping_fault! {
     models: "A long queue or a longer route that delays every message.",
     example: r#"{ "delay": { "at": "2s", "by": { "uniform": ["10ms", "50ms"] }, "for": "2s" } }"#,
     evidence: "The trace shows longer delivery times on the link.",
+    fault_class: None,
 }
 
 impl FaultSettings for Delay {
@@ -197,7 +201,7 @@ shaping_fault! {
     needs: r#""network": { "checksum": true }"#,
     evidence: "`messages.corrupted` counts the messages; `messages.undecodable` counts those \
          that were dropped.",
-    fault_class: FaultClass::Corruption,
+    fault_class: Some(FaultClass::Corruption),
 }
 
 impl FaultSettings for Corrupt {
@@ -219,7 +223,7 @@ shaping_fault! {
     example: r#"{ "misdirect": { "at": "2s", "chance": "10%", "for": "2s" } }"#,
     needs: r#""network": { "addressee": true }"#,
     evidence: "`messages.misdirected`. With `addressee`, also `messages.undecodable`.",
-    fault_class: FaultClass::Misdirection,
+    fault_class: Some(FaultClass::Misdirection),
 }
 
 impl FaultSettings for Misdirect {

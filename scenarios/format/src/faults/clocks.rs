@@ -29,7 +29,7 @@ fault! {
          clock nemesis: bump).",
     example: r#"{ "clock_step": { "at": "2s", "select": "leader", "by": "-500ms" } }"#,
     evidence: "The counter `faults.clock_step`. The trace shows the host and the size of the step.",
-    fault_class: FaultClass::Clocks,
+    fault_class: Some(FaultClass::Clocks),
 }
 
 impl FaultSettings for ClockStep {
@@ -55,7 +55,7 @@ fault! {
         "2s" } }"#,
     evidence: "The counter `faults.clock_drift`. The trace shows the start, and the host's \
          timers fire early or late.",
-    fault_class: FaultClass::Clocks,
+    fault_class: Some(FaultClass::Clocks),
 }
 
 impl FaultSettings for ClockDrift {
@@ -86,7 +86,7 @@ fault! {
     example: r#"{ "clock_strobe": { "at": "2s", "select": "all", "by": "200ms", "period": "10ms",
         "for": "2s" } }"#,
     evidence: "The counter `faults.clock_strobe`. The trace shows the start.",
-    fault_class: FaultClass::Clocks,
+    fault_class: Some(FaultClass::Clocks),
 }
 
 impl FaultSettings for ClockStrobe {
@@ -113,7 +113,7 @@ fault! {
     example: r#"{ "clock_freeze": { "at": "2s", "select": "leader", "for": "1s" } }"#,
     evidence: "The counter `faults.clock_freeze`. The trace shows no timer on the host during \
          the freeze.",
-    fault_class: FaultClass::Clocks,
+    fault_class: Some(FaultClass::Clocks),
 }
 
 impl FaultSettings for ClockFreeze {}

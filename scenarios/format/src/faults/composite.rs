@@ -28,6 +28,7 @@ fault! {
     example: r#"{ "sequence": { "at": "2s", "steps": [ { "pause": { "select": "n1" } }, { "wait":
         "1s" }, { "heal": { "select": "n1" } } ] } }"#,
     evidence: "Each step is counted under its own kind.",
+    fault_class: None,
 }
 
 impl FaultSettings for Sequence {
@@ -122,6 +123,7 @@ impl RandomFaults {
             "partition"], "times": [2, 4], "for": ["100ms", "1s"] } }"#,
         evidence: "Each fault is counted under its own kind. The failure report lists the chosen \
              faults.",
+        fault_class: None,
     );
 }
 

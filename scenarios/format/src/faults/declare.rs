@@ -54,8 +54,9 @@ pub struct Manual {
     pub evidence: &'static str,
     /// The part of the world that it affects.
     pub area: Area,
-    /// The class of fault that a protocol must tolerate. Some kinds override this based on their
-    /// fields.
+    /// The class of fault that a protocol must tolerate. `None` means no worse than a slow and
+    /// lossy network, so that every protocol gets the fault. Some kinds override this based on
+    /// their fields.
     pub fault_class: Option<FaultClass>,
 }
 
@@ -143,18 +144,17 @@ macro_rules! manual {
         example: $example:literal,
         $(needs: $needs:literal,)?
         evidence: $evidence:literal,
-        $(fault_class: $fault_class:expr,)?
+        fault_class: $fault_class:expr,
     ) => {
         $crate::faults::Manual {
             $(needs: $needs,)?
-            $(fault_class: Some($fault_class),)?
             ..$crate::faults::Manual {
                 models: $models,
                 example: $example,
                 needs: "",
                 evidence: $evidence,
                 area: AREA,
-                fault_class: None,
+                fault_class: $fault_class,
             }
         }
     };

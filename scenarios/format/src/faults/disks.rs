@@ -61,7 +61,7 @@ disk_operation_fault! {
     needs: r#""contract": "beyond""#,
     evidence: "`faults.lost_writes` counts disks that lost a write. After a power failure, \
          acknowledged data is missing on the host.",
-    fault_class: FaultClass::Disks,
+    fault_class: Some(FaultClass::Disks),
 }
 
 disk_operation_fault! {
@@ -73,7 +73,7 @@ disk_operation_fault! {
         }"#,
     needs: r#""contract": "beyond""#,
     evidence: "`faults.torn_writes` counts disks that tore a write of two sectors or more.",
-    fault_class: FaultClass::Disks,
+    fault_class: Some(FaultClass::Disks),
 }
 
 disk_operation_fault! {
@@ -86,7 +86,7 @@ disk_operation_fault! {
         "for": "2s" } }"#,
     needs: r#""contract": "beyond""#,
     evidence: "`faults.misdirected_writes` counts disks on which a write landed elsewhere.",
-    fault_class: FaultClass::Disks,
+    fault_class: Some(FaultClass::Disks),
 }
 
 disk_operation_fault! {
@@ -98,6 +98,7 @@ disk_operation_fault! {
     example: r#"{ "write_errors": { "at": "2s", "select": "n1", "chance": "20%", "for": "2s" } }"#,
     evidence: "`faults.write_errors` counts disks on which a write failed. A Raft host then \
          crashes and restarts.",
+    fault_class: None,
 }
 
 disk_operation_fault! {
@@ -109,6 +110,7 @@ disk_operation_fault! {
     example: r#"{ "failed_sync": { "at": "2s", "select": "n1", "chance": "50%", "for": "2s" } }"#,
     evidence: "`faults.failed_sync` counts disks on which a sync failed. Messages that wait for \
          the sync are never sent, and by default the host reboots.",
+    fault_class: None,
 }
 
 disk_operation_fault! {
@@ -125,6 +127,7 @@ disk_operation_fault! {
         "for": "3s" } }, { "crash": { "at": "2.5s", "select": "n1", "for": "200ms" } }"#,
     evidence: "`faults.read_errors` counts disks on which a read failed. Raft reads only at \
          boot, so combine this fault with a crash.",
+    fault_class: None,
 }
 
 fault! {
@@ -150,7 +153,7 @@ fault! {
     example: r#"{ "bit_rot": { "at": "2s", "select": "n1", "files": "log" } }, { "crash": { "at":
         "3s", "select": "n1", "for": "200ms" } }"#,
     evidence: "Raft's milestone `disk-damage-noticed`. Raft reads the data only after a crash.",
-    fault_class: FaultClass::Rot,
+    fault_class: Some(FaultClass::Rot),
 }
 
 impl FaultSettings for BitRot {
@@ -182,6 +185,7 @@ fault! {
     models: "ENOSPC: an unrotated log, or another process that fills the volume.",
     example: r#"{ "disk_full": { "at": "2s", "select": "n1", "free": "100B", "for": "2s" } }"#,
     evidence: "The milestone `restarted`: a Raft host crashes when a write does not fit.",
+    fault_class: None,
 }
 
 impl FaultSettings for DiskFull {
@@ -209,6 +213,7 @@ fault! {
              FAST 2018).",
     example: r#"{ "disk_slow": { "at": "2s", "select": "leader", "factor": 50, "for": "2s" } }"#,
     evidence: "The counter `faults.disk_slow`. Operations take longer.",
+    fault_class: None,
 }
 
 impl FaultSettings for DiskSlow {
@@ -231,6 +236,7 @@ fault! {
     models: "A hung controller or an unreachable network volume: no response and no error.",
     example: r#"{ "disk_stuck": { "at": "2s", "select": "n1", "for": "1s" } }"#,
     evidence: "The counter `faults.disk_stuck`. Messages that wait for a sync are not sent.",
+    fault_class: None,
 }
 
 impl FaultSettings for DiskStuck {}

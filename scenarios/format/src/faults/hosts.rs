@@ -51,7 +51,7 @@ fault! {
     example: r#"{ "crash": { "at": "2s", "select": "leader", "for": "1s" } }"#,
     evidence: "`messages.host_down`. A power failure that loses writes reaches the milestone \
          `unsynced-data-lost`, and a process crash that leaves some reaches `unsynced-data-kept`.",
-    fault_class: FaultClass::Crashes,
+    fault_class: Some(FaultClass::Crashes),
 }
 
 impl FaultSettings for Crash {
@@ -90,6 +90,7 @@ fault! {
     example: r#"{ "crash": { "at": "2s", "select": "n1" } }, { "restart": { "at": "3s", "select":
         "n1" } }"#,
     evidence: "The counter `faults.restart`. The trace shows the boot.",
+    fault_class: None,
 }
 
 impl FaultSettings for Restart {
@@ -122,6 +123,7 @@ fault! {
     example: r#"{ "slow": { "at": "2s", "select": "leader", "step": "5ms", "factor": 0.5, "for":
         "1s" } }"#,
     evidence: "`faults.slow` counts the fault once it has delayed a handler. Latencies rise.",
+    fault_class: None,
 }
 
 impl FaultSettings for Slow {
@@ -143,7 +145,7 @@ fault! {
     models: "A planned decommissioning: SIGTERM, drain, power off.",
     example: r#"{ "leave": { "at": "2s", "select": "leader" } }"#,
     evidence: "The counters `faults.leave` and `messages.host_down`. The trace shows the shutdown.",
-    fault_class: FaultClass::Crashes,
+    fault_class: Some(FaultClass::Crashes),
 }
 
 impl FaultSettings for Leave {}
@@ -159,6 +161,7 @@ fault! {
     example: r#"{ "join": { "at": "2s", "select": "n6" } }"#,
     needs: "\"spare\": 1",
     evidence: "The counter `faults.join`. The trace shows the boot.",
+    fault_class: None,
 }
 
 impl FaultSettings for Join {
@@ -200,6 +203,7 @@ fault! {
     example: r#"{ "rolling_restart": { "at": "1s", "select": ["n1", "n2"], "params": { "heartbeat":
         "40ms" }, "down": "200ms", "gap": "300ms" } }"#,
     evidence: "The milestone `restarted`. The trace shows each shutdown and boot.",
+    fault_class: None,
 }
 
 fn default_down() -> Nanos {
@@ -229,6 +233,7 @@ fault! {
     example: r#"{ "pause": { "at": "2s", "select": "n1" } }, { "heal": { "at": "4s", "select": "n1"
         } }"#,
     evidence: "`faults.heal` counts the heals that ended a fault.",
+    fault_class: None,
 }
 
 impl FaultSettings for Heal {
@@ -250,6 +255,7 @@ fault! {
     models: "A process pause: garbage collection, virtual machine migration, or SIGSTOP.",
     example: r#"{ "pause": { "at": "2s", "select": "leader", "for": "500ms" } }"#,
     evidence: "The trace shows pause and resume; timers of the host fire late.",
+    fault_class: None,
 }
 
 impl FaultSettings for Pause {}

@@ -1,6 +1,6 @@
 //! The properties of each kind of fault.
 //!
-//! The matches here have no wildcard, so that the compiler asks about each new kind.
+//! `ended_by` and `as_random` have no wildcard, so that the compiler asks about each new kind.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -18,6 +18,9 @@ impl FaultKind {
 
     /// The repairs that may end a fault of this kind. The shrinker removes a repair only together
     /// with the faults that it may end.
+    ///
+    /// This describes the injector, and a test compares the two. `unclog` ends every clog of the
+    /// kernel, and `restart` every hold that keeps a host down.
     #[must_use]
     pub fn ended_by(self) -> &'static [FaultKind] {
         use FaultKind as K;

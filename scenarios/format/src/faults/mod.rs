@@ -66,7 +66,7 @@ macro_rules! faults {
 
             /// The name in scenarios, records and traces.
             #[must_use]
-            pub fn key(self) -> &'static str {
+            pub const fn key(self) -> &'static str {
                 match self {
                     $(FaultKind::$variant => $name,)+
                     FaultKind::PartialPartition => "partial_partition",

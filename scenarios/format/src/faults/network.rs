@@ -31,6 +31,7 @@ fault! {
          once. FoundationDB's simulator clogs interfaces in the same way.",
     example: r#"{ "clog": { "at": "2s", "select": "leader", "for": "500ms" } }"#,
     evidence: "The trace shows messages sent as `clogged`; `faults.clog` counts the clogs.",
+    fault_class: None,
 }
 
 impl FaultSettings for Clog {
@@ -54,6 +55,7 @@ fault! {
     example: r#"{ "clog": { "at": "2s", "select": "n1" } }, { "unclog": { "at": "3s", "select":
         "n1" } }"#,
     evidence: "`faults.unclog` counts the unclogs that ended a clog.",
+    fault_class: None,
 }
 
 impl FaultSettings for Unclog {
@@ -78,6 +80,7 @@ fault! {
          each other (FoundationDB, Simulation and Testing).",
     example: r#"{ "swizzle_clog": { "at": "2s", "for": "2s" } }"#,
     evidence: "The trace shows each clog and unclog; held messages arrive late.",
+    fault_class: None,
 }
 
 impl FaultSettings for SwizzleClog {
@@ -109,6 +112,7 @@ fault! {
     example: r#"{ "message": { "from": "n1", "to": "n2", "kind": "vote-reply", "do": "lose",
         "optional": "n1 may never vote for n2" } }"#,
     evidence: "`faults.message` counts the affected messages.",
+    fault_class: None,
 }
 
 impl FaultSettings for MessageFault {
@@ -157,6 +161,7 @@ fault! {
         "for": "2s" } }"#,
     evidence: "The trace shows messages sent as `queued`, with longer delivery times. \
          `messages.queue_dropped` counts drops from a full queue.",
+    fault_class: None,
 }
 
 impl FaultSettings for Throttle {}

@@ -55,6 +55,7 @@ fault! {
          Network Partitioning, OSDI 2020)",
     example: r#"{ "partition": { "at": "2s", "groups": [["leader"], ["rest"]], "for": "2s" } }"#,
     evidence: "`messages.cut` counts the messages that the partition dropped.",
+    fault_class: None,
 }
 
 impl FaultSettings for Partition {

@@ -53,6 +53,9 @@ impl Citation {
         let has_verb = |index: usize| {
             graph.operations[index].request.split(' ').next() == quote.split(' ').next()
         };
+        // The quote may be one key of a later scan. The write of that value is then not to blame.
+        let last = answered.clone().copied().max_by_key(|index| graph.operations[*index].ended);
+        let named = named.filter(|index| has_verb(**index) || Some(**index) == last);
         let culprit = named.copied().max_by_key(|index| (has_verb(*index), *index));
         let culprit = culprit.filter(|_| line.len() > TITLE_MAX && operations.len() > 1);
         let event = match culprit {

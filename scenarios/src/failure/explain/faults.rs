@@ -117,7 +117,7 @@ fn omit(
     let faults = scenario["faults"].as_array_mut().filter(|faults| source.entry < faults.len())?;
     let Some(draw) = source.draw else { return Some(faults.remove(source.entry)) };
     let mut drawn = output.decisions.iter().filter(|decision| decision.fault == source.entry);
-    let only = &mut faults[source.entry]["random"]["only"];
+    let only = &mut faults[source.entry][FaultKind::Random.key()]["only"];
     let allowed: Vec<Value> = match only.as_array() {
         Some(allowed) => allowed.clone(),
         None => drawn.clone().map(|decision| json!(decision.number)).collect(),

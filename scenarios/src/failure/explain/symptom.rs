@@ -10,10 +10,11 @@ pub(super) enum Symptom {
     None,
     /// A host loses state. The explanation shows the crash and the restart, however early they are.
     Crash,
-    /// Messages arrive late. The explanation shows the last such message, and its reply.
+    /// The fault adds a delay to chosen messages. The explanation shows the last such message, and
+    /// its reply.
     LateMessages,
-    /// The explanation lists the fault if the failure needs it. The general rules show its effects,
-    /// such as lost messages, pauses and disk errors.
+    /// The default for a new kind. The explanation lists the fault if the failure needs it. The
+    /// general rules show its effects, such as lost messages, pauses and disk errors.
     General,
 }
 

@@ -167,7 +167,7 @@ pub(super) fn fewer_draws(case: &Case) -> Vec<Value> {
         let injected = injected(case, index);
         let with_only = |numbers: &[u32]| {
             let mut scenario = case.scenario.clone();
-            scenario["faults"][index]["random"]["only"] = json!(numbers);
+            scenario["faults"][index][FaultKind::Random.key()]["only"] = json!(numbers);
             scenario
         };
         if random.get("only").and_then(Value::as_array).map(Vec::len) != Some(injected.len()) {
@@ -218,7 +218,7 @@ pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
             if others.is_empty() {
                 faults[decision.fault] = placed.clone();
             } else {
-                faults[decision.fault]["random"]["only"] = json!(others);
+                faults[decision.fault][FaultKind::Random.key()]["only"] = json!(others);
                 faults.push(placed.clone());
             }
             proposed.push(with(&case.scenario, &top("faults"), json!(faults)));

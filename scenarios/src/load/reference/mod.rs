@@ -36,7 +36,7 @@ pub struct FaultEntry {
     /// The fields, without [`COMMON_KEYS`].
     pub fields: Vec<Field>,
     /// How `random` generates this kind. `None` if it cannot.
-    pub drawn: Option<String>,
+    pub random: Option<String>,
 }
 
 /// Every kind of fault, in the order of the format.
@@ -50,7 +50,7 @@ pub fn faults() -> Vec<FaultEntry> {
 pub fn fault_entries(words: &SchemaDescriber<'_>) -> Vec<FaultEntry> {
     let schema = words.root;
     let kinds = schema["$defs"]["Fault"]["oneOf"].as_array().into_iter().flatten();
-    let drawn = schema["$defs"]["RandomKind"]["oneOf"].as_array().into_iter().flatten();
+    let random = schema["$defs"]["RandomKind"]["oneOf"].as_array().into_iter().flatten();
     let entries = kinds.filter_map(|kind| {
         let name = kind["required"][0].as_str()?;
         let inner = words.resolve(&kind["properties"][name]);
@@ -61,7 +61,7 @@ pub fn fault_entries(words: &SchemaDescriber<'_>) -> Vec<FaultEntry> {
         if inner["properties"].get("at").is_some() {
             fields.retain(|field| !COMMON_KEYS.contains(&field.name.as_str()));
         }
-        let drawn = drawn.clone().find(|drawn| drawn["const"] == name);
+        let random = random.clone().find(|random| random["const"] == name);
         Some(FaultEntry {
             name: name.to_owned(),
             about: words::one_line(&kind["description"]),
@@ -72,7 +72,7 @@ pub fn fault_entries(words: &SchemaDescriber<'_>) -> Vec<FaultEntry> {
             needs: manual.needs,
             evidence: manual.evidence,
             fields,
-            drawn: drawn.map(|drawn| words::one_line(&drawn["description"])),
+            random: random.map(|random| words::one_line(&random["description"])),
         })
     });
     entries.collect()

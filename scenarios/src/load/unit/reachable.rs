@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 /// The milestones and message kinds that a sweep should reach. The results header stores them, so
 /// that `merge` does not need the protocol.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Reachable {
     /// The protocol's own milestones. Kernel milestones are excluded, because they depend on the
     /// scenario's faults.
@@ -17,7 +18,6 @@ pub struct Reachable {
     /// The message kinds that each role should receive, from `Protocol::RECEIVES`.
     pub(crate) receives: VecMap<String, Vec<String>>,
     /// The milestones for convergence plots. `None` in older results.
-    #[serde(default)]
     pub convergence: Option<Convergence>,
 }
 

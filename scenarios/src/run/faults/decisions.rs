@@ -1,18 +1,13 @@
 //! Records random faults, so that shrinking can omit them or replace them by explicit faults.
 
-use seedbed_sim::{
-    ClockFault, CrashModel, CrashTiming, Distribution, FailureMode, Fault, Links, NodeId, Shaping,
-    SpaceLimit,
-};
+use seedbed_sim::{ClockFault, Fault, Links, NodeId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::disks::operation_rate;
-use super::holds::FaultTarget;
-use super::network::effect_of;
+use super::holds::{FaultTarget, Hold};
 use super::random::Draw;
 use super::{FaultInjector, Firing};
-use crate::format::{Bandwidth, FaultKind, Nanos, SignedNanos, Size};
+use crate::format::{FaultKind, Nanos, SignedNanos};
 use crate::run::FaultSource;
 use crate::run::world::World;
 
@@ -54,105 +49,57 @@ impl FaultInjector {
     }
 }
 
-/// Translates a resolved fault into scenario syntax. It reads only the first hold, so a kind with
-/// several different holds, or with further settings, writes its bodies in `inject_random`.
-pub(super) fn bodies_of(target: &FaultTarget, members: &[NodeId]) -> Vec<Value> {
-    let Some(hold) = target.holds.first() else { return Vec::new() };
-    let select = |host: NodeId| json!({ "select": host.to_string() });
-    let with = |host: NodeId, key: &str, value: Value| {
-        let mut body = select(host);
-        body[key] = value;
-        body
-    };
-    let crash = |host: NodeId, model: Option<CrashModel>| match model {
-        Some(CrashModel::Process) => with(host, "lose", json!("nothing")),
-        Some(CrashModel::Strict) => with(host, "lose", json!("strict")),
-        Some(CrashModel::Ordered) => with(host, "lose", json!("ordered")),
-        Some(CrashModel::Reorder) => with(host, "lose", json!("reorder")),
-        Some(CrashModel::Torn) | None => select(host),
-    };
-    match &hold.fault {
-        Fault::Cut(links) => match hold.host {
-            Some(host) => vec![json!({ "isolate": host.to_string() })],
-            None => cut(links, &hold.groups).into_iter().collect(),
-        },
-        Fault::Clog(links) => host_of(links, members).map(select).into_iter().collect(),
-        Fault::Shape(links, shaping) => on_links(&shaping_settings(shaping), links, members),
-        Fault::Throttle(links, limit) => {
-            let rate = limit.bandwidth.map(Bandwidth);
-            on_links(&json!({ "rate": rate, "queue": limit.queue.map(Size) }), links, members)
-        }
-        Fault::Pause(host) => vec![select(*host)],
-        Fault::Crash(host, model) => vec![crash(*host, *model)],
-        Fault::CrashAt(host, point) => {
-            let mut timed = crash(*host, point.model);
-            timed["in"] = json!(match point.at {
-                CrashTiming::Step | CrashTiming::Point(_) => "step",
-                CrashTiming::Disk => "disk",
-                CrashTiming::Write => "write",
-                CrashTiming::Send(_) => "send",
-            });
-            vec![timed, crash(*host, point.model)]
-        }
-        Fault::Slow(host, cpu) => {
-            vec![with(*host, "step", json!(Nanos(cpu.step.as_nanos() as u64)))]
-        }
-        Fault::Clock(host, ClockFault::Drift(ppb)) => {
-            vec![with(*host, "drift", json!(format!("{}ppm", ppb / 1_000)))]
-        }
-        Fault::Clock(host, ClockFault::Strobe { by_ns, period }) => {
-            let mut body = with(*host, "by", json!(SignedNanos(*by_ns)));
-            body["period"] = json!(Nanos(period.as_nanos() as u64));
-            vec![body]
-        }
-        Fault::Clock(host, ClockFault::Freeze | ClockFault::FreezeWall | ClockFault::Step(_)) => {
-            vec![select(*host)]
-        }
-        Fault::Disk(host, fault) => {
-            let mut body = disk_settings(&fault.trouble);
-            body["select"] = json!(host.to_string());
-            vec![body]
-        }
-        // `random` does not choose these.
-        Fault::CutKinds(..)
-        | Fault::Message(_)
-        | Fault::Wipe(_)
-        | Fault::Stop(_)
-        | Fault::Leave(_)
-        | Fault::Join(_) => Vec::new(),
+/// A random fault whose hosts and settings are chosen.
+pub(super) struct ChosenFault {
+    pub(super) effect: ChosenEffect,
+    /// The same fault as a scenario would state it, without its times, best match first. The
+    /// shrinker tries each. Invariant: none is harsher than `effect`, so each names every setting
+    /// that differs from its default.
+    pub(super) bodies: Vec<Value>,
+}
+
+pub(super) enum ChosenEffect {
+    /// Holds that last for the duration of the fault. Most kinds have this form.
+    Holds(FaultTarget),
+    ClockStep {
+        host: NodeId,
+        by_ns: i64,
+    },
+    SwizzleClog(Vec<NodeId>),
+}
+
+impl ChosenFault {
+    pub(super) fn new(target: FaultTarget, bodies: Vec<Value>) -> ChosenFault {
+        ChosenFault { effect: ChosenEffect::Holds(target), bodies }
+    }
+
+    /// A fault whose explicit form has `select` and these `settings`.
+    pub(super) fn on_host(target: FaultTarget, host: NodeId, mut settings: Value) -> ChosenFault {
+        settings["select"] = json!(host.to_string());
+        ChosenFault::new(target, vec![settings])
+    }
+
+    pub(super) fn partition(target: FaultTarget) -> ChosenFault {
+        let body = match &target.holds[..] {
+            [Hold { host: Some(host), .. }] => Some(json!({ "isolate": host.to_string() })),
+            [Hold { fault: Fault::Cut(links), groups, .. }] => cut(links, groups),
+            _ => None,
+        };
+        ChosenFault::new(target, Vec::from_iter(body))
     }
 }
 
-/// The fields that give a disk fault its severity.
-fn disk_settings(trouble: &FailureMode) -> Value {
-    let mut body = json!({});
-    if let Some((_, rate)) = operation_rate(trouble) {
-        body["chance"] = json!(rate.chance);
-        if let Some(times) = rate.times_max {
-            body["times"] = json!(times);
+/// The fields that give a clock fault its severity.
+pub(super) fn clock_settings(fault: ClockFault) -> Value {
+    match fault {
+        ClockFault::Step(by_ns) => json!({ "by": SignedNanos(by_ns) }),
+        ClockFault::Drift(ppb) => json!({ "drift": format!("{}ppm", ppb / 1_000) }),
+        ClockFault::Strobe { by_ns, period } => {
+            json!({ "by": SignedNanos(by_ns), "period": Nanos(period.as_nanos() as u64) })
         }
+        ClockFault::Freeze => json!({}),
+        ClockFault::FreezeWall => json!({ "clock": "wall" }),
     }
-    match trouble {
-        FailureMode::ReadErrors { sticky: true, .. } => body["sticky"] = json!(true),
-        FailureMode::BitRot { places, .. } if *places > 1 => body["places"] = json!(places),
-        FailureMode::Full(SpaceLimit::Free(size)) => body["free"] = json!(Size(*size)),
-        FailureMode::Full(SpaceLimit::Capacity(size)) => body["capacity"] = json!(Size(*size)),
-        FailureMode::Slow { percent, by } => {
-            body["factor"] = json!(f64::from(*percent) / 100.0);
-            if !by.is_zero() {
-                body["by"] = json!(Nanos(by.as_nanos() as u64));
-            }
-        }
-        FailureMode::LostWrites(_)
-        | FailureMode::TornWrites(_)
-        | FailureMode::MisdirectedWrites(_)
-        | FailureMode::ReadErrors { .. }
-        | FailureMode::WriteErrors(_)
-        | FailureMode::FailedSyncs(_)
-        | FailureMode::BitRot { .. }
-        | FailureMode::Stuck => {}
-    }
-    body
 }
 
 /// The host that is an endpoint of all these links.
@@ -173,20 +120,8 @@ fn cut(links: &Links, groups: &[Vec<NodeId>]) -> Option<Value> {
     Some(json!({ "one_way": { "from": names(from), "to": names(to) } }))
 }
 
-fn shaping_settings(shaping: &Shaping) -> Value {
-    match &shaping.delay {
-        Distribution::Uniform { max, .. } => {
-            json!({ "by": { "uniform": [Nanos::ZERO, Nanos(*max)] } })
-        }
-        _ => {
-            let (_, chance) = effect_of(shaping).expect("a random delay is uniform");
-            json!({ "chance": format!("{}%", chance.percent()) })
-        }
-    }
-}
-
 /// Copies of a body with `from` and `to`, each of which covers some or all of the links.
-fn on_links(body: &Value, links: &Links, members: &[NodeId]) -> Vec<Value> {
+pub(super) fn on_links(body: &Value, links: &Links, members: &[NodeId]) -> Vec<Value> {
     // Without `from` and `to`, the fault would also hit clients.
     let between = |from: &str, to: &str| {
         let mut body = body.clone();

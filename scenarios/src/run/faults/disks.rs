@@ -10,7 +10,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use seedbed_sim::{DiskFault, FailureMode, Fault, NodeId, Rate, Rng, SpaceLimit};
+use serde_json::{Value, json};
 
+use super::decisions::ChosenFault;
 use super::holds::{FaultTarget, Hold, list};
 use super::select::Resolver;
 use super::settings::DiskSettings;
@@ -168,6 +170,38 @@ fn describe(fault: &DiskFault) -> String {
     }
 }
 
+/// The fields that give a disk fault its severity.
+fn disk_settings(trouble: &FailureMode) -> Value {
+    let mut body = json!({});
+    if let Some((_, rate)) = operation_rate(trouble) {
+        body["chance"] = json!(rate.chance);
+        if let Some(times) = rate.times_max {
+            body["times"] = json!(times);
+        }
+    }
+    match trouble {
+        FailureMode::ReadErrors { sticky: true, .. } => body["sticky"] = json!(true),
+        FailureMode::BitRot { places, .. } if *places > 1 => body["places"] = json!(places),
+        FailureMode::Full(SpaceLimit::Free(size)) => body["free"] = json!(Size(*size)),
+        FailureMode::Full(SpaceLimit::Capacity(size)) => body["capacity"] = json!(Size(*size)),
+        FailureMode::Slow { percent, by } => {
+            body["factor"] = json!(f64::from(*percent) / 100.0);
+            if !by.is_zero() {
+                body["by"] = json!(Nanos(by.as_nanos() as u64));
+            }
+        }
+        FailureMode::LostWrites(_)
+        | FailureMode::TornWrites(_)
+        | FailureMode::MisdirectedWrites(_)
+        | FailureMode::ReadErrors { .. }
+        | FailureMode::WriteErrors(_)
+        | FailureMode::FailedSyncs(_)
+        | FailureMode::BitRot { .. }
+        | FailureMode::Stuck => {}
+    }
+    body
+}
+
 fn in_files(fault: &DiskFault) -> String {
     if fault.files.is_empty() { String::new() } else { format!(" in {}", fault.files) }
 }
@@ -259,7 +293,7 @@ impl Resolver<'_> {
         &mut self,
         pool: &[NodeId],
         mode: fn(DiskSeverity) -> FailureMode,
-    ) -> Option<FaultTarget> {
+    ) -> Option<ChosenFault> {
         let host = *self.rng.pick(pool)?;
         let trouble = mode(DiskSeverity::draw(self.rng));
         // A host usually crashes at a disk error. If too many crashes lose data, the contract must
@@ -267,8 +301,9 @@ impl Resolver<'_> {
         if self.injector.are_crashes_unsafe && is_error(&trouble) && !self.allows_another_crash() {
             return None;
         }
+        let settings = disk_settings(&trouble);
         let target = self.target_disk_fault(&DiskFault::new(trouble, 0), None, &[host]);
-        (!target.holds.is_empty()).then_some(target)
+        (!target.holds.is_empty()).then(|| ChosenFault::on_host(target, host, settings))
     }
 
     /// The host of each active fault that makes disk operations fail.

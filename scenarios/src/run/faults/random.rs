@@ -6,12 +6,10 @@ use std::time::Duration;
 
 use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{ClockFault, NodeId, SimTime};
-use serde_json::json;
 
-use super::decisions::bodies_of;
+use super::decisions::{ChosenEffect, ChosenFault};
 use super::holds::list;
 use super::hosts::{describe_clock, step_clocks};
-use super::random_targets::{draw_offset, draw_some};
 use super::waiting::WRITE_TIMEOUT;
 use super::{Action, FaultInjector, FireResult, Firing, POLL, SELECTOR_TIMEOUT};
 use crate::format::{self, FaultKind, Nanos, RandomFaults, RandomKind};
@@ -183,26 +181,17 @@ impl FaultInjector {
         pool: &[NodeId],
         world: &mut World,
     ) -> Option<FireResult> {
-        let (fired, text, bodies) = match draw.kind {
-            RandomKind::ClockStep => {
-                let host = *draw.rng.pick(pool)?;
-                let by = draw_offset(&mut draw.rng);
-                let text = format!("{} {host}", describe_clock(ClockFault::Step(by)));
-                let body = json!({ "select": host.to_string(), "by": format::SignedNanos(by) });
-                (step_clocks(by, &[host], world), text, vec![body])
+        let ChosenFault { effect, bodies } =
+            self.resolver(world, &mut draw.rng).target_random(random, draw.kind, pool)?;
+        let (text, fired) = match effect {
+            ChosenEffect::Holds(target) => (target.text.clone(), self.take(firing, target, world)),
+            ChosenEffect::ClockStep { host, by_ns } => {
+                let text = format!("{} {host}", describe_clock(ClockFault::Step(by_ns)));
+                (text, step_clocks(by_ns, &[host], world))
             }
-            RandomKind::SwizzleClog => {
-                let hosts = draw_some(2, pool, &mut draw.rng);
-                let names: Vec<String> = hosts.iter().map(ToString::to_string).collect();
-                let fired = self.swizzle(&hosts, draw.lasts, &mut draw.rng, world);
-                (fired, format!("swizzle-clog {}", list(&hosts)), vec![json!({ "select": names })])
-            }
-            _ => {
-                let mut resolver = self.resolver(world, &mut draw.rng);
-                let target = resolver.target_random(random, draw.kind, pool)?;
-                let bodies = bodies_of(&target, &self.topology.members);
-                let text = target.text.clone();
-                (self.take(firing, target, world), text, bodies)
+            ChosenEffect::SwizzleClog(hosts) => {
+                let text = format!("swizzle-clog {}", list(&hosts));
+                (text, self.swizzle(&hosts, draw.lasts, &mut draw.rng, world))
             }
         };
         if fired != FireResult::Idle {

@@ -8,7 +8,9 @@ use seedbed_sim::{
     ClockFault, Cpu, CrashPoint, Distribution, FailureMode, Fault, Links, NodeId, NodeSet,
     Probability, Shaping,
 };
+use serde_json::{Value, json};
 
+use super::decisions::{ChosenEffect, ChosenFault, clock_settings, on_links};
 use super::disks::DiskSeverity;
 use super::holds::{FaultTarget, links_of};
 use super::hosts::{
@@ -21,8 +23,8 @@ use super::partitions::{
 use super::select::Resolver;
 use super::settings::describe_delay;
 use crate::format::{
-    BRIDGE_HOSTS_MIN, CrashLoss, CrashMoment, Nanos, PAIRWISE_HOSTS_MAX, RING_HOSTS_MIN,
-    RandomFaults, RandomKind,
+    BRIDGE_HOSTS_MIN, Bandwidth, CrashLoss, CrashMoment, Nanos, PAIRWISE_HOSTS_MAX, RING_HOSTS_MIN,
+    RandomFaults, RandomKind, SignedNanos, Size,
 };
 use crate::run::setup::build::duration;
 
@@ -38,7 +40,7 @@ impl Resolver<'_> {
         random: &RandomFaults,
         kind: RandomKind,
         pool: &[NodeId],
-    ) -> Option<FaultTarget> {
+    ) -> Option<ChosenFault> {
         use FailureMode::{FailedSyncs, LostWrites, MisdirectedWrites, TornWrites, WriteErrors};
         let (world, rng) = (self.world, &mut *self.rng);
         let members = &self.injector.topology.members;
@@ -47,30 +49,27 @@ impl Resolver<'_> {
             RandomKind::Pause => {
                 let running = |host: &NodeId| world.is_up(*host) && !world.is_paused(*host);
                 let running: Vec<_> = pool.iter().copied().filter(running).collect();
-                Some(target_pause(&[*rng.pick(&running)?]))
+                let host = *rng.pick(&running)?;
+                Some(ChosenFault::on_host(target_pause(&[host]), host, json!({})))
             }
             RandomKind::Slow => self.draw_slow(pool),
+            RandomKind::ClockStep => draw_clock_step(rng, pool),
             RandomKind::ClockDrift => self.draw_clock(pool, draw_drift),
             RandomKind::ClockStrobe => self.draw_clock(pool, draw_strobe),
             RandomKind::ClockFreeze => self.draw_clock(pool, |_| ClockFault::Freeze),
-            RandomKind::Partition => self.draw_partition(pool),
-            RandomKind::PartialPartition => draw_partial(rng, pool, members),
-            RandomKind::Clog => {
-                let host = *rng.pick(pool)?;
-                let links = links_of(&[host], members);
-                (!links.is_empty()).then(|| target_clog(links, &host.to_string()))
+            RandomKind::Partition => self.draw_partition(pool).map(ChosenFault::partition),
+            RandomKind::PartialPartition => {
+                draw_partial(rng, pool, members).map(ChosenFault::partition)
             }
+            RandomKind::Clog => draw_clog(rng, pool, members),
+            RandomKind::SwizzleClog => Some(draw_swizzle(rng, pool)),
             RandomKind::Loss => self.draw_chance(pool, OFTEN, |link| &mut link.loss),
             RandomKind::Duplicate => self.draw_chance(pool, OFTEN, |link| &mut link.duplicate),
             RandomKind::Reorder => self.draw_chance(pool, OFTEN, |link| &mut link.reorder),
             RandomKind::Corrupt => self.draw_chance(pool, RARELY, |link| &mut link.corrupt),
             RandomKind::Misdirect => self.draw_chance(pool, RARELY, |link| &mut link.misdirect),
             RandomKind::Delay => self.draw_delay(pool),
-            RandomKind::Bandwidth => {
-                let limit = draw_capacity(rng);
-                let (links, place) = draw_links(rng, pool, members)?;
-                Some(target_throttle(links, limit, &place))
-            }
+            RandomKind::Bandwidth => draw_bandwidth(rng, pool, members),
             RandomKind::LostWrites => self.draw_disk(pool, |rate| LostWrites(rate.rarely)),
             RandomKind::TornWrites => self.draw_disk(pool, |rate| TornWrites(rate.often)),
             RandomKind::MisdirectedWrites => {
@@ -83,13 +82,10 @@ impl Resolver<'_> {
             RandomKind::DiskFull => self.draw_disk(pool, DiskSeverity::full),
             RandomKind::DiskSlow => self.draw_disk(pool, DiskSeverity::slow),
             RandomKind::DiskStuck => self.draw_disk(pool, |_| FailureMode::Stuck),
-            RandomKind::ClockStep | RandomKind::SwizzleClog => {
-                unreachable!("`inject_random` injects {kind:?} without a target")
-            }
         }
     }
 
-    fn draw_slow(&mut self, pool: &[NodeId]) -> Option<FaultTarget> {
+    fn draw_slow(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let up: Vec<_> = pool.iter().copied().filter(|host| self.world.is_up(*host)).collect();
         let host = *self.rng.pick(&up)?;
         // A step takes 1 to 32 ms. The minimum barely affects a quiet protocol, and the maximum
@@ -98,24 +94,26 @@ impl Resolver<'_> {
         let cpu = Cpu { step: duration(step), ..Cpu::PLAIN };
         let mut target = FaultTarget::of_hosts("slow", &[host], |host| Fault::Slow(host, cpu));
         target.text.push_str(&format!(", {step} per step"));
-        Some(target)
+        Some(ChosenFault::on_host(target, host, json!({ "step": step })))
     }
 
     fn draw_clock(
         &mut self,
         pool: &[NodeId],
         fault: fn(&mut Rng) -> ClockFault,
-    ) -> Option<FaultTarget> {
+    ) -> Option<ChosenFault> {
         let host = *self.rng.pick(pool)?;
-        Some(target_clocks(fault(self.rng), &[host]))
+        let fault = fault(self.rng);
+        Some(ChosenFault::on_host(target_clocks(fault, &[host]), host, clock_settings(fault)))
     }
 
     /// The longest delay is log-uniform from 10 ms to 2.56 s.
-    fn draw_delay(&mut self, pool: &[NodeId]) -> Option<FaultTarget> {
+    fn draw_delay(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let max = Nanos::from_millis(10 << self.rng.below(9)).0;
         let delay = Distribution::Uniform { min: 0, max };
         let text = format!("delay by {}", describe_delay(&delay));
-        self.shape_some_links(pool, Shaping { delay, ..Shaping::default() }, &text)
+        let settings = json!({ "by": { "uniform": [Nanos::ZERO, Nanos(max)] } });
+        self.shape_some_links(pool, Shaping { delay, ..Shaping::default() }, &text, &settings)
     }
 
     /// Sets one probability of some links to a value among `percents`.
@@ -124,12 +122,13 @@ impl Resolver<'_> {
         pool: &[NodeId],
         percents: Range<u64>,
         field: fn(&mut Shaping) -> &mut Probability,
-    ) -> Option<FaultTarget> {
+    ) -> Option<ChosenFault> {
         let percent = self.rng.range(percents);
         let mut shaping = Shaping::default();
         *field(&mut shaping) = Probability::from_ratio(percent, 100);
         let (effect, _) = effect_of(&shaping).expect("`effect_of` names each probability");
-        self.shape_some_links(pool, shaping, &format!("{effect} of {percent}%"))
+        let settings = json!({ "chance": format!("{percent}%") });
+        self.shape_some_links(pool, shaping, &format!("{effect} of {percent}%"), &settings)
     }
 
     fn shape_some_links(
@@ -137,10 +136,13 @@ impl Resolver<'_> {
         pool: &[NodeId],
         shaping: Shaping,
         text: &str,
-    ) -> Option<FaultTarget> {
+        settings: &Value,
+    ) -> Option<ChosenFault> {
         let (links, place) = draw_links(self.rng, pool, &self.injector.topology.members)?;
         let shaping = Shaping { salt: self.rng.next(), ..shaping };
-        Some(FaultTarget::of_links(format!("{text} {place}"), Fault::Shape(links, shaping)))
+        let bodies = on_links(settings, &links, &self.injector.topology.members);
+        let target = FaultTarget::of_links(format!("{text} {place}"), Fault::Shape(links, shaping));
+        Some(ChosenFault::new(target, bodies))
     }
 
     /// Half of the partitions split off a minority, a quarter isolate one host, and a quarter cut
@@ -187,7 +189,7 @@ impl Resolver<'_> {
     }
 
     /// Half of the random crashes wait for a point in the host's work.
-    fn draw_crash(&mut self, random: &RandomFaults, pool: &[NodeId]) -> Option<FaultTarget> {
+    fn draw_crash(&mut self, random: &RandomFaults, pool: &[NodeId]) -> Option<ChosenFault> {
         if !self.allows_another_crash() {
             return None;
         }
@@ -202,13 +204,55 @@ impl Resolver<'_> {
         let moments = random.moments.as_deref().unwrap_or(&[CrashMoment::Write, CrashMoment::Disk]);
         // One word decides everything, so that these fields do not shift later draws.
         let choice = |number, count: usize| (mix(salt, number) % count as u64) as usize;
-        let model = crash_model(losses[choice(1, losses.len())]);
-        if salt >> 63 == 0 || moments.is_empty() || !injector.can_wait_for_write(world.now()) {
-            return Some(target_crash(&[host], model));
+        let loss = losses[choice(1, losses.len())];
+        let model = crash_model(loss);
+        let mut body = json!({ "select": host.to_string() });
+        if model.is_some() && loss != CrashLoss::default() {
+            body["lose"] = json!(loss);
         }
-        let (at, when) = crash_timing(moments[choice(2, moments.len())]);
-        Some(target_crash_at(host, 0, CrashPoint { at, model, blank: false, salt }, when))
+        if salt >> 63 == 0 || moments.is_empty() || !injector.can_wait_for_write(world.now()) {
+            return Some(ChosenFault::new(target_crash(&[host], model), vec![body]));
+        }
+        let moment = moments[choice(2, moments.len())];
+        let (at, when) = crash_timing(moment);
+        let target = target_crash_at(host, 0, CrashPoint { at, model, blank: false, salt }, when);
+        let mut timed = body.clone();
+        timed["in"] = json!(moment);
+        Some(ChosenFault::new(target, vec![timed, body]))
     }
+}
+
+fn draw_clog(rng: &mut Rng, pool: &[NodeId], members: &NodeSet) -> Option<ChosenFault> {
+    let host = *rng.pick(pool)?;
+    let links = links_of(&[host], members);
+    if links.is_empty() {
+        return None;
+    }
+    Some(ChosenFault::on_host(target_clog(links, &host.to_string()), host, json!({})))
+}
+
+fn draw_swizzle(rng: &mut Rng, pool: &[NodeId]) -> ChosenFault {
+    let hosts = draw_some(2, pool, rng);
+    let names: Vec<String> = hosts.iter().map(ToString::to_string).collect();
+    ChosenFault {
+        effect: ChosenEffect::SwizzleClog(hosts),
+        bodies: vec![json!({ "select": names })],
+    }
+}
+
+fn draw_bandwidth(rng: &mut Rng, pool: &[NodeId], members: &NodeSet) -> Option<ChosenFault> {
+    let limit = draw_capacity(rng);
+    let (links, place) = draw_links(rng, pool, members)?;
+    let (rate, queue) = (limit.bandwidth.map(Bandwidth), limit.queue.map(Size));
+    let bodies = on_links(&json!({ "rate": rate, "queue": queue }), &links, members);
+    Some(ChosenFault::new(target_throttle(links, limit, &place), bodies))
+}
+
+fn draw_clock_step(rng: &mut Rng, pool: &[NodeId]) -> Option<ChosenFault> {
+    let host = *rng.pick(pool)?;
+    let by_ns = draw_offset(rng);
+    let body = json!({ "select": host.to_string(), "by": SignedNanos(by_ns) });
+    Some(ChosenFault { effect: ChosenEffect::ClockStep { host, by_ns }, bodies: vec![body] })
 }
 
 /// The drift ranges from a realistic 100 ppm to an extreme 40 %.
@@ -222,7 +266,7 @@ fn draw_strobe(rng: &mut Rng) -> ClockFault {
 }
 
 /// A log-uniform offset of 1 ms to 16 s in either direction, in nanoseconds.
-pub(super) fn draw_offset(rng: &mut Rng) -> i64 {
+fn draw_offset(rng: &mut Rng) -> i64 {
     let by = 1_000_000_i64 << rng.below(15);
     if rng.below(2) == 0 { by } else { -by }
 }
@@ -252,7 +296,7 @@ fn draw_partial(rng: &mut Rng, pool: &[NodeId], members: &[NodeId]) -> Option<Fa
 }
 
 /// Chooses up to half of the pool, but never fewer than `least` hosts. The result is sorted.
-pub(super) fn draw_some(least: u64, pool: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
+fn draw_some(least: u64, pool: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
     let size = rng.range(least..(pool.len() as u64 / 2).max(least) + 1) as usize;
     draw_hosts(size, pool, rng)
 }

@@ -28,7 +28,7 @@ use self::text::{CheckedHistory, to_json};
 #[command(mut_arg(
     "out",
     with_note(
-        "It is an HTML page with the timeline of the first history that is not linearizable"
+        "PATH is an HTML page with the timeline of the first history that is not linearizable"
     )
 ))]
 #[command(mut_arg("out", |flag| flag.visible_alias("html")))]

@@ -112,7 +112,7 @@ fn write_scenario(folder: &Path, stem: &str, scenario: &Value) -> Result<PathBuf
 #[command(mut_arg("seeds", |flag| flag.alias("test-count")))]
 #[command(mut_arg("seeds", with_note("Defaults to 3")))]
 #[command(mut_arg("for", with_note("Without --seeds, the test uses all of the time")))]
-#[command(mut_arg("out", with_note("It is a folder. Defaults to a new one in `store`")))]
+#[command(mut_arg("out", with_note("PATH is a folder. Defaults to a new one in `store`")))]
 struct SweepOptions {
     #[command(flatten)]
     set: SetFlag,

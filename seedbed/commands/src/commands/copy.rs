@@ -23,7 +23,9 @@ use crate::{CommandError, Console, Exit, Testbed};
 #[derive(Debug, Args)]
 #[command(mut_arg(
     "out",
-    with_note("It is the new file. By default, `raft/quickstart` becomes `raft-quickstart.json`")
+    with_note(
+        "PATH is the new file. By default, `raft/quickstart` becomes `raft-quickstart.json`"
+    )
 ))]
 // The user edits the copy, so even the default file needs `--overwrite`.
 #[command(mut_arg("overwrite", |flag| flag.requires(Resettable::Reset)))]

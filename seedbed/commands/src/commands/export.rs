@@ -13,7 +13,7 @@ use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `export`.
 #[derive(Debug, Args)]
-#[command(mut_arg("out", with_note("It is a file. Defaults to stdout")))]
+#[command(mut_arg("out", with_note("PATH is a file. Defaults to stdout")))]
 pub struct ExportArgs {
     #[command(flatten)]
     pub(super) run: OneRunArgs,

@@ -60,7 +60,7 @@ pub struct ModelList {
 /// The fields of items, in the order in which `--about` shows them.
 const FIELDS: &str = "path kind of service transport roles selectors milestones message_kinds \
                       invariants bugs protocol bug property source area details models fields \
-                      example needs evidence drawn params workloads levels";
+                      example needs evidence random params workloads levels";
 
 impl ListArgs {
     pub fn execute(

@@ -19,7 +19,7 @@ use crate::{CommandError, Console, Exit, Format, ci, junit};
 #[command(mut_arg(
     "out",
     with_note(
-        "It is a folder, as for `sweep`. If it has runs of the same sweep, they are merged too"
+        "PATH is a folder, as for `sweep`. If it has runs of the same sweep, they are merged too"
     )
 ))]
 #[command(mut_arg("out", |flag| flag.required(true)))]

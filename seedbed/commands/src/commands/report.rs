@@ -84,7 +84,7 @@ impl ReportArgs {
         let problem = if has_results && self.run.is_used() {
             "--seed, --protocol, --program and --set need a scenario: omit them for results"
         } else if has_results && files.svg.is_some() {
-            "--svg needs a failure file; for results use --html or --plots"
+            "one .svg file needs a failure; for results use --html or --plots"
         } else if files.plots.is_some() || !self.scenario.is_empty() {
             "--plots and --scenario need results; for a failure use --html or --svg"
         } else {
@@ -100,6 +100,12 @@ impl ReportArgs {
             let place = match out.extension().and_then(OsStr::to_str) {
                 Some("html" | "htm") => &mut files.html,
                 Some("svg") => &mut files.svg,
+                Some(ending @ ("png" | "pdf" | "jpg" | "csv" | "json" | "txt")) => {
+                    let fix = "name a .html or .svg file, or a folder for plots";
+                    return Err(CommandError::usage(format!(
+                        "cannot write one .{ending} file: {fix}"
+                    )));
+                }
                 _ => &mut files.plots,
             };
             *place = Some(out.clone());

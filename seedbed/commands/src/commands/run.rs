@@ -36,7 +36,7 @@ use crate::{CommandError, Console, Exit, Format, Testbed};
 #[command(mut_arg(
     "out",
     with_note(
-        "It is a folder for run.json, trace.jsonl, history.jsonl, failures/ and the output files"
+        "PATH is a folder for run.json, trace.jsonl, history.jsonl, failures/ and the output files"
     )
 ))]
 pub struct RunArgs {
@@ -244,7 +244,8 @@ impl RunFiles {
         Ok(written.iter().map(|path| shell_path(path)).collect())
     }
 
-    /// Returns a file that has this failure. Never replaces the file that named the run.
+    /// Returns a file that has this failure. Without `--out`, it never replaces the file that named
+    /// the run.
     fn keep_failure(&self, run: &NamedRun, failure: &Failure) -> Result<PathBuf, CommandError> {
         let stem = match run.stored.as_ref().filter(|_| self.folder.is_none()) {
             Some(stored) if stored.failure.digest == failure.digest => {

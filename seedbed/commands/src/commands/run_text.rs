@@ -36,7 +36,7 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     let has_failed = record.verdict == Verdict::Fail;
     let mut text = String::new();
     let mut line = |name: &str, content: &str| push_wrapped(&mut text, name, content);
-    line("also", &record.also.join(", "));
+    line("also fails", &record.also.join(", "));
     // A failure needs the room for its message, and its file has the digest.
     if is_verbose || !has_failed {
         line("digest", &record.digest.to_string());

@@ -9,6 +9,7 @@ use seedbed_reports::align_columns;
 use seedbed_scenarios::failure::shrink::{
     Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of,
 };
+use seedbed_scenarios::format::read_regular;
 use seedbed_scenarios::util::canonical;
 use serde_json::json;
 
@@ -24,7 +25,9 @@ const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(60);
 #[command(mut_arg("for", with_note("Defaults to 60s. The same command then resumes")))]
 #[command(mut_arg(
     "out",
-    with_note("It is the file for the shrunk scenario. By default it is beside the failure file")
+    with_note(
+        "PATH is the file for the shrunk scenario. The default replaces FAILURE.shrunk.json"
+    )
 ))]
 pub struct ShrinkArgs {
     #[command(flatten)]
@@ -38,9 +41,22 @@ pub struct ShrinkArgs {
 }
 
 impl ShrinkArgs {
+    fn claim_output(&self) -> Result<(), CommandError> {
+        let Some(out) = self.output.out.as_ref().filter(|out| !is_unfinished(out)) else {
+            return Ok(());
+        };
+        self.output.claim_files([out])?;
+        // Each step renames a new file to this name, which would replace a link, pipe or device.
+        if fs::symlink_metadata(out).is_ok_and(|old| !old.is_file()) {
+            return Err(CommandError::usage(format!("`{}` must be a regular file", out.display())));
+        }
+        Ok(())
+    }
+
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let StoredFailure { path, failure } =
-            self.run.load(testbed, console)?.into_failure(testbed, console)?;
+        let run = self.run.load(testbed, console)?;
+        self.claim_output()?;
+        let StoredFailure { path, failure } = run.into_failure(testbed, console)?;
         let output = self.output.out.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
         let seconds = self.time_limit.get().unwrap_or(DEFAULT_TIME_LIMIT).as_secs_f64();
         let options = ShrinkOptions { seconds, runs: u64::MAX, jobs: self.jobs.get() };
@@ -56,6 +72,7 @@ impl ShrinkArgs {
         if from.is_some() {
             console.print_stderr(&format!("resuming from {}\n", output.display()));
         } else {
+            // The unfinished work there may be that of another failure.
             self.output.claim_files(&self.output.out)?;
         }
         let mut written = Ok(());
@@ -107,6 +124,12 @@ impl ShrinkArgs {
     }
 }
 
+/// Whether a file is exactly as an interrupted `shrink` has left it.
+fn is_unfinished(output: &Path) -> bool {
+    let Some(saved) = ShrunkRun::read_any(&output.with_extension("progress")) else { return false };
+    read_regular(output).is_ok_and(|text| text == text_of(&saved.scenario).as_bytes())
+}
+
 /// Writes a file atomically.
 fn write(path: &Path, text: &str) -> Result<(), CommandError> {
     let part = path.with_extension("part");
@@ -133,5 +156,9 @@ fn describe(shrunk: &ShrinkOutcome, output: &Path, permissions: &str, console: &
     }
     let (program, file) = (&console.program, shell_path(output));
     let scenario = text_of(&shrunk.after.scenario);
-    text + &format!("\n{scenario}\n{program} run {file}{permissions}\n")
+    text += &format!("\n{scenario}\n");
+    if shrunk.after.scenario.get("expect").is_some() {
+        text += "`sweep` expects this file to fail. After your fix, remove its `expect`.\n";
+    }
+    text + &format!("{program} run {file}{permissions}\n")
 }

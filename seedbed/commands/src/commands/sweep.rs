@@ -24,6 +24,7 @@ use crate::flags::{
     ManyRunsFlags, OUTPUT, OutputFlags, ReachedFlag, ScenarioOverrides, Selection, SeriesFlags,
     VerboseFlag, with_note,
 };
+use crate::junit::is_report;
 use crate::next_steps::suggest_next_steps;
 use crate::pages::write_pages;
 use crate::progress::Reporter;
@@ -47,7 +48,7 @@ const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
 #[command(mut_arg(
     "out",
     with_note(
-        "It is a folder for results.jsonl, summary.json, failures/, index.html and pictures"
+        "PATH is a folder for results.jsonl, summary.json, failures/, index.html and pictures"
     )
 ))]
 #[command(mut_arg("series", |flag| flag.requires("out")))]
@@ -185,7 +186,13 @@ impl SweepArgs {
         self.verbose.check(console)?;
         match &self.output.out {
             // `run_sweep` examines earlier results itself, while it locks their folder.
-            Some(out) if holds_results(out) && !self.output.overwrite => return Ok(()),
+            Some(out) if holds_results(out) && !self.output.overwrite => {
+                // A resumed sweep completes the report of its first part.
+                let has_report = self.many.junit.file.as_deref().is_some_and(is_report);
+                if has_report {
+                    return Ok(());
+                }
+            }
             Some(out) => self.output.claim_sweep_folder(out)?,
             None => {}
         }

@@ -389,12 +389,21 @@ fn milestone_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
             (*least, *most) = ((*least).min(*wanted), (*most).max(*wanted));
         }
     }
+    let has_few_seeds =
+        outcome.verdicts.iter().any(|verdict| verdict.runs < verdict.unit.criteria.seeds);
     let rows = reached.into_iter().map(|(name, (of, least, most))| {
         let seeds = outcome.summary.sometimes.get(name).copied().unwrap_or(0);
         let is_low = (seeds as f64) < least.ratio() * of as f64;
         let [least, most] = [least, most].map(|chance| format!("{:.0}", chance.ratio() * 100.0));
         let wanted = if least == most { least } else { format!("{least} to {most}") };
-        Share { name: name.to_owned(), seeds, of, note: format!("required {wanted} %"), is_low }
+        let remark = if is_low && has_few_seeds { " (checked only with all seeds)" } else { "" };
+        Share {
+            name: name.to_owned(),
+            seeds,
+            of,
+            note: format!("required {wanted} %{remark}"),
+            is_low,
+        }
     });
     rows.collect()
 }

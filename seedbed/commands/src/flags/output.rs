@@ -15,17 +15,25 @@ use super::{DESTINATIONS, OUTPUT};
 use crate::{CommandError, Console, Format};
 
 /// A sweep would replace these entries of a folder, or mix its results with them.
-const RESULT_NAMES: [&str; 5] =
-    ["failures", "index.html", "marks.json", "run.json", "summary.json"];
+const RESULT_NAMES: [&str; 7] = [
+    "failures",
+    "index.html",
+    "marks.json",
+    "results.jsonl",
+    "results.part.jsonl",
+    "run.json",
+    "summary.json",
+];
 
 /// The flags `--out` and `--overwrite`.
 #[derive(Clone, Debug, Default, Args)]
 #[command(group(ArgGroup::new(DESTINATIONS).multiple(true)))]
 pub struct OutputFlags {
-    /// Writes the results to PATH.
+    /// Saves the results.
     #[arg(short, long, value_name = "PATH", group = DESTINATIONS, help_heading = OUTPUT)]
     pub out: Option<PathBuf>,
-    /// Replaces earlier results. Without it, the command refuses to start if it would replace any.
+    /// Replaces earlier results. Without it, the command refuses to start if a place that you name
+    /// has any.
     #[arg(long, requires = DESTINATIONS, help_heading = OUTPUT)]
     pub overwrite: bool,
 }
@@ -43,7 +51,7 @@ impl OutputFlags {
             if file.is_dir() {
                 return Err(refusal(file, "is a folder: name a file"));
             }
-            if !claimed.insert(file) {
+            if !claimed.insert(absolute(file)) || self.is_written_to_folder(file) {
                 return Err(refusal(file, "is named for two outputs: give each its own file"));
             }
             if has_content && !self.overwrite {
@@ -51,6 +59,12 @@ impl OutputFlags {
             }
         }
         Ok(())
+    }
+
+    /// Whether `file` has the place of a result in the folder `--out`.
+    fn is_written_to_folder(&self, file: &Path) -> bool {
+        let Some(folder) = &self.out else { return false };
+        RESULT_NAMES.iter().any(|name| absolute(&folder.join(name)) == absolute(file))
     }
 
     /// Checks that the command may write files with any names to this folder.
@@ -87,6 +101,11 @@ impl OutputFlags {
     pub fn failures_folder(&self) -> PathBuf {
         self.out.clone().unwrap_or_default().join("failures")
     }
+}
+
+/// One spelling of a path that need not exist.
+fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
 fn refusal(path: &Path, problem: &str) -> CommandError {
