@@ -87,7 +87,7 @@ fn count<K: Ord>(tally: &mut Tally<K>, key: K) {
 const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.$schema", "only editors use it"),
     ("Scenario.extends", "the `format` tests cover it"),
-    ("Scenario.draw", "`tests/run/templates.rs` covers it"),
+    ("Scenario.generate", "`tests/run/templates.rs` covers it"),
     ("Scenario.generate_without", "it needs `draw`"),
     ("Scenario.known", "the tests of the command line cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),

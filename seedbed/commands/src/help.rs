@@ -10,8 +10,7 @@ use crate::text::wrap;
 /// The first lines of the help.
 pub const ABOUT: &str = "\
 seedbed: deterministic simulation testing for distributed systems.
-A scenario describes hosts, clients and faults. Each seed gives one run of it.
-Start with `seedbed sweep raft/quickstart`. `seedbed sweep --protocol raft` generates scenarios.";
+A scenario describes hosts, clients and faults. Each seed gives one run of it.";
 
 /// The commands of all programs, with the main job first. A program shows those that it has.
 const GROUPS: [(&str, &[&str]); 6] = [
@@ -65,6 +64,7 @@ pub fn arrange(program: Command) -> Command {
     let header = *program.get_styles().get_header();
     let template = format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{}\
+         To start: `seedbed sweep raft/quickstart`, or `seedbed sweep --protocol raft`.\n\
          `seedbed help COMMAND` shows the options of a command, with examples.\n\n\
          {header}Options:{header:#}\n{{options}}{{after-help}}",
         list_groups(&program)
