@@ -31,8 +31,8 @@ impl Process {
         Process { client: number, generation: 1 }
     }
 
-    /// A process for one of the concurrent parts of an operation, such as one key of a scan. It is
-    /// displayed as its client.
+    /// A process for one of the concurrent parts of an operation, such as one key of a scan. Part 7
+    /// of `c2` has the name `c2/7`.
     pub const fn part(self, number: u32) -> Process {
         Process { generation: FIRST_PART | number, ..self }
     }
@@ -68,10 +68,10 @@ impl fmt::Display for Process {
         } else {
             write!(formatter, "c{}", self.client)?;
         }
-        if self.generation == 1 || self.is_part() {
-            Ok(())
-        } else {
-            write!(formatter, ".{}", self.generation)
+        match self.generation {
+            1 => Ok(()),
+            FIRST_PART.. => write!(formatter, "/{}", self.generation - FIRST_PART),
+            generation => write!(formatter, ".{generation}"),
         }
     }
 }
@@ -98,9 +98,12 @@ impl FromStr for Process {
     type Err = ParseProcessError;
 
     fn from_str(text: &str) -> Result<Process, ParseProcessError> {
-        let (name, generation) = match text.split_once('.') {
-            Some((name, generation)) => (name, generation.parse().ok()),
-            None => (text, Some(1)),
+        let (name, generation) = match (text.split_once('.'), text.split_once('/')) {
+            (Some((name, generation)), _) => (name, generation.parse().ok()),
+            (None, Some((name, part))) => {
+                (name, part.parse().ok().map(|part: u32| FIRST_PART | part))
+            }
+            (None, None) => (text, Some(1)),
         };
         let client = match name.strip_prefix('c') {
             Some(number) => number.parse().ok(),

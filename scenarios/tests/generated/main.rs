@@ -88,7 +88,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.$schema", "only editors use it"),
     ("Scenario.extends", "the `format` tests cover it"),
     ("Scenario.generate", "`tests/run/templates.rs` covers it"),
-    ("Scenario.generate_without", "it needs `draw`"),
+    ("Scenario.generate_without", "it needs `generate`"),
     ("Scenario.known", "the tests of the command line cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),
     ("Scenario.inputs", "Raft takes no input files"),

@@ -273,5 +273,5 @@ fn a_stale_final_read_is_blamed_and_not_the_write_of_its_value() {
     assert_eq!(explanation.operations.len(), 3);
     assert!(explanation.time_ns > 3_000_000_000, "{}", explanation.title);
     let message = output.record.message.expect("a message");
-    assert!(message.contains(" c1 get ") || message.contains(" c2 get "), "{message}");
+    assert!(message.contains(" c1/") || message.contains(" c2/"), "{message}");
 }
