@@ -114,7 +114,7 @@ impl ScenarioOverrides {
         )))
     }
 
-    /// Applies the overrides to these arguments. Without any, selects [`GENERATED`].
+    /// Applies the overrides to these arguments. Without any, selects the generated scenarios.
     pub fn select(&self, paths: &[PathBuf]) -> Selection {
         let mut selection = Selection { paths: paths.to_vec(), settings: Vec::new() };
         if let Some(protocol) = &self.protocol {
