@@ -217,6 +217,8 @@ pub trait AnyParams {
     fn programs(&self) -> Vec<String>;
     /// The history checks and other properties that the protocol claims.
     fn guarantees(&self) -> Vec<&'static str>;
+    /// The further history checks that it claims for a run in which no host goes down.
+    fn guarantees_without_crashes(&self) -> Vec<&'static str>;
     /// Whether the guarantees hold only for clients that stay with one host.
     fn needs_sticky_clients(&self) -> bool;
     /// The faults that the protocol tolerates.
@@ -357,6 +359,8 @@ pub enum Verdict {
     Fail(String, Subject),
     /// The checker could not decide, with the reason.
     Unknown(String),
+    /// The history has nothing for the checker to examine, with the reason.
+    Vacuous(String),
 }
 
 /// An error in the options of a protocol or workload.

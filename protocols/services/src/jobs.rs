@@ -348,7 +348,7 @@ fn jobs_over<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Verdict {
     if has_job {
         Verdict::Pass
     } else {
-        Verdict::unknown("jobs-over: no job was submitted".to_owned())
+        Verdict::vacuous("jobs-over: no job was submitted".to_owned())
     }
 }
 

@@ -9,6 +9,7 @@ use super::scene::Scene;
 use super::sheet::Sheet;
 use super::waits::wait_graph;
 use super::{DIAGRAM_CSS, PageRun, still};
+use crate::html::checks;
 use crate::html::document;
 
 const PAGE_CSS: &str = include_str!("assets/page.css");
@@ -50,7 +51,11 @@ fn article(run: &PageRun, runs: &[PageRun]) -> Markup {
     html! {
         article id=(anchor(run)) {
             header { (heading(run, runs)) (facts(run)) }
-            aside { (waits(explained)) (steps(explained)) }
+            aside {
+                (waits(explained))
+                (steps(explained))
+                section { (checks(explained.output.record.checks.as_ref())) }
+            }
             figure.still { (PreEscaped(diagram)) }
             template {
                 @for (sample, name) in scene.legend(false) {

@@ -7,13 +7,14 @@ use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_interface::{AnyParams, AnyProtocol, AnyRun, AnyService, CleanupOps};
+use seedbed_interface::{AnyProtocol, AnyRun, AnyService, CleanupOps};
 use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, NodeId,
     SimTime, Stop,
 };
 use serde_json::Value;
 
+use super::checks::plan::{CheckPlan, promised_checks};
 use super::measure::meter::Meter;
 use super::setup::build::{RunSetup, read_params};
 use super::setup::topology::distinct;
@@ -46,8 +47,9 @@ pub(crate) struct World {
     pub(crate) service: &'static dyn AnyService,
     /// The checks that `promised` stands for.
     pub(crate) promises: Vec<&'static str>,
-    /// Whether the promises need sticky clients, which the scenario does not have.
-    pub(crate) lacks_sticky_clients: bool,
+    pub(crate) check_plan: CheckPlan,
+    /// All hosts, including the spare ones.
+    pub(crate) hosts: Vec<NodeId>,
     /// The time that hosts get to converge. It starts at the heal and ends with the final
     /// operations.
     pub(crate) convergence: Duration,
@@ -79,17 +81,6 @@ pub(crate) struct World {
     keyed: bool,
 }
 
-/// The checks that `promised` stands for: the guarantees that are history checks.
-pub(crate) fn promised_checks(
-    protocol: &dyn AnyProtocol,
-    params: &dyn AnyParams,
-) -> Vec<&'static str> {
-    let checks = protocol.service().checks();
-    let mut promised = params.guarantees();
-    promised.retain(|guarantee| checks.iter().any(|(name, _)| name == guarantee));
-    promised
-}
-
 impl Deref for World {
     type Target = Kernel;
 
@@ -117,8 +108,6 @@ impl World {
         };
         let disks = built.topology.hosts.iter().map(sync_time);
         let slowest_disk = disks.min_by_key(|(_, time)| Reverse(*time));
-        let lacks_sticky_clients = built.params.needs_sticky_clients()
-            && built.workloads.iter().any(|plan| !plan.is_sticky);
         let plans = built.workloads.into_iter();
         let (cleanup, finals) = plans.map(|plan| (plan.cleanup, plan.final_operations)).unzip();
         World {
@@ -126,7 +115,8 @@ impl World {
             run,
             service: protocol.service(),
             promises: promised_checks(protocol, &*built.params),
-            lacks_sticky_clients,
+            check_plan: CheckPlan::default(),
+            hosts: built.topology.hosts.to_vec(),
             final_hosts: Vec::new(),
             last_round: None,
             convergence: built.params.convergence_bound(built.topology.members.len()),

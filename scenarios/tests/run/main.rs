@@ -9,6 +9,7 @@ mod crash_points;
 mod declarations;
 mod disks;
 mod ends;
+mod evidence;
 mod explanations;
 mod faults;
 mod files;

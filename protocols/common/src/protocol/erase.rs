@@ -208,6 +208,10 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
         P::guarantees(&self.0)
     }
 
+    fn guarantees_without_crashes(&self) -> Vec<&'static str> {
+        P::guarantees_without_crashes(&self.0)
+    }
+
     fn needs_sticky_clients(&self) -> bool {
         P::NEEDS_STICKY_CLIENTS
     }
@@ -334,6 +338,7 @@ fn verdict(verdict: seedbed_checkers::Verdict, history: &ClientHistory) -> Verdi
         seedbed_checkers::Verdict::Fail(explanation) => {
             Verdict::Fail(explanation.to_string(), subject_of(&explanation, history))
         }
+        seedbed_checkers::Verdict::Unknown(why) if why.is_vacuous => Verdict::Vacuous(why.message),
         seedbed_checkers::Verdict::Unknown(why) => Verdict::Unknown(why.message),
     }
 }

@@ -199,8 +199,8 @@ pub trait Protocol:
     }
 
     /// The history checks that the protocol claims to pass with these options, such as
-    /// `linearizable`. The check `promised` runs them. The default is
-    /// [`TestableService::guarantees`].
+    /// `linearizable`. A scenario without `checks` runs them, and so does the check `promised`. The
+    /// default is [`TestableService::guarantees`].
     ///
     /// The list may also have [`STABLE_LEADER`](crate::STABLE_LEADER),
     /// [`STEADY_TRAFFIC`](crate::STEADY_TRAFFIC) and
@@ -208,6 +208,12 @@ pub trait Protocol:
     /// protocol that lists them.
     fn guarantees(_params: &Self::Params) -> Vec<&'static str> {
         Self::Service::guarantees()
+    }
+
+    /// Further history checks that the protocol claims to pass if no host goes down, and the heal
+    /// reaches all hosts. A protocol without disks may list `nothing-lost` here.
+    fn guarantees_without_crashes(_params: &Self::Params) -> Vec<&'static str> {
+        Vec::new()
     }
 
     /// The tolerated faults. By default all hosts may crash, but keep their disks.
@@ -224,7 +230,7 @@ pub trait Protocol:
     }
 
     /// Whether `property` still holds when faults of `fault_class` exceed the tolerance. If not,
-    /// the property is not checked. `property` is an invariant's name or
+    /// the property is not checked. `property` names an invariant, a default check, or
     /// [`CLIENTS_FINISHED`](crate::CLIENTS_FINISHED).
     ///
     /// By default, all properties still hold if too many hosts crash, because crashes only stall

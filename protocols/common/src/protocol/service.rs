@@ -313,7 +313,8 @@ impl<S: Service> WorkloadPlan<S> {
 
 /// A history checker that scenario files can name.
 ///
-/// It runs only if the scenario's `checks` names it. See [`TestableService`] for an example.
+/// It runs if the scenario's `checks` names it, or by default if the protocol promises it. See
+/// [`TestableService`] for an example.
 pub struct CheckKind<S: Service> {
     /// Its name in scenario files.
     pub name: &'static str,

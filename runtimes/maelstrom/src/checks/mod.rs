@@ -5,8 +5,8 @@ mod general;
 mod tests;
 mod translated;
 
+use seedbed_checkers::Verdict;
 use seedbed_checkers::scans::SetReport;
-use seedbed_checkers::{UnknownReason, Verdict};
 use seedbed_checkers_transactions::IsolationLevel;
 use seedbed_common::{CheckKind, HistoryMeasure, HistoryRecord};
 
@@ -79,10 +79,7 @@ fn each_type_tested() -> CheckKind<Maelstrom> {
     let about = "the run is unknown unless each type of request succeeds";
     let strict = CheckKind::from_calls(EACH_TYPE_TESTED, about, general::each_type_succeeds);
     CheckKind::new(EACH_TYPE_TESTED, about, move |records| match (strict.checker)(records) {
-        Verdict::Fail(explanation) => Verdict::Unknown(UnknownReason {
-            message: explanation.summary,
-            is_out_of_budget: false,
-        }),
+        Verdict::Fail(explanation) => Verdict::unknown(explanation.summary),
         other => other,
     })
 }

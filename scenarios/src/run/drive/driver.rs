@@ -119,7 +119,7 @@ impl<'a> Driver<'a> {
 
     /// Schedules the deadlines of the milestone checks that count from `since`.
     fn remind_of_milestones(&mut self, since: Since) {
-        for check in &self.scenario.checks {
+        for check in self.scenario.named_checks() {
             if let Check::Milestone(check) = check
                 && check.after == since
             {

@@ -105,7 +105,7 @@ impl Driver<'_> {
     /// Checks the history. While only eventual checks fail, lets the hosts converge further and
     /// repeats the final operations.
     pub(crate) fn check_until_converged(&mut self) -> Result<Vec<CheckResult>, RunEnd> {
-        let mut results = check_history(self.world, self.scenario);
+        let mut results = check_history(self.world);
         let is_slow = |results: &[CheckResult]| {
             let mut failed = results.iter().filter(|result| result.has_failed()).peekable();
             failed.peek().is_some() && failed.all(|result| result.is_eventual)
@@ -134,7 +134,7 @@ impl Driver<'_> {
             if !self.world.clients_finished() {
                 return Ok(results);
             }
-            results = check_history(self.world, self.scenario);
+            results = check_history(self.world);
         }
         if !results.iter().any(CheckResult::has_failed) {
             let (waited, expected) = (approximate(waited), approximate(expected));

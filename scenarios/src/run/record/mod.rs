@@ -75,6 +75,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         property,
         message,
         also: further_properties(&conclusion.violations),
+        checks: Some(conclusion.checks),
         warnings: conclusion.warnings,
         digest: RunDigest(world.digest()),
         events: world.events(),

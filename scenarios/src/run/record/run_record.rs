@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::digest::RunDigest;
 use crate::format::{ExpectedViolation, Reseed};
+use crate::run::CheckReport;
 use crate::run::measure::received::Received;
 use crate::run::measure::series::Series;
 
@@ -35,6 +36,10 @@ pub struct RunRecord {
     pub message: Option<String>,
     /// Further properties that were violated at the same event, or afterwards with `--keep-going`.
     pub also: Vec<String>,
+    /// The properties that were checked and skipped. `None` for an aborted run, and in older
+    /// results.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checks: Option<CheckReport>,
     /// Findings that do not change the verdict, each with its explanation.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub warnings: VecMap<Warning, String>,
@@ -149,7 +154,8 @@ pub enum Verdict {
     /// Every property held, and every required fault that was due took effect.
     #[default]
     Pass,
-    /// Every property held, but a required fault never took effect, so the run proves little.
+    /// Every property held, but a required fault never took effect, or the workloads completed
+    /// nothing.
     Vacuous,
     /// A limit or a budget ran out before a verdict.
     Unknown,

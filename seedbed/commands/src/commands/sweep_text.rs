@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 
 use crate::pages::has_page;
 use crate::progress::seeds_per_second;
+use crate::text::describe_checks;
 use crate::text::{
     failure_block, glossary_hint, indented, push_field, push_wrapped, replay_command, seconds,
     shell_path, wrap_list,
@@ -178,6 +179,7 @@ fn counts(summary: &Summary) -> String {
     let seeds = count_of(*seeds, "seed");
     format!("{seeds}: {pass} pass, {fail} fail, {unknown} unknown, {vacuous} vacuous\n")
         + &glossary_hint(*vacuous > 0)
+        + &describe_checks(summary.checks.to_report().as_ref())
 }
 
 /// The name of a unit of merged shards.
@@ -389,21 +391,12 @@ fn milestone_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
             (*least, *most) = ((*least).min(*wanted), (*most).max(*wanted));
         }
     }
-    let has_few_seeds =
-        outcome.verdicts.iter().any(|verdict| verdict.runs < verdict.unit.criteria.seeds);
     let rows = reached.into_iter().map(|(name, (of, least, most))| {
         let seeds = outcome.summary.sometimes.get(name).copied().unwrap_or(0);
         let is_low = (seeds as f64) < least.ratio() * of as f64;
         let [least, most] = [least, most].map(|chance| format!("{:.0}", chance.ratio() * 100.0));
         let wanted = if least == most { least } else { format!("{least} to {most}") };
-        let remark = if is_low && has_few_seeds { " (checked only with all seeds)" } else { "" };
-        Share {
-            name: name.to_owned(),
-            seeds,
-            of,
-            note: format!("required {wanted} %{remark}"),
-            is_low,
-        }
+        Share { name: name.to_owned(), seeds, of, note: format!("required {wanted} %"), is_low }
     });
     rows.collect()
 }

@@ -322,7 +322,7 @@ fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
     let active = owners(true);
     let gone = owners(false);
     if active.is_empty() {
-        return Verdict::unknown("rolls-agree: no final read of an active member completed".into());
+        return Verdict::vacuous("rolls-agree: no final read of an active member completed".into());
     }
     for (id, list) in lists.iter().filter(|(_, list)| list.is_live()) {
         let missing: Vec<&NodeId> = active.difference(&list.alive).collect();
