@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use seedbed_interface::{AnyProtocol, AnyRun, AnyService, CleanupOps};
 use seedbed_sim::{
-    Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, NodeId,
-    SimTime, Stop,
+    Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, ClientRecord,
+    HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop,
 };
 use serde_json::Value;
 
@@ -48,6 +48,8 @@ pub(crate) struct World {
     /// The checks that `promised` stands for.
     pub(crate) promises: Vec<&'static str>,
     pub(crate) check_plan: CheckPlan,
+    /// The invocations of the steps `submit` and `agree`, which are not part of the history.
+    pub(crate) submissions: Vec<ClientRecord<seedbed_sim::Value, seedbed_sim::Value>>,
     /// All hosts, including the spare ones.
     pub(crate) hosts: Vec<NodeId>,
     /// The time that hosts get to converge. It starts at the heal and ends with the final
@@ -116,6 +118,7 @@ impl World {
             service: protocol.service(),
             promises: promised_checks(protocol, &*built.params),
             check_plan: CheckPlan::default(),
+            submissions: Vec::new(),
             hosts: built.topology.hosts.to_vec(),
             final_hosts: Vec::new(),
             last_round: None,
@@ -219,6 +222,21 @@ impl World {
 
     pub(crate) fn term(&self, host: NodeId) -> Option<u64> {
         self.protocol.status(self.any_node(host)?).epoch
+    }
+
+    /// Like [`Kernel::submit`], but keeps the operation for the history checks.
+    pub(crate) fn submit(&mut self, host: NodeId, op: seedbed_sim::Value) -> Option<u64> {
+        let number = self.run.kernel_mut().submit(host, op.clone())?;
+        let time = self.now();
+        self.submissions.push(ClientRecord {
+            time,
+            op: OpId { client: NodeId::operator(number as u32), number: number + 1 },
+            generation: 0,
+            last: false,
+            timed_out: false,
+            event: HistoryEvent::Invoke { op, intended: time },
+        });
+        Some(number)
     }
 
     /// The latest reply to a submission, if any.

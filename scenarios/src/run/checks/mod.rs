@@ -107,9 +107,22 @@ fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut Ch
     let verdicts = world.service.check_history(history, &names);
     assert_eq!(verdicts.len(), results.len(), "a service answers each check, or it would pass");
     for (result, verdict) in results.into_iter().zip(verdicts) {
-        if verdict.is_some() {
-            result.verdict = verdict;
+        result.verdict = verdict;
+        if result.has_failed() && !world.submissions.is_empty() {
+            recheck_with_submissions(world, history, result);
         }
+    }
+}
+
+/// A client may have read a value that the script has submitted. So a violation counts only if it
+/// remains when each submission is an operation with an unknown outcome.
+fn recheck_with_submissions(world: &World, history: &ClientHistory, result: &mut CheckResult) {
+    let mut complete = [&world.submissions[..], history].concat();
+    complete.sort_by_key(|record| record.time);
+    match world.service.check_history(&complete, &[result.name()]).pop().flatten() {
+        Some(Verdict::Fail(..)) | None => {}
+        Some(Verdict::Vacuous(why)) => result.verdict = Some(Verdict::Unknown(why)),
+        verdict => result.verdict = verdict,
     }
 }
 
