@@ -43,10 +43,15 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
-        F::milestones()
-            .into_iter()
-            .map(|milestone| milestone.lift(FILES, MapReduce::files))
-            .collect()
+        let mut milestones = vec![
+            Milestone::reported("attempt-lost", "a worker has failed while it ran a task"),
+            Milestone::reported("backup-started", "a slow task has got a backup attempt"),
+            Milestone::reported("job-resumed", "a restarted coordinator has resumed a job"),
+        ];
+        for milestone in F::milestones() {
+            milestones.push(milestone.lift(FILES, MapReduce::files));
+        }
+        milestones
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {

@@ -71,7 +71,11 @@ impl Protocol for Plumtree {
     const OPTIONS: fn() -> Schema = PlumtreeParams::schema;
 
     fn milestones() -> Vec<Milestone<Self>> {
-        vec![first_value("value-heard"), state_converged()]
+        vec![
+            first_value("value-heard"),
+            state_converged(),
+            Milestone::reported("grafted", "a host has requested a value that the tree missed"),
+        ]
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {

@@ -69,6 +69,7 @@ impl Coordinator {
                 );
                 format!("resumes job {} with {chosen}", job.number)
             });
+            ctx.reached("job-resumed");
         }
         coordinator.start_next_job(ctx);
         let interval = ctx.params.heartbeat.duration();
