@@ -24,6 +24,8 @@ struct Consumer {
     /// The messages that were sent to the logs of the final polls, and have not been polled.
     missing: u64,
     empty_polls: u32,
+    /// The node of the final polls, if it is not the client's own.
+    probed_node: Option<NodeId>,
 }
 
 impl Consumer {
@@ -55,11 +57,13 @@ impl Consumer {
 pub(super) struct KafkaClients {
     keys: KeyPool,
     consumers: BTreeMap<u32, Consumer>,
+    /// The position of the next node to probe. `None` without `restart_probes`.
+    next_probe: Option<usize>,
 }
 
 impl KafkaClients {
-    pub(super) fn new(keys: KeyPool) -> KafkaClients {
-        KafkaClients { keys, consumers: BTreeMap::new() }
+    pub(super) fn new(keys: KeyPool, has_probes: bool) -> KafkaClients {
+        KafkaClients { keys, consumers: BTreeMap::new(), next_probe: has_probes.then_some(0) }
     }
 }
 
@@ -101,6 +105,7 @@ impl Generator for KafkaClients {
             consumer.empty_polls += 1;
         }
         if consumer.missing > 0 && consumer.empty_polls < EMPTY_POLLS_MAX {
+            let node = consumer.probed_node.unwrap_or(node);
             return Some((Request::Poll(consumer.positions.clone()), node));
         }
 
@@ -110,7 +115,15 @@ impl Generator for KafkaClients {
             consumer.positions.insert(key, 0);
             consumer.missing += sent;
         }
+        if consumer.positions.is_empty() {
+            // All logs are read, but perhaps from only one node.
+            let position = self.next_probe.as_mut()?;
+            consumer.probed_node = Some(*client.members.get(*position)?);
+            *position += 1;
+            consumer.assign(&self.keys.active);
+            consumer.missing = 1;
+        }
         let keys: Vec<u64> = consumer.positions.keys().copied().collect();
-        (!keys.is_empty()).then_some((Request::ListCommittedOffsets(keys), node))
+        Some((Request::ListCommittedOffsets(keys), consumer.probed_node.unwrap_or(node)))
     }
 }
