@@ -175,7 +175,7 @@ pub(super) fn restrict(environment: &mut Environment<'_>) {
     environment.add_filter("tojson", |value: &Value| {
         filters::tojson(value, None, Kwargs::from_iter::<[(&str, Value); 0]>([]))
     });
-    environment.add_filter("sum", |state: &State<'_, '_>, items: Value, options: Kwargs| {
+    let sum = Value::from_function(|state: &State<'_, '_>, items: Value, options: Kwargs| {
         filters::sum(state, items, None, Some(Value::from(0)), options)
     });
 
@@ -191,6 +191,7 @@ pub(super) fn restrict(environment: &mut Environment<'_>) {
         ("select", Value::from_function(filters::select)),
         ("selectattr", Value::from_function(filters::selectattr)),
         ("sort", Value::from_function(filters::sort)),
+        ("sum", sum),
         ("trim", Value::from_function(filters::trim)),
         ("unique", Value::from_function(filters::unique)),
     ] {

@@ -12,7 +12,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use minijinja::machinery::{self, CodeGenerator, Instructions};
 use minijinja::value::Serde;
-use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior};
+use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, UndefinedBehavior};
 use seedbed_process::quote_line;
 use serde_json::{Map, Value};
 
@@ -32,7 +32,9 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
             STANDARD.decode(text).map_err(|_| invalid(format!("`{text}` is not Base64")))?;
         Ok::<_, Error>(String::from_utf8_lossy(&bytes).into_owned())
     });
-    environment.add_filter("fromjson", |text: &str| {
+    environment.add_filter("fromjson", |state: &State<'_, '_>, text: &str| {
+        // The parsed value can be far larger than its text.
+        state.consume_fuel(text.len() as u64)?;
         let value: Value =
             serde_json::from_str(text).map_err(|_| invalid(format!("`{text}` is not JSON")))?;
         Ok::<_, Error>(minijinja::Value::from(Serde(value)))

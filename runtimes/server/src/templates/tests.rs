@@ -105,6 +105,8 @@ fn a_value_cannot_grow_without_bound() {
 fn an_expensive_template_is_an_error() {
     for (template, problem) in [
         ("{{ 'a' | indent(99999999999, true) }}", "steps"),
+        ("{{ range(99999) | sum(attribute='a' * 999999) }}", "steps"),
+        (r#"{{ ('[' ~ '{"":0},' * 500000 ~ '0]') | fromjson }}"#, "steps"),
         ("{{ hosts * 49999999 }}", "4 MiB"),
         ("{{ hosts | tojson(99999999999) }}", "too many arguments"),
         ("{{ hosts | sum(start=hosts) }}", "start"),
