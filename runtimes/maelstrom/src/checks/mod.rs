@@ -64,13 +64,21 @@ pub(crate) fn all() -> Vec<CheckKind<Maelstrom>> {
             "each key is a linearizable register",
             translated::registers,
         ),
-        CheckKind::new("logs-consistent", "polls lose, skip and reorder nothing", translated::logs),
+        logs_consistent(),
     ];
     for level in IsolationLevel::ALL {
         let check = move |records: &Records| translated::transactions(level, records);
         checks.push(CheckKind::new(level.name(), "transactions meet this isolation level", check));
     }
     checks
+}
+
+fn logs_consistent() -> CheckKind<Maelstrom> {
+    let (name, about) = ("logs-consistent", "polls lose, skip and reorder nothing");
+    let probes = CheckKind::from_calls(name, about, general::offsets_survive);
+    CheckKind::new(name, about, move |records| {
+        translated::logs(records).merge((probes.checker)(records))
+    })
 }
 
 /// Like `each-type-succeeds`, but it does not blame the program. The cause may be a wrong mapping

@@ -118,16 +118,9 @@ fn plan(workload: WorkloadName, options: &LoadOptions) -> WorkloadPlan<Maelstrom
     };
     let config = client_config(options.clients, Some(options.rate), options.timeout);
     let config = ClientConfig { attempt_timeout: config.timeout, ..config };
-    let final_target: Option<fn(NodeId) -> Target> = if options.final_reads {
-        Some(Target::Host)
-    } else if options.restart_probes {
-        // A correct follower may refuse all requests.
-        Some(Target::Preferred)
-    } else {
-        None
-    };
+    let LoadOptions { final_reads, restart_probes, .. } = *options;
     let client = move |_| {
-        Box::new(MaelstromClient { generator: generator.clone(), final_target })
+        Box::new(MaelstromClient { generator: generator.clone(), final_reads, restart_probes })
             as Box<dyn Workload<_>>
     };
     WorkloadPlan { is_sticky: true, ..WorkloadPlan::new(options.clients, config, client) }
@@ -162,8 +155,8 @@ fn own_node(client: &ClientView<'_>) -> Option<NodeId> {
 
 struct MaelstromClient {
     generator: Rc<RefCell<dyn Generator>>,
-    /// `None` if the client sends no request after the heal.
-    final_target: Option<fn(NodeId) -> Target>,
+    final_reads: bool,
+    restart_probes: bool,
 }
 
 impl Workload<Maelstrom> for MaelstromClient {
@@ -182,8 +175,12 @@ impl Workload<Maelstrom> for MaelstromClient {
         client: &ClientView<'_>,
         last: Option<&Reply>,
     ) -> Option<(Request, Target)> {
-        let target = self.final_target?;
+        if !self.final_reads && !self.restart_probes {
+            return None;
+        }
         let (request, node) = self.generator.borrow_mut().next_final(client, last)?;
-        Some((request, target(node)))
+        // A correct follower may refuse a probe.
+        let is_probe = !self.final_reads || matches!(request, Request::Send { .. });
+        Some((request, if is_probe { Target::Preferred(node) } else { Target::Host(node) }))
     }
 }

@@ -47,6 +47,28 @@ else: reply.update(type='error', code=22)";
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
+fn a_log_must_not_reuse_an_offset_after_a_crash() {
+    let handler = "if body['type'] == 'send':
+    log = logs.setdefault(body['key'], [])
+    reply['offset'] = len(log)
+    log.append([len(log), body['msg']])
+elif body['type'] == 'poll':
+    reply['msgs'] = {key: logs.get(key, [])[at:at + 1] for key, at in body['offsets'].items()}
+elif body['type'] == 'list_committed_offsets': reply['offsets'] = {}
+with open('new', 'w') as file: json.dump(logs, file)
+os.rename('new', 'logs')";
+    let test = format!("{TEST} -w kafka --nodes n1 --concurrency 3 {LATE_CRASH}");
+    // The first node keeps all but its next offsets on disk.
+    let load = "import os; logs = json.load(open('logs')) if os.path.exists('logs') else {}";
+    let counter = "next(counters.setdefault(body['key'], iter(range(999))))";
+    let forgetful =
+        node(&format!("{load}; counters = {{}}"), &handler.replacen("len(log)", counter, 1));
+    assert_says(&forgetful.run(&test), 100, &["2 fail", "was used again"]);
+    assert_says(&node(load, handler).run(&test), 0, &["2 pass"]);
+}
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
 fn nodes_start_at_different_times() {
     let setup = "import time; start = time.time_ns(); count = 0";
     let folder = node(setup, "count += 1; reply['id'] = [start, count]");
