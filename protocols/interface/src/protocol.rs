@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::{
-    Declaration, DecodeError, DecodeErrorKind, FaultClass, InputFile, Snapshot, Tolerance,
+    Backlog, Declaration, DecodeError, DecodeErrorKind, FaultClass, InputFile, Snapshot, Tolerance,
 };
 
 /// A name used in scenario files, and its one-line description.
@@ -270,6 +270,8 @@ pub trait AnyRun {
     fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str);
     /// The byte ranges on `host` in which the contract allows bit rot. `None` means anywhere.
     fn checked_ranges(&self, host: NodeId) -> Option<Vec<FileRange>>;
+    /// The work that the system must still do.
+    fn backlogs(&self) -> Vec<Backlog>;
     /// The output files of the run, by name.
     fn outputs(&self) -> Vec<(String, Vec<u8>)>;
     /// The bytes that each running host has transferred in its current incarnation, by purpose.

@@ -7,13 +7,14 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    BugInfo, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile, Measure, OptionsError,
-    Protocol, RoleKind, Schema, Status, Tolerance,
+    Backlog, BugInfo, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile, Measure,
+    OptionsError, Protocol, RoleKind, Schema, Status, Tolerance,
 };
 use seedbed_services::files::{self, FileSystem};
 use seedbed_sim::{Invariant, Milestone, NodeId, View, lift};
 
 use crate::bugs::BUGS;
+use crate::coordinator::Coordinator;
 use crate::jobs::JobSet;
 use crate::message::FILES;
 use crate::node::{COORDINATOR, MapReduce, WORKER};
@@ -122,6 +123,11 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     fn liveness_bound(params: &Self::Params, hosts: usize) -> Duration {
         let detection = 2 * params.worker_timeout.duration();
         F::liveness_bound(&params.files, hosts) + detection + JOB_TIME
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        let coordinators = world.nodes().filter_map(|(_, node)| node.coordinator());
+        coordinators.flat_map(Coordinator::backlogs).collect()
     }
 
     fn check_usual_params(params: &Self::Params) -> Result<(), OptionsError> {

@@ -11,10 +11,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_interface::{
-    AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, ClientHistory, ClientPlan, Declaration,
-    DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout,
-    OptionsError, Setup, Snapshot, Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode,
-    encode,
+    AnyParams, AnyProtocol, AnyRun, AnyService, Backlog, BugInfo, ClientHistory, ClientPlan,
+    Declaration, DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile,
+    NameAndAbout, OptionsError, Setup, Snapshot, Status, TargetedOp, Tolerance, Verdict,
+    Vocabulary, decode, encode,
 };
 use seedbed_sim::{
     ClientRecord, Invariant, InvariantResult, Isolation, Kernel, Message, NodeId, Observation,
@@ -304,6 +304,10 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
 
     fn checked_ranges(&self, host: NodeId) -> Option<Vec<FileRange>> {
         P::checked_ranges(&self.sim.view(), host)
+    }
+
+    fn backlogs(&self) -> Vec<Backlog> {
+        P::backlogs(&self.sim.view())
     }
 
     fn outputs(&self) -> Vec<(String, Vec<u8>)> {

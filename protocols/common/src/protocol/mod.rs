@@ -13,8 +13,8 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_interface::{
-    BugInfo, FaultClass, FileRange, HostInfo, InitialFile, InputFile, OptionsError, Status,
-    Tolerance,
+    Backlog, BugInfo, FaultClass, FileRange, HostInfo, InitialFile, InputFile, OptionsError,
+    Status, Tolerance,
 };
 use seedbed_sim::{Embeds, Invariant, Milestone, Node, NodeId, Rng, View};
 use serde::de::DeserializeOwned;
@@ -265,6 +265,14 @@ pub trait Protocol:
     /// it completes no operation for ten times the sum of both bounds.
     fn liveness_bound(_params: &Self::Params, _hosts: usize) -> Duration {
         Duration::from_secs(5)
+    }
+
+    /// Unfinished work that may take longer than any bound, such as the rest of a snapshot
+    /// transfer. The runner calls this method only in a run that has missed a bound. The run goes
+    /// on while any backlog keeps falling below its own earlier minimum.
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        let _ = world;
+        Vec::new()
     }
 }
 

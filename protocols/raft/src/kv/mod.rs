@@ -54,7 +54,8 @@ use std::time::Duration;
 
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    FaultClass, FileRange, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance,
+    Backlog, FaultClass, FileRange, Measure, OptionsError, Protocol, Schema, Selector, Status,
+    Tolerance,
 };
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
@@ -129,6 +130,10 @@ impl Protocol for Kv {
 
     fn liveness_bound(params: &KvParams, hosts: usize) -> Duration {
         Raft::liveness_bound(&params.raft, hosts)
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        world.project(RAFT, Kv::raft, Raft::backlogs)
     }
 
     fn check_usual_params(params: &KvParams) -> Result<(), OptionsError> {

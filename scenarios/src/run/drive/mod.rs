@@ -3,6 +3,7 @@
 //! `driver.rs` has the main loop. `liveness.rs` and `qualities.rs` have the checks that must watch
 //! or extend the running simulation.
 
+mod backlogs;
 mod driver;
 pub(super) mod liveness;
 pub(super) mod qualities;
