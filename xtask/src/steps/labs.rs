@@ -58,7 +58,7 @@ fn check_rust(shell: &Shell, seedbed: &Path, scratch: &Path) -> Result<()> {
     for file in ["raft.rs", "replication.rs", "store.rs"] {
         shell.copy_file(root().join("labs/solutions/src").join(file), "src")?;
     }
-    let additions = "mod replication; fn mistake(_: &str) -> bool { false }\n";
+    let additions = "mod replication; fn mistake(_: &str) -> bool { false } use mistake as design;\n";
     shell.write_file("src/main.rs", shell.read_file("src/main.rs")? + additions)?;
     cmd!(shell, "{seedbed} grade --seed-from handout").run()?;
     Ok(cmd!(shell, "{seedbed} grade --lab raft re-election --times 2").run()?)
