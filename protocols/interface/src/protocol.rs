@@ -133,6 +133,8 @@ pub struct Vocabulary {
     pub invariants: Vec<NameAndAbout>,
     /// The measures of a run, including those of the service.
     pub measures: Vec<NameAndAbout>,
+    /// The measures that every run takes, and every sweep shows first.
+    pub main_measures: &'static [&'static str],
     /// Message kinds.
     pub kinds: Vec<String>,
     /// The message kinds that each role must receive in a sweep.

@@ -181,6 +181,7 @@ const TIMEOUTS_UNTIL_LIVE: u32 = 10;
 impl<M: StateMachine> Protocol for MultiPaxos<M> {
     const NAME: &'static str = M::NAME;
     const ABOUT: &'static str = M::ABOUT;
+    const MAIN_MEASURES: &'static [&'static str] = &[parts::failover::FAILOVER_TIME];
     const OPTIONS: fn() -> Schema = Params::schema;
     // The status shows the round of a ballot. Several hosts may lead in one round, in turn.
     const EXEMPT_FROM: &'static [&'static str] = &["election-safety"];
@@ -223,7 +224,8 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![parts::leader::leaderless_time(), parts::leader::elections()]
+        let failover = parts::failover::failover_time(|node: &Self| node.replica.applied);
+        vec![failover, parts::leader::leaderless_time(), parts::leader::elections()]
     }
 
     fn selectors() -> Vec<Selector<Self>> {

@@ -94,13 +94,18 @@ fn facts(run: &PageRun) -> Markup {
     html! {
         div.facts {
             dl {
-                dt { "Violated" }
-                dd { b { (property) } " at " (seconds(explanation.time_ns)) }
+                @if explanation.is_tour {
+                    dt { "Ended" }
+                    dd { "at " (seconds(output.record.virtual_time_ns)) }
+                } @else {
+                    dt { "Violated" }
+                    dd { b { (property) } " at " (seconds(explanation.time_ns)) }
+                }
                 dt { "Hosts" }
                 dd { @if hosts.is_empty() { "none named" } @else { (hosts.join(" ")) } }
             }
             dl {
-                dt { "Faults" br; "needed" }
+                dt { "Faults" @if !explanation.is_tour { br; "needed" } }
                 dd.faults { (explanation.faults.join("\n")) }
             }
             dl {
@@ -142,7 +147,7 @@ fn steps(ExplainedRun { graph, explanation, output, .. }: &ExplainedRun) -> Mark
                     }
                 }
             }
-            @if explanation.steps.is_empty() {
+            @if explanation.steps.is_empty() && !explanation.is_tour {
                 p { "No single event explains this violation." }
             }
             @if !explanation.hosts.is_empty() {
@@ -157,7 +162,7 @@ fn steps(ExplainedRun { graph, explanation, output, .. }: &ExplainedRun) -> Mark
                 @for line in &explanation.script { p.host { (line) } }
             }
             @if let Some(message) = message {
-                h2 { "Full violation message" }
+                h2 { @if explanation.is_tour { "Reason" } @else { "Full violation message" } }
                 pre { (message) }
             }
             @if let Some(omission) = &graph.omission {

@@ -49,7 +49,7 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
             let width = widths(&timed.iter().collect::<Vec<_>>());
             figure.curves.clear();
             figure.if_empty =
-                format!("Each run fits in one bin of {width}: sweep with a smaller --bin.");
+                format!("Each run fits in one bin of {width}: sweep with --series --bin-width.");
         }
     }
     figures
@@ -183,6 +183,7 @@ fn figure<'a>(
             format!("Shading marks active faults{of}.")
         });
     }
+    notes.extend(context.sample_note());
     Figure {
         name: context.name(name),
         title,

@@ -47,6 +47,7 @@ use crate::format::Scenario;
 pub(crate) use checks::describe_miss;
 pub(crate) use drive::qualities::QUALITY_CHECKS;
 pub use faults::Decision;
+pub use measure::main_measures::MainMeasure;
 pub(crate) use measure::received::add_received;
 pub use measure::received::{KindSet, Received};
 pub use measure::series::{LatencyByBin, Series, SeriesOptions, bins_together};

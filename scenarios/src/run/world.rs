@@ -7,7 +7,7 @@ use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_interface::{AnyParams, AnyProtocol, AnyRun, AnyService, CleanupOps};
+use seedbed_interface::{AnyParams, AnyProtocol, AnyRun, AnyService, CleanupOps, Vocabulary};
 use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, NodeId,
     SimTime, Stop,
@@ -63,7 +63,7 @@ pub(crate) struct World {
     /// Invariant: one entry for each such line, in the same order.
     pub(crate) fault_hosts: Option<Vec<Vec<NodeId>>>,
     pub(crate) protocol: &'static dyn AnyProtocol,
-    selectors: Vec<&'static str>,
+    pub(crate) vocabulary: Vocabulary,
     /// The cleanup operations of each workload, which clients run after the heal.
     cleanup: Vec<CleanupOps>,
     /// The final operations of each workload.
@@ -90,6 +90,11 @@ pub(crate) fn promised_checks(
     promised
 }
 
+/// Whether the protocol or the scenario asks for this optional measure.
+pub(crate) fn is_measured(vocabulary: &Vocabulary, scenario: &Scenario, name: &str) -> bool {
+    vocabulary.main_measures.contains(&name) || scenario.wants_measure(name)
+}
+
 impl Deref for World {
     type Target = Kernel;
 
@@ -109,6 +114,7 @@ impl World {
         protocol: &'static dyn AnyProtocol,
         run: Box<dyn AnyRun>,
         built: RunSetup,
+        vocabulary: Vocabulary,
         keyed: bool,
     ) -> World {
         let sync_time = |host: &NodeId| {
@@ -135,13 +141,18 @@ impl World {
             programs: built.programs.into_iter().collect(),
             fault_hosts: None,
             protocol,
-            selectors: protocol.vocabulary().selectors.iter().map(|(name, _)| *name).collect(),
+            vocabulary,
             cleanup,
             finals,
             params: built.host_params.into_iter().map(|(_, given)| given).collect(),
             param_changes: Vec::new(),
             keyed,
         }
+    }
+
+    /// Whether the run takes this optional measure.
+    pub(crate) fn takes_measure(&self, scenario: &Scenario, name: &str) -> bool {
+        is_measured(&self.vocabulary, scenario, name)
     }
 
     /// Adds a `fault` line to the trace.
@@ -182,7 +193,8 @@ impl World {
 
     /// The preferred match of the selector `leader`, if the protocol has that selector.
     pub(crate) fn leader(&self) -> Option<NodeId> {
-        self.selectors.contains(&"leader").then(|| self.select("leader"))?.first().copied()
+        let has_selector = self.vocabulary.selectors.iter().any(|(name, _)| *name == "leader");
+        has_selector.then(|| self.select("leader"))?.first().copied()
     }
 
     /// The durable files of a host, with their lengths.

@@ -112,6 +112,7 @@ pub fn run_sweep(
         build,
         options,
         watch,
+        is_study: header.study.is_some(),
         turns: Mutex::new(Turns::new(plan, options.time_max.is_some())),
         collected,
         begun,

@@ -82,6 +82,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             roles: P::roles().to_vec(),
             kinds: P::Message::kinds().into_iter().map(String::from).collect(),
             receives: P::RECEIVES,
+            main_measures: P::MAIN_MEASURES,
             takes_inputs: P::TAKES_INPUTS,
             transport: P::TRANSPORT,
             ..Vocabulary::default()

@@ -83,6 +83,10 @@ pub trait Protocol:
     /// The invariants of the service that do not apply to this protocol. Give the reason in a
     /// comment.
     const EXEMPT_FROM: &'static [&'static str] = &[];
+    /// The names of the measures that every run takes, and every sweep prints and plots first.
+    /// The default is the list of the service.
+    const MAIN_MEASURES: &'static [&'static str] =
+        <Self::Service as TestableService>::MAIN_MEASURES;
 
     /// The properties that must hold at all times. If one event violates several, they are reported
     /// in this order. The invariants of the service follow them.
@@ -100,7 +104,7 @@ pub trait Protocol:
         Vec::new()
     }
 
-    /// The byte counters that are plotted over time (`sweep --series`).
+    /// The byte counters that are plotted over time.
     fn flows() -> Vec<Flow<Self>> {
         Vec::new()
     }

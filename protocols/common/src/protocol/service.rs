@@ -95,6 +95,8 @@ macro_rules! service {
 pub trait TestableService: Service + Sized {
     /// A one-line description.
     const ABOUT: &'static str = "";
+    /// The default of [`Protocol::MAIN_MEASURES`]. These two measures apply to any service.
+    const MAIN_MEASURES: &'static [&'static str] = &["longest_silence_ns", "latency_p50_ns"];
 
     /// The type-erased service, for the registry. Only `compile_once!` overrides it.
     #[doc(hidden)]

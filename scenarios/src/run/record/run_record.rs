@@ -51,6 +51,10 @@ pub struct RunRecord {
     /// Numbers that the protocol, the service or a checker measured.
     #[serde(serialize_with = "plain_numbers")]
     pub measures: VecMap<String, f64>,
+    /// The measures that have no value because their interval never ended, such as the time of a
+    /// job that never finished.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unfinished: Vec<String>,
     /// Message counters.
     pub messages: Messages,
     /// The message kinds that hosts have handled, by role and status.
@@ -211,6 +215,9 @@ pub struct Messages {
     pub bytes: u64,
     /// Messages sent, by kind. Client traffic is `client-request` and `client-reply`.
     pub by_kind: VecMap<String, u64>,
+    /// The part of `by_kind` that was sent in the idle end of the run.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub idle_by_kind: VecMap<String, u64>,
 }
 
 /// The number of operations with each outcome.

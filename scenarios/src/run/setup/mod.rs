@@ -18,7 +18,7 @@ use super::programs::{AllowedPrograms, NOT_ALLOWED};
 use super::script::ledger::{Ledger, attach_ledger};
 use super::search::Search;
 use super::trace::tracer::{Recorder, SharedRecorder};
-use super::world::World;
+use super::world::{World, is_measured};
 use super::{Reason, RunOptions, RunRequest, TraceLevel};
 use crate::format::{Contract, Expect, Scenario};
 
@@ -61,7 +61,9 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     let search =
         Search::plan(scenario, seed, &built.topology, protocol.service(), &factory, interrupt);
 
-    let mut run = built.simulation(protocol, &is_checked, &|name| scenario.wants_measure(name));
+    let vocabulary = protocol.vocabulary();
+    let mut run =
+        built.simulation(protocol, &is_checked, &|name| is_measured(&vocabulary, scenario, name));
     let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
     apply_options(run.kernel_mut(), options);
     let recorder = (options.trace != TraceLevel::Off).then(|| {
@@ -76,7 +78,7 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
 
     let injector = FaultInjector::new(scenario, seed, &built);
     let hosts = built.topology.members.len();
-    let mut world = World::new(protocol, run, built, scenario.protocol.is_list());
+    let mut world = World::new(protocol, run, built, vocabulary, scenario.protocol.is_list());
     world.meter = meter;
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
     world.recorder = recorder;

@@ -58,6 +58,7 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
             &pairs(&record.milestones, |name, time| format!("{name} {}", seconds(time))),
         );
         line("measures", &pairs(&record.measures, describe_measure));
+        line("unfinished", &record.unfinished.join(", "));
         line("latency", output.backlog.as_deref().unwrap_or_default());
         for choice in &output.drawn {
             line("random", choice);

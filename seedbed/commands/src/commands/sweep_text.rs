@@ -16,6 +16,7 @@ use seedbed_scenarios::sweep::{
 use seedbed_scenarios::util::text::{abridge_around, count_of};
 use serde_json::{Value, json};
 
+use super::sweep_measures::describe_measures;
 use crate::pages::has_page;
 use crate::progress::seeds_per_second;
 use crate::text::{
@@ -62,8 +63,10 @@ pub fn describe(
     outcome: &SweepOutcome,
     is_verbose: bool,
 ) -> String {
+    let names: Vec<String> = plan.units.iter().map(|unit| unit_name(plan, unit)).collect();
     failure_blocks(console, plan, outcome)
         + &scenario_lines(console, plan, outcome)
+        + &describe_measures(&outcome.summary, &names, is_verbose)
         + &counts(&outcome.summary)
         + &coverage(plan, outcome, is_verbose)
         + &unreached_line(&outcome.summary, !plan.shard.is_whole())
@@ -193,6 +196,8 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     };
     let rows: Vec<Vec<String>> = merged.verdicts.iter().map(row).collect();
     let mut text = verdict_lines(console, &rows, &merged.verdicts, &|_| None);
+    let names: Vec<String> = merged.verdicts.iter().map(merged_name).collect();
+    text += &describe_measures(&merged.summary, &names, false);
     for signature in &merged.summary.signatures {
         let seeds = count_of(signature.seeds, "seed");
         let _ = writeln!(text, "signature {}  in {seeds}", signature.signature);
