@@ -79,6 +79,15 @@ impl<'a, 'b> GroupSeries<'a, 'b> {
         (0..timeline.covered_ns.len()).filter_map(point).collect()
     }
 
+    /// The start of the first bin that lacks a whole run. `None` if all runs reach the last bin.
+    fn earliest_end_ns(&self) -> Option<u64> {
+        let Timeline { bin_ns, covered_ns, .. } = self.timeline;
+        let without_one = bin_ns.saturating_mul(self.series.runs.saturating_sub(1));
+        let (_, whole_bins) = covered_ns.split_last()?;
+        let bin = whole_bins.iter().position(|covered| *covered <= without_one)?;
+        Some(bin_ns.saturating_mul(bin as u64))
+    }
+
     fn rate_curve(&self, name: String, style: Style, counts: &[u64]) -> Curve {
         let points = self.rates(counts);
         Curve { name, style, shape: Shape::Line, role: Role::Measured, points }
@@ -182,6 +191,9 @@ fn figure<'a>(
         } else {
             format!("Shading marks active faults{of}.")
         });
+    }
+    if let Some(end_ns) = timed.iter().filter_map(|one| one.earliest_end_ns()).min() {
+        notes.push(format!("After {}, only the runs that are still busy count.", Nanos(end_ns)));
     }
     notes.extend(context.sample_note());
     Figure {

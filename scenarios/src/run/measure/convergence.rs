@@ -35,14 +35,19 @@ pub(super) fn convergence_time(run: &FinishedRun<'_>) -> Option<(&'static str, f
     }
 }
 
+/// Whether the run was cut short, or did not converge after its heal.
+fn ends_busy(run: &FinishedRun<'_>) -> bool {
+    let has_converged = convergence_time(run).is_none_or(|(_, time)| time.is_finite());
+    let has_settled = has_converged && run.world.clients_finished();
+    run.end != RunEnd::End || (run.injector.healed && !has_settled)
+}
+
 /// The activity after which the run was idle. Only a run that has healed and converged has an idle
 /// end.
 pub(super) fn last_activity<'a>(run: &'a FinishedRun<'_>) -> Option<&'a LatestActivity> {
-    let has_ended = run.end == RunEnd::End && run.injector.healed && run.world.clients_finished();
     // The clients repeat their final operations only if the hosts were still converging.
-    let has_converged = run.world.last_round.is_none()
-        && convergence_time(run).is_none_or(|(_, time)| time.is_finite());
-    run.world.latest_activity().filter(|_| has_ended && has_converged)
+    let has_idle_end = run.injector.healed && !ends_busy(run) && run.world.last_round.is_none();
+    run.world.latest_activity().filter(|_| has_idle_end)
 }
 
 /// The end of the time series, if the run has an idle end. The series show all faults, and enough
@@ -64,15 +69,19 @@ pub(super) fn idle_messages(world: &World, last: &LatestActivity) -> VecMap<Stri
 }
 
 /// The measures of traffic between hosts. Without a last activity, the whole run counts.
-pub(super) fn costs(world: &World, last: Option<&LatestActivity>) -> Vec<(&'static str, f64)> {
+pub(super) fn costs(run: &FinishedRun<'_>) -> Vec<(&'static str, f64)> {
+    let (world, last) = (&run.world, last_activity(run));
     let all: u64 = world.counts().by_kind.iter().sum();
     let active = last.map_or(all, |last| last.by_kind.iter().sum());
     let until = last.map_or(world.now(), |last| last.time);
     let records = world.records().iter().take_while(|record| record.time <= until);
     let successes = records.filter(|record| matches!(record.event, HistoryEvent::Ok(_))).count();
 
-    let mut costs =
-        vec![(TIME_UNTIL_IDLE, until.nanos() as f64), (MESSAGES_UNTIL_IDLE, active as f64)];
+    let mut costs = if ends_busy(run) {
+        vec![(TIME_UNTIL_IDLE, f64::INFINITY), (MESSAGES_UNTIL_IDLE, f64::INFINITY)]
+    } else {
+        vec![(TIME_UNTIL_IDLE, until.nanos() as f64), (MESSAGES_UNTIL_IDLE, active as f64)]
+    };
     if successes > 0 {
         costs.push((MESSAGES_PER_OPERATION, active as f64 / successes as f64));
     }

@@ -34,8 +34,7 @@ impl Measurements {
         let (world, scenario) = (&run.world, run.request.scenario);
         let demand = Demand::of(world);
         let mut messages = messages_of(world.kinds(), world.messages());
-        let last = last_activity(run);
-        if let Some(last) = last {
+        if let Some(last) = last_activity(run) {
             messages.idle_by_kind = idle_messages(world, last);
         }
         let ended = world.operations();
@@ -59,7 +58,7 @@ impl Measurements {
         {
             set(CLIENTS_FINISHED_TIME, time.as_nanos() as f64);
         }
-        let shared = costs(world, last).into_iter().chain(convergence_time(run));
+        let shared = costs(run).into_iter().chain(convergence_time(run));
         for (name, number) in shared.chain(world.run.measures()) {
             set(name, number);
         }

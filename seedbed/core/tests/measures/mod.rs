@@ -80,8 +80,10 @@ fn an_interval_that_never_ends_is_unfinished() {
     let sweep = "sweep gossip/quickstart --seeds 2 --set params.anti_entropy=null \
                  --set checks=[\"nothing-lost\"]";
     let text = run(folder.path(), sweep, 100);
-    let row = text.lines().find(|line| line.contains("spread time")).expect(&text);
-    assert!(row.ends_with("never  2 runs never finished"), "{row}");
+    for label in ["spread time", "time until idle"] {
+        let row = text.lines().find(|line| line.contains(label)).expect(&text);
+        assert!(row.ends_with("never  2 runs never finished"), "{row}");
+    }
 }
 
 #[test]
