@@ -93,10 +93,13 @@ fn settle_changes_neither_costs_nor_axes() {
         let [short, long] = ["100s", "200s"].map(|settle| {
             let out = format!("{name}-{settle}");
             let sweep = format!("sweep {name}/quickstart --seeds 2 --set end.settle={settle}");
-            run(folder.path(), &format!("{sweep} --out {out}"), 0);
-            run(folder.path(), &format!("report {out} --plots {out}/plots"), 0);
-            ["messages-per-operation", "messages-by-kind", "messages-over-time"]
-                .map(|plot| read(folder.path(), &format!("{out}/plots/{plot}.csv")))
+            let text = run(folder.path(), &format!("{sweep} --out {out}"), 0);
+            let cost = text.lines().find(|line| line.contains("per operation")).unwrap();
+            let page = read(folder.path(), &format!("{out}/index.html"));
+            let (opening, _) = page.split_once("<h2>Scenarios").unwrap();
+            let (_, plots) = opening.split_once("<figure").unwrap();
+            // The captions name the setting.
+            [cost.to_owned(), plots.replace(settle, "")]
         });
         assert_eq!(short, long, "{name}");
     }
