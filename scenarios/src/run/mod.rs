@@ -49,6 +49,7 @@ pub(crate) use checks::plan::promised_checks;
 pub use checks::report::CheckReport;
 pub(crate) use drive::qualities::QUALITY_CHECKS;
 pub use faults::Decision;
+pub use measure::main_measures::MainMeasure;
 pub(crate) use measure::received::add_received;
 pub use measure::received::{KindSet, Received};
 pub use measure::series::{LatencyByBin, Series, SeriesOptions, bins_together};

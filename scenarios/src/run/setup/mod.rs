@@ -19,7 +19,7 @@ use super::programs::{AllowedPrograms, NOT_ALLOWED};
 use super::script::ledger::{Ledger, attach_ledger};
 use super::search::Search;
 use super::trace::tracer::{Recorder, SharedRecorder};
-use super::world::World;
+use super::world::{World, is_measured};
 use super::{Reason, RunOptions, RunRequest, TraceLevel};
 
 /// A simulation before its first event.
@@ -72,7 +72,9 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     let plan = RefCell::new(plan);
     let is_checked = |name: &str| plan.borrow_mut().add_invariant(scenario, &*params, name);
 
-    let mut run = built.simulation(protocol, &is_checked, &|name| scenario.wants_measure(name));
+    let vocabulary = protocol.vocabulary();
+    let mut run =
+        built.simulation(protocol, &is_checked, &|name| is_measured(&vocabulary, scenario, name));
     let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
     apply_options(run.kernel_mut(), options);
     let recorder = (options.trace != TraceLevel::Off).then(|| {
@@ -87,7 +89,7 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
 
     let injector = FaultInjector::new(scenario, seed, &built);
     let hosts = built.topology.members.len();
-    let mut world = World::new(protocol, run, built, scenario.protocol.is_list());
+    let mut world = World::new(protocol, run, built, vocabulary, scenario.protocol.is_list());
     world.meter = meter;
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
     world.recorder = recorder;
