@@ -29,6 +29,9 @@ pub struct UnknownReason {
     /// Whether the search ran out of budget, so that a larger budget may help.
     #[serde(skip)]
     pub is_out_of_budget: bool,
+    /// Whether the history has no operation that the check is about.
+    #[serde(skip)]
+    pub is_vacuous: bool,
 }
 
 impl fmt::Display for UnknownReason {
@@ -40,17 +43,23 @@ impl fmt::Display for UnknownReason {
 impl Verdict {
     /// An unknown verdict that a larger budget would not change.
     pub fn unknown(message: String) -> Verdict {
-        Verdict::Unknown(UnknownReason { message, is_out_of_budget: false })
+        Verdict::Unknown(UnknownReason { message, is_out_of_budget: false, is_vacuous: false })
+    }
+
+    /// The unknown verdict of a check that has nothing to examine. A run skips such a check, unless
+    /// its scenario names it.
+    pub fn vacuous(message: String) -> Verdict {
+        Verdict::Unknown(UnknownReason { message, is_out_of_budget: false, is_vacuous: true })
     }
 
     /// The unknown verdict of `check` on a history in which no operation observed the state.
     pub fn unobserved(check: &str) -> Verdict {
-        Verdict::unknown(format!("{check}: no read succeeded, so a lost update would not show"))
+        Verdict::vacuous(format!("{check}: no read succeeded, so a lost update would not show"))
     }
 
     /// An unknown verdict of a search that ran out of budget.
     pub fn out_of_budget(message: String) -> Verdict {
-        Verdict::Unknown(UnknownReason { message, is_out_of_budget: true })
+        Verdict::Unknown(UnknownReason { message, is_out_of_budget: true, is_vacuous: false })
     }
 
     /// Whether the property holds.
@@ -61,7 +70,12 @@ impl Verdict {
     /// The worse of two verdicts: fail, then unknown, then pass. `self` wins a tie.
     #[must_use]
     pub fn merge(self, other: Verdict) -> Verdict {
-        if other.severity() > self.severity() { other } else { self }
+        // A part without operations must not hide a part that is undecided.
+        let is_undecided = match (&self, &other) {
+            (Verdict::Unknown(own), Verdict::Unknown(other)) => own.is_vacuous && !other.is_vacuous,
+            _ => false,
+        };
+        if is_undecided || other.severity() > self.severity() { other } else { self }
     }
 
     /// Orders verdicts: a pass is lowest, and a failure is highest.

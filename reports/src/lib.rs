@@ -30,4 +30,5 @@ mod timeline;
 
 pub use columns::align_columns;
 pub use files::{PlotFiles, plot, plot_panels};
+pub use plots::main_measures::{MeasureRow, measure_rows};
 pub use timeline::timeline_page;

@@ -96,7 +96,7 @@
 //!   service's final operations. It repeats each until it succeeds, so a node must support them.
 //!   They should all succeed within [`liveness_bound`](crate::prelude::Protocol::liveness_bound).
 //! - **Invariants.** The invariants of a service apply to every protocol that offers it.
-//! - **Checks.** A check runs only if the scenario names it. The check `promised` runs those that
+//! - **Checks.** A scenario without `checks` runs those that
 //!   the protocol lists in [`guarantees`](crate::prelude::Protocol::guarantees).
 
 // Each module is named here, so that the compiler tells a user which feature is missing.

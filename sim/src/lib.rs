@@ -124,6 +124,7 @@ pub use disk::{
     CrashModel, Cursor, DirEntry, DiskError, DiskErrorKind, DiskFault, DiskResult, DiskView,
     FailureMode, FileSystemKind, Metadata, OpenFlags, Rate, SpaceLimit,
 };
+pub use kernel::activity::LatestActivity;
 pub use kernel::config::{Config, Cpu, DiskConfig, HostConfig, Limits};
 pub use kernel::counters::MessageCounts;
 pub use kernel::sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST};

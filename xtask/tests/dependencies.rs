@@ -1,8 +1,10 @@
 //! Checks the dependencies of every package against the map in ARCHITECTURE.md.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::process::Command;
 
+use cargo_metadata::camino::Utf8Path;
 use cargo_metadata::{DependencyKind, MetadataCommand};
 
 /// The folders of the packages that each package needs directly, by the package's own folder.
@@ -12,7 +14,7 @@ type Graph = BTreeMap<String, BTreeSet<String>>;
 fn graph() -> Graph {
     let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
     let root = &metadata.workspace_root;
-    let folder = |path: &cargo_metadata::camino::Utf8Path| {
+    let folder = |path: &Utf8Path| {
         path.strip_prefix(root).expect("a folder of the repository").as_str().replace('\\', "/")
     };
     let mut graph = Graph::new();
@@ -145,15 +147,18 @@ fn only_the_library_has_features() {
     }
 }
 
+/// Runs cargo, and returns its output.
+fn cargo(arguments: &[&str]) -> String {
+    let output = Command::new(env!("CARGO")).args(arguments).output().expect("cargo starts");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("UTF-8")
+}
+
 /// The packages that cargo builds for these options, as lines of `NAME VERSION FEATURES`.
 fn cargo_tree(options: &str) -> BTreeSet<String> {
-    let output = Command::new(env!("CARGO"))
-        .args(["tree", "--prefix", "none", "--color", "never", "--format", "{p} {f}"])
-        .args(options.split(' '))
-        .output()
-        .expect("cargo starts");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let text = String::from_utf8(output.stdout).expect("UTF-8");
+    let mut arguments = vec!["tree", "--prefix", "none", "--color", "never", "--format", "{p} {f}"];
+    arguments.extend(options.split(' '));
+    let text = cargo(&arguments);
     // cargo marks a package that it has listed before.
     text.lines().map(|line| line.trim_end_matches("(*)").trim_end().to_owned()).collect()
 }
@@ -210,4 +215,39 @@ fn the_programs_and_the_tests_share_their_build() {
              again: enable the same features in Cargo.toml"
         );
     }
+}
+
+/// A student installs the binary and builds the published crates, so neither may have a solution.
+#[test]
+fn no_solution_of_a_lab_is_published() {
+    let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
+    let solutions = metadata.workspace_root.join("labs/solutions");
+    let read = |path: &Utf8Path| fs::read_to_string(path).unwrap_or_default();
+    let files = glob::glob(&format!("{solutions}/**/*.[rp][sy]")).expect("a pattern").flatten();
+    let texts: BTreeSet<String> = files.flat_map(fs::read_to_string).collect();
+    assert!(!texts.is_empty(), "found no solution in {solutions}");
+
+    for package in &metadata.packages {
+        let name = package.name.as_str();
+        let needs_solutions = package.dependencies.iter().any(|to| to.name == "lab-solutions");
+        assert!(!needs_solutions, "{name} must not depend on the solutions");
+        if package.publish.as_ref().is_some_and(Vec::is_empty) {
+            continue;
+        }
+        for file in packaged_files(name).lines() {
+            let text = read(&package.manifest_path.with_file_name(file));
+            assert!(!texts.contains(&text), "{name} packages the solution {file}");
+            // `include_str!` and `#[path]` can reach outside a package.
+            let is_compiled = file.ends_with(".rs") && !file.starts_with("tests");
+            assert!(
+                !is_compiled || !text.contains("solutions/"),
+                "{name}: {file} names a solution"
+            );
+        }
+    }
+}
+
+/// The files of a published crate, one on each line.
+fn packaged_files(package: &str) -> String {
+    cargo(&["package", "--list", "--allow-dirty", "--package", package])
 }

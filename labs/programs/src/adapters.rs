@@ -27,6 +27,7 @@ impl LabAdapter for RaftAdapter {
     type Service = CommandLog;
     const NAME: &'static str = "raft-lab-program";
     const ABOUT: &'static str = "a solution of the Raft lab in any language";
+    const TOLERATES_CLOCK_FAULTS: bool = true;
 
     fn new(params: &ProgramParams) -> RaftAdapter {
         let tester = Tester::new(params.snapshot_every);

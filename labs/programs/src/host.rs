@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, Json, json};
-use seedbed_common::{Protocol, Schema, Status, TestableService, options};
+use seedbed_common::{Protocol, Schema, Status, TestableService, Tolerance, options};
 use seedbed_labs::raft::Report;
 use seedbed_labs::raft::service::{RaftEvent, generated_servers};
 use seedbed_process::{Process, ProcessOptions, ProcessSpec, quote_line};
@@ -33,6 +33,7 @@ pub(crate) trait LabAdapter: Sized + 'static {
     type Service: TestableService<Item = RaftEvent>;
     const NAME: &'static str;
     const ABOUT: &'static str;
+    const TOLERATES_CLOCK_FAULTS: bool = false;
 
     fn new(params: &ProgramParams) -> Self;
 
@@ -189,6 +190,10 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
 
     fn programs(params: &ProgramParams) -> Vec<String> {
         Vec::from_iter(params.command.first().cloned())
+    }
+
+    fn tolerance(_: &ProgramParams, hosts: usize) -> Tolerance {
+        Tolerance { crashes: hosts, clocks: A::TOLERATES_CLOCK_FAULTS, ..Tolerance::default() }
     }
 
     fn status(&self) -> Status {

@@ -1,7 +1,7 @@
 //! Solutions of the labs, which test the grader. **Students: do not read this folder.**
 //!
 //! The variable `MISTAKE` plants one mistake. `MISTAKE=skeleton` runs the skeletons of
-//! `seedbed new --lab` instead.
+//! `seedbed new --lab` instead. The variable `DESIGN` lists legal variants of Raft, with commas.
 
 mod mapreduce;
 mod raft;
@@ -32,6 +32,13 @@ static MISTAKE: LazyLock<String> = LazyLock::new(|| std::env::var("MISTAKE").unw
 /// Whether this mistake is planted.
 fn mistake(name: &str) -> bool {
     *MISTAKE == name
+}
+
+static DESIGN: LazyLock<String> = LazyLock::new(|| std::env::var("DESIGN").unwrap_or_default());
+
+/// Whether this legal variant is chosen.
+fn design(name: &str) -> bool {
+    !DESIGN.is_empty() && DESIGN.split(',').any(|chosen| chosen == name)
 }
 
 fn registry<R: Raft, S: Store, C: Participant, W>() -> Registry

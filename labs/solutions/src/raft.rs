@@ -3,10 +3,9 @@
 use seedbed::prelude::{BTreeMap, BTreeSet, Deserialize, Duration, Message, NodeId, Serialize};
 use seedbed_labs::raft::{Raft, RaftContext, Report, Role};
 
-use crate::mistake;
+use crate::{design, mistake};
 
 const HEARTBEAT: Duration = Duration::from_millis(100);
-const ELECTION_TIMEOUT: Duration = Duration::from_millis(300);
 
 pub type Ctx<'a> = RaftContext<'a, Server>;
 
@@ -31,6 +30,15 @@ pub struct Snapshot {
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 pub enum RaftMessage {
+    /// Asks whether the sender could win the term after `term`.
+    RequestPreVote {
+        term: u64,
+        last: Position,
+    },
+    PreVote {
+        term: u64,
+        granted: bool,
+    },
     RequestVote {
         term: u64,
         last: Position,
@@ -60,6 +68,8 @@ pub enum RaftMessage {
 impl RaftMessage {
     fn term(&self) -> u64 {
         let (Self::RequestVote { term, .. }
+        | Self::RequestPreVote { term, .. }
+        | Self::PreVote { term, .. }
         | Self::Vote { term, .. }
         | Self::Append { term, .. }
         | Self::InstallSnapshot { term, .. }
@@ -95,6 +105,11 @@ pub struct Server {
     pub state: Persistent,
     pub role: Role,
     votes: BTreeSet<NodeId>,
+    /// Empty unless a pre-vote is in progress.
+    pre_votes: BTreeSet<NodeId>,
+    leader_heard_at: Option<Duration>,
+    /// The servers that have sent a message since the last quorum check.
+    heard: BTreeSet<NodeId>,
     pub followers: BTreeMap<NodeId, Progress>,
     pub commit: u64,
     pub applied: u64,
@@ -108,6 +123,9 @@ impl Raft for Server {
         let mut server = Server { state: ctx.load().unwrap_or_default(), ..Server::default() };
         if mistake("vote-not-saved") {
             server.state.voted_for = None;
+        }
+        if mistake("snapshot-term-not-saved") {
+            server.state.snapshot.last.term = 0;
         }
         let Snapshot { last, data } = server.state.snapshot.clone();
         if last.index > 0 && !mistake("snapshot-not-applied-at-boot") {
@@ -128,13 +146,27 @@ impl Raft for Server {
             if !mistake("vote-kept-in-new-term") {
                 self.state.voted_for = None;
             }
-            ctx.save(&self.state);
+            self.pre_votes.clear();
+            if !mistake("term-not-saved") {
+                ctx.save(&self.state);
+            }
         }
+        self.heard.insert(from);
         let term = self.state.term;
         let is_current = message.term() == term;
         match message {
+            RaftMessage::RequestPreVote { last, .. } => {
+                let granted = is_current && last >= self.last() && !self.has_leader(ctx);
+                ctx.send(from, RaftMessage::PreVote { term, granted });
+            }
+            RaftMessage::PreVote { granted, .. } => {
+                if granted && is_current {
+                    self.add_pre_vote(ctx, from);
+                }
+            }
             RaftMessage::RequestVote { last, .. } => {
-                let granted = is_current && self.grant_vote(ctx, from, last);
+                let may_ask = is_current || mistake("stale-candidate-accepted");
+                let granted = may_ask && self.grant_vote(ctx, from, last);
                 ctx.send(from, RaftMessage::Vote { term, granted });
             }
             RaftMessage::Vote { granted, .. } => {
@@ -165,7 +197,8 @@ impl Raft for Server {
         match (timer, self.role) {
             (RaftTimer::Heartbeat, Role::Leader) => self.send_heartbeats(ctx),
             (RaftTimer::Heartbeat, _) => {}
-            (RaftTimer::Election, Role::Leader) => reset_election_timer(ctx),
+            (RaftTimer::Election, Role::Leader) => self.check_quorum(ctx),
+            (RaftTimer::Election, _) if design("pre-vote") => self.start_pre_vote(ctx),
             (RaftTimer::Election, _) => self.start_election(ctx),
         }
     }
@@ -189,7 +222,10 @@ impl Raft for Server {
         if index <= first || mistake("log-never-trimmed") {
             return;
         }
-        let last = Position { term: self.term_at(index).expect("an applied entry"), index };
+        let mut last = Position { term: self.term_at(index).expect("an applied entry"), index };
+        if mistake("snapshot-has-current-term") {
+            last.term = self.state.term;
+        }
         self.state.log.drain(..(index - first) as usize);
         self.state.snapshot = Snapshot { last, data };
         ctx.save(&self.state);
@@ -211,9 +247,21 @@ impl Raft for Server {
     }
 }
 
+fn shortest_timeout() -> Duration {
+    if design("short-timeouts") {
+        return Duration::from_millis(200);
+    }
+    Duration::from_millis(if design("long-timeouts") { 800 } else { 300 })
+}
+
+fn is_majority(ctx: &Ctx<'_>, servers: &BTreeSet<NodeId>) -> bool {
+    2 * servers.len() > ctx.peers().len() + 1
+}
+
 fn reset_election_timer(ctx: &mut Ctx<'_>) {
-    let spread = if mistake("fixed-timeout") { Duration::ZERO } else { ELECTION_TIMEOUT };
-    let timeout = ctx.random_duration(ELECTION_TIMEOUT, ELECTION_TIMEOUT + spread);
+    let shortest = shortest_timeout();
+    let spread = if mistake("fixed-timeout") { Duration::ZERO } else { shortest };
+    let timeout = ctx.random_duration(shortest, shortest + spread);
     ctx.set_timer(RaftTimer::Election, timeout);
 }
 
@@ -234,6 +282,8 @@ impl Server {
 
     fn follow(&mut self, ctx: &mut Ctx<'_>) {
         self.role = Role::Follower;
+        self.pre_votes.clear();
+        self.leader_heard_at = Some(ctx.now());
         if mistake("heartbeat-clears-vote") {
             self.state.voted_for = None;
         }
@@ -242,11 +292,51 @@ impl Server {
         }
     }
 
+    fn has_leader(&self, ctx: &Ctx<'_>) -> bool {
+        let is_recent = |heard_at| ctx.now() < heard_at + shortest_timeout();
+        self.role == Role::Leader || self.leader_heard_at.is_some_and(is_recent)
+    }
+
+    fn check_quorum(&mut self, ctx: &mut Ctx<'_>) {
+        self.heard.insert(ctx.me());
+        if design("check-quorum") && !is_majority(ctx, &self.heard) {
+            self.role = Role::Follower;
+        }
+        self.heard.clear();
+        reset_election_timer(ctx);
+    }
+
+    fn start_pre_vote(&mut self, ctx: &mut Ctx<'_>) {
+        self.role = Role::Follower;
+        self.pre_votes = BTreeSet::from([ctx.me()]);
+        reset_election_timer(ctx);
+        for peer in ctx.peers() {
+            ctx.send(
+                peer,
+                RaftMessage::RequestPreVote { term: self.state.term, last: self.last() },
+            );
+        }
+    }
+
+    fn add_pre_vote(&mut self, ctx: &mut Ctx<'_>, voter: NodeId) {
+        if self.pre_votes.is_empty() {
+            return;
+        }
+        self.pre_votes.insert(voter);
+        if is_majority(ctx, &self.pre_votes) {
+            self.pre_votes.clear();
+            self.start_election(ctx);
+        }
+    }
+
     fn start_election(&mut self, ctx: &mut Ctx<'_>) {
         self.role = Role::Candidate;
         self.state.term += 1;
         self.state.voted_for = Some(ctx.me());
-        self.votes = BTreeSet::from([ctx.me()]);
+        if !mistake("votes-not-cleared") {
+            self.votes.clear();
+        }
+        self.votes.insert(ctx.me());
         ctx.save(&self.state);
         reset_election_timer(ctx);
         for peer in ctx.peers() {
@@ -260,6 +350,12 @@ impl Server {
         let mut is_up_to_date = last >= self.last();
         if mistake("longest-log-wins") {
             is_up_to_date = last.index >= self.last().index;
+        }
+        if mistake("last-term-decides") {
+            is_up_to_date = last.term >= self.last().term;
+        }
+        if mistake("voter-ignores-snapshot") && self.state.log.is_empty() {
+            is_up_to_date = true;
         }
         let granted = (is_free || mistake("grants-every-vote")) && is_up_to_date;
         if granted {

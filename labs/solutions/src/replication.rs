@@ -2,8 +2,8 @@
 
 use seedbed_labs::NodeId;
 
-use crate::mistake;
 use crate::raft::{Ctx, Entry, Position, RaftMessage, Server, Snapshot};
+use crate::{design, mistake};
 
 impl Server {
     /// The place in `state.log` of the entry after `index`.
@@ -11,13 +11,13 @@ impl Server {
         (index - self.state.snapshot.last.index) as usize
     }
 
-    pub fn replicate(&self, ctx: &mut Ctx<'_>) {
+    pub fn replicate(&mut self, ctx: &mut Ctx<'_>) {
         for follower in ctx.peers() {
             self.send_entries(ctx, follower);
         }
     }
 
-    fn send_entries(&self, ctx: &mut Ctx<'_>, follower: NodeId) {
+    fn send_entries(&mut self, ctx: &mut Ctx<'_>, follower: NodeId) {
         let (term, index) = (self.state.term, self.followers[&follower].next - 1);
         let Some(previous_term) = self.term_at(index) else {
             if !mistake("snapshot-never-sent") {
@@ -27,7 +27,12 @@ impl Server {
             return;
         };
         let previous = Position { term: previous_term, index };
-        let entries = self.state.log[self.offset_after(index)..].to_vec();
+        let limit = if design("small-batches") { 8 } else { usize::MAX };
+        let unsent = &self.state.log[self.offset_after(index)..];
+        let entries = unsent[..limit.min(unsent.len())].to_vec();
+        if design("pipelining") {
+            self.followers.get_mut(&follower).expect("a peer").next += entries.len() as u64;
+        }
         ctx.send(follower, RaftMessage::Append { term, previous, entries, commit: self.commit });
     }
 
@@ -73,7 +78,8 @@ impl Server {
         if mistake("applies-uncommitted") {
             self.apply_up_to(ctx, last_new);
         }
-        ctx.send(leader, RaftMessage::AppendReply { term, success: true, index: last_new });
+        let index = if mistake("acknowledges-whole-log") { self.last().index } else { last_new };
+        ctx.send(leader, RaftMessage::AppendReply { term, success: true, index });
     }
 
     /// The index after which the leader should go on. It skips the whole conflicting term.
@@ -94,7 +100,8 @@ impl Server {
         let Position { term, index } = snapshot.last;
         let known = if mistake("old-snapshot-installed") { 0 } else { self.commit };
         if index > known {
-            if self.term_at(index) == Some(term) {
+            let is_matching = |own| own == term || mistake("install-keeps-conflicts");
+            if self.term_at(index).is_some_and(is_matching) && !mistake("install-clears-log") {
                 self.state.log.drain(..self.offset_after(index));
             } else {
                 self.state.log.clear();
@@ -106,7 +113,9 @@ impl Server {
             }
             self.commit = index;
             self.applied = index;
-            ctx.save(&self.state);
+            if !mistake("install-not-saved") {
+                ctx.save(&self.state);
+            }
         }
         ctx.send(leader, RaftMessage::AppendReply { term: self.state.term, success: true, index });
     }
@@ -126,15 +135,21 @@ impl Server {
             return self.send_entries(ctx, from);
         }
         let index = if mistake("match-is-own-log-end") { last } else { index };
+        let has_advanced = index > progress.matched;
         progress.matched = progress.matched.max(index);
         progress.next = progress.next.max(index + 1);
+        if design("small-batches") && has_advanced && progress.next <= last {
+            self.send_entries(ctx, from);
+        }
 
         // Section 5.4.2: only an entry of the current term commits by counting its replicas.
         let mut matched = Vec::from_iter(self.followers.values().map(|progress| progress.matched));
         matched.push(last);
         matched.sort_unstable();
-        let on_majority = matched[(matched.len() - 1) / 2];
-        if self.term_at(on_majority) == Some(self.state.term) || mistake("commits-old-terms") {
+        let others = if mistake("half-commits") { matched.len() } else { matched.len() - 1 };
+        let on_majority = matched[others / 2];
+        let decisive = if mistake("term-of-last-entry-commits") { last } else { on_majority };
+        if self.term_at(decisive) == Some(self.state.term) || mistake("commits-old-terms") {
             self.commit_up_to(ctx, on_majority);
         }
     }

@@ -45,6 +45,44 @@ const RAFT: &[Expectation] = &[
     ["snapshot-data-not-kept", "D", "snapshot-install-crash", "snapshot-matches-index"],
 ];
 
+/// A mistake, and the edge test that finds it in every seed.
+const EDGES: &[[&str; 2]] = &[
+    ["grants-every-vote", "two-candidates"],
+    ["votes-not-cleared", "repeated-votes"],
+    ["stale-votes-counted", "late-votes"],
+    ["stale-candidate-accepted", "late-vote-request"],
+    ["last-term-decides", "vote-for-shorter-log"],
+    ["longest-log-wins", "vote-for-older-log"],
+    ["stale-leader-accepted", "stale-leader"],
+    ["conflict-keeps-tail", "conflicting-entries"],
+    ["previous-term-ignored", "older-entry-wins"],
+    ["acknowledges-whole-log", "stale-tail"],
+    ["always-truncates", "late-append"],
+    ["half-commits", "half-of-the-servers"],
+    ["match-is-own-log-end", "late-acknowledgement"],
+    ["commits-old-terms", "old-term-entry"],
+    ["term-of-last-entry-commits", "old-term-before-new"],
+    ["stale-replies-counted", "second-leadership"],
+    ["granted-vote-not-saved", "saved-vote"],
+    ["vote-not-saved", "vote-after-restart"],
+    ["granted-vote-not-saved", "saved-vote-in-known-term"],
+    ["term-not-saved", "saved-term"],
+    ["start-not-saved", "saved-entries"],
+    ["entries-not-saved", "saved-replacement"],
+    ["log-never-trimmed", "snapshot-size"],
+    ["log-never-trimmed", "snapshot-replaces-replay"],
+    ["voter-ignores-snapshot", "vote-after-snapshot"],
+    ["snapshot-term-not-saved", "vote-after-snapshot"],
+    ["snapshot-data-not-kept", "vote-after-install"],
+    ["install-not-saved", "restart-after-install"],
+    ["snapshot-has-current-term", "snapshot-of-earlier-term"],
+    ["install-clears-log", "snapshot-keeps-tail"],
+    ["install-keeps-conflicts", "snapshot-drops-tail"],
+    ["match-is-own-log-end", "snapshot-reply"],
+    ["old-snapshot-installed", "late-snapshot"],
+    ["stale-leader-accepted", "snapshot-of-stale-leader"],
+];
+
 const KV: &[Expectation] = &[
     ["put-appends", "A", "concurrent-clients", "linearizable"],
     ["waits-for-heartbeat", "A", "speed", "latency_p50_ns"],
@@ -107,6 +145,38 @@ fn check_lab(lab: &str, expectations: &[Expectation]) {
 #[test]
 fn raft() {
     check_lab("raft", RAFT);
+}
+
+#[test]
+fn an_edge_test_needs_only_one_seed() {
+    let folder = TempDir::new().unwrap();
+    for [mistake, test] in EDGES {
+        let marks = marks(&folder, mistake, &format!("--lab raft {test}"));
+        let result = &marks["parts"][0]["tests"][0];
+        assert_eq!(result["failed_seeds"], result["seeds"], "{mistake} in {test}");
+    }
+}
+
+#[test]
+fn other_designs_get_full_marks() {
+    let folder = TempDir::new().unwrap();
+    for design in ["pre-vote,check-quorum,short-timeouts", "pipelining,small-batches,long-timeouts"]
+    {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_lab-solutions"));
+        command.args(["grade", "--lab", "raft"]).current_dir(&folder);
+        let output = command.env("DESIGN", design).output().unwrap();
+        assert!(output.status.success(), "{design}: {}", String::from_utf8_lossy(&output.stdout));
+    }
+}
+
+#[test]
+fn the_teaching_page_lists_each_edge_test() {
+    let page = include_str!("../../../docs/course/labs/teaching.md");
+    let marks = marks(&TempDir::new().unwrap(), "", "--lab raft edges --seeds 1");
+    for test in items(&marks["parts"]).iter().flat_map(|part| items(&part["tests"])) {
+        let name = test["name"].as_str().unwrap();
+        assert!(page.contains(&format!("`{name}`")), "add `{name}` to teaching.md");
+    }
 }
 
 #[test]

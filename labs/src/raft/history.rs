@@ -146,6 +146,7 @@ impl RaftHistory {
         self.check_log_matching(&change)?;
         if !is_boot {
             self.check_new_entries(&change)?;
+            self.check_new_snapshot(&change)?;
             self.check_deletions(&change)?;
         }
         self.record_commit(&change)
@@ -172,6 +173,12 @@ impl RaftHistory {
         (!has_reason).then_some(LogEnd { term, index })
     }
 
+    /// Whether the log or the snapshot has the committed entry at `index`, if there is one.
+    fn has_committed_entry(&self, report: &Report, index: u64) -> bool {
+        let term = index.checked_sub(1).and_then(|offset| self.committed.get(offset as usize));
+        term.is_none_or(|term| report.covers(index, *term))
+    }
+
     fn check_recovery(&self, change: &Change<'_>, promised: &Report) -> RuleResult {
         let Change { host, new, .. } = *change;
         let problem = if new.term < promised.term {
@@ -183,7 +190,7 @@ impl RaftHistory {
             format!("had voted for {vote} in term {}, but restarted without that vote", new.term)
         } else if let Some(LogEnd { term, index }) = self.first_lost_entry(host, promised, new) {
             format!("had an entry of term {term} at index {index}, but restarted without it")
-        } else if new.last_index() < promised.snapshot_index {
+        } else if !self.has_committed_entry(new, promised.snapshot_index) {
             format!("had a snapshot to index {}, but restarted without it", promised.snapshot_index)
         } else {
             return Ok(());
@@ -313,6 +320,20 @@ impl RaftHistory {
             "{host} is in term {}, and added an entry of term {term} at index {index}. No leader \
              of its term has that entry",
             new.term
+        );
+        CURRENT_LEADER.broken_by(host, message)
+    }
+
+    /// A snapshot beyond the server's own log must come from the leader of its term.
+    fn check_new_snapshot(&self, change: &Change<'_>) -> RuleResult {
+        let Change { host, old, new, .. } = *change;
+        let has_leader = self.leaders.range(change.terms()).next().is_some();
+        if has_leader || new.snapshot_index <= old.last_index() {
+            return Ok(());
+        }
+        let message = format!(
+            "{host} installed a snapshot to index {} in term {}, which has no leader",
+            new.snapshot_index, new.term
         );
         CURRENT_LEADER.broken_by(host, message)
     }

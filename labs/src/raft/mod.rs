@@ -44,7 +44,8 @@ pub trait Raft: Sized + Serialize + 'static {
     fn start(&mut self, ctx: &mut RaftContext<'_, Self>, command: String) -> Option<u64>;
 
     /// The state machine has a snapshot of all commands up to `index`, which this server has
-    /// applied. The server keeps `data`, and discards those entries (section 7).
+    /// applied. The server keeps `data`, and discards those entries (section 7). It ignores
+    /// the call if it already has a later snapshot.
     fn snapshot(&mut self, ctx: &mut RaftContext<'_, Self>, index: u64, data: String);
 
     /// The current state, for the checks. The lab asks after each call of another method.

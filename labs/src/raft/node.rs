@@ -1,7 +1,7 @@
 //! The protocol `raft-lab`.
 
 use seedbed_common::generate::Declaration;
-use seedbed_common::{Protocol, Schema, Status};
+use seedbed_common::{Protocol, Schema, Status, Tolerance};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 
@@ -62,6 +62,11 @@ impl<R: Raft> Protocol for RaftLab<R> {
     const NAME: &'static str = "raft-lab";
     const ABOUT: &'static str = "a solution of the Raft lab";
     const OPTIONS: fn() -> Schema = LabParams::schema;
+
+    /// The edge tests slow clocks down, to choose the server whose timer fires.
+    fn tolerance(_: &LabParams, hosts: usize) -> Tolerance {
+        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
+    }
 
     fn status(&self) -> Status {
         self.runner.report().status()

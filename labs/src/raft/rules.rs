@@ -30,8 +30,8 @@ rules! {
         "Figure 3, Log Matching, and section 5.3: two logs with the same entry are identical up to \
          that entry.";
     CURRENT_LEADER = "entries-from-current-leader":
-        "Figure 2, AppendEntries 1 and Rules for Servers: new entries come only from the leader of \
-         the server's current term.";
+        "Figure 2, AppendEntries 1, and figure 13, step 1: new entries and snapshots come only \
+         from the leader of the server's current term.";
     KEEPS_ENTRIES = "keeps-matching-entries":
         "Figure 2, AppendEntries 3, and figure 13, step 6: a server deletes an entry only if it \
          conflicts with the leader's log.";

@@ -136,7 +136,7 @@ impl TestableService for CommandLog {
     }
 
     fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {
-        vec![Box::<LogLength>::default()]
+        vec![Box::<LogLength>::default(), Box::<ApplyLag>::default()]
     }
 
     fn generated_fields(_: &[&str]) -> Declaration {
@@ -187,6 +187,10 @@ pub fn generated_servers() -> Declaration {
         .nodes(one_of([3, 3, 4, 5]))
         .network(json!({ "latency": { "uniform": ["100us", between("1ms", "20ms")] } }))
         .without_faults([
+            RandomKind::ClockStep,
+            RandomKind::ClockDrift,
+            RandomKind::ClockStrobe,
+            RandomKind::ClockFreeze,
             RandomKind::DiskStuck,
             RandomKind::DiskFull,
             RandomKind::ReadErrors,
@@ -223,12 +227,49 @@ impl<N: Node<Service: Service<Item = RaftEvent>>> Measure<N> for LogLength {
     }
 }
 
+/// The measure `apply_lag`. It shows whether servers use snapshots, and reads no report.
+#[derive(Default)]
+struct ApplyLag {
+    /// The highest index that any server has applied.
+    highest: u64,
+    lag_max: Option<u64>,
+}
+
+impl<N: Node<Service = CommandLog>> Measure<N> for ApplyLag {
+    fn name(&self) -> &'static str {
+        "apply_lag"
+    }
+
+    fn about(&self) -> &'static str {
+        "the most entries by which an applied command was behind the latest one of any server"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::DELIVERED
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, N>, _: &View<'_, N>) {
+        if let Observation::Delivered { item, .. } = *seen
+            && let RaftEvent::Applied(Applied::Command { index, .. }) = *item
+        {
+            self.highest = self.highest.max(index);
+            self.lag_max = self.lag_max.max(Some(self.highest - index));
+        }
+    }
+
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
+        self.lag_max.map(|lag| lag as f64)
+    }
+}
+
 /// The state machine of the Raft lab. It answers the clients, and takes snapshots.
 #[derive(Debug, Default)]
 pub struct Tester {
     snapshot_every: Option<u64>,
     /// The commands that this server has accepted, by index.
     waiting: BTreeMap<u64, WaitingCommand>,
+    /// The state after the last command, unless the server already has it as a snapshot.
+    state: Option<TakenSnapshot>,
 }
 
 #[derive(Debug)]
@@ -241,7 +282,7 @@ impl Tester {
     /// A state machine that has applied nothing.
     #[must_use]
     pub fn new(snapshot_every: Option<u64>) -> Tester {
-        Tester { snapshot_every, waiting: BTreeMap::new() }
+        Tester { snapshot_every, ..Tester::default() }
     }
 
     /// Takes the server's answer to `start`.
@@ -263,17 +304,25 @@ impl Tester {
         ctx: &mut Context<'_, N>,
         applied: Applied,
     ) -> Option<TakenSnapshot> {
-        let Applied::Command { index, command } = applied else { return None };
-        if let Some(waiting) = self.waiting.remove(&index)
-            && waiting.command == command
-        {
-            ctx.reply(waiting.id, index);
-        }
-        // The servers take their snapshots at different indexes, as real ones do.
-        if !index.wrapping_add(3 * ctx.me().index() as u64).is_multiple_of(self.snapshot_every?) {
-            return None;
-        }
-        let snapshot = TakenSnapshot { index, data: format!("the state after index {index}") };
+        let is_due = match applied {
+            Applied::Command { index, command } => {
+                if let Some(waiting) = self.waiting.remove(&index)
+                    && waiting.command == command
+                {
+                    ctx.reply(waiting.id, index);
+                }
+                // The servers take their snapshots at different indexes, as real ones do.
+                let shifted = index.wrapping_add(3 * ctx.me().index() as u64);
+                let is_due = shifted.is_multiple_of(self.snapshot_every?);
+                // With the command in it, a server cannot derive the data from the index.
+                let data = format!("the state after index {index}, {}", shortened(&command));
+                self.state = Some(TakenSnapshot { index, data });
+                is_due
+            }
+            // A real state machine may finish a snapshot just after Raft has installed a later one.
+            Applied::Snapshot { index, .. } => self.state.as_ref()?.index < index,
+        };
+        let snapshot = self.state.take_if(|_| is_due)?;
         ctx.deliver(RaftEvent::SnapshotTaken(snapshot.clone()));
         Some(snapshot)
     }

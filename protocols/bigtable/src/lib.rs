@@ -97,13 +97,13 @@ use seedbed_common::generate::{Declaration, Json, between, json};
 use seedbed_common::parts::roles::{NODE, require_hosts};
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Content, HostInfo, InitialFile, InputFile, Measure, OptionsError, Protocol,
-    RoleKind, Schema, Selector, Status, Tolerance, entry, options,
+    AnyProtocol, Backlog, Content, HostInfo, InitialFile, InputFile, Measure, OptionsError,
+    Protocol, RoleKind, Schema, Selector, Status, Tolerance, entry, options,
 };
 use seedbed_gfs::{Gfs, GfsParams};
 use seedbed_services::files::FileSystem;
 use seedbed_services::kv::generated_load;
-use seedbed_sim::{Context, Invariant, Milestone, lift};
+use seedbed_sim::{Context, Invariant, Milestone, View, lift};
 
 pub use bugs::Bug;
 pub use message::BigtableMessage;
@@ -319,6 +319,10 @@ impl Protocol for Bigtable {
 
     fn liveness_bound(params: &BigtableParams, hosts: usize) -> Duration {
         Gfs::liveness_bound(&params.gfs, hosts) + 10 * params.retry.duration()
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        world.project(CHUBBY, Self::chubby, Chubby::backlogs)
     }
 
     fn generated_fields(_: &BigtableParams) -> Declaration {

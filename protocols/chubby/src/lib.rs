@@ -69,12 +69,12 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, entry,
-    options,
+    AnyProtocol, Backlog, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance,
+    entry, options,
 };
 use seedbed_raft::multi::{self, GroupId, raft_safety};
 use seedbed_raft::{Raft, RaftParams, reported_milestones};
-use seedbed_sim::{Context, Invariant, Milestone};
+use seedbed_sim::{Context, Invariant, Milestone, View};
 
 pub use bugs::{BUGS, Bug};
 pub use message::ChubbyMessage;
@@ -203,6 +203,10 @@ impl Protocol for Chubby {
     /// Any number of hosts may crash. The cell stops while it has no majority.
     fn tolerance(_: &ChubbyParams, hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, ..Tolerance::default() }
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        multi::backlogs(world)
     }
 
     /// An election, and the end of the sessions that the faults have abandoned.

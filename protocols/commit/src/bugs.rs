@@ -63,13 +63,21 @@ bugs! {
         about: "An acceptor replies before its promise or votes are on disk.",
         source: "Gray and Lamport 2006, section 4.3, omitting the stable write",
     }
-    AbortsByDecree = "aborts-by-decree" breaks "agreement" {
+    AbortsByDecree = "aborts-by-decree" breaks "acceptor-quorum" {
         about: "A leader that does not know the outcome answers `abort` without running a ballot.",
         source: "presumed abort, applied to Paxos Commit",
     }
     FirstVoteDecides = "first-vote-decides" breaks "commit-needs-votes" {
         about: "An acceptor reports a commit before it has the votes of all participants.",
         source: "Gray and Lamport 2006, section 6, without a fixed set of participants",
+    }
+    OnePromiseSuffices = "one-promise-suffices" breaks "acceptor-quorum" {
+        about: "A leader proposes after the first `p1b`.",
+        source: "Paxos Commit, omitting the majority in phase 1",
+    }
+    OneAcceptorDecides = "one-acceptor-decides" breaks "acceptor-quorum" {
+        about: "A learner takes the first `p2b` for the outcome.",
+        source: "Paxos Commit, omitting the majority in phase 2",
     }
     LateVoteAccepted = "late-vote-accepted" breaks "agreement" {
         about: "An acceptor accepts a vote of ballot 0 although it has promised a higher ballot.",

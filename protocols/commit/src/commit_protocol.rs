@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use seedbed_common::options::Options;
 use seedbed_common::{BugInfo, Status, Tolerance};
-use seedbed_sim::{DiskResult, Message, NodeId, OpId};
+use seedbed_sim::{DiskResult, Invariant, Message, NodeId, OpId};
 use serde::Serialize;
 
 use crate::site::{Ctx, Site};
@@ -42,6 +42,11 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
     /// The tolerated faults. Crashes may block transactions, but every host keeps its log.
     fn tolerance(hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
+    }
+
+    /// The invariants beside the shared ones.
+    fn invariants() -> Vec<Box<dyn Invariant<Site<Self>>>> {
+        Vec::new()
     }
 
     /// Classifies a message for invariants and measures.
@@ -95,6 +100,8 @@ pub enum Meaning {
     Setup,
     /// A yes vote. It needs a durable `Prepared` record.
     Yes,
+    /// The consent of a participant that has only read. It needs no record.
+    ReadOnly,
     /// A coordinator's order to commit. It needs a durable `Decided` record.
     Commit,
     /// An acceptor's promise or vote in this round. It needs a durable `Accepted` record.

@@ -15,7 +15,10 @@ use crate::{CommitProtocol, Meaning, Site};
 type SiteInvariant<P> = Box<dyn Invariant<Site<P>>>;
 
 pub(crate) fn all<P: CommitProtocol>() -> Vec<SiteInvariant<P>> {
-    vec![write_ahead(), locks_held(), commit_needs_votes(), agreement()]
+    let mut all = vec![write_ahead(), locks_held(), commit_needs_votes()];
+    all.extend(P::invariants());
+    all.push(agreement());
+    all
 }
 
 pub(crate) fn meaning<P: CommitProtocol>(message: &CommitMessage<P::Body>) -> Meaning {
@@ -62,7 +65,7 @@ impl DurableLog {
             Meaning::Acceptance(round) => {
                 self.promised_rounds.get(&id).is_some_and(|promised| *promised >= round)
             }
-            Meaning::Setup | Meaning::Acknowledgement | Meaning::Other => true,
+            Meaning::Setup | Meaning::ReadOnly | Meaning::Acknowledgement | Meaning::Other => true,
         }
     }
 }
@@ -136,18 +139,23 @@ struct Consent {
     needed: Option<usize>,
 }
 
-/// Rule AC3.
+/// Rule AC3. A vote counts when it leaves its host.
 fn commit_needs_votes<P: CommitProtocol>() -> SiteInvariant<P> {
     let mut transactions = VecMap::<OpId, Consent>::new();
     let about = "a participant commits only if all participants have agreed";
-    invariant::<Site<P>>("commit-needs-votes", about, Watch::DELIVERED, move |seen, _| {
+    let watches = Watch::SENT | Watch::DELIVERED;
+    invariant::<Site<P>>("commit-needs-votes", about, watches, move |seen, _| {
+        if let Sent { from, message, .. } = *seen
+            && matches!(meaning::<P>(message), Meaning::Yes | Meaning::ReadOnly)
+        {
+            transactions.entry(message.transaction.id).or_default().agreed.insert(from);
+        }
         let Delivered { host, item: &CommitEvent { id, progress, .. } } = *seen else {
             return Ok(());
         };
         let consent = transactions.entry(id).or_default();
         if let CommitStep::Prepared(participants) = progress {
             consent.needed = Some(participants);
-            consent.agreed.insert(host);
         }
         let commits = progress == CommitStep::Decided(Decision::Commit);
         let is_unanimous = consent.needed == Some(consent.agreed.len());
@@ -161,16 +169,18 @@ fn commit_needs_votes<P: CommitProtocol>() -> SiteInvariant<P> {
 
 /// An outcome on which a host has acted.
 #[derive(Clone, Copy)]
-struct ObservedOutcome {
-    id: OpId,
-    host: NodeId,
+pub(crate) struct ObservedOutcome {
+    pub(crate) id: OpId,
+    pub(crate) host: NodeId,
     /// The action, for the violation's message.
-    verb: &'static str,
-    decision: Decision,
+    pub(crate) verb: &'static str,
+    pub(crate) decision: Decision,
 }
 
 /// The reply to a client counts as a decision.
-fn observed_outcome<P: CommitProtocol>(seen: &Observation<'_, Site<P>>) -> Option<ObservedOutcome> {
+pub(crate) fn observed_outcome<P: CommitProtocol>(
+    seen: &Observation<'_, Site<P>>,
+) -> Option<ObservedOutcome> {
     match *seen {
         Delivered { host, item: &CommitEvent { id, progress, .. } } => {
             let CommitStep::Decided(decision) = progress else { return None };

@@ -29,6 +29,7 @@
 //! - A coordinator never shares its host with a participant. Without the role `coordinator`, the
 //!   first host coordinates.
 
+mod acceptor_quorum;
 mod bugs;
 mod commit_protocol;
 mod coordinator;

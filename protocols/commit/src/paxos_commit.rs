@@ -39,9 +39,10 @@ use seedbed_common::units::Nanos;
 use seedbed_common::{BugInfo, RoleKind, Status, options, planted, words};
 use seedbed_paxos::{Acceptor, Ballot};
 use seedbed_services_extra::atomic_commit::{Decision, Vote};
-use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
+use seedbed_sim::{DiskResult, Invariant, Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
+use crate::acceptor_quorum::acceptor_quorum;
 use crate::coordinator::{coordinators, order};
 use crate::site::{Ctx, Site, Timer, send, write};
 use crate::{Bug, CommitProtocol, Meaning, Record, Transaction, bugs};
@@ -170,6 +171,10 @@ impl CommitProtocol for PaxosCommit {
 
     fn bug(params: &PaxosCommitParams) -> Option<Bug> {
         params.bug
+    }
+
+    fn invariants() -> Vec<Box<dyn Invariant<Site<Self>>>> {
+        vec![acceptor_quorum()]
     }
 
     fn meaning(body: &PaxosCommitMessage) -> Meaning {
@@ -481,8 +486,10 @@ impl Site<PaxosCommit> {
         accepted: &[AcceptedVote],
     ) {
         let Some(leader) = self.protocol.ballots.get_mut(&transaction.id) else { return };
+        let needed = majority(ctx);
+        planted!(self, OnePromiseSuffices => let needed = 1);
         // A ballot proposes only once, so promises after the majority must not change its values.
-        let has_proposed = leader.promised_by.len() == majority(ctx);
+        let has_proposed = leader.promised_by.len() == needed;
         if leader.ballot != ballot || has_proposed || leader.promised_by.contains(&from) {
             return;
         }
@@ -490,7 +497,7 @@ impl Site<PaxosCommit> {
         for (highest, &reported) in leader.highest_reported.iter_mut().zip(accepted) {
             *highest = reported.max(*highest);
         }
-        if leader.promised_by.len() < majority(ctx) {
+        if leader.promised_by.len() < needed {
             return;
         }
         let value_of = |highest: &AcceptedVote| match *highest {
@@ -532,7 +539,9 @@ impl Site<PaxosCommit> {
         // A participant's own no needs no majority, because no ballot can propose yes for it.
         let is_first_ballot = ballot == Ballot::ZERO;
         let has_voted_no = is_first_ballot && decision == Decision::Abort;
-        if acceptors.len() < majority(ctx) && !has_voted_no {
+        let needed = majority(ctx);
+        planted!(self, OneAcceptorDecides => let needed = 1);
+        if acceptors.len() < needed && !has_voted_no {
             return Ok(());
         }
         ctx.note(|| format!("learns that {} chose to {decision} {id}", BallotName(ballot)));

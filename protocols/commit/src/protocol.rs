@@ -25,6 +25,7 @@ const TIMEOUTS_UNTIL_LIVE: u32 = 40;
 impl<P: CommitProtocol> Protocol for Site<P> {
     const NAME: &'static str = P::NAME;
     const ABOUT: &'static str = P::ABOUT;
+    const MAIN_MEASURES: &'static [&'static str] = &["longest_lock_ns", "latency_p50_ns"];
     const OPTIONS: fn() -> Schema = P::Params::SCHEMA;
 
     fn roles() -> &'static [(&'static str, &'static str)] {

@@ -194,6 +194,7 @@ impl CommitProtocol for TwoPhase {
         match body {
             Begin => Meaning::Setup,
             TwoPhaseMessage::Vote(Vote::Yes) => Meaning::Yes,
+            TwoPhaseMessage::Vote(Vote::ReadOnly) => Meaning::ReadOnly,
             Commit => Meaning::Commit,
             Ack => Meaning::Acknowledgement,
             Prepare | TwoPhaseMessage::Vote(_) | Abort | Inquiry | Outcome(_) => Meaning::Other,

@@ -29,8 +29,9 @@ pub use protocol::service::{
 };
 pub use protocol::{Protocol, Selector};
 pub use seedbed_interface::{
-    AnyProtocol, BugInfo, CLIENTS_FINISHED, Content, FaultClass, FileRange, HostInfo, InitialFile,
-    InputFile, OptionsError, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Status, Tolerance, units,
+    AnyProtocol, Backlog, BugInfo, CLIENTS_FINISHED, Content, FaultClass, FileRange, HostInfo,
+    InitialFile, InputFile, OptionsError, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Status,
+    Tolerance, units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

@@ -9,9 +9,13 @@ use seedbed_sim::NodeId;
 use crate::{Dynamo, Siblings};
 
 bugs! {
-    StandInsCounted = "stand-ins-counted" breaks "no-stale-reads" {
+    StandInsCounted = "stand-ins-counted" breaks "reply-quorum" {
         about: "A strict write counts hosts that stand in, while reads ask only home hosts.",
         source: "Dynamo, section 4.6, with the sloppy quorum taken for a strict one",
+    }
+    CoordinatorCountsItself = "coordinator-counts-itself" breaks "reply-quorum" {
+        about: "A coordinator waits for one reply less, as if it always had a copy of its own.",
+        source: "R - 1 and W - 1 replies, without a local read or write",
     }
     LastWriteWins = "last-write-wins" breaks "nothing-lost" {
         about: "A replica keeps only the sibling with the latest timestamp.",

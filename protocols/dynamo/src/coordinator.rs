@@ -33,9 +33,9 @@ use crate::{Bug, Dynamo, DynamoParams, Reconcile, Siblings, bugs};
 #[derive(Debug, Serialize)]
 pub(crate) struct QuorumRequest {
     /// `None` once a quorum has answered.
-    client: Option<ClientRequest>,
-    key: Text,
-    access: Access,
+    pub(crate) client: Option<ClientRequest>,
+    pub(crate) key: Text,
+    pub(crate) access: Access,
     /// The hosts that have yet to answer. Each maps to the home host that it represents: a home
     /// host to itself, and a stand-in to the host that it replaces.
     waiting: VecMap<NodeId, NodeId>,
@@ -47,7 +47,7 @@ pub(crate) struct QuorumRequest {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
-enum Access {
+pub(crate) enum Access {
     Read,
     /// The new version, with the context of the versions that it replaces.
     Write(Siblings),
@@ -162,6 +162,7 @@ impl Dynamo {
             Access::Read => self.params().r,
             Access::Write(_) => self.params().w,
         };
+        planted!(in self.params().bug, CoordinatorCountsItself => let configured = configured - 1);
         let hosts_in_ring = self.storage.ring.owners().len();
         (configured as usize).min(hosts_in_ring).max(1)
     }

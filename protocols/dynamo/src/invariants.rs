@@ -1,14 +1,19 @@
-//! The invariant that only Dynamo has. `replica/invariants.rs` has those that Cassandra shares.
+//! The invariants that only Dynamo has. `replica/invariants.rs` has those that Cassandra shares.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use seedbed_common::parts::causality::Dot;
-use seedbed_services::kv::Text;
-use seedbed_sim::{Invariant, InvariantError, Observation, Watch, ensure, invariant};
+use seedbed_services::kv::{KvOp, KvRet, Text};
+use seedbed_sim::{
+    Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, OpId, Watch, ensure,
+    invariant,
+};
 
-use crate::Dynamo;
-use crate::replica::RingMessage;
+use crate::coordinator::Access;
+use crate::replica::{RequiredReplies, RingMessage, SentReplies};
 use crate::siblings::{Version, describe_dot};
+use crate::{Dynamo, Reconcile};
 
 /// A replica ignores a version whose dot it has already seen. If two writes shared a dot, it would
 /// acknowledge the second one and drop it.
@@ -30,4 +35,88 @@ pub(crate) fn unique_dots() -> Box<dyn Invariant<Dynamo>> {
         }
         Ok(())
     })
+}
+
+/// A step of a client's operation that needs a quorum.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Step {
+    Read(OpId),
+    Write(OpId),
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Step::Read(id) => write!(f, "the read of {id}"),
+            Step::Write(id) => write!(f, "the write of {id}"),
+        }
+    }
+}
+
+/// Section 4.5: a read needs R replies, and a write needs W. With `strict`, only home hosts count.
+///
+/// The invariant counts sent messages. The coordinator's state tells it only which operation a
+/// request belongs to.
+pub(crate) fn reply_quorum() -> Box<dyn Invariant<Dynamo>> {
+    let mut replies = SentReplies::new();
+    let about = "a read succeeds only after R hosts have sent replies, and a write only after W";
+    let watches = Watch::SENT | Watch::REPLIED;
+    invariant::<Dynamo>("reply-quorum", about, watches, move |seen, world| match *seen {
+        Observation::Sent { from, to, message } => match message {
+            RingMessage::ReadReply { request, .. } | RingMessage::WriteAck { request } => {
+                replies.add_reply(to, *request, from);
+                Ok(())
+            }
+            RingMessage::ReplicaRead { request, .. }
+            | RingMessage::ReplicaWrite { request, .. }
+                if !replies.has_request(from, *request) =>
+            {
+                let Some(node) = world.node(from) else { return Ok(()) };
+                on_new_request(&mut replies, from, node, *request)
+            }
+            _ => Ok(()),
+        },
+        Observation::Replied { host, op, answer } => {
+            let step = match answer {
+                Answer::Done(KvRet::Value(_) | KvRet::Siblings(..)) => Step::Read(op),
+                Answer::Done(KvRet::Done) | Answer::DoneWithoutDedup(_) => Step::Write(op),
+                _ => return Ok(()),
+            };
+            let Some(node) = world.node(host) else { return Ok(()) };
+            replies.check_with_limit(host, step, largest_quorum(node))
+        }
+        _ => Ok(()),
+    })
+}
+
+fn on_new_request(
+    replies: &mut SentReplies<Step>,
+    host: NodeId,
+    node: &Dynamo,
+    number: u64,
+) -> InvariantResult {
+    // A read repair has no client, and needs no quorum.
+    let Some(request) = node.requests.get(&number) else { return Ok(()) };
+    let Some(client) = &request.client else { return Ok(()) };
+    let params = node.params();
+    let (step, count) = match request.access {
+        Access::Read => (Step::Read(client.id), params.r),
+        Access::Write(_) => (Step::Write(client.id), params.w),
+    };
+    let reads_first = match client.op {
+        KvOp::Put(..) => params.reconcile == Reconcile::Siblings,
+        KvOp::Append(..) | KvOp::Delete(_) => true,
+        _ => false,
+    };
+    if reads_first && matches!(step, Step::Write(_)) {
+        replies.check_with_limit(host, Step::Read(client.id), largest_quorum(node))?;
+    }
+    let among = params.strict.then(|| node.storage.ring.homes(&request.key));
+    replies.add_request(host, number, step, RequiredReplies { count: count as usize, among });
+    Ok(())
+}
+
+/// A ring with fewer than R or W hosts needs the replies of all.
+fn largest_quorum(node: &Dynamo) -> usize {
+    node.storage.ring.owners().len().max(1)
 }

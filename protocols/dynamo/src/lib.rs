@@ -126,7 +126,12 @@ impl Protocol for Dynamo {
     }
 
     fn invariants(_: &DynamoParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![invariants::unique_dots(), replica::distinct_homes(), replica::acked_rows_kept()]
+        vec![
+            invariants::unique_dots(),
+            replica::distinct_homes(),
+            replica::acked_rows_kept(),
+            invariants::reply_quorum(),
+        ]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -8,11 +8,11 @@ bugs! {
         about: "A host proposes a majority of the reports that it received, not of all hosts.",
         source: "Ben-Or 1983, with n - f in place of n",
     }
-    OtherRoundsCounted = "other-rounds-counted" breaks "agreement" {
+    OtherRoundsCounted = "other-rounds-counted" breaks "phase-quorum" {
         about: "A host counts proposals from other rounds.",
         source: "Ben-Or 1983, omitting the round number",
     }
-    DecidesWithF = "decides-with-f" breaks "agreement" {
+    DecidesWithF = "decides-with-f" breaks "phase-quorum" {
         about: "A host decides with f proposals of a value instead of f + 1.",
         source: "Ben-Or 1983, with >= in place of >",
     }

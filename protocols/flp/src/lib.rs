@@ -105,7 +105,7 @@ impl<R: Rules> Protocol for Rounds<R> {
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![invariants::one_proposal_per_round()]
+        vec![invariants::phase_quorum(), invariants::one_proposal_per_round()]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -22,7 +22,7 @@ type Ctx<'a, R> = Context<'a, Rounds<R>>;
 #[derive(Clone, Debug, Serialize)]
 pub struct Rounds<R: Rules> {
     #[serde(skip)]
-    params: Params,
+    pub(crate) params: Params,
     pub(crate) instances: VecMap<u64, Instance>,
     #[serde(skip)]
     rules: PhantomData<R>,

@@ -18,6 +18,8 @@ pub trait Rules: Clone + Debug + Serialize + 'static {
     const ABOUT: &'static str;
     /// The planted bugs.
     const BUGS: &'static [BugInfo];
+    /// Whether a host proposes only a value that a majority has reported.
+    const PROPOSES_MAJORITY: bool;
 
     /// The proposal that ends phase 1, or `None` while the host must wait. Two hosts must never
     /// propose different values in one round.
@@ -52,6 +54,7 @@ impl Rules for RotatingCoordinator {
     const NAME: &'static str = "rotating-coordinator";
     const ABOUT: &'static str = "deterministic consensus with a rotating coordinator and timeouts";
     const BUGS: &'static [BugInfo] = bugs::OF_ROTATING_COORDINATOR;
+    const PROPOSES_MAJORITY: bool = false;
 
     fn proposal(view: &RoundView<'_>) -> Option<Proposed> {
         // n1 coordinates round 1, n2 round 2, and so on. A host proposes only the coordinator's
@@ -79,6 +82,7 @@ impl Rules for BenOr {
     const NAME: &'static str = "ben-or";
     const ABOUT: &'static str = "Ben-Or's randomized consensus";
     const BUGS: &'static [BugInfo] = bugs::BUGS;
+    const PROPOSES_MAJORITY: bool = true;
 
     fn proposal(view: &RoundView<'_>) -> Option<Proposed> {
         // The host waits for n - f reports. It cannot wait for more, because f hosts may have

@@ -1,6 +1,7 @@
 //! Types shared by protocols and scenario files: registry entries, units, input files, fault
 //! tolerance, and JSON decoding.
 
+mod backlog;
 mod declaration;
 pub mod decode;
 mod encode;
@@ -16,6 +17,7 @@ pub mod timing;
 mod tolerance;
 pub mod units;
 
+pub use backlog::Backlog;
 pub use declaration::{Declaration, DeclaredFields, DeclaredValue, JsonField};
 pub use decode::{DecodeError, DecodeErrorKind, decode};
 pub use encode::encode;

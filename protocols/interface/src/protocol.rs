@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::{
-    Declaration, DecodeError, DecodeErrorKind, FaultClass, InputFile, Snapshot, Tolerance,
+    Backlog, Declaration, DecodeError, DecodeErrorKind, FaultClass, InputFile, Snapshot, Tolerance,
 };
 
 /// A name used in scenario files, and its one-line description.
@@ -133,6 +133,8 @@ pub struct Vocabulary {
     pub invariants: Vec<NameAndAbout>,
     /// The measures of a run, including those of the service.
     pub measures: Vec<NameAndAbout>,
+    /// The measures that every run takes, and every sweep shows first.
+    pub main_measures: &'static [&'static str],
     /// Message kinds.
     pub kinds: Vec<String>,
     /// The message kinds that each role must receive in a sweep.
@@ -217,6 +219,8 @@ pub trait AnyParams {
     fn programs(&self) -> Vec<String>;
     /// The history checks and other properties that the protocol claims.
     fn guarantees(&self) -> Vec<&'static str>;
+    /// The further history checks that it claims for a run in which no host goes down.
+    fn guarantees_without_crashes(&self) -> Vec<&'static str>;
     /// Whether the guarantees hold only for clients that stay with one host.
     fn needs_sticky_clients(&self) -> bool;
     /// The faults that the protocol tolerates.
@@ -270,6 +274,8 @@ pub trait AnyRun {
     fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str);
     /// The byte ranges on `host` in which the contract allows bit rot. `None` means anywhere.
     fn checked_ranges(&self, host: NodeId) -> Option<Vec<FileRange>>;
+    /// The work that the system must still do.
+    fn backlogs(&self) -> Vec<Backlog>;
     /// The output files of the run, by name.
     fn outputs(&self) -> Vec<(String, Vec<u8>)>;
     /// The bytes that each running host has transferred in its current incarnation, by purpose.
@@ -357,6 +363,8 @@ pub enum Verdict {
     Fail(String, Subject),
     /// The checker could not decide, with the reason.
     Unknown(String),
+    /// The history has nothing for the checker to examine, with the reason.
+    Vacuous(String),
 }
 
 /// An error in the options of a protocol or workload.

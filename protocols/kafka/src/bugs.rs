@@ -33,6 +33,10 @@ seedbed_common::bugs! {
         about: "A leader uses a smaller ISR before the controller has committed it.",
         source: "KIP-497, omitting the maximal ISR",
     }
+    CommitsWithMinIsr = "commits-with-min-isr" breaks "isr-quorum" {
+        about: "A leader commits a record as soon as `min_insync_replicas` replicas have it.",
+        source: "the minimum size of the ISR taken for the size of a quorum",
+    }
     LateProduceAppended = "late-produce-appended" breaks "markers-end-epochs" {
         about: "A marker does not fence its epoch, so a late batch opens a hanging transaction.",
         source: "KIP-890",

@@ -5,10 +5,10 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, between, json, maybe, one_of};
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    BugInfo, FaultClass, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status,
-    Tolerance,
+    Backlog, BugInfo, FaultClass, Measure, OptionsError, Protocol, RoleKind, Schema, Selector,
+    Status, Tolerance,
 };
-use seedbed_raft::{Raft, reported_milestones};
+use seedbed_raft::{Raft, multi, reported_milestones};
 use seedbed_sim::{Invariant, Milestone, NodeId, View};
 
 use crate::broker::Replica;
@@ -181,6 +181,10 @@ impl Protocol for Kafka {
         params.transaction_timeout.duration()
             + params.replica_lag_time_max.duration()
             + ATTEMPTS_UNTIL_LIVE * attempt
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        multi::backlogs(world)
     }
 
     fn check_usual_params(params: &KafkaParams) -> Result<(), OptionsError> {

@@ -114,7 +114,7 @@ fn an_unclean_election_loses_an_acknowledged_write() {
  2908 n6 -> n2: consumer-fetch (topic-0, whole log)
  2909 n2 -> n6: response (topic-0 from offset 0: no values, next offset 0)
  2910 o1#2 returns topic-0 from offset 0: no values, next offset 0
-nothing-lost is violated: 1 of 1 acknowledged messages are lost, starting with 7
+nothing-lost is violated: 1 of 1 acknowledged messages are lost, starting with 7; the log ends before it, and it was never read
 "#]]);
 }
 

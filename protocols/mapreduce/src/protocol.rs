@@ -7,13 +7,14 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    BugInfo, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile, Measure, OptionsError,
-    Protocol, RoleKind, Schema, Status, Tolerance,
+    Backlog, BugInfo, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile, Measure,
+    OptionsError, Protocol, RoleKind, Schema, Status, Tolerance,
 };
 use seedbed_services::files::{self, FileSystem};
 use seedbed_sim::{Invariant, Milestone, NodeId, View, lift};
 
 use crate::bugs::BUGS;
+use crate::coordinator::Coordinator;
 use crate::jobs::JobSet;
 use crate::message::FILES;
 use crate::node::{COORDINATOR, MapReduce, WORKER};
@@ -43,10 +44,15 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
-        F::milestones()
-            .into_iter()
-            .map(|milestone| milestone.lift(FILES, MapReduce::files))
-            .collect()
+        let mut milestones = vec![
+            Milestone::reported("attempt-lost", "a worker has failed while it ran a task"),
+            Milestone::reported("backup-started", "a slow task has got a backup attempt"),
+            Milestone::reported("job-resumed", "a restarted coordinator has resumed a job"),
+        ];
+        for milestone in F::milestones() {
+            milestones.push(milestone.lift(FILES, MapReduce::files));
+        }
+        milestones
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
@@ -122,6 +128,11 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     fn liveness_bound(params: &Self::Params, hosts: usize) -> Duration {
         let detection = 2 * params.worker_timeout.duration();
         F::liveness_bound(&params.files, hosts) + detection + JOB_TIME
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        let coordinators = world.nodes().filter_map(|(_, node)| node.coordinator());
+        coordinators.flat_map(Coordinator::backlogs).collect()
     }
 
     fn check_usual_params(params: &Self::Params) -> Result<(), OptionsError> {

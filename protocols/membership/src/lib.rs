@@ -40,6 +40,11 @@ fn membership_agrees<N: GroupMember>() -> Milestone<N> {
     Milestone::converged("membership-agrees", about, listed_members, is_true_list)
 }
 
+/// The milestone that shows the failure detector at work.
+fn declared_dead<N: GroupMember>() -> Milestone<N> {
+    Milestone::reported("declared-dead", "a member has declared another one dead")
+}
+
 /// The clusters of generated scenarios, for members with these options.
 fn generated_fields<P: Protocol>(
     params: &P::Params,

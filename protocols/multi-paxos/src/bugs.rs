@@ -68,6 +68,10 @@ bugs! {
         about: "A restarted acceptor promises to a scout while its earlier lease still runs.",
         source: "Paxos Made Live, section 5.2, omitting the wait after a restart",
     }
+    LeaseFromOneGrant = "lease-from-one-grant" breaks "lease-quorum" {
+        about: "A leader relies on its lease while the grant of any one follower lasts.",
+        source: "the latest grant in place of the grants of a majority",
+    }
     ReadsBeforeReplay = "reads-before-replay" breaks "linearizable" {
         about: "A new leader reads under its lease before it has applied the inherited slots.",
         source: "RedisLabs/redisraft#18",

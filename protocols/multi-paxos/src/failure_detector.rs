@@ -21,6 +21,10 @@ use crate::node::{Ctx, MultiPaxos, Timer};
 /// The random part of the election timeout doubles at most this many times.
 const TIMEOUT_DOUBLINGS_MAX: u32 = 2;
 
+/// A leader steps down if none of its proposals is chosen during this many quorum checks. Shorter
+/// latency spikes cause no election.
+const STALLED_CHECKS_MAX: u32 = 8;
+
 impl<M: StateMachine> MultiPaxos<M> {
     pub(crate) fn on_election_timer(&mut self, ctx: &mut Ctx<'_, M>) -> DiskResult {
         if self.is_leader() {
@@ -70,7 +74,17 @@ impl<M: StateMachine> MultiPaxos<M> {
         let leadership = self.leadership.as_mut().expect("only a leader checks its quorum");
         let heard_from = std::mem::take(&mut leadership.heard_from);
         let has_replied = |host| host == ctx.me() || heard_from.contains(&host);
-        if self.replica.is_majority(self.replica.applied + 1, has_replied) {
+        let has_quorum = self.replica.is_majority(self.replica.applied + 1, has_replied);
+
+        // Heartbeats and their replies do not wait for a disk, but votes do. If a disk in this
+        // leader's only majority hangs, nothing is chosen. Another host may reach a healthy
+        // majority, but the followers ignore its ballots until this leader steps down.
+        if leadership.waits_for_acceptors(&self.replica) {
+            leadership.stalled_checks += 1;
+        } else {
+            leadership.stalled_checks = 0;
+        }
+        if has_quorum && leadership.stalled_checks < STALLED_CHECKS_MAX {
             self.schedule_quorum_check(ctx);
         } else {
             self.step_down(ctx);

@@ -1,18 +1,21 @@
-//! The invariants of Multi-Paxos: those of Paxos in every slot, and two of its own.
+//! The invariants of Multi-Paxos: those of Paxos in every slot, and three of its own.
+
+use std::time::Duration;
 
 use seedbed_common::parts::journal::Tail;
+use seedbed_common::words;
 use seedbed_paxos::Ballot;
 use seedbed_paxos::safety::{self, Claim, Fact, Synod, Value};
 use seedbed_sim::Observation::{self, Crashed, Handled, Sent};
 use seedbed_sim::{Invariant, InvariantError, NodeId, VecMap, View, Watch, ensure, invariant};
 
-use crate::Params;
 use crate::machine::{Op, StateMachine};
-use crate::message::MultiPaxosMessage::{Decision, P1a, P1b, P2a, P2b};
+use crate::message::MultiPaxosMessage::{Decision, HeartbeatReply, P1a, P1b, P2a, P2b};
 use crate::message::{Command, Slot};
 use crate::node::MultiPaxos;
 use crate::replica::Replica;
 use crate::storage::{LOG_PREFIX, Record};
+use crate::{Params, ReadPath};
 
 type BoxedInvariant<M> = Box<dyn Invariant<MultiPaxos<M>>>;
 
@@ -20,6 +23,7 @@ type BoxedInvariant<M> = Box<dyn Invariant<MultiPaxos<M>>>;
 pub(crate) fn all<M: StateMachine>(params: &Params) -> Vec<BoxedInvariant<M>> {
     let mut all = vec![acceptor_durable()];
     all.extend(safety::invariants());
+    all.push(lease_quorum());
     all.push(state_from_log(params.window.into()));
     all
 }
@@ -108,6 +112,40 @@ fn acceptor_durable<M: StateMachine>() -> BoxedInvariant<M> {
         ensure(is_durable, || {
             let text = format!("{from} sent `{kind}` ({message}) before it was on disk");
             InvariantError::new(text).hosts(&[from])
+        })
+    })
+}
+
+/// Compares a leader's belief in its lease with the grants that its followers have sent.
+fn lease_quorum<M: StateMachine>() -> BoxedInvariant<M> {
+    // The latest end of a lease, by ballot and follower.
+    let mut grants: VecMap<(Ballot, NodeId), Duration> = VecMap::new();
+    let about = "a leader holds a lease only while the grants that a majority has sent last";
+    let watches = Watch::SENT | Watch::HANDLED;
+    invariant::<MultiPaxos<M>>("lease-quorum", about, watches, move |seen, world| {
+        if let Sent { from, message: &HeartbeatReply { ballot, lease_end, .. }, .. } = *seen {
+            let latest = grants.entry((ballot, from)).or_default();
+            *latest = lease_end.max(*latest);
+        }
+        let Handled { host, node } = *seen else { return Ok(()) };
+        let Some(leadership) = &node.leadership else { return Ok(()) };
+        let now = world.monotonic_clock(host);
+        if node.params.reads != ReadPath::Lease || !node.holds_lease(host, now) {
+            return Ok(());
+        }
+        let has_granted = |acceptor: &NodeId| {
+            let end = grants.get(&(leadership.ballot, *acceptor));
+            *acceptor == host || end.is_some_and(|end| *end > now)
+        };
+        let acceptors = node.replica.acceptors(node.replica.applied + 1);
+        let grantors = || acceptors.iter().copied().filter(has_granted);
+        ensure(grantors().count() > acceptors.len() / 2, || {
+            let text = format!(
+                "{host} holds a lease with the grants of {}, which is not a majority of {}",
+                words::bracketed(grantors()),
+                words::bracketed(acceptors)
+            );
+            InvariantError::new(text).hosts(&[host])
         })
     })
 }

@@ -49,6 +49,9 @@ pub(crate) struct Leadership<O> {
     // Failure detection and leases.
     /// The hosts that have replied since the last check for a majority.
     pub(crate) heard_from: VecSet<NodeId>,
+    /// The number of consecutive checks at which the leader waited for acceptors. Each of its
+    /// proposals that is chosen resets it.
+    pub(crate) stalled_checks: u32,
     /// The end of the lease that each host has granted, on this host's monotonic clock.
     pub(crate) leases: VecMap<NodeId, Duration>,
 }
@@ -75,6 +78,7 @@ impl<O> Leadership<O> {
             commanders: VecMap::new(),
             queue: VecDeque::new(),
             heard_from: VecSet::new(),
+            stalled_checks: 0,
             leases: VecMap::new(),
         }
     }
@@ -96,6 +100,11 @@ impl<O> Leadership<O> {
         replica.is_majority(slot, |acceptor| self.has_report(acceptor, slot))
     }
 
+    /// Whether the leader lacks votes for a proposal, or promises for its next slot.
+    pub(crate) fn waits_for_acceptors<M: StateMachine>(&self, replica: &Replica<M>) -> bool {
+        !self.commanders.is_empty() || !self.has_finished_phase_1(replica, self.next_slot)
+    }
+
     /// Whether the promises report no vote in this slot, but a vote in a later one.
     pub(crate) fn is_hole(&self, slot: Slot) -> bool {
         self.highest_votes.range(slot..).next().is_some_and(|(reported, _)| *reported > slot)
@@ -103,7 +112,9 @@ impl<O> Leadership<O> {
 
     /// Ends the commander of a slot whose decision is known.
     pub(crate) fn end_commander(&mut self, slot: Slot) {
-        self.commanders.remove(&slot);
+        if self.commanders.remove(&slot).is_some() {
+            self.stalled_checks = 0;
+        }
     }
 
     /// Ends the commanders of the slots that a snapshot covers.

@@ -7,11 +7,11 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
+use seedbed_sim::NodeId;
 
 use crate::ReadPath;
 use crate::bugs::Bug;
-use crate::leader::Leadership;
-use crate::machine::{Op, StateMachine};
+use crate::machine::StateMachine;
 use crate::node::{Ctx, MultiPaxos};
 
 /// The leader's lease is shorter by 1/500, because two clocks may each drift by 500 ppm.
@@ -56,21 +56,23 @@ impl<M: StateMachine> MultiPaxos<M> {
         if self.params.reads != ReadPath::Lease || !leadership.is_elected {
             return false;
         }
+        let holds_lease = self.holds_lease(ctx.me(), ctx.monotonic_clock());
         // A lease excludes new writes of other leaders, but not their past ones. The leader must
         // first apply every slot that an earlier ballot may have chosen. It knows those slots only
         // if the current acceptors have promised.
-        planted!(self, ReadsBeforeReplay => return self.holds_lease(ctx, leadership));
+        planted!(self, ReadsBeforeReplay => return holds_lease);
         let next_slot = self.replica.applied + 1;
         let has_applied_inherited_slots = next_slot > leadership.last_inherited
             && leadership.has_finished_phase_1(&self.replica, next_slot);
-        has_applied_inherited_slots && self.holds_lease(ctx, leadership)
+        has_applied_inherited_slots && holds_lease
     }
 
     /// Whether a majority, including the leader, has granted a lease that is still running.
-    fn holds_lease(&self, ctx: &Ctx<'_, M>, leadership: &Leadership<Op<M>>) -> bool {
-        let is_running = |end: &Duration| *end > ctx.monotonic_clock();
-        let has_granted =
-            |host| host == ctx.me() || leadership.leases.get(&host).is_some_and(is_running);
+    pub(crate) fn holds_lease(&self, me: NodeId, now: Duration) -> bool {
+        let Some(leadership) = &self.leadership else { return false };
+        let is_running = |end: &Duration| *end > now;
+        planted!(self, LeaseFromOneGrant => return leadership.leases.values().any(is_running));
+        let has_granted = |host| host == me || leadership.leases.get(&host).is_some_and(is_running);
         self.replica.is_majority(self.replica.applied + 1, has_granted)
     }
 }

@@ -69,7 +69,8 @@
 //! - With `rebuild`, a host with a blank disk asks every other host before it votes again. Paxos
 //!   Made Live (section 5.1) waits for one complete instance instead. The host could then break a
 //!   promise whose `p1b` is still in flight.
-//! - A leader whose disk hangs keeps leading, because the other acceptors form a majority.
+//! - A leader whose disk hangs keeps leading while the other acceptors choose its proposals. It
+//!   steps down if none is chosen for about eight of the longest election timeouts.
 //!
 //! # Left out
 //!
@@ -102,10 +103,10 @@ use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
-    entry, options,
+    AnyProtocol, Backlog, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status,
+    Tolerance, entry, options,
 };
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::{Invariant, Milestone, View};
 use serde::{Deserialize, Serialize};
 
 pub use bugs::Bug;
@@ -181,6 +182,7 @@ const TIMEOUTS_UNTIL_LIVE: u32 = 10;
 impl<M: StateMachine> Protocol for MultiPaxos<M> {
     const NAME: &'static str = M::NAME;
     const ABOUT: &'static str = M::ABOUT;
+    const MAIN_MEASURES: &'static [&'static str] = &[parts::failover::FAILOVER_TIME];
     const OPTIONS: fn() -> Schema = Params::schema;
     // The status shows the round of a ballot. Several hosts may lead in one round, in turn.
     const EXEMPT_FROM: &'static [&'static str] = &["election-safety"];
@@ -223,7 +225,8 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![parts::leader::leaderless_time(), parts::leader::elections()]
+        let failover = parts::failover::failover_time(|node: &Self| node.replica.applied);
+        vec![failover, parts::leader::leaderless_time(), parts::leader::elections()]
     }
 
     fn selectors() -> Vec<Selector<Self>> {
@@ -258,6 +261,15 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
 
     fn liveness_bound(params: &Params, _: usize) -> Duration {
         params.longest_timeout() * TIMEOUTS_UNTIL_LIVE
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        let newest = world.all_nodes().map(|(_, node)| node.replica.applied).max().unwrap_or(0);
+        let backlogs = world.all_nodes().map(|(host, node)| Backlog {
+            name: format!("the decisions that {host} lacks"),
+            remaining: newest - node.replica.applied,
+        });
+        backlogs.collect()
     }
 
     fn check_usual_params(params: &Params) -> Result<(), OptionsError> {

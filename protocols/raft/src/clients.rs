@@ -172,6 +172,8 @@ impl Raft {
             None => 0,
         };
         let round = self.configs.latest().quorum_value(acknowledged_round);
+        planted!(self, RoundConfirmedByHalf =>
+            let round = bugs::reached_by_half(self.configs.latest(), acknowledged_round));
         let has_advanced = leader.rounds.confirm(round);
         if !has_advanced || leader.reads.is_empty() {
             return;

@@ -30,6 +30,10 @@ use crate::node::{Ctx, Leader, Raft, Timer};
 /// of ten timeouts.
 const ELECTION_TIMEOUTS_UNTIL_STALLED: u32 = 4;
 
+/// After this multiple, a stalled leader steps down even if it hears too few followers to be sure
+/// of a successor.
+const ELECTION_TIMEOUTS_UNTIL_HUNG: u32 = 8;
+
 /// Heartbeats.
 impl Raft {
     pub(crate) fn on_heartbeat_timer(&mut self, ctx: &mut Ctx<'_>) {
@@ -89,12 +93,20 @@ impl Raft {
         let Some(leader @ &Leader { sync_age: Some(age), .. }) = self.as_leader() else {
             return false;
         };
-        let limit = self.params.election_timeout_max() * ELECTION_TIMEOUTS_UNTIL_STALLED;
-        let is_stalled = self.params.check_quorum && self.params.heartbeat() * age > limit;
-        // The responding followers must form a majority by themselves. Otherwise an election would
-        // also wait for the stalled disk.
-        let responds = |host| self.is_silent(leader, host) == Some(false);
-        is_stalled && self.members().is_quorum(responds)
+        let waited = self.params.heartbeat() * age;
+        let timeout = self.params.election_timeout_max();
+        if !self.params.check_quorum || waited <= timeout * ELECTION_TIMEOUTS_UNTIL_STALLED {
+            return false;
+        }
+        // A successor needs a majority without this host, whose vote would wait for the disk.
+        if waited <= timeout * ELECTION_TIMEOUTS_UNTIL_HUNG {
+            // Silent voters may be down. A slow leader is then better than none.
+            self.members().is_quorum(|host| self.is_silent(leader, host) == Some(false))
+        } else {
+            // They may also be cut off from this leader alone. They cannot elect a successor while
+            // its heartbeats make the other followers ignore candidates.
+            self.members().is_quorum(|host| leader.progress_of(host).is_some())
+        }
     }
 
     /// Whether a follower has not replied for an election timeout. `None` for other hosts.

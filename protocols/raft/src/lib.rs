@@ -26,7 +26,7 @@
 //! | `pipelining.rs` | follower progress and flow control | 10.2.2 |
 //!
 //! The other modules support the algorithm: `params` (options), `storage` (file formats),
-//! [`invariants`], `metrics` (milestones, selectors and measures) and `bugs`.
+//! [`invariants`], `metrics` (milestones, selectors and measures), `backlog` and `bugs`.
 //!
 //! Skip every `planted!` line when reading. It is the hook for a planted bug, and does nothing
 //! unless a scenario selects that bug.
@@ -113,9 +113,11 @@
 //! to its most up-to-date voter (thesis, section 3.10) and steps down. It starts no election until
 //! that sync completes.
 //!
-//! The rule is part of `check_quorum`. It applies only while the responding followers form a
-//! majority by themselves. If most disks are slow, raise `election_timeout`: an election needs two
-//! syncs in sequence within one timeout (section 5.6).
+//! The rule is part of `check_quorum`. The leader waits twice as long if the responding followers
+//! are not a majority by themselves, because the cluster may need its disk. It then steps down too:
+//! the silent voters may be healthy, and cut off only from the leader. If every majority includes a
+//! slow disk, raise `election_timeout`: an election needs two syncs in sequence within one timeout
+//! (section 5.6).
 //!
 //! # Clients
 //!
@@ -148,6 +150,7 @@
 //! repair it. Members are identified only by name. A host that returns with a blank disk needs a
 //! new name, or it may vote twice.
 
+mod backlog;
 mod bugs;
 mod clients;
 mod compaction;
@@ -169,14 +172,15 @@ mod replication;
 mod storage;
 mod terms;
 
-use seedbed_common::generate::{Declaration, Json, RandomKind, json};
+use seedbed_common::generate::{Declaration, RandomKind, json};
+use seedbed_common::parts::failover::FAILOVER_TIME;
 use seedbed_services::log::{generated_clients, generated_operator};
 use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    AnyProtocol, CLIENTS_FINISHED, FaultClass, FileRange, Measure, OptionsError, Protocol,
+    AnyProtocol, Backlog, CLIENTS_FINISHED, FaultClass, FileRange, Measure, OptionsError, Protocol,
     RoleKind, Schema, Selector, Status, Tolerance, entry,
 };
 use seedbed_common::{STABLE_LEADER, STEADY_TRAFFIC};
@@ -206,6 +210,7 @@ impl Protocol for Raft {
     const NAME: &'static str = "raft";
     const ABOUT: &'static str =
         "a replicated log with a strong leader (Ongaro and Ousterhout 2014)";
+    const MAIN_MEASURES: &'static [&'static str] = &[FAILOVER_TIME];
     const OPTIONS: fn() -> Schema = RaftParams::schema;
 
     fn check_params(params: &RaftParams) -> Result<(), OptionsError> {
@@ -306,9 +311,13 @@ impl Protocol for Raft {
     /// Ten times the longest election timeout. An election takes one or two timeouts. It takes a
     /// few more after a split vote, or if partitioned hosts raised their terms. Followers use the
     /// remaining time to catch up, at one round trip per `batch_max` entries. A longer backlog
-    /// needs a longer timeout or larger batches.
+    /// extends the run while it shrinks.
     fn liveness_bound(params: &RaftParams, _: usize) -> Duration {
         params.election_timeout_max() * ELECTION_TIMEOUTS_UNTIL_LIVE
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        world.all_nodes().flat_map(|(_, node)| node.follower_backlogs()).collect()
     }
 
     /// One lost heartbeat must not start an election.
@@ -328,11 +337,7 @@ impl Protocol for Raft {
     }
 
     fn generated_fields(params: &RaftParams) -> Declaration {
-        let mut clients = generated_clients();
-        // In tiny chunks, a snapshot of large entries takes longer than any bound.
-        if params.snapshot_chunk.0 < 1_000 {
-            clients["log"]["payload"] = Json::Null;
-        }
+        let clients = generated_clients();
         let usual = Declaration::new()
             // Without `noop`, reads and changes of membership may wait for ever.
             .params(json!({ "noop": true }))

@@ -1,5 +1,6 @@
 //! Raft's milestones and measures.
 
+use seedbed_common::parts::failover::failover_time;
 use seedbed_common::parts::leader::{LeaderCrashes, elections, leaderless_time, longest_outage};
 use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::{Milestone, Node, NodeId, Observation, View, Watch};
@@ -114,6 +115,7 @@ pub(crate) fn measures() -> Vec<Box<dyn Measure<Raft>>> {
     let about = "the longest time from a leader's crash until a later term's entry was committed";
     let has_committed = |crashed, node: &Raft| node.log().term_at(node.commit()) > Some(crashed);
     vec![
+        failover_time(Raft::commit),
         leaderless_time(),
         elections(),
         longest_outage("recovery_time_ns", about, has_committed),

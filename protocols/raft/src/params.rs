@@ -52,10 +52,10 @@ options! {
         /// and deposes a healthy leader. It costs one round trip per election.
         pub pre_vote: bool = true,
         /// Whether a leader steps down after an election timeout without replies from a majority
-        /// (thesis, section 6.2). The leader also steps down when its disk stalls for four of the
-        /// longest election timeouts. In addition, hosts with an active leader ignore candidates
-        /// (end of section 6). Without this option, a leader that can send but not receive remains
-        /// leader, and removed hosts disrupt the cluster.
+        /// (thesis, section 6.2). The leader also steps down when its disk stalls for four to
+        /// eight of the longest election timeouts. In addition, hosts with an active leader ignore
+        /// candidates (end of section 6). Without this option, a leader that can send but not
+        /// receive remains leader, and removed hosts disrupt the cluster.
         pub check_quorum: bool = true,
         /// How a leader confirms its leadership before it answers a read: `index` (a round of
         /// heartbeats) or `lease` (no messages, but needs bounded clock drift).

@@ -99,7 +99,7 @@ impl FinalReads {
         if is_checked {
             Verdict::Pass
         } else {
-            Verdict::unknown(format!("{clause}: no final read completed"))
+            Verdict::vacuous(format!("{clause}: no final read completed"))
         }
     }
 
@@ -140,13 +140,29 @@ impl FinalReads {
     pub fn nothing_lost(&self) -> Verdict {
         let added = self.kept();
         if added.is_empty() {
-            return Verdict::unknown("nothing-lost: no value was added and kept".to_owned());
+            return Verdict::vacuous("nothing-lost: no value was added and kept".to_owned());
         }
         self.judge("nothing-lost", |read, members| {
             let mut missing = added.iter().filter(|(value, _)| !members.contains(value));
             let (value, id) = missing.find(|(_, id)| !self.is_too_late_for(*id, read))?;
-            Some((format!("{value} was added, but is missing from a final read"), vec![*id]))
+            Some((self.describe_loss(*value), vec![*id]))
         })
+    }
+
+    /// Names the kind of a loss, so that losses with different causes get different signatures.
+    fn describe_loss(&self, value: u64) -> String {
+        let was_read = self.history.operations().iter().any(|operation| match &operation.outcome {
+            Outcome::Ok(SetRet::Members(members)) => members.contains(&value),
+            _ => false,
+        });
+        let kind = if self.reads().any(|(_, members)| members.contains(&value)) {
+            "another final read has it"
+        } else if was_read {
+            "only earlier reads had it"
+        } else {
+            "no read ever had it"
+        };
+        format!("{value} was added, but is missing from a final read; {kind}")
     }
 
     /// Final reads contain no removed value. Assumes that each value is added only once.
@@ -159,7 +175,7 @@ impl FinalReads {
         });
         let removed: Vec<(u64, OperationId)> = removed.collect();
         if removed.is_empty() {
-            return Verdict::unknown("nothing-revived: no value was removed".to_owned());
+            return Verdict::vacuous("nothing-revived: no value was removed".to_owned());
         }
         self.judge("nothing-revived", |read, members| {
             let mut present = removed.iter().filter(|(value, _)| members.contains(value));
@@ -171,7 +187,7 @@ impl FinalReads {
     /// All final reads return the same values, except for those that changed during the reads.
     pub fn replicas_equal(&self) -> Verdict {
         let Some((first, expected)) = self.reads().next() else {
-            return Verdict::unknown("replicas-equal: no final read completed".into());
+            return Verdict::vacuous("replicas-equal: no final read completed".into());
         };
         let mut changing = BTreeSet::new();
         for (id, operation) in self.history.iter() {

@@ -263,6 +263,7 @@ impl<P: Programs> Service for Jobs<P> {
 
 impl<P: Programs> TestableService for Jobs<P> {
     const ABOUT: &'static str = "batch jobs over sets of files";
+    const MAIN_MEASURES: &'static [&'static str] = &["job_time_ns"];
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind::new(
@@ -348,10 +349,11 @@ fn jobs_over<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Verdict {
     if has_job {
         Verdict::Pass
     } else {
-        Verdict::unknown("jobs-over: no job was submitted".to_owned())
+        Verdict::vacuous("jobs-over: no job was submitted".to_owned())
     }
 }
 
+/// The duration of the slowest job. It is infinite if a job never succeeded.
 fn slowest<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Option<f64> {
     let mut since = VecMap::new();
     let mut slowest = None;
@@ -361,12 +363,15 @@ fn slowest<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Option<f64> {
                 since.insert(record.op, record.time);
             }
             HistoryEvent::Ok(_) => {
-                if let Some(since) = since.get(&record.op) {
-                    slowest = slowest.max(Some((record.time - *since).as_nanos() as u64));
+                if let Some(since) = since.remove(&record.op) {
+                    slowest = slowest.max(Some((record.time - since).as_nanos() as u64));
                 }
             }
             HistoryEvent::Invoke { .. } | HistoryEvent::Fail | HistoryEvent::Info => {}
         }
+    }
+    if !since.is_empty() {
+        return Some(f64::INFINITY);
     }
     slowest.map(|time| time as f64)
 }

@@ -9,6 +9,7 @@
 
 mod conversation;
 mod library;
+mod quickstarts;
 mod wording;
 
 pub use conversation::Conversation;

@@ -13,6 +13,7 @@ use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::Value;
 use walkdir::WalkDir;
 
+use crate::quickstarts::catches_defects;
 use crate::wording::debug_output;
 
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/library");
@@ -28,6 +29,7 @@ const SLOW_FOLDERS: [&str; 3] = ["labs", "papers", "studies"];
 ///   plants a bug, the same seed must not fail without the bug.
 /// - Each planted bug of `protocols` must have a scenario.
 /// - The trace of each quickstart must be free of `Debug` output.
+/// - Each quickstart must have a defect in `quickstarts.rs`, and must not pass with it.
 pub fn test_library(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
     let registry: Registry = protocols.into_iter().collect();
     let names = scenario_names(&registry);
@@ -54,6 +56,7 @@ fn scenario_trials(registry: &Registry, names: &[String]) -> Vec<Trial> {
         add(name.clone(), name, behaves_as_expected);
         if name.ends_with("/quickstart") {
             add(format!("{name} is shown in words"), name, is_shown_in_words);
+            add(format!("{name} catches its defects"), name, catches_defects);
         }
     }
     trials
@@ -132,11 +135,11 @@ fn scenario(registry: &Registry, name: &str, settings: &[String]) -> Scenario {
 }
 
 /// One plan for each protocol of the scenario.
-fn plans(registry: &Registry, name: &str, settings: &[String]) -> Vec<RunPlan> {
+pub(crate) fn plans(registry: &Registry, name: &str, settings: &[String]) -> Vec<RunPlan> {
     registry.plans(&scenario(registry, name, settings)).expect("valid options")
 }
 
-fn run(plan: &RunPlan, seed: u64) -> RunRecord {
+pub(crate) fn run(plan: &RunPlan, seed: u64) -> RunRecord {
     plan.run(seed, &RunOptions::default()).record
 }
 
@@ -157,7 +160,7 @@ fn behaves_as_expected(registry: &Registry, name: &str) -> Result<(), Failed> {
     Ok(())
 }
 
-fn passes(record: &RunRecord) -> Result<(), Failed> {
+pub(crate) fn passes(record: &RunRecord) -> Result<(), Failed> {
     if record.verdict == Verdict::Pass {
         return Ok(());
     }

@@ -139,7 +139,7 @@ pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
     let head = json!({
         "end": graph.end_ns,
         "violation": explanation.violation,
-        "violationTime": explanation.time_ns,
+        "violationTime": (!explanation.is_tour).then_some(explanation.time_ns),
         "states": [states.start, states.end],
         "knots": { "times": timeline.times_ns, "positions": timeline.positions },
         "faultRows": scene.fault_rows,

@@ -9,6 +9,7 @@ use super::scene::Scene;
 use super::sheet::Sheet;
 use super::waits::wait_graph;
 use super::{DIAGRAM_CSS, PageRun, still};
+use crate::html::checks;
 use crate::html::document;
 
 const PAGE_CSS: &str = include_str!("assets/page.css");
@@ -50,7 +51,11 @@ fn article(run: &PageRun, runs: &[PageRun]) -> Markup {
     html! {
         article id=(anchor(run)) {
             header { (heading(run, runs)) (facts(run)) }
-            aside { (waits(explained)) (steps(explained)) }
+            aside {
+                (waits(explained))
+                (steps(explained))
+                section { (checks(explained.output.record.checks.as_ref())) }
+            }
             figure.still { (PreEscaped(diagram)) }
             template {
                 @for (sample, name) in scene.legend(false) {
@@ -94,13 +99,18 @@ fn facts(run: &PageRun) -> Markup {
     html! {
         div.facts {
             dl {
-                dt { "Violated" }
-                dd { b { (property) } " at " (seconds(explanation.time_ns)) }
+                @if explanation.is_tour {
+                    dt { "Ended" }
+                    dd { "at " (seconds(output.record.virtual_time_ns)) }
+                } @else {
+                    dt { "Violated" }
+                    dd { b { (property) } " at " (seconds(explanation.time_ns)) }
+                }
                 dt { "Hosts" }
                 dd { @if hosts.is_empty() { "none named" } @else { (hosts.join(" ")) } }
             }
             dl {
-                dt { "Faults" br; "needed" }
+                dt { "Faults" @if !explanation.is_tour { br; "needed" } }
                 dd.faults { (explanation.faults.join("\n")) }
             }
             dl {
@@ -142,7 +152,7 @@ fn steps(ExplainedRun { graph, explanation, output, .. }: &ExplainedRun) -> Mark
                     }
                 }
             }
-            @if explanation.steps.is_empty() {
+            @if explanation.steps.is_empty() && !explanation.is_tour {
                 p { "No single event explains this violation." }
             }
             @if !explanation.hosts.is_empty() {
@@ -157,7 +167,7 @@ fn steps(ExplainedRun { graph, explanation, output, .. }: &ExplainedRun) -> Mark
                 @for line in &explanation.script { p.host { (line) } }
             }
             @if let Some(message) = message {
-                h2 { "Full violation message" }
+                h2 { @if explanation.is_tour { "Reason" } @else { "Full violation message" } }
                 pre { (message) }
             }
             @if let Some(omission) = &graph.omission {

@@ -27,13 +27,17 @@ pub fn picture(explained: &ExplainedRun) -> String {
          <rect class=\"paper\" width=\"100%\" height=\"100%\" rx=\"8\"/>\n"
     );
     let record = &output.record;
-    let facts = format!(
-        "{}, seed {}: {} violated at {}",
-        record.scenario,
-        record.seed,
-        record.property.as_deref().unwrap_or_default(),
-        seconds(explanation.time_ns)
-    );
+    let facts = if explanation.is_tour {
+        format!("The run ends at {}", seconds(record.virtual_time_ns))
+    } else {
+        format!(
+            "{}, seed {}: {} violated at {}",
+            record.scenario,
+            record.seed,
+            record.property.as_deref().unwrap_or_default(),
+            seconds(explanation.time_ns)
+        )
+    };
     let mut y = 26.0;
     for (typeface, text) in [(TITLE, &explanation.title), (PROSE, &explanation.how), (NOTE, &facts)]
     {
@@ -56,7 +60,8 @@ pub fn picture(explained: &ExplainedRun) -> String {
         sheet.text("note", MARGIN, y, "Waiting");
         y = paragraph(&mut sheet, PROSE, indent, y, &wait.text);
     }
-    let faults = format!("Faults needed to reproduce: {}", explanation.faults.join("; "));
+    let label = if explanation.is_tour { "Faults" } else { "Faults needed to reproduce" };
+    let faults = format!("{label}: {}", explanation.faults.join("; "));
     y = paragraph(&mut sheet, NOTE, MARGIN, y + 4.0, &faults);
     sheet.finish(&explanation.title, WIDTH, y)
 }

@@ -220,8 +220,12 @@ impl<'a> Scene<'a> {
                 legend.push((arrow(class, tip), name));
             }
         }
-        legend.push((arrow("faint", HEAD), "not in the causal past"));
-        for (class, name) in [("needed", "needed fault"), ("unneeded", "other fault")] {
+        let is_tour = self.explanation.is_tour;
+        if !is_tour {
+            legend.push((arrow("faint", HEAD), "not in the causal past"));
+        }
+        let other = if is_tour { "fault" } else { "other fault" };
+        for (class, name) in [("needed", "needed fault"), ("unneeded", other)] {
             let mut faults = self.faults.iter().filter(|fault| fault.class == class);
             if faults.any(|fault| !is_still || self.timeline.shows(fault.from_ns, fault.until_ns)) {
                 let size = r#"x="1" y="5" width="29" height="4""#;

@@ -138,7 +138,9 @@ impl Still<'_> {
                 self.sheet.circle("violation", x, y, 14.0);
             }
         }
-        if explanation.steps.iter().all(|step| explanation.violation != Some(step.event)) {
+        let is_marked =
+            explanation.steps.iter().any(|step| explanation.violation == Some(step.event));
+        if !is_marked && !explanation.is_tour {
             let x = self.x(explanation.time_ns);
             self.sheet.rect("deadline", (x, x), (top + bottom) / 2.0, bottom - top);
             self.sheet.circle("violation", x, bottom + 4.0, 5.0);

@@ -1,6 +1,7 @@
 //! The skeleton and the styles of all HTML pages.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use seedbed_scenarios::run::CheckReport;
 
 /// The typography, and the colours of the light and dark themes.
 pub(crate) const BASE_CSS: &str = include_str!("base.css");
@@ -36,4 +37,16 @@ pub(crate) fn printable(markup: &Markup) -> String {
 #[must_use]
 pub fn escape_xml(text: &str) -> String {
     printable(&html! { (text) })
+}
+
+/// The properties behind a verdict.
+pub(crate) fn checks(report: Option<&CheckReport>) -> Markup {
+    html! {
+        @if let Some(report) = report {
+            p.checks {
+                b { "Checked: " } (report.describe_checked()) "."
+                @for line in report.describe_skipped() { " " b { "Skipped: " } (line) "." }
+            }
+        }
+    }
 }

@@ -11,7 +11,7 @@ use crate::results::{Group, Quantity};
 
 use super::context::{PlotContext, count_of, study_label};
 use super::unit::{Unit, numbers, value_text};
-use super::{published, titles};
+use super::{main_measures, published, titles};
 
 /// The x axis of a varied parameter, with the position of each value.
 struct ParameterAxis {
@@ -86,6 +86,7 @@ pub(super) fn against(
             "{middle} are means over runs; {spread} span three standard errors on each side."
         ),
     }];
+    notes.extend(main_measures::notes(context, quantity));
     notes.extend(missing_values_note(context, quantity, statistic));
     notes.extend(published::sources(context, quantity, Some(path)));
     let scale = match (drawn.is_some_and(|drawn| drawn.log), statistic) {
@@ -143,7 +144,7 @@ fn measured(
             curves.push((rest, Curve { name, style, shape, role, points: Vec::new() }));
         }
         curves[index].1.points.extend(match statistic {
-            PlotStatistic::Median => median_of(member.group, quantity, x, unit),
+            PlotStatistic::Median => median_of(context, member.group, quantity, x, unit),
             PlotStatistic::Mean => mean_of(member.group, quantity, x, unit),
         });
     }
@@ -154,9 +155,16 @@ fn measured(
 }
 
 /// The median of a group, with a band from p10 to p90. Runs without a value sort last.
-fn median_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<Point> {
+fn median_of(
+    context: &PlotContext<'_>,
+    group: &Group,
+    quantity: &Quantity,
+    x: f64,
+    unit: Unit,
+) -> Option<Point> {
     let sample = group.sample(quantity)?;
-    let number = |thousandths: u64| sample.quantile(thousandths, group.spread.runs);
+    let number =
+        |thousandths: u64| sample.quantile(thousandths, context.counted_runs(group, quantity));
     let y = number(500)? / unit.size;
     // If more than a tenth of the runs have no value, the band has no upper end.
     let high = number(900).unwrap_or(f64::INFINITY);
@@ -187,7 +195,8 @@ fn missing_values_note(
         .iter()
         .map(|member| {
             let sample = member.group.sample(quantity);
-            member.group.spread.runs - sample.map_or(0, Sample::count).min(member.group.spread.runs)
+            let runs = context.counted_runs(member.group, quantity);
+            runs.saturating_sub(sample.map_or(0, Sample::count))
         })
         .sum();
     let runs = count_of(missing, "run");

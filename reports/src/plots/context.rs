@@ -3,6 +3,7 @@
 use seedbed_scenarios::VecSet;
 use seedbed_scenarios::format::{PlotSpec, Study};
 use seedbed_scenarios::load::{Convergence, Criteria};
+use seedbed_scenarios::run::MainMeasure;
 use seedbed_scenarios::util::text::pluralize;
 use serde_json::Value;
 
@@ -329,7 +330,41 @@ impl<'a> PlotContext<'a> {
             }
         }
         let (first, after_heal) = (first.into_iter().collect(), after_heal.into_iter().collect());
-        Some(Convergence { first, after_heal })
+        Some(Convergence { first, after_heal, ..Convergence::default() })
+    }
+
+    /// The main measures of a group's protocol. A study has its own list instead.
+    pub(super) fn main_measures(&self, group: &Group) -> &'a [MainMeasure] {
+        match self.sources[group.source].convergence.get(&group.spread.protocol) {
+            Some(convergence) if self.study.is_none() => &convergence.measures,
+            _ => &[],
+        }
+    }
+
+    pub(super) fn main_measure(
+        &self,
+        group: &Group,
+        quantity: &Quantity,
+    ) -> Option<&'a MainMeasure> {
+        let Quantity::Measure(name) = quantity else { return None };
+        self.main_measures(group).iter().find(|measure| measure.name == *name)
+    }
+
+    /// The number of runs in the quantiles of a quantity. Only a main measure tells a run that
+    /// never finished from one with nothing to measure. Other quantities therefore count all runs.
+    pub(super) fn counted_runs(&self, group: &Group, quantity: &Quantity) -> u64 {
+        let main = self.main_measure(group, quantity);
+        main.map_or(group.spread.runs, |measure| group.spread.measured_runs(&measure.name))
+    }
+
+    /// A note for plots of time series, if only some runs have recorded them.
+    pub(super) fn sample_note(&self) -> Option<String> {
+        self.members.iter().find_map(|Member { group, .. }| {
+            let sampled = group.spread.series.as_ref()?.runs;
+            let runs = count_of(sampled, "run");
+            (sampled < group.spread.runs)
+                .then(|| format!("From a sample of {runs}; --series records all."))
+        })
     }
 
     /// The plots that the study requests.

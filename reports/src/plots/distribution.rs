@@ -9,7 +9,7 @@ use crate::results::Quantity;
 
 use super::context::{PlotContext, count_of};
 use super::unit::Unit;
-use super::{published, titles};
+use super::{main_measures, published, titles};
 
 /// The marked quantiles, in thousandths, with their labels.
 const MARKED: [(u64, &str); 3] = [(500, "p50"), (900, "p90"), (990, "p99")];
@@ -38,14 +38,20 @@ pub(super) fn distribution(
         .filter_map(|member| {
             let sample = member.group.sample(quantity)?;
             let (name, style) = (member.label.clone(), member.style);
-            Some(NamedSample { name, style, sample, runs: member.group.spread.runs })
+            Some(NamedSample {
+                name,
+                style,
+                sample,
+                runs: context.counted_runs(member.group, quantity),
+            })
         })
         .collect();
     let unit = titles::unit(quantity, highest(&sampled));
     let mut curves = published::distributions(context, quantity, unit);
     curves.extend(curves_of(&sampled, unit));
     curves.extend(published::in_distribution(context, quantity, unit));
-    let mut notes = missing(&sampled);
+    let mut notes = main_measures::notes(context, quantity);
+    notes.extend(missing(&sampled));
     notes.extend(published::sources(context, quantity, None));
     notes.extend(note);
     let scale = match drawn {
@@ -70,7 +76,7 @@ pub(super) fn distribution(
 /// Selects the milestones for the two convergence plots. Older results do not say which
 /// milestones mean convergence, so all are used.
 fn chosen_milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> Convergence {
-    let mut reached = Convergence { first: Vec::new(), after_heal: Vec::new() };
+    let mut reached = Convergence::default();
     for quantity in quantities {
         match quantity {
             Quantity::Milestone(name) => reached.first.push(name.clone()),

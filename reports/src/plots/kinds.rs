@@ -47,6 +47,9 @@ pub(super) fn messages_by_kind(context: &PlotContext<'_>) -> Option<Figure> {
         }
     });
     let mut notes = vec!["Marks are medians over runs; bars span p10 to p90.".to_owned()];
+    if members.iter().any(|member| !context.main_measures(member.group).is_empty()) {
+        notes.push("The idle end of each run is left out.".to_owned());
+    }
     if members.len() < context.members.len() {
         let all = context.members.len();
         notes.push(format!("The first {GROUPS_MAX} of {all} groups are drawn."));

@@ -44,9 +44,10 @@ pub(super) fn operation_latency(context: &PlotContext<'_>) -> Option<Figure> {
         lanes: Vec::new(),
         guides: guides(),
         moments: Vec::new(),
-        notes: ["Pooled over all runs; latencies are accurate to 0.4 %.", WITHOUT_FINAL]
+        notes: ["Pooled over the runs; latencies are accurate to 0.4 %.", WITHOUT_FINAL]
             .map(str::to_owned)
             .into_iter()
+            .chain(context.sample_note())
             .chain(note)
             .collect(),
         source: context.source_of(&members),

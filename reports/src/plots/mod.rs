@@ -6,6 +6,7 @@ mod distribution;
 mod kinds;
 mod label_styles;
 mod latency;
+pub(crate) mod main_measures;
 mod names;
 mod over_time;
 mod published;
@@ -38,7 +39,7 @@ const SCENARIOS_MAX: usize = 8;
 #[must_use]
 pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String>) {
     let scenarios = by_scenario(results, wanted).into_iter();
-    let mut figures: Vec<Figure> = scenarios.flat_map(|(_, figures)| figures).collect();
+    let mut figures: Vec<Figure> = scenarios.flat_map(|scenario| scenario.figures).collect();
     let mut hints = Vec::new();
     let names: VecSet<&str> =
         results.groups.iter().map(|group| group.spread.scenario.as_str()).collect();
@@ -83,12 +84,18 @@ fn study_figures<'a>(context: &'a PlotContext<'_>) -> impl Iterator<Item = Figur
     })
 }
 
-/// The name and the figures of each scenario that `wanted` selects. Empty if there are too many
-/// scenarios.
-pub(crate) fn by_scenario<'a>(
-    results: &'a Results,
-    wanted: &[String],
-) -> Vec<(&'a str, Vec<Figure>)> {
+/// The figures and the main measures of one scenario.
+pub(crate) struct ScenarioPlots<'a> {
+    pub name: &'a str,
+    pub figures: Vec<Figure>,
+    /// The names of the figures that open its page, in order.
+    pub opening: Vec<String>,
+    /// The label and the main measures of each group.
+    pub tables: Vec<(String, Vec<main_measures::MeasureRow>)>,
+}
+
+/// The plots of each scenario that `wanted` selects. Empty if there are too many scenarios.
+pub(crate) fn by_scenario<'a>(results: &'a Results, wanted: &[String]) -> Vec<ScenarioPlots<'a>> {
     let contexts = context::contexts(results, wanted);
     if contexts.len() > SCENARIOS_MAX && wanted.is_empty() {
         return Vec::new();
@@ -96,7 +103,12 @@ pub(crate) fn by_scenario<'a>(
     let draw = |context: &PlotContext<'a>| {
         let mut figures = Vec::new();
         add_figures(context, &mut figures);
-        (context.members[0].group.spread.scenario.as_str(), figures)
+        ScenarioPlots {
+            name: &context.members[0].group.spread.scenario,
+            figures,
+            opening: main_measures::opening_plots(context),
+            tables: main_measures::tables(context),
+        }
     };
     contexts.iter().map(draw).collect()
 }

@@ -49,7 +49,7 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
             let width = widths(&timed.iter().collect::<Vec<_>>());
             figure.curves.clear();
             figure.if_empty =
-                format!("Each run fits in one bin of {width}: sweep with a smaller --bin.");
+                format!("Each run fits in one bin of {width}: sweep with --series --bin-width.");
         }
     }
     figures
@@ -77,6 +77,15 @@ impl<'a, 'b> GroupSeries<'a, 'b> {
             (seconds > 0.0).then(|| Point::new(timeline.middle_s(bin), count / seconds))
         };
         (0..timeline.covered_ns.len()).filter_map(point).collect()
+    }
+
+    /// The start of the first bin that lacks a whole run. `None` if all runs reach the last bin.
+    fn earliest_end_ns(&self) -> Option<u64> {
+        let Timeline { bin_ns, covered_ns, .. } = self.timeline;
+        let without_one = bin_ns.saturating_mul(self.series.runs.saturating_sub(1));
+        let (_, whole_bins) = covered_ns.split_last()?;
+        let bin = whole_bins.iter().position(|covered| *covered <= without_one)?;
+        Some(bin_ns.saturating_mul(bin as u64))
     }
 
     fn rate_curve(&self, name: String, style: Style, counts: &[u64]) -> Curve {
@@ -183,6 +192,10 @@ fn figure<'a>(
             format!("Shading marks active faults{of}.")
         });
     }
+    if let Some(end_ns) = timed.iter().filter_map(|one| one.earliest_end_ns()).min() {
+        notes.push(format!("After {}, only the runs that are still busy count.", Nanos(end_ns)));
+    }
+    notes.extend(context.sample_note());
     Figure {
         name: context.name(name),
         title,

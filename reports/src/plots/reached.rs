@@ -144,6 +144,7 @@ fn figure(context: &PlotContext<'_>, name: &str, title: String, reached: &[Reach
         "Lines are medians over runs. Times are accurate to 0.4 %."
     };
     notes[0] = lines.to_owned();
+    notes.extend(context.sample_note());
     Figure {
         name: context.name(name),
         title,

@@ -86,13 +86,18 @@ fn cell(group: &Group, spec: &PlotSpec) -> Option<String> {
         PlotStatistic::Mean if sample.count() == 1 => sample.at_rank(1)?,
         PlotStatistic::Mean => sample.mean()?.0,
     };
+    Some(format_value(&spec.name, value))
+}
+
+/// Rounds a value of the quantity `name`. A time gets a unit.
+pub(super) fn format_value(name: &str, value: f64) -> String {
     // Milestones are times, but their names have no unit.
-    if !spec.name.ends_with("_ns") && !spec.name.contains('.') {
-        return Some(rounded(value));
+    if !name.ends_with("_ns") && !name.contains('.') {
+        return rounded(value);
     }
     let units = [(1e9, "s"), (1e6, "ms"), (1e3, "us")];
     let (size, unit) = units.into_iter().find(|(size, _)| value >= *size).unwrap_or((1.0, "ns"));
-    Some(if value == 0.0 { "0".to_owned() } else { format!("{} {unit}", rounded(value / size)) })
+    if value == 0.0 { "0".to_owned() } else { format!("{} {unit}", rounded(value / size)) }
 }
 
 /// Rounds to three significant digits.

@@ -162,6 +162,8 @@ struct Line {
     milestones: VecMap<String, u64>,
     milestones_after_heal: VecMap<String, u64>,
     measures: VecMap<String, f64>,
+    #[serde(default)]
+    unfinished: Vec<String>,
     messages: SentMessages,
     #[serde(default)]
     series: Option<Series>,
@@ -170,6 +172,8 @@ struct Line {
 #[derive(Debug, Deserialize)]
 struct SentMessages {
     by_kind: VecMap<String, u64>,
+    #[serde(default)]
+    idle_by_kind: VecMap<String, u64>,
 }
 
 impl Line {
@@ -182,7 +186,12 @@ impl Line {
             milestones: self.milestones,
             milestones_after_heal: self.milestones_after_heal,
             measures: self.measures,
-            messages: Messages { by_kind: self.messages.by_kind, ..Messages::default() },
+            unfinished: self.unfinished,
+            messages: Messages {
+                by_kind: self.messages.by_kind,
+                idle_by_kind: self.messages.idle_by_kind,
+                ..Messages::default()
+            },
             series: self.series,
             ..RunRecord::default()
         }

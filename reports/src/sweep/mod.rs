@@ -2,6 +2,7 @@
 //! The page of a study starts with its question, its table and its plots.
 
 mod coverage;
+mod opening;
 mod verdicts;
 
 use std::path::Path;
@@ -12,7 +13,7 @@ use seedbed_scenarios::sweep::Overview;
 use crate::draw::to_inline_svg;
 use crate::figure::{Figure, grouped};
 use crate::html::document;
-use crate::plots::{self, StudyTable, count_of};
+use crate::plots::{self, ScenarioPlots, StudyTable, count_of};
 use crate::results::Results;
 
 /// The size limit for the plots of all scenarios together, in bytes.
@@ -43,6 +44,14 @@ pub fn page(
 ) -> String {
     let study = results.sources.iter().find_map(|source| source.study.as_ref());
     let sources = || results.sources.iter().zip(overviews);
+    let mut scenarios = plots::by_scenario(results, wanted);
+    let opening = opening::take_section(&mut scenarios);
+    let other_plots = plot_section(results, wanted, scenarios);
+    // Failures and findings are more urgent than measures.
+    let opens_with_measures = match overviews {
+        [Some(only)] => only.verdicts.iter().all(|verdict| verdict.findings.is_empty()),
+        _ => false,
+    };
     let body = html! {
         main {
             @if let Some(study) = study {
@@ -53,12 +62,13 @@ pub fn page(
                     @if let Some(overview) = *overview { (verdicts::headline(source, overview)) }
                 }
                 @for table in plots::tables(results, wanted) { (study_table(&table)) }
-                (plot_section(results, wanted))
+                (other_plots)
             }
             @for (source, overview) in sources() {
                 p.muted.source { "seedbed sweep · " (source.label) }
                 @if let Some(overview) = *overview {
                     @if study.is_none() { (verdicts::headline(source, overview)) }
+                    @if opens_with_measures { (opening) }
                     (verdicts::sections(source, overview, links))
                     (coverage::tables(overview))
                     // A study answers one question, and does not try to reach all code.
@@ -70,7 +80,8 @@ pub fn page(
                     p { "Report results.jsonl to see verdicts, failures and faults as well." }
                 }
             }
-            @if study.is_none() { (plot_section(results, wanted)) }
+            @if !opens_with_measures { (opening) }
+            @if study.is_none() { (other_plots) }
         }
     };
     let labels: Vec<&str> = results.sources.iter().map(|source| source.label.as_str()).collect();
@@ -91,12 +102,11 @@ fn study_table(table: &StudyTable) -> Markup {
     }
 }
 
-fn plot_section(results: &Results, wanted: &[String]) -> Markup {
-    let scenarios = plots::by_scenario(results, wanted);
+fn plot_section(results: &Results, wanted: &[String], scenarios: Vec<ScenarioPlots<'_>>) -> Markup {
     let count = scenarios.len();
     let mut folds = Vec::new();
     let mut shared = Vec::new();
-    for (index, (name, mut figures)) in scenarios.into_iter().enumerate() {
+    for (index, ScenarioPlots { name, mut figures, .. }) in scenarios.into_iter().enumerate() {
         // Put the convergence plot first, so that the size limit never drops it.
         let first = figures.iter().position(|figure| figure.name.ends_with(plots::CONVERGENCE));
         figures.rotate_left(first.unwrap_or(0));

@@ -4,11 +4,14 @@ use std::path::Path;
 
 use maud::{Markup, html};
 use seedbed_scenarios::format::Expect;
-use seedbed_scenarios::sweep::{FailureGroup, Overview, UnitInfo, UnitTally, UnitVerdict};
+use seedbed_scenarios::sweep::{
+    CheckTally, FailureGroup, Overview, UnitInfo, UnitTally, UnitVerdict,
+};
 use seedbed_scenarios::util::text::abridge;
 
 use super::{FailureLinks, FindLinks, coverage, fold, rows};
 use crate::figure::grouped;
+use crate::html::checks;
 use crate::plots::count_of;
 use crate::results::Source;
 
@@ -131,6 +134,7 @@ fn counts(overview: Overview<'_>, expected: u64) -> Markup {
         let class = if count == 0 { "muted" } else { class };
         html! { li class=(class) { b { (grouped(count)) } " " (words) } }
     };
+    let all_checks = CheckTally::sum(overview.tallies.iter().map(|tally| &tally.checks));
     html! {
         ul.counts {
             (item(sum(|tally| tally.runs), "all", "runs in all"))
@@ -140,6 +144,7 @@ fn counts(overview: Overview<'_>, expected: u64) -> Markup {
             (item(sum(|tally| tally.unknown), "open", "unknown (no verdict)"))
             (item(sum(|tally| tally.vacuous), "open", "vacuous (proved nothing)"))
         }
+        (checks(all_checks.to_report().as_ref()))
     }
 }
 
@@ -220,5 +225,9 @@ fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
         }
     };
     let (tallies, verdicts) = (&overview.tallies[unit..=unit], &overview.verdicts[unit..=unit]);
-    fold(line, false, &coverage::lines(Overview { tallies, verdicts }))
+    let details = html! {
+        (checks(tally.checks.to_report().as_ref()))
+        (coverage::lines(Overview { tallies, verdicts }))
+    };
+    fold(line, false, &details)
 }

@@ -27,6 +27,8 @@ pub(crate) enum HostTimer {
     WakeUp,
     /// Another second of the setup has passed.
     Setup,
+    /// The program gets `init`.
+    Init,
 }
 
 /// Ends the run as unknown, because its scenario does not suit Maelstrom's model.
@@ -68,6 +70,7 @@ impl Node for MaelstromHost {
         match timer {
             HostTimer::WakeUp => program.step(ctx),
             HostTimer::Setup => program.on_setup_timer(ctx),
+            HostTimer::Init => program.continue_setup(ctx),
         }
     }
 

@@ -1,5 +1,7 @@
 //! The options of the protocol.
 
+use std::collections::BTreeMap;
+
 use seedbed_checkers_transactions::IsolationLevel;
 use seedbed_common::options;
 use seedbed_common::units::Nanos;
@@ -13,6 +15,8 @@ options! {
     pub(crate) struct MaelstromParams {
         /// The program and its arguments. The program is a path, or a name in `PATH`.
         pub(crate) command: Vec<String> = Vec::new(),
+        /// The environment variables of the program in addition to `PATH` and `HOME`, by name.
+        pub(crate) environment: BTreeMap<String, String> = BTreeMap::new(),
         /// The workload that the program implements, such as `broadcast`.
         pub(crate) workload: WorkloadName = WorkloadName::LinKv,
         /// The neighbours that `broadcast` suggests: `grid`, `line`, `total`, `tree2`, `tree3` or

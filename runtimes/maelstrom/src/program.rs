@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use crate::host::{HostContext, HostTimer, SERVICES, reject_scenario};
 use crate::names::{NodeIds, SETUP_CLIENT, client_id, client_of};
 use crate::packet::{Envelope, Packet};
-use crate::params::{MaelstromParams, WorkloadName};
+use crate::params::{ExtraFault, MaelstromParams, WorkloadName};
 use crate::replies::{ReplyFields, read_body};
 use crate::requests::Request;
 use crate::service::{KEEPS_RUNNING, Misbehaviour, WELL_FORMED, answer_of};
@@ -23,6 +23,12 @@ pub(crate) const INITIALIZES: &str = "initializes";
 
 /// A program must answer each request of its setup within this many seconds, as in Maelstrom.
 const SETUP_SECONDS_MAX: u32 = 10;
+/// The time from a boot until `init`. Maelstrom starts all nodes first, so a message that a program
+/// sends during its setup is not lost. This is the default of `boot_spread`.
+const INIT_DELAY: Duration = Duration::from_millis(10);
+/// Maelstrom passes on all variables, so a missing one is a likely cause of a failed start.
+const ENVIRONMENT_HINT: &str = "the program inherits only PATH and HOME; pass other variables with \
+                                `--env NAME`, or in `params.environment`";
 
 /// A line of a program's standard output.
 #[derive(Deserialize)]
@@ -65,6 +71,9 @@ pub(crate) struct ProgramHost {
     node_ids: NodeIds,
     #[serde(skip)]
     services: NodeId,
+    /// The node that gets a restart probe if this one refuses it. `None` without crashes.
+    #[serde(skip)]
+    fallback: Option<NodeId>,
     /// `None` once the program has answered all of its requests.
     #[serde(skip)]
     setup: Option<Setup>,
@@ -88,25 +97,28 @@ impl ProgramHost {
         let services = (0..).map(NodeId::host).find(|host| ctx.role_of(*host) == SERVICES);
         let spec = ProcessSpec {
             command: params.command.clone(),
+            environment: params.environment.clone(),
             options: params.process.clone(),
             has_disk: true,
             ..ProcessSpec::default()
         };
-        let mut host = ProgramHost {
+        let members = ctx.members();
+        let next = members.iter().find(|host| **host > ctx.me()).or(members.first()).copied();
+        ctx.set_timer(HostTimer::Init, INIT_DELAY);
+        ProgramHost {
             node_id,
             process: Process::start(ctx, &spec, None, HostTimer::WakeUp),
             workload: params.workload,
             node_ids,
             services: services.expect("`check_roles` requires this host"),
+            fallback: next.filter(|_| params.tolerates.contains(&ExtraFault::Crashes)),
             setup: Some(Setup { requests, ..Setup::default() }),
             lines_received: 0,
-        };
-        host.continue_setup(ctx);
-        host
+        }
     }
 
     /// Sends the next request of the setup, or ends the setup.
-    fn continue_setup(&mut self, ctx: &mut HostContext<'_>) {
+    pub(crate) fn continue_setup(&mut self, ctx: &mut HostContext<'_>) {
         let Some(mut setup) = self.setup.take() else { return };
         if let Some(body) = setup.requests.front() {
             let line = self.input_line(SETUP_CLIENT, &body.to_string());
@@ -271,7 +283,12 @@ impl ProgramHost {
         if let (Answer::Rejected | Answer::Unknown, Some((Some(code), text))) = (&answer, error) {
             ctx.note(|| format!("answers {id} with error {code}: {}", text.unwrap_or_default()));
         }
-        ctx.answer(id, answer);
+        // Only a restart probe follows the hint. All other requests of a workload name one host.
+        if matches!(answer, Answer::Rejected) && self.fallback.is_some() && !client.is_operator() {
+            ctx.answer(id, Answer::TryElsewhere { hint: self.fallback });
+        } else {
+            ctx.answer(id, answer);
+        }
         Ok(())
     }
 
@@ -298,6 +315,9 @@ impl ProgramHost {
         let mut message = format!("the program on {} {problem}", ctx.me());
         if self.node_id != ctx.me().to_string() {
             message += &format!("\nits node id is {}", self.node_id);
+        }
+        if property != WELL_FORMED {
+            message += &format!("\n{ENVIRONMENT_HINT}");
         }
         message += &self.process.describe_log();
         ctx.deliver(Misbehaviour { property, message });

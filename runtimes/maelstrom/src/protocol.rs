@@ -50,6 +50,9 @@ impl Protocol for MaelstromHost {
         if params.consistency_models.is_empty() {
             return Err(OptionsError::new("consistency_models", "name at least one model"));
         }
+        if params.environment.keys().any(|name| name.is_empty() || name.contains('=')) {
+            return Err(OptionsError::new("environment", "a name cannot be empty, or contain `=`"));
+        }
         Ok(())
     }
 
@@ -102,7 +105,10 @@ impl Protocol for MaelstromHost {
     }
 
     fn generated_fields(params: &MaelstromParams) -> Declaration {
-        let load = json!({ "final_reads": params.workload.has_final_reads() });
+        let load = json!({
+            "final_reads": params.workload.has_final_reads(),
+            "restart_probes": params.tolerates.contains(&ExtraFault::Crashes),
+        });
         let mut fields = Declaration::new()
             // The user states these. The seed generates the topology and the simulated machine.
             .params(json!({

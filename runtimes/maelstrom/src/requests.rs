@@ -11,6 +11,9 @@ use crate::params::WorkloadName;
 use crate::replies::Reply;
 use crate::service::Misbehaviour;
 
+/// The message that a restart probe sends to a log. All other messages count from 1.
+pub(crate) const PROBE_MESSAGE: u64 = 0;
+
 /// The service that Maelstrom's clients use.
 #[derive(Debug)]
 pub enum Maelstrom {}

@@ -98,8 +98,13 @@ pub(crate) fn host_variables(ctx: &HostContext<'_>, params: &ServerParams) -> Va
 }
 
 /// Renders a template that needs only the host's variables.
-pub(crate) fn render(ctx: &mut HostContext<'_>, params: &ServerParams, template: &str) -> String {
-    let rendered = Templates::new().render(template, &host_variables(ctx, params));
+pub(crate) fn render(
+    ctx: &mut HostContext<'_>,
+    params: &ServerParams,
+    templates: &Templates,
+    template: &str,
+) -> String {
+    let rendered = templates.render(template, &host_variables(ctx, params));
     rendered.unwrap_or_else(|problem| reject_options(ctx, &problem))
 }
 
@@ -111,11 +116,12 @@ fn process_spec(ctx: &mut HostContext<'_>, params: &ServerParams, words: &[Strin
         install_hint: params.install.clone(),
         ..ProcessSpec::default()
     };
+    let templates = Templates::new();
     for word in &words[1..] {
-        spec.command.push(render(ctx, params, word));
+        spec.command.push(render(ctx, params, &templates, word));
     }
     for (name, value) in &params.environment {
-        spec.environment.insert(name.clone(), render(ctx, params, value));
+        spec.environment.insert(name.clone(), render(ctx, params, &templates, value));
     }
     spec
 }
@@ -141,9 +147,11 @@ fn install_file(files: &FileSystem, path: &str, text: &str) -> DiskResult {
 impl ServerHost {
     fn start(&mut self, ctx: &mut HostContext<'_>) -> DiskResult {
         let (params, files) = (&self.params, ctx.file_system());
+        let templates = Templates::new();
         for (path, lines) in &params.files {
             if !files.exists(path)? {
-                install_file(&files, path, &(render(ctx, params, &lines.join("\n")) + "\n"))?;
+                let text = render(ctx, params, &templates, &lines.join("\n"));
+                install_file(&files, path, &(text + "\n"))?;
             }
         }
         if !params.command.is_empty() {

@@ -9,7 +9,7 @@
 //! validate.rs    their checks
 //! protocol.rs    its invariants, milestones, selectors and contract
 //! host.rs        a host: its server, its client, and their sockets
-//! templates.rs   the placeholders in commands, files and requests
+//! templates/     the placeholders in commands, files and requests
 //! log.rs         the patterns over log lines
 //! packet.rs      the messages between hosts
 //! clients/       the built-in clients, and client programs

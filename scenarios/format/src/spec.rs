@@ -93,6 +93,9 @@ pub struct Scenario {
     /// The client workloads. Each entry maps a workload name to its options.
     #[serde(default, skip_serializing_if = "is_default")]
     pub workloads: Vec<Named>,
+    /// Allows the workloads to complete no operation without making the run vacuous. The text gives
+    /// the reason.
+    pub optional_workloads: Option<String>,
     /// The faults to inject.
     #[serde(default, skip_serializing_if = "is_default")]
     pub faults: Vec<Fault>,
@@ -109,9 +112,9 @@ pub struct Scenario {
     /// Resource limits. A run that exceeds one ends with the verdict `unknown`.
     #[serde(default)]
     pub limits: Limits,
-    /// Checks on each run, in addition to the invariants.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub checks: Vec<Check>,
+    /// Checks on each run, in addition to the invariants. The default is each history check that
+    /// the protocol promises. A list replaces the default, so `[]` leaves only the invariants.
+    pub checks: Option<Vec<Check>>,
     /// Maps milestones to the minimum share of seeds that must reach them.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(with = "BTreeMap<String, ProbabilitySchema>")]
@@ -206,17 +209,25 @@ impl Scenario {
         self.measures.iter().any(|measure| measure.name == name) || self.has_check(name)
     }
 
+    /// The entries of `checks`. There are none if the file omits the field.
+    #[must_use]
+    pub fn named_checks(&self) -> &[Check] {
+        self.checks.as_deref().unwrap_or_default()
+    }
+
     /// Whether `checks` names this history checker, bound or invariant.
     #[must_use]
     pub fn has_check(&self, name: &str) -> bool {
-        self.checks.iter().any(|check| matches!(check, Check::Checker(named) if named.name == name))
+        self.named_checks()
+            .iter()
+            .any(|check| matches!(check, Check::Checker(named) if named.name == name))
     }
 
     /// Whether `checks` disables this invariant.
     #[must_use]
     pub fn is_without(&self, invariant: &str) -> bool {
         let is_wanted = |name: &String| name == invariant;
-        self.checks
+        self.named_checks()
             .iter()
             .any(|check| matches!(check, Check::Without(names) if names.iter().any(is_wanted)))
     }

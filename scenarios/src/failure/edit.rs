@@ -148,8 +148,9 @@ pub(super) fn without(scenario: &Value, places: &[Path]) -> Value {
 /// Removes the top-level fields that are empty lists or objects.
 pub(super) fn remove_empty_fields(scenario: &mut Value) {
     if let Some(fields) = scenario.as_object_mut() {
-        fields.retain(|_, value| match value {
-            Value::Array(list) => !list.is_empty(),
+        fields.retain(|key, value| match value {
+            // Without `checks`, the default checks would run.
+            Value::Array(list) => !list.is_empty() || key == "checks",
             Value::Object(inner) => !inner.is_empty(),
             _ => true,
         });

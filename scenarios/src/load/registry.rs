@@ -144,7 +144,7 @@ impl Registry {
     /// The milestones and message kinds that a sweep should reach. `None` for an unknown protocol.
     #[must_use]
     pub fn reachable(&self, protocol: &str) -> Option<Reachable> {
-        Some(Reachable::new(self.known.get(protocol)?.vocabulary()))
+        Some(Reachable::new(*self.known.get(protocol)?))
     }
 
     /// Everything that a scenario may name.

@@ -52,7 +52,7 @@ fn stuck_without_faults(plan: &RunPlan) -> Option<OptionsError> {
         return None;
     }
     scenario.faults.clear();
-    scenario.checks.clear();
+    scenario.checks = Some(Vec::new());
     let record = try_seeds(plan, scenario, &|record| record.violates(CLIENTS_FINISHED))?;
     let message = format!(
         "clients get stuck even without faults; compare the protocol's timeouts with each other, \
@@ -63,7 +63,7 @@ fn stuck_without_faults(plan: &RunPlan) -> Option<OptionsError> {
 }
 
 fn undecided_check(plan: &RunPlan) -> Option<OptionsError> {
-    let checks = &plan.scenario.checks;
+    let checks = plan.scenario.named_checks();
     let position = |name: &str| {
         checks.iter().position(|check| matches!(check, Check::Checker(named) if named.name == name))
     };

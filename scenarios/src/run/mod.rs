@@ -16,7 +16,7 @@
 //! faults/    the fault injector
 //! script/    acts as an operator
 //! search/    plans a schedule, which the run then follows
-//! checks.rs  history checks and bounds
+//! checks/    which checks a run makes; history checks and bounds
 //! measure/   counters, measures and time series
 //! trace/     the events and their digests
 //! ```
@@ -45,8 +45,11 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 use crate::format::Scenario;
 
 pub(crate) use checks::describe_miss;
+pub(crate) use checks::plan::promised_checks;
+pub use checks::report::CheckReport;
 pub(crate) use drive::qualities::QUALITY_CHECKS;
 pub use faults::Decision;
+pub use measure::main_measures::MainMeasure;
 pub(crate) use measure::received::add_received;
 pub use measure::received::{KindSet, Received};
 pub use measure::series::{LatencyByBin, Series, SeriesOptions, bins_together};
@@ -62,13 +65,15 @@ pub use trace::recording::{
 };
 pub use trace::window::TraceWindow;
 pub use verdict::limits::{INTERRUPTED, Interrupt};
-pub(crate) use world::promised_checks;
 
 /// The property that a run violates if it panics outside the handlers of nodes.
 pub const RUN_PANICKED: &str = "run-panicked";
 
 /// The property of a run whose seed has generated an invalid scenario. Its verdict is unknown.
 pub const INVALID_SCENARIO: &str = "invalid-scenario";
+
+/// The property of a vacuous run whose workloads completed no operation.
+pub const IDLE_WORKLOADS: &str = "workloads";
 
 /// The name and summary of each property that the runner itself checks.
 pub const PROPERTIES: &[(&str, &str)] = &[

@@ -7,13 +7,14 @@ use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_interface::{AnyParams, AnyProtocol, AnyRun, AnyService, CleanupOps};
+use seedbed_interface::{AnyProtocol, AnyRun, AnyService, CleanupOps, Vocabulary};
 use seedbed_sim::{
-    Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, NodeId,
-    SimTime, Stop,
+    Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, ClientRecord,
+    HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop,
 };
 use serde_json::Value;
 
+use super::checks::plan::{CheckPlan, promised_checks};
 use super::measure::meter::Meter;
 use super::setup::build::{RunSetup, read_params};
 use super::setup::topology::distinct;
@@ -46,8 +47,11 @@ pub(crate) struct World {
     pub(crate) service: &'static dyn AnyService,
     /// The checks that `promised` stands for.
     pub(crate) promises: Vec<&'static str>,
-    /// Whether the promises need sticky clients, which the scenario does not have.
-    pub(crate) lacks_sticky_clients: bool,
+    pub(crate) check_plan: CheckPlan,
+    /// The invocations of the steps `submit` and `agree`, which are not part of the history.
+    pub(crate) submissions: Vec<ClientRecord<seedbed_sim::Value, seedbed_sim::Value>>,
+    /// All hosts, including the spare ones.
+    pub(crate) hosts: Vec<NodeId>,
     /// The time that hosts get to converge. It starts at the heal and ends with the final
     /// operations.
     pub(crate) convergence: Duration,
@@ -63,7 +67,7 @@ pub(crate) struct World {
     /// Invariant: one entry for each such line, in the same order.
     pub(crate) fault_hosts: Option<Vec<Vec<NodeId>>>,
     pub(crate) protocol: &'static dyn AnyProtocol,
-    selectors: Vec<&'static str>,
+    pub(crate) vocabulary: Vocabulary,
     /// The cleanup operations of each workload, which clients run after the heal.
     cleanup: Vec<CleanupOps>,
     /// The final operations of each workload.
@@ -79,15 +83,9 @@ pub(crate) struct World {
     keyed: bool,
 }
 
-/// The checks that `promised` stands for: the guarantees that are history checks.
-pub(crate) fn promised_checks(
-    protocol: &dyn AnyProtocol,
-    params: &dyn AnyParams,
-) -> Vec<&'static str> {
-    let checks = protocol.service().checks();
-    let mut promised = params.guarantees();
-    promised.retain(|guarantee| checks.iter().any(|(name, _)| name == guarantee));
-    promised
+/// Whether the protocol or the scenario asks for this optional measure.
+pub(crate) fn is_measured(vocabulary: &Vocabulary, scenario: &Scenario, name: &str) -> bool {
+    vocabulary.main_measures.contains(&name) || scenario.wants_measure(name)
 }
 
 impl Deref for World {
@@ -109,6 +107,7 @@ impl World {
         protocol: &'static dyn AnyProtocol,
         run: Box<dyn AnyRun>,
         built: RunSetup,
+        vocabulary: Vocabulary,
         keyed: bool,
     ) -> World {
         let sync_time = |host: &NodeId| {
@@ -117,8 +116,6 @@ impl World {
         };
         let disks = built.topology.hosts.iter().map(sync_time);
         let slowest_disk = disks.min_by_key(|(_, time)| Reverse(*time));
-        let lacks_sticky_clients = built.params.needs_sticky_clients()
-            && built.workloads.iter().any(|plan| !plan.is_sticky);
         let plans = built.workloads.into_iter();
         let (cleanup, finals) = plans.map(|plan| (plan.cleanup, plan.final_operations)).unzip();
         World {
@@ -126,7 +123,9 @@ impl World {
             run,
             service: protocol.service(),
             promises: promised_checks(protocol, &*built.params),
-            lacks_sticky_clients,
+            check_plan: CheckPlan::default(),
+            submissions: Vec::new(),
+            hosts: built.topology.hosts.to_vec(),
             final_hosts: Vec::new(),
             last_round: None,
             convergence: built.params.convergence_bound(built.topology.members.len()),
@@ -135,13 +134,18 @@ impl World {
             programs: built.programs.into_iter().collect(),
             fault_hosts: None,
             protocol,
-            selectors: protocol.vocabulary().selectors.iter().map(|(name, _)| *name).collect(),
+            vocabulary,
             cleanup,
             finals,
             params: built.host_params.into_iter().map(|(_, given)| given).collect(),
             param_changes: Vec::new(),
             keyed,
         }
+    }
+
+    /// Whether the run takes this optional measure.
+    pub(crate) fn takes_measure(&self, scenario: &Scenario, name: &str) -> bool {
+        is_measured(&self.vocabulary, scenario, name)
     }
 
     /// Adds a `fault` line to the trace.
@@ -182,7 +186,8 @@ impl World {
 
     /// The preferred match of the selector `leader`, if the protocol has that selector.
     pub(crate) fn leader(&self) -> Option<NodeId> {
-        self.selectors.contains(&"leader").then(|| self.select("leader"))?.first().copied()
+        let has_selector = self.vocabulary.selectors.iter().any(|(name, _)| *name == "leader");
+        has_selector.then(|| self.select("leader"))?.first().copied()
     }
 
     /// The durable files of a host, with their lengths.
@@ -229,6 +234,21 @@ impl World {
 
     pub(crate) fn term(&self, host: NodeId) -> Option<u64> {
         self.protocol.status(self.any_node(host)?).epoch
+    }
+
+    /// Like [`Kernel::submit`], but keeps the operation for the history checks.
+    pub(crate) fn submit(&mut self, host: NodeId, op: seedbed_sim::Value) -> Option<u64> {
+        let number = self.run.kernel_mut().submit(host, op.clone())?;
+        let time = self.now();
+        self.submissions.push(ClientRecord {
+            time,
+            op: OpId { client: NodeId::operator(number as u32), number: number + 1 },
+            generation: 0,
+            last: false,
+            timed_out: false,
+            event: HistoryEvent::Invoke { op, intended: time },
+        });
+        Some(number)
     }
 
     /// The latest reply to a submission, if any.

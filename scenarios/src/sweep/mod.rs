@@ -11,6 +11,7 @@
 //! header.rs     the first line of those files
 //! failures.rs   the shortest failures and their files
 //! tally.rs      running totals
+//! checks.rs     the totals of checked and skipped properties
 //! verdict.rs    `expect`, `sometimes` and `measures`
 //! unreached.rs  the milestones and message kinds that no run reached
 //! outcome.rs    the entry point, and summary.json
@@ -25,6 +26,7 @@
 //! Runs are independent, and the results do not depend on the order in which they finish. So any
 //! number of threads writes the same bytes.
 
+mod checks;
 pub mod crash_points;
 pub mod determinism;
 mod failures;
@@ -48,6 +50,7 @@ mod unreached;
 mod verdict;
 mod workers;
 
+pub use checks::{CheckTally, SkippedCheck};
 pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
 pub use grid::{Vary, grid_points};
 pub use header::{GridSettings, Header, PlannedScenario, SweepSettings, header_of};

@@ -11,6 +11,7 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::checks::CheckTally;
 use super::failures::{WrittenFailure, remove_displaced};
 use super::header::Header;
 use super::plan::{Job, SweepPlan, UnitInfo};
@@ -112,6 +113,7 @@ pub fn run_sweep(
         build,
         options,
         watch,
+        is_study: header.study.is_some(),
         turns: Mutex::new(Turns::new(plan, options.time_max.is_some())),
         collected,
         begun,
@@ -251,6 +253,9 @@ pub struct Summary {
     /// The number of runs with each warning.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub warnings: VecMap<Warning, u64>,
+    /// The checked and the skipped properties of all runs.
+    #[serde(default)]
+    pub checks: CheckTally,
     /// Whether each scenario met its criteria. Undecided scenarios are omitted.
     pub as_expected: VecMap<String, bool>,
     /// Events of all runs.
@@ -356,6 +361,7 @@ impl Summary {
             unknown: sum(|unit| unit.unknown),
             vacuous: sum(|unit| unit.vacuous),
             warnings,
+            checks: CheckTally::sum(tally.units.iter().map(|unit| &unit.checks)),
             as_expected,
             events: tally.events,
             signatures,

@@ -29,11 +29,14 @@ pub struct Spread {
     /// The distribution of each measure.
     #[serde(with = "scaled")]
     pub measures: VecMap<String, Sample>,
+    /// For each measure, the number of runs in which its interval never ended.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub unfinished: VecMap<String, u64>,
     /// The violations, by property.
     pub violations: VecMap<String, ViolationSpread>,
-    /// How many messages of each kind were sent in a run; runs that sent none are not counted.
+    /// The messages of each kind until a run was idle. Runs that never sent a kind are not counted.
     pub messages: VecMap<String, Sample>,
-    /// The aggregated time series. Only with `--series`.
+    /// The aggregated time series. Without `--series`, they come from a sample of the runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series: Option<OverTime>,
 }
@@ -53,14 +56,25 @@ pub struct ViolationSpread {
 
 /// The scale factor for a measure's histogram: 1 for nanoseconds and counts, and 1000 otherwise.
 fn parts_of(measure: &str) -> u64 {
-    if ["_ns", "_sent", "_ok"].iter().any(|ending| measure.ends_with(ending)) { 1 } else { 1000 }
+    if ["_ns", "_sent", "_ok", "_idle"].iter().any(|ending| measure.ends_with(ending)) {
+        1
+    } else {
+        1000
+    }
 }
 
 impl Spread {
     /// Adds a run. `position` is its index among the unit's seeds.
     pub fn add(&mut self, position: u64, record: &RunRecord, precision: Precision) {
         self.runs += 1;
-        add_numbers(&mut self.messages, &record.messages.by_kind, precision);
+        for (kind, sent) in &record.messages.by_kind {
+            let idle = record.messages.idle_by_kind.get(kind).copied().unwrap_or(0);
+            let sample = self.messages.entry(kind.clone()).or_insert_with(|| Sample::new(1));
+            sample.add(sent.saturating_sub(idle) as f64, precision);
+        }
+        for name in &record.unfinished {
+            *self.unfinished.entry(name.clone()).or_default() += 1;
+        }
         add_numbers(&mut self.milestones, &record.milestones, precision);
         add_numbers(&mut self.milestones_after_heal, &record.milestones_after_heal, precision);
         for (name, number) in &record.measures {
@@ -76,8 +90,16 @@ impl Spread {
             violation.events.record(record.events);
         }
         if let Some(series) = &record.series {
-            self.series.get_or_insert_with(OverTime::default).add(series, record.virtual_time_ns);
+            let until_ns = series.until_ns.unwrap_or(record.virtual_time_ns);
+            self.series.get_or_insert_with(OverTime::default).add(series, until_ns);
         }
+    }
+
+    /// The number of runs that had something to measure, including those that never finished it.
+    #[must_use]
+    pub fn measured_runs(&self, measure: &str) -> u64 {
+        let unfinished = self.unfinished.get(measure).copied().unwrap_or(0);
+        self.measures.get(measure).map_or(0, Sample::count).saturating_add(unfinished)
     }
 
     /// Sorts the exact samples. Call this after the last run is added.

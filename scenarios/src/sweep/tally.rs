@@ -3,6 +3,7 @@
 use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
+use super::checks::CheckTally;
 use super::outcome::SignatureSummary;
 use super::plan::{Job, UnitInfo};
 use super::spread::Spread;
@@ -12,8 +13,8 @@ use crate::format::Expect;
 use crate::load::Criteria;
 use crate::run::programs::NOT_ALLOWED;
 use crate::run::{
-    INVALID_SCENARIO, OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, Warning,
-    add_received,
+    IDLE_WORKLOADS, INVALID_SCENARIO, OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord,
+    Verdict, Warning, add_received,
 };
 use crate::util::sample::{Precision, Sample};
 
@@ -46,6 +47,10 @@ pub struct UnitTally {
     pub first_panic: Option<InconclusiveRun>,
     /// The first vacuous run.
     pub first_vacuous: Option<InconclusiveRun>,
+    /// How many of the vacuous runs have workloads that completed nothing.
+    pub idle: u64,
+    /// The checked and the skipped properties.
+    pub checks: CheckTally,
     /// The runs with each warning.
     pub warnings: VecMap<Warning, WarningTally>,
     /// The summed counters.
@@ -194,10 +199,16 @@ impl UnitTally {
             .saturating_add(committed.map_or(record.operations.ok, |count| *count as u64));
         add_received(&mut self.received, &record.received);
         self.refused_calls.extend(record.refused_calls.iter().cloned());
+        if let Some(report) = &record.checks {
+            self.checks.add(report);
+        }
         match record.verdict {
             Verdict::Pass => self.pass += 1,
             Verdict::Vacuous => {
                 self.vacuous += 1;
+                if record.property.as_deref() == Some(IDLE_WORKLOADS) {
+                    self.idle += 1;
+                }
                 keep_first(&mut self.first_vacuous, position, record);
             }
             Verdict::Unknown => {

@@ -107,9 +107,10 @@ impl Timeline {
         let mut last_instant: Option<(&str, u64)> = None;
         for (kind, from, until) in spans {
             if from >= until {
-                let instant = (kind, from / self.bin_ns);
+                // Use the bins of this run. The common width depends on the order of the runs.
+                let instant = (kind, from / series.bin_ns.max(1));
                 if last_instant != Some(instant) {
-                    *entry(row_of(&mut self.instants, kind), instant.1 as usize) += 1;
+                    *entry(row_of(&mut self.instants, kind), (from / self.bin_ns) as usize) += 1;
                 }
                 last_instant = Some(instant);
                 continue;
@@ -251,7 +252,7 @@ mod tests {
             let mut timeline = Timeline::default();
             for index in order {
                 let (width, until) = runs[*index];
-                timeline.add(&series(width, &[3, 0, 1, 4], &[(7, 60), (8, 8)]), until);
+                timeline.add(&series(width, &[3, 0, 1, 4], &[(7, 60), (8, 8), (9, 9)]), until);
             }
             timeline
         };

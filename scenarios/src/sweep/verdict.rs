@@ -1,5 +1,6 @@
 //! Checks `expect`, `sometimes` and `measures` over all runs of a scenario.
 
+use super::checks::CheckTally;
 use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally, WarningTally};
 use crate::format::{Expect, ExpectedViolation, Statistic};
@@ -11,6 +12,8 @@ use crate::util::text::count_of;
 /// Some generated scenarios are too harsh for any operation to succeed, or too large for their
 /// limits. A sweep only warns of them while they stay below this share of its runs.
 const GENERATED_UNPROVEN_PERCENT: u64 = 2;
+/// The same for generated runs whose workloads complete nothing.
+const GENERATED_IDLE_PERCENT: u64 = 25;
 
 /// The result of one unit of a sweep.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,6 +22,8 @@ pub struct UnitVerdict {
     pub unit: UnitInfo,
     /// The number of runs.
     pub runs: u64,
+    /// The checked and the skipped properties.
+    pub checks: CheckTally,
     /// The unmet criteria.
     pub findings: Vec<Finding>,
     /// One line for each known bug, and for each kind of warning. They do not affect the result.
@@ -79,8 +84,12 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         warnings.extend(describe_skipped_bounds(criteria));
     }
     let planted = criteria.planted || point_plants_bug(&unit.point);
-    if has_all_seeds && !planted && !criteria.expects_violation() {
+    let has_sometimes = !criteria.sometimes.is_empty() && !planted && !criteria.expects_violation();
+    if has_sometimes && has_all_seeds {
         check_sometimes(criteria, tally, &mut findings);
+    } else if has_sometimes && whole && tally.runs > 0 {
+        let seeds = count_of(criteria.seeds, "seed");
+        warnings.push(format!("warning: `sometimes` was not checked; it needs {seeds}"));
     }
     // A unit without runs and without findings stays undecided.
     let decided =
@@ -88,6 +97,7 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     UnitVerdict {
         unit: unit.clone(),
         runs: tally.runs,
+        checks: tally.checks.clone(),
         as_expected: decided.then_some(findings.is_empty()),
         findings,
         warnings,
@@ -166,7 +176,11 @@ fn check_runs(
         ("proved nothing (vacuous)", tally.vacuous, tally.first_vacuous.as_ref()),
     ];
     let allowance = (tally.runs - known) * GENERATED_UNPROVEN_PERCENT;
-    let is_rare = (tally.unknown + tally.vacuous) * 100 < allowance && defect.is_none();
+    // Harsh faults stop all clients in some seeds. The other seeds then carry the verdict.
+    let idle_allowance = (tally.runs - known) * GENERATED_IDLE_PERCENT;
+    let is_rare = (tally.unknown + tally.vacuous - tally.idle) * 100 < allowance
+        && tally.idle * 100 <= idle_allowance
+        && defect.is_none();
     for (what, runs, first) in unproven.into_iter().filter(|(_, runs, _)| *runs > 0) {
         let first = first.map(|first| format!("; seed {}: {}", first.seed, first.why));
         let text = format!("{} {what}{}", count_of(runs, "run"), first.unwrap_or_default());

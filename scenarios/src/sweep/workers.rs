@@ -24,6 +24,10 @@ use crate::util::threads::STACK_BYTES;
 const INTERVAL: Duration = Duration::from_millis(100);
 /// When a sweep must end, its current runs get this long to finish.
 const GRACE: Duration = Duration::from_secs(1);
+/// Without `--series`, this many seeds of each unit record time series.
+const SAMPLED_SEEDS: u64 = 20;
+/// The limit for those seeds of all units together. It keeps the results of large sweeps small.
+const SAMPLED_RUNS_MAX: u64 = 400;
 /// The property reported for a run that times out.
 pub(super) const NEVER_ENDS: &str = "never-ends";
 
@@ -42,7 +46,7 @@ pub struct SweepOptions<'a> {
     pub failures: PathBuf,
     /// Completes the results that `out` already has.
     pub resume: bool,
-    /// Adds series to the rows.
+    /// Adds series to all rows. Without it, only a sample of the rows in `out` has them.
     pub series: Option<SeriesOptions>,
     /// Setting this flag has the same effect as reaching `time_max`.
     pub stop: &'a AtomicBool,
@@ -120,6 +124,7 @@ pub(super) struct Work<'a> {
     pub(super) build: &'a Build,
     pub(super) options: &'a SweepOptions<'a>,
     pub(super) watch: &'a dyn SweepObserver,
+    pub(super) is_study: bool,
     pub(super) turns: Mutex<Turns>,
     pub(super) collected: Mutex<SweepState>,
     pub(super) begun: Stopwatch,
@@ -184,12 +189,20 @@ impl Work<'_> {
         self.locked().running.insert(job, Stopwatch::start());
     }
 
+    /// The sample depends only on a seed's position, so threads and shards agree on it. A study
+    /// chooses its own plots, and needs no sample.
+    fn series_of(&self, job: Job) -> Option<SeriesOptions> {
+        let seeds = SAMPLED_SEEDS.min(SAMPLED_RUNS_MAX / self.plan.units.len() as u64);
+        let is_sampled = self.options.out.is_some() && !self.is_study && job.position < seeds;
+        self.options.series.or(is_sampled.then(SeriesOptions::default))
+    }
+
     fn run_one(&self, job: Job) {
         let unit = &self.plan.units[job.unit];
         let flag = self.interrupt.clone();
         let interrupt = Some(Interrupt(Arc::new(move || flag.load(Ordering::Relaxed))));
         let options =
-            RunOptions { series: self.options.series, interrupt, ..RunOptions::default() };
+            RunOptions { series: self.series_of(job), interrupt, ..RunOptions::default() };
         self.begins(job);
         let watch = Stopwatch::start();
         let RunOutput { record, programs, .. } = self.runs.run(unit, job.seed, &options);

@@ -40,8 +40,8 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
     let mut possible: VecSet<&String> =
         schema["properties"].as_object().expect("an object").keys().collect();
     // A search excludes faults and workloads. The tests of templates cover the other fields.
-    possible
-        .retain(|key| !["search", "generate", "generate_without", "known"].contains(&key.as_str()));
+    let absent = ["search", "generate", "generate_without", "known", "optional_workloads"];
+    possible.retain(|key| !absent.contains(&key.as_str()));
     assert_eq!(written, possible);
     let scenario = load_sample(&[]).scenario;
     let kinds: VecSet<&str> = scenario.faults.iter().map(Fault::key).collect();

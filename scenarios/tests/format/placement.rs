@@ -92,9 +92,8 @@ pub const PLACEMENTS: &[Section] = &[
         title: "evidence",
         text: "A fault that never takes effect makes the run vacuous, unless it is `optional`. \
                Link faults (`loss`, `delay`, `partition`, `clog`, ..) take effect as soon as \
-               they hold a link, even an idle one. Likewise, `disk_full` takes effect even if the \
-               host writes nothing. Probabilistic disk faults (`write_errors`, \
-               `lost_writes`, ..), `crash` with `in`, and `slow` take effect when they first \
+               they hold a link, even an idle one. Disk faults (`disk_full`, `disk_slow`, \
+               `write_errors`, ..), `crash` with `in`, and `slow` take effect when they first \
                affect an operation.",
         definitions: &[],
         example: r#""faults": [ { "loss": { "at": "2s", "chance": "30%", "for": "1s" } }, {

@@ -89,6 +89,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.extends", "the `format` tests cover it"),
     ("Scenario.generate", "`tests/run/templates.rs` covers it"),
     ("Scenario.generate_without", "it needs `generate`"),
+    ("Scenario.optional_workloads", "`tests/run/evidence.rs` covers it"),
     ("Scenario.known", "the tests of the command line cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),
     ("Scenario.inputs", "Raft takes no input files"),

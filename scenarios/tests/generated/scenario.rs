@@ -30,13 +30,14 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 12] = [
+const FIXED: [&str; 13] = [
     "$schema",
     "$comment",
     "extends",
     "generate",
     "generate_without",
     "known",
+    "optional_workloads",
     "format_version",
     "name",
     "about",

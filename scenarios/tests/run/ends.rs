@@ -23,7 +23,13 @@ fn a_run_ends_when_it_has_settled_and_clients_have_finished() {
     assert!(record.operations.ok > 50 && record.measures["latency_p50_ns"] > 0.0);
     let requests = record.messages.by_kind["client-request"];
     let own = record.messages.sent - requests - record.messages.by_kind["client-reply"];
-    assert_eq!(record.measures["messages_per_operation"], own as f64 / record.operations.ok as f64);
+    let idle = record.messages.idle_by_kind.iter().filter(|(kind, _)| !kind.starts_with("client-"));
+    let idle: u64 = idle.map(|(_, count)| count).sum();
+    assert!(idle > 0);
+    assert_eq!(record.measures["messages_until_idle"], (own - idle) as f64);
+    // The two final operations count only if they end before the run is idle.
+    let counted = ((own - idle) as f64 / record.measures["messages_per_operation"]).round() as u64;
+    assert!((counted..=counted + 2).contains(&record.operations.ok));
     assert_eq!(record.milestones["heard"], 11_000_000);
     assert_eq!(record.milestones_after_heal["heard"], 0);
     assert_eq!(output.shown[0].1["me"], json!("n2"));

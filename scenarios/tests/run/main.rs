@@ -1,6 +1,7 @@
 //! Scenario runs. Most use `tick`, a protocol that is simple enough to predict exactly.
 
 mod availability;
+mod backlogs;
 mod boundaries;
 mod conditions;
 mod consensus;
@@ -9,6 +10,7 @@ mod crash_points;
 mod declarations;
 mod disks;
 mod ends;
+mod evidence;
 mod explanations;
 mod faults;
 mod files;

@@ -47,15 +47,13 @@ fn message_counts_match_the_trace() {
     for (seed, bin_ns) in [(1, None), (2, Some(7_000_000)), (3, Some(1_000_000_000))] {
         let output = with_series(storm(), seed, bin_ns, TraceLevel::Full);
         let series = series_of(&output);
-        // The run includes the instant 4 s, so 20 ms bins would exceed the limit of 200 bins.
-        assert_eq!(series.bin_ns, bin_ns.unwrap_or(100_000_000).min(1_000_000_000));
+        // The run heals at 2 s and ends at 4 s. Its idle end would need wider bins.
+        assert_eq!(series.bin_ns, bin_ns.unwrap_or(20_000_000));
+        let until_ns = series.until_ns.expect("the run has an idle end");
         let sent = super::lines(&output).iter().filter(|line| line.what == TraceKind::Sent);
+        let sent = sent.filter(|line| line.time_ns < until_ns);
         assert_eq!(series.sent, binned(sent, series.bin_ns));
-        let by_kind = series.sent.iter();
-        let totals: VecMap<String, u64> =
-            by_kind.map(|(kind, row)| (kind.clone(), row.iter().sum())).collect();
-        assert_eq!(totals, output.record.messages.by_kind);
-        assert!(totals.len() >= 4, "{totals:?}");
+        assert!(series.sent.len() >= 4, "{:?}", series.sent);
     }
 }
 
@@ -64,8 +62,7 @@ fn message_counts_match_the_trace() {
 fn byte_counts_match_shorter_runs() {
     let whole = with_series(storm(), 4, Some(250_000_000), TraceLevel::Off);
     let bytes = &series_of(&whole).bytes;
-    assert_eq!(bytes.iter().sum::<u64>(), whole.record.messages.bytes);
-    for bins in [1, 3, 8] {
+    for bins in [1, 3, 8, bytes.len()] {
         let until_ns = Some(bins as u64 * 250_000_000 - 1);
         let early = plan(storm()).run(4, &RunOptions { until_ns, ..RunOptions::default() });
         assert_eq!(bytes[..bins].iter().sum::<u64>(), early.record.messages.bytes, "{bins}");
@@ -94,6 +91,7 @@ fn operations_and_latencies_match_the_trace() {
     let output = with_series(storm(), 5, Some(50_000_000), TraceLevel::Full);
     let series = series_of(&output);
     let ended = super::lines(&output).iter().filter(|line| line.what == TraceKind::Ended);
+    let ended = ended.filter(|line| series.until_ns.is_none_or(|until| line.time_ns < until));
     assert_eq!(series.operations, binned(ended, series.bin_ns));
     // The workload is a closed loop, so each operation starts at its intended time.
     let mut begun = VecMap::new();

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use seedbed_common::{
-    CheckKind, FaultClass, HistoryRecord, OptionsError, Protocol, Selector, TestableService,
-    Tolerance, WorkloadKind, WorkloadPlan, checker_history, parse_options,
+    Backlog, CheckKind, FaultClass, HistoryRecord, OptionsError, Protocol, Selector,
+    TestableService, Tolerance, WorkloadKind, WorkloadPlan, checker_history, parse_options,
 };
 use seedbed_services::ordered::{Position, applied_in_order};
 use seedbed_sim::{
@@ -52,6 +52,8 @@ pub struct Params {
     skips: Option<u64>,
     /// A host sends one more copy of each tick for every second that it has run.
     grows: bool,
+    /// The host reports a backlog of this size. It shrinks with each tick, and then starts again.
+    backlog: Option<u64>,
     /// The term that the host reports.
     term: Option<u64>,
 }
@@ -108,7 +110,10 @@ impl TestableService for Numbers {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind::new("few", "fewer than ten additions are answered", few)]
+        vec![
+            CheckKind::new("few", "fewer than ten additions are answered", few),
+            CheckKind::new("eventually-few", "like `few`, but repeated", few).eventual(),
+        ]
     }
 
     fn parse_op(value: &Value) -> Result<u64, OptionsError> {
@@ -280,5 +285,16 @@ impl Protocol for Tick {
 
     fn liveness_bound(_: &Params, _: usize) -> Duration {
         Duration::from_secs(2)
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        let backlogs = world.nodes().filter_map(|(host, node)| {
+            let size = node.params.backlog?;
+            Some(Backlog {
+                name: format!("the work of {host}"),
+                remaining: size - node.ticks % size,
+            })
+        });
+        backlogs.collect()
     }
 }

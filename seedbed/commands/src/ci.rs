@@ -11,6 +11,7 @@ use seedbed_scenarios::sweep::{Finding, SweepOutcome, SweepPlan, UnitVerdict};
 use crate::Console;
 use crate::commands::unit_name;
 use crate::junit::{TestResult, TestStatus};
+use crate::text::describe_checks;
 use crate::text::replay_command;
 
 /// The result of a unit, as far as its verdict shows it.
@@ -27,7 +28,9 @@ pub fn test_of(name: &str, verdict: &UnitVerdict) -> TestResult {
     let findings: Vec<&str> =
         verdict.findings.iter().map(|finding| finding.text.as_str()).collect();
     let class = verdict.unit.scenario.clone();
-    TestResult { class, ..TestResult::new(name, status, findings.join("\n")) }
+    let evidence =
+        describe_checks(verdict.checks.to_report().as_ref()) + &verdict.warnings.join("\n");
+    TestResult { class, evidence, ..TestResult::new(name, status, findings.join("\n")) }
 }
 
 /// One result for each unit of a sweep.

@@ -35,6 +35,8 @@ pub struct TestResult {
     pub findings: String,
     /// The command that replays a failure. Empty if no run failed.
     pub replay: String,
+    /// The checked and the skipped properties, and the warnings.
+    pub evidence: String,
     /// The real time that the test took, if it is known.
     pub time: Option<Duration>,
 }
@@ -49,6 +51,7 @@ impl TestResult {
             status,
             findings,
             replay: String::new(),
+            evidence: String::new(),
             time: None,
         }
     }
@@ -68,6 +71,9 @@ impl TestResult {
         };
         let mut case = TestCase::new(&self.name, status);
         case.set_classname(&self.class);
+        if !self.evidence.is_empty() {
+            case.set_system_out(&self.evidence);
+        }
         case.time = self.time;
         case
     }

@@ -1,17 +1,18 @@
-//! Writes the pages of failures.
+//! Writes the pages of failures and of other runs.
 
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use seedbed_reports::failure::{PageRun, page};
-use seedbed_scenarios::failure::explain::{Effort, Explanation, explain, explain_within};
+use seedbed_scenarios::failure::explain::{Effort, Explanation, explain, explain_within, tour};
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::read_regular;
-use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::load::{Runner, ScenarioLoader, Unit};
 use seedbed_scenarios::run::RunDigest;
-use seedbed_scenarios::run::{RUN_PANICKED, TraceWindow};
+use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput, TraceLevel, TraceWindow};
 use seedbed_scenarios::util::threads::parallel_for;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -25,6 +26,8 @@ use crate::{CommandError, Console, Exit, Testbed};
 /// `run` and `sweep` write no page that would show more events, because its trace would need
 /// gigabytes. `report` can still write the page.
 const EVENTS_MAX: u64 = 500_000;
+/// `report` records the states of a run without a violation for this many events.
+const TOUR_STATES_MAX: u64 = 50_000;
 
 /// The latest result of `shrink` for a failure. `shrink` resumes from it, and the failure's page
 /// shows it.
@@ -170,4 +173,27 @@ pub fn write_pages(
     for error in errors.into_inner().unwrap_or_default() {
         error.report(console);
     }
+}
+
+fn tour_of(unit: &Unit, output: RunOutput, states: Range<u64>) -> PageRun {
+    PageRun { label: "Run", explained: tour(unit, output, states), commands: Vec::new() }
+}
+
+/// Traces a run without a violation, for its page.
+pub(crate) fn trace_tour(testbed: &Testbed, unit: &Unit, seed: u64) -> PageRun {
+    let options =
+        RunOptions { trace: TraceLevel::Full, states: 0..TOUR_STATES_MAX, ..RunOptions::default() };
+    tour_of(unit, testbed.run(unit, seed, &options), options.states)
+}
+
+/// Whether `run --out` writes a page for this run without a violation.
+pub(crate) fn has_tour(output: &RunOutput) -> bool {
+    output.recording.is_some()
+        && output.record.events <= EVENTS_MAX
+        && !output.record.is_interrupted()
+}
+
+/// Writes the page of a run without a violation, whose trace has all states.
+pub(crate) fn write_tour(file: &Path, unit: &Unit, output: RunOutput) -> Result<(), CommandError> {
+    replace_file(file, page(&[tour_of(unit, output, 0..u64::MAX)]).as_bytes())
 }

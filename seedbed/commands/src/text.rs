@@ -7,6 +7,7 @@ use std::path::Path;
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
 use seedbed_scenarios::load::library::is_built_in;
+use seedbed_scenarios::run::CheckReport;
 use seedbed_scenarios::run::RUN_PANICKED;
 pub use seedbed_scenarios::util::text::seconds;
 use seedbed_sim::NODE_PANICKED;
@@ -176,6 +177,16 @@ pub fn shell_path(path: &Path) -> String {
 pub fn shell_word(text: &str) -> String {
     // Quoting fails only for a NUL, which no path or argument can contain.
     shlex::try_quote(text).map_or_else(|_| text.escape_default().to_string(), Cow::into_owned)
+}
+
+/// The fields `checked` and `skipped`.
+pub fn describe_checks(report: Option<&CheckReport>) -> String {
+    let mut text = String::new();
+    if let Some(report) = report {
+        push_wrapped(&mut text, "checked", &report.describe_checked());
+        push_wrapped(&mut text, "skipped", &report.describe_skipped().join("\n"));
+    }
+    text
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Tests the program of `cargo run`: it does the main job, and says how to get the rest.
 
+mod measures;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;

@@ -1,8 +1,17 @@
-//! The tests of each lab. The folder `labs` of this package has one file per lab.
+//! The tests of each lab. The folder `labs` of this package has one file per lab, and the edge
+//! tests of the Raft lab.
 
 use clap::ValueEnum;
 use serde::Deserialize;
 use serde_json::{Map, Value};
+
+/// The edge tests of the Raft lab's parts A to D.
+const RAFT_EDGES: [&str; 4] = [
+    include_str!("../labs/raft-edges/elections.json"),
+    include_str!("../labs/raft-edges/replication.json"),
+    include_str!("../labs/raft-edges/persistence.json"),
+    include_str!("../labs/raft-edges/snapshots.json"),
+];
 
 /// A lab of the course.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -42,7 +51,14 @@ impl LabName {
             LabName::Raft => include_str!("../labs/raft.json"),
             LabName::Kv => include_str!("../labs/kv.json"),
         };
-        serde_json::from_str(text).expect("a test loads each lab")
+        let mut lab: Lab = serde_json::from_str(text).expect("a test loads each lab");
+        if self == LabName::Raft {
+            for (part, text) in lab.parts.iter_mut().zip(RAFT_EDGES) {
+                let tests: Vec<LabTest> = serde_json::from_str(text).expect("a test loads them");
+                part.tests.extend(tests.into_iter().map(|test| LabTest { is_edge: true, ..test }));
+            }
+        }
+        lab
     }
 }
 
@@ -73,4 +89,7 @@ pub struct LabTest {
     /// The rule that a missed expectation breaks. An invariant or a history check has its own.
     pub rule: String,
     pub scenario: Map<String, Value>,
+    /// Whether its script forces the edge case of a rule, so that one seed is enough.
+    #[serde(skip)]
+    pub is_edge: bool,
 }

@@ -25,6 +25,9 @@ pub use lab::LabName;
 /// Set for the program of a lab's package, so that it does not call cargo again.
 const IN_PACKAGE: &str = "SEEDBED_GRADES_PACKAGE";
 
+/// The name that chooses all edge tests.
+const EDGES: &str = "edges";
+
 /// The program of a lab's package: [`seedbed::main`] with the command `grade`.
 #[must_use]
 pub fn main(registry: seedbed::Registry) -> ExitCode {
@@ -148,6 +151,9 @@ impl GradeArgs {
             known.push(part.name.as_str());
             known.extend(part.tests.iter().map(|test| test.name.as_str()));
         }
+        if lab.parts.iter().flat_map(|part| &part.tests).any(|test| test.is_edge) {
+            known.push(EDGES);
+        }
         for name in &self.chosen {
             if !known.iter().any(|other| other.eq_ignore_ascii_case(name)) {
                 let help = suggest(name, known.iter().copied()).unwrap_or_default();
@@ -157,7 +163,8 @@ impl GradeArgs {
         let is_chosen = |name: &str| self.chosen.iter().any(|own| own.eq_ignore_ascii_case(name));
         for part in &mut lab.parts {
             if !self.chosen.is_empty() && !is_chosen(&part.name) {
-                part.tests.retain(|test| is_chosen(&test.name));
+                part.tests
+                    .retain(|test| is_chosen(&test.name) || (test.is_edge && is_chosen(EDGES)));
             }
         }
         lab.parts.retain(|part| !part.tests.is_empty());

@@ -86,6 +86,10 @@ impl Grader<'_> {
         scenario["format_version"] = json!(1);
         scenario["name"] = json!(format!("{}/{}", self.solution.lab.protocol(), test.name));
         scenario["protocol"] = json!(self.solution.protocol);
+        if is_generated {
+            // The final operations still need answers, so an idle solution gains nothing.
+            scenario["optional_workloads"] = json!("harsh faults can stop a correct solution");
+        }
         if !self.solution.command.is_empty() {
             scenario["params"]["command"] = json!(self.solution.command);
         }

@@ -1,5 +1,6 @@
 //! The active faults of one disk and the damage that they have caused.
 
+use std::cell::Cell;
 use std::ops::Range;
 
 use super::crash::SECTOR_BYTES;
@@ -18,8 +19,9 @@ struct Held {
     fault: DiskFault,
     /// The position in the fault's random stream. Each matching operation advances it by one.
     decided: u64,
-    /// The number of operations affected.
-    hits: u32,
+    /// The number of operations affected. A cell, because computing a delay does not change the
+    /// disk.
+    hits: Cell<u32>,
 }
 
 /// One sector of a file that cannot be read.
@@ -62,6 +64,10 @@ pub(super) enum BadWrite {
 }
 
 impl Held {
+    fn count_hit(&self) {
+        self.hits.set(self.hits.get().saturating_add(1));
+    }
+
     fn matches_path(&self, path: &str) -> bool {
         path.starts_with(&self.fault.files)
     }
@@ -83,7 +89,7 @@ impl FaultState {
     }
 
     pub(super) fn hold(&mut self, hold: u32, fault: DiskFault) {
-        self.held.push(Held { hold, fault, decided: 0, hits: 0 });
+        self.held.push(Held { hold, fault, decided: 0, hits: Cell::new(0) });
     }
 
     /// Removes a fault and its bad sectors. The caller removes its bit rot.
@@ -93,7 +99,14 @@ impl FaultState {
     }
 
     pub(super) fn hits(&self, hold: u32) -> u32 {
-        self.held.iter().find(|held| held.hold == hold).map_or(0, |held| held.hits)
+        self.held.iter().find(|held| held.hold == hold).map_or(0, |held| held.hits.get())
+    }
+
+    /// Counts an operation for each fault that has caused its error or delay.
+    pub(super) fn count_hit(&self, is_cause: impl Fn(&FailureMode) -> bool) {
+        for held in self.held.iter().filter(|held| is_cause(&held.fault.trouble)) {
+            held.count_hit();
+        }
     }
 
     /// Advances the random stream of every matching fault for an operation on `path`. Returns the
@@ -106,9 +119,9 @@ impl FaultState {
             };
             let word = mix(held.fault.salt, held.decided);
             held.decided += 1;
-            let spent = rate.times_max.is_some_and(|most| held.hits >= most);
+            let spent = rate.times_max.is_some_and(|most| held.hits.get() >= most);
             if fired.is_none() && !spent && rate.chance.hits((word >> 32) as u32) {
-                held.hits += 1;
+                held.count_hit();
                 fired = Some((place, mix(word, 0)));
             }
         }
@@ -168,10 +181,10 @@ impl FaultState {
         if let (Some((place, _)), None | Some(BadWrite::Lost | BadWrite::Torn(_))) =
             (elsewhere, &found)
         {
-            self.held[place].hits -= 1;
+            *self.held[place].hits.get_mut() -= 1;
         }
         if let (Some((place, _)), Some(BadWrite::Lost)) = (torn, &found) {
-            self.held[place].hits -= 1;
+            *self.held[place].hits.get_mut() -= 1;
         }
         self.has_lost_writes |= found.is_some();
         found

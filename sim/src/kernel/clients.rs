@@ -532,6 +532,11 @@ impl Kernel {
         if self.core.tracer.is_some() {
             self.trace_record(op, &event);
         }
+        if last {
+            self.core.has_begun_final_operations = true;
+        } else {
+            self.core.record_activity();
+        }
         let time = self.core.now;
         self.history.push(ClientRecord { time, op, generation, last, timed_out: false, event });
     }

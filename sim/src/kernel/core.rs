@@ -9,6 +9,7 @@ use crate::check::invariant::{InvariantError, NamedViolation, Watch};
 use crate::check::observer::{Observer, ObserverEvent};
 use crate::check::view::{NodeTable, View};
 use crate::disk::{CrashModel, SyncId};
+use crate::kernel::activity::LatestActivity;
 use crate::kernel::config::{Config, Limits};
 use crate::kernel::counters::MessageCounts;
 use crate::kernel::host::Host;
@@ -222,6 +223,8 @@ pub(crate) struct Core {
     /// When each host reached each per-host milestone. Empty unless requested.
     pub(crate) host_times: Vec<HostTimes>,
     pub(crate) healed_at: Option<SimTime>,
+    pub(crate) latest_activity: Option<LatestActivity>,
+    pub(crate) has_begun_final_operations: bool,
     /// The observation kinds that invariants watch.
     pub(crate) observed: Watch,
     /// The names of the invariants, in declared order.
@@ -309,6 +312,8 @@ impl Core {
             milestones: Vec::new(),
             host_times: Vec::new(),
             healed_at: None,
+            latest_activity: None,
+            has_begun_final_operations: false,
             observed: Watch::empty(),
             invariants: Vec::new(),
             violations: Vec::new(),

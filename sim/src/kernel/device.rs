@@ -16,7 +16,7 @@ impl Kernel {
     #[inline(never)]
     pub(super) fn prolong_step(&mut self, id: NodeId) {
         let machine = &mut self.core.hosts[id.index()].machine;
-        let stuck = machine.reads.count > 0 && machine.disk.is_stuck();
+        let stuck = machine.reads.count > 0 && machine.disk.blocks_operation();
         let (busy, reads) = (std::mem::take(&mut machine.busy), machine.reads.count);
         let (usual_ns, reading) = self.reading_time(id);
         let takes = busy.saturating_add(reading);
@@ -217,7 +217,7 @@ impl Kernel {
     #[inline]
     pub(super) fn stall(&mut self, id: NodeId, event: InternalEvent) -> bool {
         let host = &mut self.core.hosts[id.index()];
-        let stuck = host.machine.disk.is_stuck();
+        let stuck = host.machine.disk.blocks_operation();
         if stuck {
             host.cold().stalled.push(event);
         }

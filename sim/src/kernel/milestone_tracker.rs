@@ -155,8 +155,12 @@ impl<N: Node> MilestoneTracker<N> {
             }
             // A reached milestone is not evaluated again.
             self.pending.remove(position);
-            if index < self.entries.len() {
+            if let Some(entry) = self.entries.get(index) {
                 core.reach(index);
+                // A milestone that already holds at the heal took no further work.
+                if entry.milestone.is_convergence() && core.healed_at != Some(core.now) {
+                    core.record_activity();
+                }
             }
         }
     }

@@ -4,6 +4,7 @@
 //! per step. The scenario runner or a test calls [`Kernel::run`], which returns at wake-ups,
 //! watched conditions and violations.
 
+pub(crate) mod activity;
 mod blocking;
 mod clients;
 mod clocks;

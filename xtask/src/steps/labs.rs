@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use serde::Deserialize;
 use xshell::{Cmd, Shell, cmd};
@@ -19,6 +19,16 @@ pub enum LabLanguage {
 #[derive(Deserialize)]
 struct Grade {
     points: u64,
+}
+
+/// An entry of `labs/solutions/python/mistakes.json`.
+#[derive(Deserialize)]
+struct PlantedMistake {
+    name: String,
+    /// The edge test that finds it.
+    test: String,
+    /// Each pair is a part of `raft.py`, and the replacement of its first occurrence.
+    edits: Vec<[String; 2]>,
 }
 
 pub fn check(shell: &Shell, language: Option<LabLanguage>) -> Result<()> {
@@ -58,7 +68,8 @@ fn check_rust(shell: &Shell, seedbed: &Path, scratch: &Path) -> Result<()> {
     for file in ["raft.rs", "replication.rs", "store.rs"] {
         shell.copy_file(root().join("labs/solutions/src").join(file), "src")?;
     }
-    let additions = "mod replication; fn mistake(_: &str) -> bool { false }\n";
+    let additions =
+        "mod replication; fn mistake(_: &str) -> bool { false } use mistake as design;\n";
     shell.write_file("src/main.rs", shell.read_file("src/main.rs")? + additions)?;
     cmd!(shell, "{seedbed} grade --seed-from handout").run()?;
     Ok(cmd!(shell, "{seedbed} grade --lab raft re-election --times 2").run()?)
@@ -74,6 +85,25 @@ fn check_python(shell: &Shell, seedbed: &Path, scratch: &Path) -> Result<()> {
         let solutions = find_files(root(), "labs/solutions/python/*.py")?;
         cmd!(shell, "cp {solutions...} .").run()?;
         cmd!(shell, "{seedbed} grade --lab {lab} --program {program}").run()?;
+    }
+    let _folder = shell.push_dir(scratch.join("raft"));
+    cmd!(shell, "{seedbed} grade edges --lab raft --program ./ticking.py").run()?;
+    grade_python_mistakes(shell, seedbed)
+}
+
+fn grade_python_mistakes(shell: &Shell, seedbed: &Path) -> Result<()> {
+    let solution = shell.read_file("raft.py")?;
+    let list = shell.read_file(root().join("labs/solutions/python/mistakes.json"))?;
+    let mistakes: Vec<PlantedMistake> = serde_json::from_str(&list)?;
+    for PlantedMistake { name, test, edits } in mistakes {
+        let mut program = solution.clone();
+        for [part, replacement] in &edits {
+            ensure!(program.contains(part), "{name}: raft.py lacks `{part}`");
+            program = program.replacen(part, replacement, 1);
+        }
+        shell.write_file("raft.py", program)?;
+        let grade = cmd!(shell, "{seedbed} grade {test} --lab raft --program ./raft.py");
+        let _: Grade = expect_json(grade, Exit::Violated).context(name)?;
     }
     Ok(())
 }

@@ -46,6 +46,17 @@ pub enum Step {
         /// Defaults to all protocols that need no program.
         protocols: Vec<String>,
     },
+    /// Repeats generated scenarios with other seeds, to find failures that need a rare timing.
+    Reseeded {
+        /// The number of scenarios for each protocol. They differ from day to day.
+        #[arg(default_value_t = 20)]
+        scenarios: u64,
+        /// Defaults to all protocols that need no program.
+        protocols: Vec<String>,
+        /// The seed that generates the first scenario, to repeat an earlier run of this step.
+        #[arg(long)]
+        first: Option<u64>,
+    },
     /// Checks and sweeps the built-in library from another folder, and examples/own-protocol.
     Library,
     /// Shards a sweep with Slurm and with GNU parallel. Needs root.
@@ -147,6 +158,9 @@ impl Step {
                 sweeps::sweep_family(shell, family, time, &["--check-determinism"])
             }
             Step::Generated { time, protocols } => sweeps::sweep_generated(shell, time, protocols),
+            Step::Reseeded { scenarios, protocols, first } => {
+                sweeps::sweep_reseeded(shell, *scenarios, protocols, *first)
+            }
             Step::Library => sweeps::sweep_library(shell),
             Step::Machines => sweeps::sweep_on_machines(shell),
             Step::Histories => suites::test_histories(shell),

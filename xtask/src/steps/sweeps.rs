@@ -3,12 +3,16 @@
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use xshell::{Shell, cmd};
 
-use crate::results::{Exit, Summary, Verdict, check_sweep, expect_json, read_json, read_records};
+use crate::results::{
+    Exit, Summary, Verdict, check_sweep, expect_exit, expect_json, read_json, read_records,
+};
 use crate::{cargo, clock, tools};
+
+const SEEDS_PER_DAY: u64 = 1_000_000;
 
 pub fn sweep_family(shell: &Shell, family: &str, time: &str, options: &[&str]) -> Result<()> {
     let seedbed = cargo::build_seedbed(shell)?;
@@ -39,7 +43,6 @@ fn accepts_unknown(summary: &Summary, out: &Path) -> Result<bool> {
 }
 
 pub fn sweep_generated(shell: &Shell, time: &str, protocols: &[String]) -> Result<()> {
-    const SEEDS_PER_DAY: u64 = 1_000_000;
     let seedbed = cargo::build_seedbed(shell)?;
     let protocols =
         if protocols.is_empty() { &list_protocols(shell, &seedbed)? } else { protocols };
@@ -57,6 +60,58 @@ pub fn sweep_generated(shell: &Shell, time: &str, protocols: &[String]) -> Resul
         }
     }
     ensure!(failed.is_empty(), "these protocols did not pass: {}", failed.join(", "));
+    Ok(())
+}
+
+/// A sweep of generated scenarios runs each of them once. This step runs each with many seeds.
+pub fn sweep_reseeded(
+    shell: &Shell,
+    scenarios: u64,
+    protocols: &[String],
+    first: Option<u64>,
+) -> Result<()> {
+    let seedbed = cargo::build_seedbed(shell)?;
+    let protocols =
+        if protocols.is_empty() { &list_protocols(shell, &seedbed)? } else { protocols };
+    let first = first.unwrap_or(clock::days_since_1970() * SEEDS_PER_DAY);
+    let mut failed = Vec::new();
+    for name in protocols {
+        let folder = crate::root().join("target/long/reseeded").join(name);
+        shell.remove_path(&folder)?;
+        for seed in first..first + scenarios {
+            let scenario = generate_scenario(shell, &seedbed, name, seed)?;
+            shell.write_file(folder.join(format!("scenarios/{seed}.json")), scenario)?;
+        }
+        if let Err(error) = sweep_saved_scenarios(shell, &seedbed, &folder) {
+            failed.push(format!("{name}: {error}: see {}", folder.display()));
+        }
+    }
+    ensure!(failed.is_empty(), "these protocols did not pass:\n{}", failed.join("\n"));
+    Ok(())
+}
+
+/// The scenario that a seed generates, as the text of a file.
+fn generate_scenario(shell: &Shell, seedbed: &Path, protocol: &str, seed: u64) -> Result<String> {
+    let seed = seed.to_string();
+    let run = cmd!(shell, "{seedbed} run --protocol {protocol} --seed {seed} --until 1ns -v");
+    let output = expect_exit(run, Exit::Unproven)?;
+    // The scenario is the first JSON object of the output.
+    let start = output.find('{').context("`run -v` printed no scenario")?;
+    let mut reader = serde_json::Deserializer::from_str(&output[start..]);
+    let mut scenario = serde_json::Value::deserialize(&mut reader)?;
+    scenario["name"] = format!("{protocol}/generated-{seed}").into();
+    Ok(format!("{scenario:#}\n"))
+}
+
+fn sweep_saved_scenarios(shell: &Shell, seedbed: &Path, folder: &Path) -> Result<()> {
+    let out = folder.join("results");
+    let sweep = cmd!(shell, "{seedbed} sweep {folder}/scenarios --seeds 30 --out {out}");
+    let status = Command::from(sweep).status()?;
+    let is_unproven = status.code() == Some(Exit::Unproven as i32);
+    ensure!(status.success() || is_unproven, "the sweep failed with {status}");
+    // A rare scenario gives a check nothing to judge. All of its seeds may then be unknown.
+    let Summary { seeds, pass, .. } = read_json(&out.join("summary.json"))?;
+    ensure!(pass * 5 >= seeds * 4, "only {pass} of {seeds} runs pass, but 80 % must");
     Ok(())
 }
 

@@ -192,6 +192,7 @@ fn sweep_rows() -> Result<Vec<Row>> {
     let mut rows = vec![
         row("library", 15, &[PROGRAM, Binary("own-protocol")], &[]),
         row("generated", 10, &[PROGRAM], &[]),
+        row("reseeded", 20, &[PROGRAM], &[]),
         row("machines", 2, &machines, &[SLURM, PARALLEL]),
     ];
     for family in families()? {

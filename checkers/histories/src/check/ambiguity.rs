@@ -7,7 +7,7 @@ use seedbed_checkers::value::Value;
 use seedbed_checkers::verdict::Verdict;
 use serde_json::Value as Json;
 
-use super::{CheckConfig, CheckResult, Initial};
+use super::{CheckConfig, CheckResult, Initial, failed};
 use crate::formats::untyped::{Completion, Untyped, UntypedCall};
 use crate::formats::{Content, Source};
 
@@ -21,7 +21,10 @@ pub(super) fn recheck_failure(
     config: &CheckConfig,
     mut result: CheckResult,
 ) -> Result<CheckResult, HistoryError> {
-    let Content::Calls(untyped) = &source.content else { return Ok(result) };
+    let Content::Calls(untyped) = &source.content else {
+        failed::cite_cause(source, config, &mut result);
+        return Ok(result);
+    };
     let CheckConfig { model, level, .. } = *config;
     if !model.knows("txn") && source.operation_names() == ["txn"] {
         let problem = "these are transactions; use the model `rw-register` or `list-append`";
@@ -32,9 +35,10 @@ pub(super) fn recheck_failure(
     };
     let ends = || untyped.calls.iter().filter_map(|call| call.end.as_ref());
     let count = ends().filter(|end| is_ambiguous(end)).count();
+    let mut lenient = None;
     // The interpretations differ only if the model counted some `fail` as a result.
     if count > 0 && result.counts.fail < ends().filter(|end| end.kind == Kind::Fail).count() {
-        let mut other = (model.check)(&without_failures(source), config)?;
+        let mut other = (model.check)(lenient.insert(without_failures(source)), config)?;
         if !matches!(other.verdict, Verdict::Fail(_)) {
             other.notes.push(format!(
                 "operations that ended in `fail` without an error ({count}) are assumed not to \
@@ -42,12 +46,21 @@ pub(super) fn recheck_failure(
             ));
             return Ok(other);
         }
+        // Failed comparisons are common, and values repeat, so one of them would excuse most stale
+        // reads. They are suspects only for a result that is impossible by itself.
+        if other.evidence_lines.len() > 1 {
+            other.suspects = result.suspects;
+        }
         // Evidence without the ambiguous operations is valid under both interpretations.
         result = other;
         result.notes.push(format!(
             "some operations ended in `fail` without an error ({count}): the violation stands \
              whether they did not run or their comparisons failed"
         ));
+    }
+    // The hints below would hide this cause.
+    if failed::cite_cause(lenient.as_ref().unwrap_or(source), config, &mut result) {
+        return Ok(result);
     }
     if config.initial.is_none()
         && config.model.initial == Initial::Value

@@ -33,6 +33,7 @@ use crate::formats::typed::Typed;
 
 mod ambiguity;
 mod etcd;
+mod failed;
 mod levels;
 mod models;
 mod multi_register;
@@ -115,6 +116,8 @@ pub struct CheckResult {
     pub timeline: Option<Timeline>,
     /// Assumptions and hints for the user.
     pub notes: Vec<String>,
+    /// The operations that ended in `fail`, and might explain the violation.
+    suspects: Vec<failed::Suspect>,
 }
 
 /// Checks a history. An ambiguous file fails only if it fails under every interpretation. The
@@ -180,12 +183,15 @@ impl CheckResult {
 
     fn of(
         history: &dyn AnyHistory,
-        FileFacts { lines, is_timed, observations }: FileFacts<'_>,
+        file: FileFacts<'_>,
         mut verdict: Verdict,
         spent: Option<Spent>,
     ) -> CheckResult {
+        let FileFacts { lines, is_timed, observations } = file;
         let mut evidence_lines = Vec::new();
+        let mut suspects = Vec::new();
         if let Verdict::Fail(explanation) = &mut verdict {
+            suspects = failed::suspects(history, file, explanation);
             for evidence in &mut explanation.operations {
                 evidence_lines.push(lines[evidence.id.index()]);
                 if !is_timed {
@@ -202,6 +208,6 @@ impl CheckResult {
             }
         }
         let (measures, timeline, notes) = (serde_json::Map::new(), None, Vec::new());
-        CheckResult { verdict, evidence_lines, counts, spent, measures, timeline, notes }
+        CheckResult { verdict, evidence_lines, counts, spent, measures, timeline, notes, suspects }
     }
 }

@@ -49,6 +49,9 @@ pub(super) fn text_format(text: &str) -> Result<Format, HistoryError> {
     if head.starts_with("r(") || head.starts_with("w(") {
         return Ok(Format::Plume);
     }
+    if sessions::is_awdit_test(head) {
+        return Ok(Format::AwditTest);
+    }
     if is_dbcop_text(head) {
         return Ok(Format::DbcopText);
     }
@@ -107,15 +110,6 @@ fn json_format(head: &str) -> Result<Format, HistoryError> {
 }
 
 fn unknown_text(first_line: &str) -> HistoryError {
-    let words: Vec<&str> = first_line.split_whitespace().collect();
-    if let ["r" | "w", key, value] = words[..]
-        && key.parse::<u64>().is_ok()
-        && value.parse::<u64>().is_ok()
-    {
-        let advice = "this is AWDIT's format `test`, which is not supported; convert it with \
-                      `awdit convert -f test -t plume FROM TO`";
-        return HistoryError::new(advice.to_owned());
-    }
     let start: String = first_line.chars().take(40).collect();
     HistoryError::new(format!(
         "unknown history format: the file begins with `{start}`; known formats are {}",

@@ -8,6 +8,7 @@
 //! | `jepsen-log` | the lines of Jepsen's log, and of its `history.txt` | [`log_lines`] |
 //! | `cases` | one JSON object with operations and their intervals | [`cases`] |
 //! | `plume` | the text format of Plume, PolySI and AWDIT | `sessions` |
+//! | `awdit-test` | AWDIT's format `test` | `sessions` |
 //! | `dbcop-json`, `dbcop-text`, `dbcop-bincode` | the three formats of dbcop | `sessions` |
 //! | `cobra` | Cobra's binary logs, one file per session | `sessions` |
 //! | `etcd` | the `operations.json` files of etcd's robustness tests | `etcd` |
@@ -66,6 +67,8 @@ pub enum Format {
     Cases,
     /// One read or write per line, with its session and transaction.
     Plume,
+    /// One read or write per line, with separators between transactions and sessions.
+    AwditTest,
     /// dbcop's sessions in JSON.
     DbcopJson,
     /// dbcop's sessions as text.
@@ -80,13 +83,14 @@ pub enum Format {
 
 impl Format {
     /// All formats, the most common first.
-    pub const ALL: [Format; 11] = [
+    pub const ALL: [Format; 12] = [
         Format::JsonLines,
         Format::JepsenEdn,
         Format::JepsenJson,
         Format::JepsenLog,
         Format::Cases,
         Format::Plume,
+        Format::AwditTest,
         Format::DbcopJson,
         Format::DbcopText,
         Format::DbcopBincode,
@@ -103,6 +107,7 @@ impl Format {
             Format::JepsenLog => "jepsen-log",
             Format::Cases => "cases",
             Format::Plume => "plume",
+            Format::AwditTest => "awdit-test",
             Format::DbcopJson => "dbcop-json",
             Format::DbcopText => "dbcop-text",
             Format::DbcopBincode => "dbcop-bincode",
@@ -125,6 +130,9 @@ impl Format {
             }
             Format::Plume => {
                 "the text of Plume, PolySI and AWDIT: r(key,value,session,transaction)"
+            }
+            Format::AwditTest => {
+                "AWDIT's format `test`: r KEY VALUE, with --- and === as separators"
             }
             Format::DbcopJson => "dbcop's JSON: sessions of transactions with `events`",
             Format::DbcopText => "dbcop's .hist files: [x:=1 y==2], with --- between sessions",
@@ -268,6 +276,7 @@ pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryEr
         Format::JepsenLog => read_jepsen_log(text)?,
         Format::Cases => return read_cases(text),
         Format::Plume => sessions::read_plume(text)?,
+        Format::AwditTest => sessions::read_awdit_test(text)?,
         Format::DbcopJson => sessions::read_dbcop_json(text)?,
         Format::DbcopText => sessions::read_dbcop_text(text)?,
         Format::DbcopBincode | Format::Cobra => return read_bytes(text.as_bytes(), Some(format)),

@@ -4,6 +4,7 @@ mod anomalies;
 mod etcd;
 mod evidence;
 mod examples;
+mod failed;
 mod false_passes;
 mod kafka;
 mod meaning;

@@ -33,6 +33,21 @@ fn plume() {
 }
 
 #[test]
+fn awdit_test() {
+    let source = one_source("===\nw 4 0\n=\n\n r 4 0 \nw 4 1\n--\n--\n=====\nr 4 0\nw 4 2\n");
+    assert!(lost_update_places(&source, Format::AwditTest).contains(&"line 10".to_owned()));
+    let verdict =
+        |text| judged_at(&one_source(text), "rw-register strong-session-serializable").verdict;
+    let fails = |text| matches!(verdict(text), seedbed_checkers::Verdict::Fail(_));
+    assert!(verdict("w 3 8\n---\nw 3 0\n---\nr 3 0").is_pass(), "0 is an ordinary value");
+    assert!(fails("r 3 0"), "keys have no initial value");
+    assert!(fails("w 3 8\n---\nw 3 9\n---\nr 3 8"), "a session is ordered");
+    assert!(verdict("w 3 8\n---\nw 3 9\n===\nr 3 8").is_pass(), "sessions are not ordered");
+    let error = read("w 1 5\nw 1", None).unwrap_err().to_string();
+    assert!(error.starts_with("line 2: expected `r KEY VALUE`"), "{error}");
+}
+
+#[test]
 fn read_committed_of_biswas_and_enea_respects_the_commit_order_of_a_session() {
     let outcome_at = |text: &str, level: &str| {
         outcome(&judged_at(&one_source(text), &format!("rw-register {level}"))).to_owned()
@@ -119,11 +134,10 @@ fn cobra() {
 
 #[test]
 fn an_unsupported_file_gets_advice() {
-    let advice: [(&[u8], &str); 7] = [
+    let advice: [(&[u8], &str); 6] = [
         (&cobra_log(1).bytes, "pass the folder with all its logs"),
         (b"JEPSEN\0\0\0\x01", "pass the history.edn beside it"),
         (b"PK\x03\x04", "zip archive"),
-        (b"w 0 1\n=====\nr 0 1", "awdit convert"),
         (br#"{"Request": {"Key": ""}, "Responses": []}"#, "watches of an etcd client"),
         (b"\x07\0\0", "unknown binary format"),
         (b"time,process,op", "known formats are json-lines"),

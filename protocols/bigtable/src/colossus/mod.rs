@@ -57,7 +57,7 @@ use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+    Backlog, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
 };
 use seedbed_services::files::{StorageCosts, StoredPiece, cost_measures};
 use seedbed_sim::{
@@ -180,6 +180,10 @@ impl Protocol for Colossus {
 
     fn liveness_bound(params: &ColossusParams, hosts: usize) -> Duration {
         Bigtable::liveness_bound(&params.bigtable, hosts) + 10 * params.retry.duration()
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        world.project(BIGTABLE, Self::bigtable, Bigtable::backlogs)
     }
 
     fn generated_fields(params: &ColossusParams) -> Declaration {

@@ -6,11 +6,12 @@
 //! | order and time | [`causality`] (version vectors), [`lease`], [`numbering`] |
 //! | hosts | [`roles`], [`host_map`], [`host_set`] |
 //! | failure detection | [`detector`], [`heartbeat`] |
-//! | selectors and measures | [`leader`], [`tally`] |
+//! | selectors and measures | [`leader`], [`failover`], [`tally`] |
 //! | arithmetic without floats | [`logarithm`] |
 
 pub mod causality;
 pub mod detector;
+pub mod failover;
 pub mod heartbeat;
 pub mod host_map;
 pub mod host_set;

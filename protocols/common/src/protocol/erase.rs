@@ -11,10 +11,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_interface::{
-    AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, ClientHistory, ClientPlan, Declaration,
-    DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout,
-    OptionsError, Setup, Snapshot, Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode,
-    encode,
+    AnyParams, AnyProtocol, AnyRun, AnyService, Backlog, BugInfo, ClientHistory, ClientPlan,
+    Declaration, DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile,
+    NameAndAbout, OptionsError, Setup, Snapshot, Status, TargetedOp, Tolerance, Verdict,
+    Vocabulary, decode, encode,
 };
 use seedbed_sim::{
     ClientRecord, Invariant, InvariantResult, Isolation, Kernel, Message, NodeId, Observation,
@@ -82,6 +82,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             roles: P::roles().to_vec(),
             kinds: P::Message::kinds().into_iter().map(String::from).collect(),
             receives: P::RECEIVES,
+            main_measures: P::MAIN_MEASURES,
             takes_inputs: P::TAKES_INPUTS,
             transport: P::TRANSPORT,
             ..Vocabulary::default()
@@ -208,6 +209,10 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
         P::guarantees(&self.0)
     }
 
+    fn guarantees_without_crashes(&self) -> Vec<&'static str> {
+        P::guarantees_without_crashes(&self.0)
+    }
+
     fn needs_sticky_clients(&self) -> bool {
         P::NEEDS_STICKY_CLIENTS
     }
@@ -306,6 +311,10 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
         P::checked_ranges(&self.sim.view(), host)
     }
 
+    fn backlogs(&self) -> Vec<Backlog> {
+        P::backlogs(&self.sim.view())
+    }
+
     fn outputs(&self) -> Vec<(String, Vec<u8>)> {
         P::outputs(&self.sim.view())
     }
@@ -334,6 +343,7 @@ fn verdict(verdict: seedbed_checkers::Verdict, history: &ClientHistory) -> Verdi
         seedbed_checkers::Verdict::Fail(explanation) => {
             Verdict::Fail(explanation.to_string(), subject_of(&explanation, history))
         }
+        seedbed_checkers::Verdict::Unknown(why) if why.is_vacuous => Verdict::Vacuous(why.message),
         seedbed_checkers::Verdict::Unknown(why) => Verdict::Unknown(why.message),
     }
 }

@@ -5,7 +5,8 @@ use std::fmt;
 use seedbed_sim::{MessageCounts, Node, Observation, SimTime, View, Watch};
 
 /// A protocol-specific metric of a run, such as the time without a leader. A measure observes
-/// events like an invariant. It runs only if the scenario names it in `measures` or `checks`.
+/// events like an invariant. It runs only if the scenario names it in `measures` or `checks`, or if
+/// it is one of the [main measures](crate::Protocol::MAIN_MEASURES).
 ///
 /// ```
 /// # use {seedbed_common::{Measure, RunTotals}, seedbed_sim::*};
@@ -39,6 +40,7 @@ pub trait Measure<N: Node> {
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>);
 
     /// The result at the end of the run, or `None` if there was nothing to measure.
+    /// `f64::INFINITY` means that the measured interval never ended.
     fn value(&self, run: &RunTotals<'_>, world: &View<'_, N>) -> Option<f64>;
 }
 

@@ -13,8 +13,8 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_interface::{
-    BugInfo, FaultClass, FileRange, HostInfo, InitialFile, InputFile, OptionsError, Status,
-    Tolerance,
+    Backlog, BugInfo, FaultClass, FileRange, HostInfo, InitialFile, InputFile, OptionsError,
+    Status, Tolerance,
 };
 use seedbed_sim::{Embeds, Invariant, Milestone, Node, NodeId, Rng, View};
 use serde::de::DeserializeOwned;
@@ -83,6 +83,10 @@ pub trait Protocol:
     /// The invariants of the service that do not apply to this protocol. Give the reason in a
     /// comment.
     const EXEMPT_FROM: &'static [&'static str] = &[];
+    /// The names of the measures that every run takes, and every sweep prints and plots first.
+    /// The default is the list of the service.
+    const MAIN_MEASURES: &'static [&'static str] =
+        <Self::Service as TestableService>::MAIN_MEASURES;
 
     /// The properties that must hold at all times. If one event violates several, they are reported
     /// in this order. The invariants of the service follow them.
@@ -100,7 +104,7 @@ pub trait Protocol:
         Vec::new()
     }
 
-    /// The byte counters that are plotted over time (`sweep --series`).
+    /// The byte counters that are plotted over time.
     fn flows() -> Vec<Flow<Self>> {
         Vec::new()
     }
@@ -199,8 +203,8 @@ pub trait Protocol:
     }
 
     /// The history checks that the protocol claims to pass with these options, such as
-    /// `linearizable`. The check `promised` runs them. The default is
-    /// [`TestableService::guarantees`].
+    /// `linearizable`. A scenario without `checks` runs them, and so does the check `promised`. The
+    /// default is [`TestableService::guarantees`].
     ///
     /// The list may also have [`STABLE_LEADER`](crate::STABLE_LEADER),
     /// [`STEADY_TRAFFIC`](crate::STEADY_TRAFFIC) and
@@ -208,6 +212,12 @@ pub trait Protocol:
     /// protocol that lists them.
     fn guarantees(_params: &Self::Params) -> Vec<&'static str> {
         Self::Service::guarantees()
+    }
+
+    /// Further history checks that the protocol claims to pass if no host goes down, and the heal
+    /// reaches all hosts. A protocol without disks may list `nothing-lost` here.
+    fn guarantees_without_crashes(_params: &Self::Params) -> Vec<&'static str> {
+        Vec::new()
     }
 
     /// The tolerated faults. By default all hosts may crash, but keep their disks.
@@ -224,7 +234,7 @@ pub trait Protocol:
     }
 
     /// Whether `property` still holds when faults of `fault_class` exceed the tolerance. If not,
-    /// the property is not checked. `property` is an invariant's name or
+    /// the property is not checked. `property` names an invariant, a default check, or
     /// [`CLIENTS_FINISHED`](crate::CLIENTS_FINISHED).
     ///
     /// By default, all properties still hold if too many hosts crash, because crashes only stall
@@ -265,6 +275,14 @@ pub trait Protocol:
     /// it completes no operation for ten times the sum of both bounds.
     fn liveness_bound(_params: &Self::Params, _hosts: usize) -> Duration {
         Duration::from_secs(5)
+    }
+
+    /// Unfinished work that may take longer than any bound, such as the rest of a snapshot
+    /// transfer. The runner calls this method only in a run that has missed a bound. The run goes
+    /// on while any backlog keeps falling below its own earlier minimum.
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        let _ = world;
+        Vec::new()
     }
 }
 

@@ -95,6 +95,8 @@ macro_rules! service {
 pub trait TestableService: Service + Sized {
     /// A one-line description.
     const ABOUT: &'static str = "";
+    /// The default of [`Protocol::MAIN_MEASURES`]. These two measures apply to any service.
+    const MAIN_MEASURES: &'static [&'static str] = &["longest_silence_ns", "latency_p50_ns"];
 
     /// The type-erased service, for the registry. Only `compile_once!` overrides it.
     #[doc(hidden)]
@@ -313,7 +315,8 @@ impl<S: Service> WorkloadPlan<S> {
 
 /// A history checker that scenario files can name.
 ///
-/// It runs only if the scenario's `checks` names it. See [`TestableService`] for an example.
+/// It runs if the scenario's `checks` names it, or by default if the protocol promises it. See
+/// [`TestableService`] for an example.
 pub struct CheckKind<S: Service> {
     /// Its name in scenario files.
     pub name: &'static str,

@@ -11,6 +11,14 @@ bugs! {
         about: "If two timestamps are equal, each replica keeps the value that it got first.",
         source: "Cassandra's reconciliation of cells, omitting the comparison of values",
     }
+    MajorityOfLiveReplicas = "majority-of-live-replicas" breaks "reply-quorum" {
+        about: "A coordinator waits for a majority of the replicas that seem up.",
+        source: "the live replicas in place of the replication factor",
+    }
+    NackCounted = "nack-counted" breaks "reply-quorum" {
+        about: "A coordinator counts a `nack` toward the quorum of a Paxos phase.",
+        source: "a count of all replies in place of the positive ones",
+    }
     ReadWithoutProposal = "read-without-proposal" breaks "ask" {
         about: "A serial read replies without a proposal, so an older one can still succeed.",
         source: "CASSANDRA-12126; scylladb#6299",

@@ -49,6 +49,7 @@
 
 mod acceptor;
 mod bugs;
+mod invariants;
 mod message;
 mod node;
 mod params;
@@ -85,7 +86,7 @@ impl Protocol for Cassandra {
     }
 
     fn invariants(params: &CassandraParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = vec![replica::distinct_homes()];
+        let mut all = vec![replica::distinct_homes(), invariants::reply_quorum()];
 
         // A periodic commit log loses acknowledged writes by design. A short grace period purges
         // acknowledged tombstones during the run.

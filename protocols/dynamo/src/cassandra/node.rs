@@ -37,6 +37,9 @@ pub struct Cassandra {
 pub(super) struct Quorum {
     /// The key of the row.
     pub(super) key: Text,
+    pub(super) level: Consistency,
+    /// All replicas that the level counts, including those that seem down.
+    pub(super) replicas: Vec<NodeId>,
     /// The replicas that seem up, nearest first.
     pub(super) hosts: Vec<NodeId>,
     /// The number of answers that the level requires. Invariant: `1 <= needed <= hosts.len()`.
@@ -158,14 +161,17 @@ impl Cassandra {
             Consistency::Quorum | Consistency::LocalQuorum | Consistency::Serial => majority,
             Consistency::All => hosts.len().max(1),
         };
+        let replicas = hosts.clone();
         hosts.retain(|host| self.storage.is_up(*host));
+        planted!(in self.params().bug,
+            MajorityOfLiveReplicas if needed == majority => let needed = hosts.len() / 2 + 1);
         if hosts.len() < needed {
             return None;
         }
 
         // This host comes first, and then the others of its zone.
         hosts.sort_by_key(|host| (*host != ctx.me(), !is_local(host)));
-        Some(Quorum { key, hosts, needed })
+        Some(Quorum { key, level, replicas, hosts, needed })
     }
 
     /// The timestamp for a write: the wall clock, rounded down to the resolution.
@@ -221,7 +227,10 @@ impl Cassandra {
             Ring(RingMessage::WriteAck { request }) => self.on_write_ack(ctx, from, request),
             Promise { request, state } => self.on_promise(ctx, from, request, *state),
             Accepted { request } | Committed { request } => self.count_reply(ctx, from, request),
-            Nack { request, promised } => self.on_nack(ctx, request, promised),
+            Nack { request, promised } => {
+                planted!(in self.params().bug, NackCounted => self.count_reply(ctx, from, request));
+                self.on_nack(ctx, request, promised);
+            }
 
             // Plain writes, gossip, handoff and repair work as in Dynamo.
             Ring(message) => self.storage.on_message(ctx, from, message)?,

@@ -24,19 +24,19 @@ const BALLOTS_MAX: u32 = 6;
 /// reply from an earlier phase matches nothing.
 #[derive(Debug, Serialize)]
 pub(super) struct SerialOperation {
-    client: ClientRequest,
-    quorum: Quorum,
+    pub(super) client: ClientRequest,
+    pub(super) quorum: Quorum,
     /// The current ballot, or the rival's after a `nack`.
-    ballot: Ballot,
+    pub(super) ballot: Ballot,
     ballots_tried: u32,
-    phase: Phase,
+    pub(super) phase: Phase,
     /// The replicas that have replied in this phase.
     replied: VecSet<NodeId>,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
-enum Phase {
+pub(super) enum Phase {
     /// No request is in flight. The next step is a new ballot.
     BackingOff,
     Preparing {
@@ -57,7 +57,7 @@ enum Phase {
 /// The operation that an update belongs to.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
-enum Origin {
+pub(super) enum Origin {
     /// This client's operation, which gets `result` in the end.
     ThisClient { result: KvRet },
     /// An earlier operation that its coordinator has not finished.

@@ -1,7 +1,7 @@
 //! The coordinator of plain reads: digest reads and blocking read repair.
 
 use seedbed_common::words;
-use seedbed_services::kv::Text;
+use seedbed_services::kv::{Consistency, Text};
 use seedbed_sim::{Answer, NodeId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -13,8 +13,8 @@ use crate::replica::{ClientRequest, RingMessage, StoreTimer, digest};
 /// A read that waits for replicas.
 #[derive(Debug, Serialize)]
 pub(super) struct PendingRead {
-    client: ClientRequest,
-    quorum: Quorum,
+    pub(super) client: ClientRequest,
+    pub(super) quorum: Quorum,
     /// The replicas that have sent their row.
     rows: VecMap<NodeId, Columns>,
     /// The replicas that have sent only a digest.
@@ -123,7 +123,13 @@ impl Cassandra {
         ctx.reached("read-repaired");
         let key = read.quorum.key;
         ctx.note(|| format!("repairs {key} on {}", words::list(&stale_hosts)));
-        let quorum = Quorum { key, needed: stale_hosts.len(), hosts: stale_hosts.clone() };
+        let quorum = Quorum {
+            key,
+            level: Consistency::All,
+            replicas: stale_hosts.clone(),
+            needed: stale_hosts.len(),
+            hosts: stale_hosts.clone(),
+        };
         self.replicate(ctx, WaitingClient::Reader { id, result }, quorum, merged, stale_hosts);
     }
 

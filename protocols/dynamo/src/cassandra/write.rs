@@ -13,8 +13,8 @@ use crate::replica::{ClientRequest, HintKey, RingMessage, StoreTimer};
 #[derive(Debug, Serialize)]
 pub(super) struct PendingWrite {
     /// `None` once the client has its reply.
-    client: Option<WaitingClient>,
-    quorum: Quorum,
+    pub(super) client: Option<WaitingClient>,
+    pub(super) quorum: Quorum,
     /// The number of hosts in `quorum` that have acknowledged the write.
     acks: usize,
     columns: Columns,

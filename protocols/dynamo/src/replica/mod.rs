@@ -37,6 +37,7 @@ mod params;
 mod repair;
 mod ring;
 mod scan;
+mod sent_replies;
 mod storage;
 
 use std::fmt::{Debug, Display};
@@ -53,6 +54,7 @@ pub use message::{RingMessage, StoreTimer};
 pub(crate) use milestones::milestones;
 pub use params::{Placement, RingParams};
 pub use ring::{Member, Ring};
+pub(crate) use sent_replies::{RequiredReplies, SentReplies};
 pub use storage::Storage;
 pub(crate) use storage::{HintKey, Policy, flush_memtable};
 

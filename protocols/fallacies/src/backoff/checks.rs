@@ -7,6 +7,7 @@ use seedbed_common::generate::{Declaration, between, json};
 impl Protocol for Contender {
     const NAME: &'static str = "backoff";
     const ABOUT: &'static str = "writers that retry a compare-and-set, with backoff and jitter";
+    const MAIN_MEASURES: &'static [&'static str] = &["completion_time_ns"];
     const OPTIONS: fn() -> Schema = BackoffParams::schema;
 
     fn roles() -> &'static [(&'static str, &'static str)] {
@@ -24,7 +25,7 @@ impl Protocol for Contender {
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
         vec![
             at_end("completion_time_ns", "the time until all writers have succeeded", |world| {
-                Some(completion_time(world)?.as_nanos() as f64)
+                Some(completion_time(world).map_or(f64::INFINITY, |time| time.as_nanos() as f64))
             }),
             at_end("calls", "the number of writes until all writers have succeeded", |world| {
                 let calls = node_with(world, "server")?.server.calls;

@@ -7,6 +7,7 @@ use seedbed_common::generate::{Declaration, between, json};
 impl Protocol for FanOut {
     const NAME: &'static str = "fan-out";
     const ABOUT: &'static str = "pages from cached items: batches, parallel and hedged requests";
+    const MAIN_MEASURES: &'static [&'static str] = &["page_time_ns"];
     const OPTIONS: fn() -> Schema = FanOutParams::schema;
 
     fn roles() -> &'static [(&'static str, &'static str)] {

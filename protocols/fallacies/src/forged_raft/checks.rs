@@ -5,7 +5,7 @@ use seedbed_common::generate::{Declaration, json};
 use seedbed_common::parts::leader;
 use seedbed_raft::Message::AppendReply;
 use seedbed_raft::{AppendOutcome, Raft, RaftParams};
-use seedbed_sim::{Milestone, Observation, Watch, invariant};
+use seedbed_sim::{Milestone, Observation, Watch, invariant, lift};
 
 use super::{ForgedRaft, ForgedRaftParams, RAFT};
 use crate::prelude::*;
@@ -34,24 +34,33 @@ impl Protocol for ForgedRaft {
         // Every term and host that has won an election.
         let mut elected = VecSet::new();
         let watches = Watch::HANDLED | Watch::SENT;
-        vec![invariant::<Self>("elected-leader", about, watches, move |seen, _| match *seen {
-            Observation::Handled { host, node } => {
-                if let Some(term) = leader::leading_term(node) {
-                    elected.insert((term, host));
+        let elected_leader =
+            invariant::<Self>("elected-leader", about, watches, move |seen, _| match *seen {
+                Observation::Handled { host, node } => {
+                    if let Some(term) = leader::leading_term(node) {
+                        elected.insert((term, host));
+                    }
+                    Ok(())
                 }
-                Ok(())
-            }
-            Observation::Sent { from, to, message: &AppendReply { term, outcome, .. } } => {
-                let is_accepted = matches!(outcome, AppendOutcome::Matched { .. });
-                ensure(!is_accepted || elected.contains(&(term, to)), || {
-                    format!(
-                        "{from} obeys a forged heartbeat from {to}, \
+                Observation::Sent { from, to, message: &AppendReply { term, outcome, .. } } => {
+                    let is_accepted = matches!(outcome, AppendOutcome::Matched { .. });
+                    ensure(!is_accepted || elected.contains(&(term, to)), || {
+                        format!(
+                            "{from} obeys a forged heartbeat from {to}, \
                          which was not elected in term {term}"
-                    )
-                })
+                        )
+                    })
+                }
+                _ => Ok(()),
+            });
+        // The forger forges no replies, so Raft's own quorums must still be complete.
+        let mut all = vec![elected_leader];
+        for inner in Raft::invariants(&RaftParams::default()) {
+            if inner.name().ends_with("-quorum") {
+                all.push(lift(inner, RAFT, |node: &Self| &*node.raft));
             }
-            _ => Ok(()),
-        })]
+        }
+        all
     }
 
     /// A forger shows what happens without authentication.

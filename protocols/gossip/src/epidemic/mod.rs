@@ -151,6 +151,10 @@ impl Protocol for Epidemic {
         vec!["reads-sound", STEADY_TRAFFIC]
     }
 
+    fn guarantees_without_crashes(params: &EpidemicParams) -> Vec<&'static str> {
+        if params.anti_entropy.is_some() { vec!["nothing-lost"] } else { Vec::new() }
+    }
+
     fn generated_fields(params: &EpidemicParams) -> Declaration {
         // A withdrawn value returns if a host still has it after its certificates have expired.
         let keeps_certificates = params.withdrawals.keep_for >= Nanos::from_secs(3_600);

@@ -71,7 +71,11 @@ impl Protocol for Plumtree {
     const OPTIONS: fn() -> Schema = PlumtreeParams::schema;
 
     fn milestones() -> Vec<Milestone<Self>> {
-        vec![first_value("value-heard"), state_converged()]
+        vec![
+            first_value("value-heard"),
+            state_converged(),
+            Milestone::reported("grafted", "a host has requested a value that the tree missed"),
+        ]
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
@@ -119,13 +123,17 @@ impl Protocol for Plumtree {
         vec!["reads-sound", STEADY_TRAFFIC]
     }
 
+    fn guarantees_without_crashes(params: &PlumtreeParams) -> Vec<&'static str> {
+        let can_stay_split =
+            matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none());
+        if params.repair.is_none() || can_stay_split { Vec::new() } else { vec!["nothing-lost"] }
+    }
+
     fn generated_fields(params: &PlumtreeParams) -> Declaration {
         let workloads = json!([{ "broadcast": { "reads": one_of(["0%", "20%"]) } }]);
         let any_faults =
             Declaration::new().nodes(between(2, 12)).workloads(workloads).checks(["promised"]);
-        let can_stay_split =
-            matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none());
-        if params.repair.is_none() || can_stay_split {
+        if Self::guarantees_without_crashes(params).is_empty() {
             return any_faults;
         }
         let without_crashes = any_faults

@@ -273,6 +273,7 @@ impl Plumtree {
         };
         self.make_eager(peer);
         ctx.send(peer, PlumtreeMessage::Graft(value));
+        ctx.reached("grafted");
         ctx.set_timer(PlumtreeTimer::Missing(value), self.params.graft_after.duration());
     }
 

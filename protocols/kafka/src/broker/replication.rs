@@ -157,8 +157,17 @@ impl Leader<'_> {
                 lowest_end = lowest_end.min(follower.log_end());
             }
         }
+        planted!(self, CommitsWithMinIsr => let lowest_end = self.end_on_min_isr());
         self.log.raise_high_watermark(lowest_end);
         self.acknowledge_committed(ctx);
+    }
+
+    /// `commits-with-min-isr`: the highest log end that `min_insync_replicas` replicas have.
+    fn end_on_min_isr(&self) -> Offset {
+        let followers = self.leadership.followers.values().map(FollowerState::log_end);
+        let mut ends: Vec<Offset> = followers.chain([self.log.end()]).collect();
+        ends.sort_unstable();
+        ends[ends.len().saturating_sub(self.params.min_insync_replicas as usize)]
     }
 
     /// While a proposal is pending, the controller may elect from the old ISR or from the new one.

@@ -4,7 +4,9 @@
 //! any replica's high watermark has passed it.
 //!
 //! `replication.rs` checks that committed records survive, and `records.rs` checks their content.
+//! `quorum.rs` counts the acknowledgements of each commit.
 
+mod quorum;
 mod records;
 mod replication;
 
@@ -28,7 +30,7 @@ type BatchCheck = Box<dyn FnMut(Partition, &Batch) -> InvariantResult>;
 /// The invariants that hold with these settings.
 pub fn all(params: &KafkaParams) -> Vec<KafkaInvariant> {
     let mut all = vec![raft_safety(), replication::fencing()];
-    // An unclean election discards committed records, which breaks all other invariants.
+    // An unclean election discards committed records, which breaks these invariants.
     if !params.unclean_leader_election_enable {
         all.extend([
             replication::leader_completeness(),
@@ -41,6 +43,7 @@ pub fn all(params: &KafkaParams) -> Vec<KafkaInvariant> {
             records::at_least_once(params.auto_offset_reset),
         ]);
     }
+    all.push(quorum::isr_quorum());
     all
 }
 

@@ -8,8 +8,8 @@ use seedbed_common::{Call, CheckKind, calls};
 use seedbed_sim::{InvariantError, InvariantResult, OpId, Outcome, VecMap, violation};
 
 use super::history::{
-    Calls, LatestKeys, ReadOffsets, acknowledged, fetched, final_read, lost, may_have_expired,
-    offsets,
+    Acknowledged, Calls, LatestKeys, ReadOffsets, acknowledged, fetched, final_read, lost,
+    may_have_expired, offsets,
 };
 use super::{Messages, MessagesOp, Offset, ProducerRecord};
 use crate::record::Partition;
@@ -48,7 +48,7 @@ fn needing_final_read(
     let judge = CheckKind::<Messages>::from_calls(name, about, check).checker;
     CheckKind::new(name, about, move |records| match final_read(&calls(records)) {
         Some(_) => judge(records),
-        None => Verdict::unknown(format!("{name}: no `read-all` succeeded")),
+        None => Verdict::vacuous(format!("{name}: no `read-all` succeeded")),
     })
 }
 
@@ -128,12 +128,29 @@ fn nothing_lost(calls: &Calls) -> InvariantResult {
     let lost = lost(calls, read);
     let Some(first) = lost.first() else { return Ok(()) };
     let text = format!(
-        "{} of {} acknowledged messages are lost, starting with {}",
+        "{} of {} acknowledged messages are lost, starting with {}; {}",
         lost.len(),
         acknowledged(calls).len(),
-        first.record.value
+        first.record.value,
+        describe_loss(calls, first, read)
     );
     violation(InvariantError::new(text).item(first.call.id).item(read.id))
+}
+
+/// Names the kind of a loss, so that losses with different causes get different signatures.
+fn describe_loss(calls: &Calls, lost: &Acknowledged<'_>, read: &Call<Messages>) -> String {
+    let part = fetched(read).iter().find(|part| part.partition == lost.record.partition);
+    let mut kept = part.into_iter().flat_map(|part| &part.records).map(|(offset, _)| *offset);
+    let place = match lost.offset {
+        None => "it never got an offset",
+        Some(offset) => match kept.find(|other| *other >= offset) {
+            Some(other) if other == offset => "another message has its offset",
+            Some(_) => "the log has a gap there",
+            None => "the log ends before it",
+        },
+    };
+    let was_read = ReadOffsets::of(calls).get(&lost.record).is_some();
+    format!("{place}, and it was {}", if was_read { "read earlier" } else { "never read" })
 }
 
 fn atomic_transactions(calls: &Calls) -> InvariantResult {

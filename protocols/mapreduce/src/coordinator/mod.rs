@@ -17,7 +17,7 @@ mod scheduling;
 pub(crate) mod tasks;
 mod workers;
 
-use seedbed_common::words;
+use seedbed_common::{Backlog, words};
 use seedbed_services::files::{FileOp, FileRet, INPUT, ListedFile};
 use seedbed_services::jobs::{JobOp, JobRet, JobSpec};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
@@ -69,11 +69,24 @@ impl Coordinator {
                 );
                 format!("resumes job {} with {chosen}", job.number)
             });
+            ctx.reached("job-resumed");
         }
         coordinator.start_next_job(ctx);
         let interval = ctx.params.heartbeat.duration();
         ctx.set_timer(JobTimer::Heartbeat, interval);
         coordinator
+    }
+
+    /// The number of unfinished tasks in each job.
+    pub(crate) fn backlogs(&self) -> impl Iterator<Item = Backlog> {
+        self.jobs.iter().map(|job| {
+            let tasks = job.maps.count() + job.reduces.count();
+            let completed = job.maps.completed_count + job.reduces.completed_count;
+            Backlog {
+                name: format!("the unfinished tasks of job {}", job.number),
+                remaining: u64::from(tasks.saturating_sub(completed)),
+            }
+        })
     }
 
     pub(crate) fn on_message<S: Setup>(

@@ -23,6 +23,11 @@ impl Coordinator {
     pub(super) fn assign_tasks<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, worker: NodeId) {
         let now = ctx.monotonic_clock();
         while let Some(task) = self.pick_task(ctx.params, worker, now) {
+            let tasks = self.jobs[task.job as usize].tasks(task.kind);
+            if tasks.is_some_and(|tasks| !tasks.is_idle(task.number)) {
+                ctx.reached("backup-started");
+            }
+
             // The incarnation keeps attempt ids, and so temporary files, unique across restarts.
             self.attempt_count += 1;
             let attempt =

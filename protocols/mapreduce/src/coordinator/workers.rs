@@ -154,10 +154,11 @@ impl Coordinator {
         ctx.set_timer(JobTimer::Heartbeat, interval);
     }
 
-    fn on_worker_failed<S: Setup>(&mut self, ctx: &Ctx<'_, '_, S>, worker: NodeId) {
+    fn on_worker_failed<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, worker: NodeId) {
         // Section 3.3: the tasks in progress on the worker are idle again.
         let state = self.workers.remove(&worker).expect("only a live worker can fail");
         for (attempt, assigned) in state.attempts {
+            ctx.reached("attempt-lost");
             self.forget_attempt(worker, attempt, assigned.task);
         }
 

@@ -36,7 +36,7 @@ pub(crate) struct Shuffle {
     retries: VecMap<NodeId, Vec<u32>>,
     consecutive_timeouts: VecMap<NodeId, u32>,
     /// Rotates the order of workers, so that reduce tasks do not all start with the same one.
-    rotation: usize,
+    rotation: u64,
     bug: Option<Bug>,
 }
 
@@ -67,7 +67,7 @@ impl Shuffle {
             deferred: VecSet::new(),
             retries: VecMap::new(),
             consecutive_timeouts: VecMap::new(),
-            rotation: attempt.0 as usize,
+            rotation: attempt.0,
             bug,
         }
     }
@@ -152,7 +152,8 @@ impl Shuffle {
         if workers.is_empty() {
             return;
         }
-        let first = self.rotation % workers.len();
+        // A cast before the division would drop the incarnation on a 32-bit target.
+        let first = (self.rotation % workers.len() as u64) as usize;
         workers.rotate_left(first);
         for worker in workers {
             self.queue.push(worker);

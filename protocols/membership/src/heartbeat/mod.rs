@@ -49,7 +49,7 @@ pub use node::Heartbeat;
 pub use params::HeartbeatParams;
 pub use seedbed_common::parts::detector::{Detector, Phi};
 
-use crate::membership_agrees;
+use crate::{declared_dead, membership_agrees};
 
 impl Protocol for Heartbeat {
     const NAME: &'static str = "heartbeat";
@@ -64,7 +64,7 @@ impl Protocol for Heartbeat {
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
-        vec![membership_agrees()]
+        vec![membership_agrees(), declared_dead()]
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {

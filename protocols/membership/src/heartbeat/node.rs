@@ -303,6 +303,7 @@ impl Heartbeat {
         for (&member, peer) in &self.peers {
             if peer.status.is_live() {
                 if peer.arrivals.has_timed_out(now, self.params.detector) {
+                    ctx.reached("declared-dead");
                     changes.push((member, MemberStatus::Dead));
                 }
             } else if now >= peer.status_since + cleanup_after {

@@ -14,6 +14,9 @@ use super::suspicion::TimeoutBounds;
 pub(super) fn report_change(ctx: &mut SwimCtx<'_>, member: NodeId, claim: Claim) {
     let version = u64::from(claim.incarnation);
     ctx.deliver(MemberUpdate { member, status: claim.status, version });
+    if claim.status == MemberStatus::Dead {
+        ctx.reached("declared-dead");
+    }
 }
 
 /// Claims.

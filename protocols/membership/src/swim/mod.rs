@@ -88,7 +88,7 @@ pub use message::{Body, SwimMessage, Update};
 pub use node::{Swim, SwimTimer};
 pub use params::{Gossip, Lifeguard, SuspicionTimeout, SwimParams};
 
-use crate::membership_agrees;
+use crate::{declared_dead, membership_agrees};
 
 impl Protocol for Swim {
     const NAME: &'static str = "swim";
@@ -104,7 +104,7 @@ impl Protocol for Swim {
         let death_noticed = Milestone::each_host("death-noticed", about, |_, _, node: &Self| {
             node.members.claims().any(|(_, claim)| claim.status == MemberStatus::Dead)
         });
-        vec![death_noticed, membership_agrees()]
+        vec![death_noticed, membership_agrees(), declared_dead()]
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {

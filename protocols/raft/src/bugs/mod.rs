@@ -23,7 +23,7 @@ bugs! {
         about: "A candidate counts a granted vote without checking its term.",
         source: "xnnyygn/xraft#33, andreev-io/little-raft#44",
     }
-    VoteReplyCountedTwice = "vote-reply-counted-twice" breaks "election-safety" {
+    VoteReplyCountedTwice = "vote-reply-counted-twice" breaks "election-quorum" {
         about: "A candidate counts replies instead of voters, so a duplicate counts twice.",
         source: "xnnyygn/xraft#27, microsoft/coyote-samples#8",
     }
@@ -160,7 +160,7 @@ bugs! {
         source: "Pillai et al., OSDI 2014, section 4",
     }
     // Members.
-    JointDecidedByUnion = "joint-decided-by-union" breaks "quorum-log" {
+    JointDecidedByUnion = "joint-decided-by-union" breaks "commit-quorum" {
         about: "A joint configuration uses one majority of all voters instead of separate old \
              and new majorities.",
         source: "async-raft/async-raft#62",
@@ -194,6 +194,10 @@ bugs! {
     ReadWithoutRound = "read-without-round" breaks "log-consistent" {
         about: "A leader answers reads without confirming that it is still the leader.",
         source: "deventlab/d-engine#381",
+    }
+    RoundConfirmedByHalf = "round-confirmed-by-half" breaks "heartbeat-quorum" {
+        about: "A leader confirms its leadership with half of the hosts instead of a majority.",
+        source: "openraft, change log d60f1e85",
     }
     StaleRoundConfirmed = "stale-round-confirmed" breaks "lease-disjoint" {
         about: "A reply to AppendEntries from an earlier term confirms a heartbeat round in the \

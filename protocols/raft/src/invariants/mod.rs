@@ -8,7 +8,9 @@
 //! | `persist-before-send` | messages | figure 2: "updated on stable storage" first |
 //! | `one-vote` | messages | section 5.2: one vote per term |
 //! | `monotone` | memory | figure 2: "increases monotonically" |
+//! | `election-quorum` | messages | section 5.2: votes from a majority |
 //! | `election-safety` | memory | figure 3 |
+//! | `heartbeat-quorum` | messages | thesis, section 6.4: replies from a majority |
 //! | `lease-disjoint` | memory and clocks | thesis, section 6.4.1 |
 //! | `leader-append-only` | memory | figure 3 |
 //! | `log-matching` | memory | figure 3 |
@@ -20,6 +22,7 @@
 //! | `leader-completeness` | memory | figure 3 |
 //! | `committed-prefix` | memory | section 5.4: committed entries are never lost |
 //! | `electable` | disks | section 5.4.1: the election restriction |
+//! | `commit-quorum` | messages | section 5.3: replicated on a majority |
 //! | `quorum-log` | disks | section 5.4.3: any two majorities overlap |
 //! | `state-machine-safety` | applied entries | figure 3 |
 //!
@@ -60,6 +63,7 @@ mod durable_log;
 mod elections;
 mod history;
 mod logs;
+mod quorums;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -81,7 +85,9 @@ pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
         durability::persist_before_send(shared.clone()),
         elections::one_vote(),
         durability::monotone(),
+        quorums::election_quorum(),
         election_safety(),
+        quorums::heartbeat_quorum(),
         elections::lease_disjoint(),
         logs::leader_append_only(),
         logs::log_matching(shared.clone()),
@@ -93,6 +99,7 @@ pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
         commitment::leader_completeness(shared.clone()),
         commitment::committed_prefix(shared.clone()),
         commitment::electable(shared.clone()),
+        quorums::commit_quorum(),
         durability::quorum_log(shared),
         state_machine_safety(),
     ]

@@ -52,9 +52,11 @@ mod snapshots;
 use seedbed_common::generate::{Declaration, json};
 use std::time::Duration;
 
+use seedbed_common::parts::failover::{FAILOVER_TIME, failover_time};
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    FaultClass, FileRange, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance,
+    Backlog, FaultClass, FileRange, Measure, OptionsError, Protocol, Schema, Selector, Status,
+    Tolerance,
 };
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
@@ -70,6 +72,7 @@ pub use params::{KvParams, ReadPath};
 impl Protocol for Kv {
     const NAME: &'static str = "kv";
     const ABOUT: &'static str = "a key/value store on Raft, with sessions";
+    const MAIN_MEASURES: &'static [&'static str] = &[FAILOVER_TIME];
     const OPTIONS: fn() -> Schema = KvParams::schema;
 
     fn check_params(params: &KvParams) -> Result<(), OptionsError> {
@@ -94,7 +97,8 @@ impl Protocol for Kv {
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![leader::leaderless_time(), leader::elections()]
+        let failover = failover_time(|node: &Kv| node.raft().commit());
+        vec![failover, leader::leaderless_time(), leader::elections()]
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {
@@ -129,6 +133,10 @@ impl Protocol for Kv {
 
     fn liveness_bound(params: &KvParams, hosts: usize) -> Duration {
         Raft::liveness_bound(&params.raft, hosts)
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        world.project(RAFT, Kv::raft, Raft::backlogs)
     }
 
     fn check_usual_params(params: &KvParams) -> Result<(), OptionsError> {

@@ -21,8 +21,8 @@ mod requests;
 
 use std::fmt;
 
-use seedbed_common::{RoleKind, Selector, Status};
-use seedbed_sim::{Embeds, VecSet};
+use seedbed_common::{Backlog, RoleKind, Selector, Status};
+use seedbed_sim::{Embeds, VecSet, View};
 use serde::Serialize;
 
 use crate::Raft;
@@ -121,6 +121,12 @@ pub fn selectors<N: GroupHost>() -> Vec<Selector<N>> {
         }
         by_first_group.iter().map(|(_, host)| *host).collect()
     })]
+}
+
+/// The entries and snapshot bytes that the followers of all groups lack.
+pub fn backlogs<N: GroupHost>(world: &View<'_, N>) -> Vec<Backlog> {
+    let replicas = world.all_nodes().flat_map(|(_, node)| node.groups().replicas.values());
+    replicas.flat_map(|replica| replica.raft.follower_backlogs()).collect()
 }
 
 /// The status of a host that leads exactly one of the first groups. The names are literals, because

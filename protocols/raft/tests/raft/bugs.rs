@@ -15,6 +15,8 @@ const SEEDS: u64 = 300;
 
 /// These bugs need a scripted situation or a disk fault. A library scenario covers each of them.
 const BY_SCENARIO: &[Bug] = &[
+    // Its scenario disables `election-quorum`, which fails before there are two leaders.
+    Bug::StaleVoteCounted,
     Bug::BothLogEndsCompared,
     Bug::PreVoteHidesTerm,
     Bug::CandidatesDeposeLeaders,

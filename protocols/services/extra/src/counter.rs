@@ -165,7 +165,7 @@ fn final_reads(
 fn all_counted(records: &[HistoryRecord<Counter>]) -> Verdict {
     let scan = seedbed_checkers_extra::counter(&final_reads(records), 0);
     if scan.report.acknowledged == 0 || scan.report.reads == 0 {
-        return Verdict::unknown("all-counted: needs an addition and a final read".to_owned());
+        return Verdict::vacuous("all-counted: needs an addition and a final read".to_owned());
     }
     scan.verdict
 }
@@ -211,7 +211,7 @@ fn reads_sound(records: &[HistoryRecord<Counter>]) -> Verdict {
     if has_read {
         Verdict::Pass
     } else {
-        Verdict::unknown("reads-sound: no read completed".to_owned())
+        Verdict::vacuous("reads-sound: no read completed".to_owned())
     }
 }
 
@@ -233,6 +233,6 @@ fn replicas_equal(records: &[HistoryRecord<Counter>]) -> Verdict {
     }
     match first {
         Some(_) => Verdict::Pass,
-        None => Verdict::unknown("replicas-equal: no final read completed".into()),
+        None => Verdict::vacuous("replicas-equal: no final read completed".into()),
     }
 }

@@ -2,15 +2,19 @@
 
 use seedbed_common::parts::host_set::HostSet;
 use seedbed_common::{Measure, RunTotals};
-use seedbed_sim::{Node, Observation, SimTime, VecMap, View, Watch};
+use seedbed_sim::{Answer, Node, NodeId, Observation, SimTime, VecMap, View, Watch};
 
-use super::Broadcast;
+use super::{Broadcast, BroadcastRet};
 
 pub(super) fn all<N: Node<Service = Broadcast>>() -> Vec<Box<dyn Measure<N>>> {
-    let kinds = [ReachMetric::Reliability, ReachMetric::Median, ReachMetric::Longest];
+    let kinds =
+        [ReachMetric::Reliability, ReachMetric::Median, ReachMetric::Longest, ReachMetric::Spread];
     kinds
         .into_iter()
-        .map(|metric| Box::new(ReachMeasure { metric, values: VecMap::new() }) as Box<_>)
+        .map(|metric| {
+            Box::new(ReachMeasure { metric, values: VecMap::new(), has_withdrawals: false })
+                as Box<_>
+        })
         .collect()
 }
 
@@ -19,12 +23,14 @@ enum ReachMetric {
     Reliability,
     Median,
     Longest,
+    Spread,
 }
 
 #[derive(Debug)]
 struct ReachMeasure {
     metric: ReachMetric,
     values: VecMap<u64, ValueProgress>,
+    has_withdrawals: bool,
 }
 
 /// The progress of one value.
@@ -49,6 +55,21 @@ impl ReachMeasure {
         times.sort_unstable();
         times
     }
+
+    /// The longest time for a value to reach the hosts that still run. It is infinite if one of
+    /// them lacks a value. Withdrawn values need not arrive, so a run with any has no such time.
+    fn spread_time_ns(&self, running: &[NodeId]) -> Option<f64> {
+        let time = |value: &ValueProgress| {
+            let lacks =
+                |host: &NodeId| value.hosts.contains(*host) && !value.reached.contains(*host);
+            if running.iter().any(lacks) {
+                f64::INFINITY
+            } else {
+                (value.last - value.begun).as_nanos() as f64
+            }
+        };
+        self.values.values().map(time).reduce(f64::max).filter(|_| !self.has_withdrawals)
+    }
 }
 
 impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
@@ -57,6 +78,7 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
             ReachMetric::Reliability => "reliability",
             ReachMetric::Median => "everywhere_p50_ns",
             ReachMetric::Longest => "everywhere_max_ns",
+            ReachMetric::Spread => "spread_time_ns",
         }
     }
 
@@ -65,14 +87,20 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
             ReachMetric::Reliability => "the share of hosts that a value reaches, on average",
             ReachMetric::Median => "the median time for a value to reach all hosts",
             ReachMetric::Longest => "the longest time for a value to reach all hosts",
+            ReachMetric::Spread => {
+                "the time that the slowest value takes to reach all running hosts"
+            }
         }
     }
 
     fn watches(&self) -> Watch {
-        Watch::DELIVERED
+        Watch::DELIVERED | Watch::REPLIED
     }
 
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) {
+        if let Observation::Replied { answer: Answer::Done(BroadcastRet::Withdrawn), .. } = seen {
+            self.has_withdrawals = true;
+        }
         let Observation::Delivered { host, item } = seen else { return };
         let now = world.now();
         let spread = self.values.entry(**item).or_insert_with(|| {
@@ -87,7 +115,7 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
         }
     }
 
-    fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, N>) -> Option<f64> {
         if self.values.is_empty() {
             return None;
         }
@@ -101,6 +129,10 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
             }
             ReachMetric::Median => times.get(times.len() / 2).map(|time| *time as f64),
             ReachMetric::Longest => times.last().map(|time| *time as f64),
+            ReachMetric::Spread => {
+                let running: Vec<NodeId> = world.nodes().map(|(host, _)| host).collect();
+                self.spread_time_ns(&running)
+            }
         }
     }
 }

@@ -114,6 +114,7 @@ impl Service for Broadcast {
 
 impl TestableService for Broadcast {
     const ABOUT: &'static str = "a value published at one host eventually reaches every host";
+    const MAIN_MEASURES: &'static [&'static str] = &["spread_time_ns"];
 
     compile_once!();
 

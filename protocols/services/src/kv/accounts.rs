@@ -68,7 +68,7 @@ impl BankOptions {
 fn total_is_kept(records: &[HistoryRecord<Kv>]) -> Verdict {
     let accounts = accounts(records);
     if accounts.is_empty() {
-        return Verdict::unknown("bank: the history has no transfers".to_owned());
+        return Verdict::vacuous("bank: the history has no transfers".to_owned());
     }
     let rules = BankRules { total: Some(0), may_be_negative: true };
     let ask = |_, op: &KvOp| match op {

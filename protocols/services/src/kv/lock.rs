@@ -203,7 +203,7 @@ fn one_holder(records: &[HistoryRecord<Kv>]) -> Verdict {
     };
     let history = translate_history(records, ask, answer);
     if history.operations().is_empty() {
-        return Verdict::unknown("mutual-exclusion: no client requested the lock".to_owned());
+        return Verdict::vacuous("mutual-exclusion: no client requested the lock".to_owned());
     }
     mutual_exclusion(&history, CrashedHolders::KeepIt).verdict
 }

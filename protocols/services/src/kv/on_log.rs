@@ -6,8 +6,8 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    BugInfo, FaultClass, FileRange, OptionsError, Properties, Protocol, Schema, Selector, Status,
-    Tolerance,
+    Backlog, BugInfo, FaultClass, FileRange, OptionsError, Properties, Protocol, Schema, Selector,
+    Status, Tolerance,
 };
 use seedbed_sim::{
     Answer, ConnectionEvent, ConnectionId, Context, DiskError, DiskResult, Embedded,
@@ -311,5 +311,9 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
 
     fn liveness_bound(params: &L::Params, hosts: usize) -> Duration {
         L::liveness_bound(params, hosts)
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        world.project(LOG, Self::log, L::backlogs)
     }
 }

@@ -44,11 +44,11 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+    Backlog, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
 };
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
-use seedbed_sim::{Context, Invariant, Milestone};
+use seedbed_sim::{Context, Invariant, Milestone, View};
 
 pub use bugs::{BUGS, Bug};
 pub use message::OutboxMessage;
@@ -127,6 +127,10 @@ impl Protocol for Outbox {
 
     fn tolerance(params: &OutboxParams, hosts: usize) -> Tolerance {
         Tolerance { crashes: params.groups.minority(hosts), clocks: true, ..Tolerance::default() }
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        multi::backlogs(world)
     }
 
     fn convergence_bound(params: &OutboxParams, hosts: usize) -> Duration {

@@ -54,11 +54,13 @@ use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::units::Nanos;
-use seedbed_common::{OptionsError, Protocol, Schema, Selector, Status, Tolerance, options};
+use seedbed_common::{
+    Backlog, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+};
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
 use seedbed_services::kv::generated_load;
-use seedbed_sim::{Context, Invariant, Milestone};
+use seedbed_sim::{Context, Invariant, Milestone, View};
 
 pub use bugs::{BUGS, Bug};
 pub use message::ShardedMessage;
@@ -139,6 +141,10 @@ impl Protocol for ShardedKv {
 
     fn tolerance(params: &ShardedParams, hosts: usize) -> Tolerance {
         Tolerance { crashes: params.groups.minority(hosts), clocks: true, ..Tolerance::default() }
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        multi::backlogs(world)
     }
 
     /// The time for elections. It does not cover a backlog of many configurations, or shards that

@@ -90,11 +90,12 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    FaultClass, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+    Backlog, FaultClass, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance,
+    options,
 };
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
-use seedbed_sim::{Context, Invariant, Milestone};
+use seedbed_sim::{Context, Invariant, Milestone, View};
 use serde::{Deserialize, Serialize};
 
 pub use bugs::Bug;
@@ -237,6 +238,10 @@ impl Protocol for Spanner {
             clocks: !params.true_time,
             ..Tolerance::default()
         }
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        multi::backlogs(world)
     }
 
     /// Wrong clocks can reorder transactions, but cannot break their isolation.

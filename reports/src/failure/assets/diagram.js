@@ -189,7 +189,7 @@ class Diagram {
         ${circle(step.isDecisive ? "badge decisive" : "badge", x, y, 9.5)}
         ${caption("number", x, y, `${step.index + 1}`)}</g>`;
     }
-    if (this.badges.has(violation) || !this.shows(violationTime)) return;
+    if (violationTime === null || this.badges.has(violation) || !this.shows(violationTime)) return;
     const [x, y] = [this.x(violationTime), this.bottom];
     this.shapes += rect("deadline", [x, x], y / 2, y) + circle("violation", x, y + 4, 5);
     this.label("needed", "violation", (width) => [[x + 9, y + 17], [x - 9 - width, y + 17]]);

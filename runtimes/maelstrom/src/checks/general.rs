@@ -37,6 +37,24 @@ pub(super) fn echoed(calls: &[Call<Maelstrom>]) -> InvariantResult {
     Ok(())
 }
 
+/// A node that has lost the end of a log gives a restart probe the offset of an earlier message.
+pub(super) fn offsets_survive(calls: &[Call<Maelstrom>]) -> InvariantResult {
+    let mut earlier = BTreeMap::new();
+    for call in calls {
+        let (Request::Send { key, message }, Some(Reply::Offset(offset))) = (&call.op, call.ret())
+        else {
+            continue;
+        };
+        if !call.is_final {
+            earlier.insert((key, offset), message);
+        } else if let Some(lost) = earlier.get(&(key, offset)) {
+            let problem = format!("offset {offset} of log {key} had {lost}, but was used again");
+            return blame(call, problem);
+        }
+    }
+    Ok(())
+}
+
 fn describe_failure(call: &Call<Maelstrom>) -> &'static str {
     match call.outcome {
         Outcome::Ok(_) | Outcome::Fail => "got an error",

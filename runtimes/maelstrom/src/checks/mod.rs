@@ -5,8 +5,8 @@ mod general;
 mod tests;
 mod translated;
 
+use seedbed_checkers::Verdict;
 use seedbed_checkers::scans::SetReport;
-use seedbed_checkers::{UnknownReason, Verdict};
 use seedbed_checkers_transactions::IsolationLevel;
 use seedbed_common::{CheckKind, HistoryMeasure, HistoryRecord};
 
@@ -64,7 +64,7 @@ pub(crate) fn all() -> Vec<CheckKind<Maelstrom>> {
             "each key is a linearizable register",
             translated::registers,
         ),
-        CheckKind::new("logs-consistent", "polls lose, skip and reorder nothing", translated::logs),
+        logs_consistent(),
     ];
     for level in IsolationLevel::ALL {
         let check = move |records: &Records| translated::transactions(level, records);
@@ -73,16 +73,21 @@ pub(crate) fn all() -> Vec<CheckKind<Maelstrom>> {
     checks
 }
 
+fn logs_consistent() -> CheckKind<Maelstrom> {
+    let (name, about) = ("logs-consistent", "polls lose, skip and reorder nothing");
+    let probes = CheckKind::from_calls(name, about, general::offsets_survive);
+    CheckKind::new(name, about, move |records| {
+        translated::logs(records).merge((probes.checker)(records))
+    })
+}
+
 /// Like `each-type-succeeds`, but it does not blame the program. The cause may be a wrong mapping
 /// of requests, or too many faults.
 fn each_type_tested() -> CheckKind<Maelstrom> {
     let about = "the run is unknown unless each type of request succeeds";
     let strict = CheckKind::from_calls(EACH_TYPE_TESTED, about, general::each_type_succeeds);
     CheckKind::new(EACH_TYPE_TESTED, about, move |records| match (strict.checker)(records) {
-        Verdict::Fail(explanation) => Verdict::Unknown(UnknownReason {
-            message: explanation.summary,
-            is_out_of_budget: false,
-        }),
+        Verdict::Fail(explanation) => Verdict::unknown(explanation.summary),
         other => other,
     })
 }

@@ -15,7 +15,7 @@ use seedbed_sim::{ClientRecord, HistoryEvent, OpId, Outcome};
 
 use super::Records;
 use crate::replies::{CompletedStep, Reply, micro_op_of};
-use crate::requests::{Maelstrom, Request};
+use crate::requests::{Maelstrom, PROBE_MESSAGE, Request};
 
 /// Converts each call to an operation and an outcome of another model, or drops it.
 fn translate<O: Clone, R: Clone>(
@@ -135,9 +135,16 @@ pub(super) fn transactions(level: IsolationLevel, records: &Records) -> Verdict 
 }
 
 pub(super) fn logs(records: &Records) -> Verdict {
+    // A client may repeat a restart probe, and no poll need follow it. So this check omits them.
+    let is_probe =
+        |call: &Call<Maelstrom>| call.is_final && matches!(call.op, Request::Send { .. });
+    let ignored = calls::<Maelstrom>(records).iter().any(is_probe).then_some(PROBE_MESSAGE);
     let history = translate(records, |call| {
+        if is_probe(call) {
+            return None;
+        }
         let has_polled = matches!(call.op, Request::Poll(_));
-        Some((kafka_op(call)?, outcome_of(call, |_| Some(KafkaRet { has_polled }))))
+        Some((kafka_op(call, ignored)?, outcome_of(call, |_| Some(KafkaRet { has_polled }))))
     });
     match seedbed_checkers_extra::kafka::check(&history, true).verdict {
         // Maelstrom lets two producers get their offsets in any order. Only cycles between
@@ -147,7 +154,8 @@ pub(super) fn logs(records: &Records) -> Verdict {
     }
 }
 
-fn kafka_op(call: &Call<Maelstrom>) -> Option<KafkaOp> {
+/// Leaves the message `ignored` out of polls.
+fn kafka_op(call: &Call<Maelstrom>, ignored: Option<u64>) -> Option<KafkaOp> {
     let text = |key: &u64| Value::Text(key.to_string());
     let number = |value: u64| Value::Int(value as i64);
     let step = match (&call.op, call.ret()) {
@@ -164,10 +172,8 @@ fn kafka_op(call: &Call<Maelstrom>) -> Option<KafkaOp> {
                 |&(offset, value): &(u64, u64)| PolledMessage { offset, value: number(value) };
             let mut batches = Vec::new();
             for (key, messages) in logs {
-                batches.push(Batch {
-                    key: text(key),
-                    messages: messages.iter().map(polled).collect(),
-                });
+                let kept = messages.iter().filter(|(_, message)| Some(*message) != ignored);
+                batches.push(Batch { key: text(key), messages: kept.map(polled).collect() });
             }
             KafkaStep::Poll(batches)
         }

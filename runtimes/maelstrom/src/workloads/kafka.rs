@@ -7,7 +7,7 @@ use seedbed_sim::{ClientView, NodeId, Outcome, Rng};
 use super::keys::{FreshWrite, KeyPool};
 use super::{Generator, LastCall, own_node};
 use crate::replies::Reply;
-use crate::requests::{Offsets, Request};
+use crate::requests::{Offsets, PROBE_MESSAGE, Request};
 
 /// A consumer moves to the keys that are in use at one of this many requests.
 const REQUESTS_PER_ASSIGNMENT: u64 = 16;
@@ -16,6 +16,8 @@ const KEYS_PER_FINAL_POLL: usize = 8;
 /// It gives up on missing messages after this many polls in a row without a new one. A node on top
 /// of `seq-kv` needs several reads to catch up.
 const EMPTY_POLLS_MAX: u32 = 30;
+/// Each node gets a restart probe for at most this many logs.
+const PROBED_KEYS_MAX: usize = 10;
 
 #[derive(Default)]
 struct Consumer {
@@ -33,11 +35,13 @@ impl Consumer {
         let mut highest = Offsets::new();
         for (key, messages) in logs {
             let position = self.positions.entry(*key).or_default();
-            for (offset, _) in messages {
+            for (offset, message) in messages {
                 if *offset >= *position {
                     *position = offset.saturating_add(1);
                     highest.insert(*key, *offset);
-                    self.missing = self.missing.saturating_sub(1);
+                    if *message != PROBE_MESSAGE {
+                        self.missing = self.missing.saturating_sub(1);
+                    }
                 }
             }
         }
@@ -55,11 +59,23 @@ impl Consumer {
 pub(super) struct KafkaClients {
     keys: KeyPool,
     consumers: BTreeMap<u32, Consumer>,
+    /// `None` without `restart_probes`.
+    probes_sent: Option<usize>,
 }
 
 impl KafkaClients {
-    pub(super) fn new(keys: KeyPool) -> KafkaClients {
-        KafkaClients { keys, consumers: BTreeMap::new() }
+    pub(super) fn new(keys: KeyPool, has_probes: bool) -> KafkaClients {
+        KafkaClients { keys, consumers: BTreeMap::new(), probes_sent: has_probes.then_some(0) }
+    }
+
+    /// An empty poll does not prove that a log is lost, but an offset that is used again does.
+    fn next_probe(&mut self, members: &[NodeId]) -> Option<(Request, NodeId)> {
+        let sent = self.probes_sent.as_mut()?;
+        let keys = self.keys.active.len().min(PROBED_KEYS_MAX);
+        let node = *members.get(*sent / keys)?;
+        let key = self.keys.active[*sent % keys];
+        *sent += 1;
+        Some((Request::Send { key, message: PROBE_MESSAGE }, node))
     }
 }
 
@@ -111,6 +127,9 @@ impl Generator for KafkaClients {
             consumer.missing += sent;
         }
         let keys: Vec<u64> = consumer.positions.keys().copied().collect();
-        (!keys.is_empty()).then_some((Request::ListCommittedOffsets(keys), node))
+        if keys.is_empty() {
+            return self.next_probe(client.members);
+        }
+        Some((Request::ListCommittedOffsets(keys), node))
     }
 }

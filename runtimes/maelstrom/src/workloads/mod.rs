@@ -43,6 +43,10 @@ options! {
         max_txn_length: u64 = 4,
         /// Whether clients read the whole state after the heal, until each node has answered.
         final_reads: bool = true,
+        /// Whether clients ask each node after the heal, even without `final_reads`, to find state
+        /// that a restart has lost. If `maelstrom` tolerates crashes, a node may refuse such a
+        /// request, and the next node then gets it.
+        restart_probes: bool = false,
     }
 }
 
@@ -92,7 +96,7 @@ fn plan(workload: WorkloadName, options: &LoadOptions) -> WorkloadPlan<Maelstrom
         |keys, update| simple::Transactions { keys, length_max, update, final_reads: 0 };
     let generator: Rc<RefCell<dyn Generator>> = match workload {
         WorkloadName::Echo => shared(simple::Echoes),
-        WorkloadName::UniqueIds => shared(simple::IdRequests),
+        WorkloadName::UniqueIds => shared(simple::IdRequests::default()),
         WorkloadName::Broadcast => {
             shared(simple::Updates::new(|count, _| Request::Broadcast(count)))
         }
@@ -104,7 +108,7 @@ fn plan(workload: WorkloadName, options: &LoadOptions) -> WorkloadPlan<Maelstrom
             shared(simple::Updates::new(|_, rng| Request::AddDelta(rng.below(10) as i64 - 5)))
         }
         WorkloadName::LinKv => shared(simple::Registers::default()),
-        WorkloadName::Kafka => shared(kafka::KafkaClients::new(keys)),
+        WorkloadName::Kafka => shared(kafka::KafkaClients::new(keys, options.restart_probes)),
         WorkloadName::TxnListAppend => {
             shared(transactions(keys, |key, value| TxnStep::Append { key, value }))
         }
@@ -114,9 +118,9 @@ fn plan(workload: WorkloadName, options: &LoadOptions) -> WorkloadPlan<Maelstrom
     };
     let config = client_config(options.clients, Some(options.rate), options.timeout);
     let config = ClientConfig { attempt_timeout: config.timeout, ..config };
-    let has_final_reads = options.final_reads;
+    let LoadOptions { final_reads, restart_probes, .. } = *options;
     let client = move |_| {
-        Box::new(MaelstromClient { generator: generator.clone(), has_final_reads })
+        Box::new(MaelstromClient { generator: generator.clone(), final_reads, restart_probes })
             as Box<dyn Workload<_>>
     };
     WorkloadPlan { is_sticky: true, ..WorkloadPlan::new(options.clients, config, client) }
@@ -151,7 +155,8 @@ fn own_node(client: &ClientView<'_>) -> Option<NodeId> {
 
 struct MaelstromClient {
     generator: Rc<RefCell<dyn Generator>>,
-    has_final_reads: bool,
+    final_reads: bool,
+    restart_probes: bool,
 }
 
 impl Workload<Maelstrom> for MaelstromClient {
@@ -170,10 +175,12 @@ impl Workload<Maelstrom> for MaelstromClient {
         client: &ClientView<'_>,
         last: Option<&Reply>,
     ) -> Option<(Request, Target)> {
-        if !self.has_final_reads {
+        if !self.final_reads && !self.restart_probes {
             return None;
         }
         let (request, node) = self.generator.borrow_mut().next_final(client, last)?;
-        Some((request, Target::Host(node)))
+        // A correct follower may refuse a probe.
+        let is_probe = !self.final_reads || matches!(request, Request::Send { .. });
+        Some((request, if is_probe { Target::Preferred(node) } else { Target::Host(node) }))
     }
 }

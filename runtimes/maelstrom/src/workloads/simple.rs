@@ -17,11 +17,26 @@ impl Generator for Echoes {
     }
 }
 
-pub(super) struct IdRequests;
+#[derive(Default)]
+pub(super) struct IdRequests {
+    final_requests: u64,
+}
 
 impl Generator for IdRequests {
     fn next(&mut self, _: u32, _: LastCall<'_>, _: &mut Rng) -> Request {
         Request::Generate
+    }
+
+    fn next_final(
+        &mut self,
+        client: &ClientView<'_>,
+        _: Option<&Reply>,
+    ) -> Option<(Request, NodeId)> {
+        // One is too few: a fault may have dropped the reply with the id that it repeats.
+        const IDS_PER_NODE: u64 = 3;
+        let ids = IDS_PER_NODE * client.members.len() as u64;
+        let (_, node) = next_final_read(&mut self.final_requests, ids, client)?;
+        Some((Request::Generate, node))
     }
 }
 

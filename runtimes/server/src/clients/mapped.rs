@@ -28,7 +28,6 @@ pub(crate) struct MappedClient {
     timeout: Duration,
     workload: WorkloadName,
     mappings: BTreeMap<String, RequestMapping>,
-    templates: Templates,
     host_variables: Variables,
     exchanges: BTreeMap<SocketId, Exchange>,
 }
@@ -76,7 +75,8 @@ impl MappedClient {
         sockets: &Sockets,
     ) -> Option<MappedClient> {
         let client = &params.client;
-        let authority = render(ctx, params, client.http.as_ref().or(client.resp.as_ref())?);
+        let authority = client.http.as_ref().or(client.resp.as_ref())?;
+        let authority = render(ctx, params, &Templates::new(), authority);
         let address = authority.split_once(':').and_then(|(host, port)| {
             Some(SocketAddrV4::new(sockets.resolve(host)?, port.parse().ok()?))
         });
@@ -93,7 +93,6 @@ impl MappedClient {
             timeout: client.timeout.duration(),
             workload: params.workload,
             mappings: client.requests.clone(),
-            templates: Templates::new(),
             host_variables: host_variables(ctx, params),
             exchanges: BTreeMap::new(),
         })
@@ -110,7 +109,7 @@ impl MappedClient {
         if let Value::Object(fields) = op.fields() {
             variables.extend(fields);
         }
-        let (templates, mapping) = (&self.templates, &self.mappings[kind]);
+        let (templates, mapping) = (&Templates::new(), &self.mappings[kind]);
         let request = if self.is_http {
             http::encode(templates, mapping, &variables, &self.authority)
         } else {
@@ -236,13 +235,14 @@ impl MappedClient {
         kind: &str,
         variables: &Variables,
     ) -> Result<Option<Answer<Ret<ServerHost>>>, String> {
+        let templates = Templates::new();
         for rule in &self.mappings[kind].outcomes {
-            if !self.templates.holds(&rule.condition, variables)? {
+            if !templates.holds(&rule.condition, variables)? {
                 continue;
             }
             let mut body = Variables::new();
             for (name, value) in rule.ok.iter().flatten() {
-                body.insert(name.clone(), self.templates.fill(value, variables)?);
+                body.insert(name.clone(), templates.fill(value, variables)?);
             }
             body.insert("type".to_owned(), json!(format!("{kind}_ok")));
             if let Some(error) = rule.error {

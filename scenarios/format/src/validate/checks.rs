@@ -14,7 +14,7 @@ const OWN_CHECKS: &[&str] = &["milestone", "without"];
 
 pub(super) fn check(root: &Cursor<'_>) {
     let scenario = root.scenario;
-    for (check, at) in root.key("checks").each(&scenario.checks) {
+    for (check, at) in root.key("checks").each(scenario.named_checks()) {
         check_one(check, &at);
     }
     for (name, share) in &scenario.sometimes {
@@ -47,13 +47,14 @@ pub(super) fn check(root: &Cursor<'_>) {
     }
 }
 
-/// A history checker runs only if `checks` names it, so it cannot fail otherwise.
+/// If `checks` leaves a history checker out, that checker cannot fail.
 fn check_is_run(property: &str, at: &Cursor<'_>) {
     let scenario = at.scenario;
     let Some(service) = at.vocabulary.service else { return };
     let is_checker = service.checks.iter().any(|check| check.name == property);
     let is_invariant = at.vocabulary.invariants.contains(&property);
-    let is_named = scenario.has_check(property) || scenario.has_check(PROMISED);
+    let is_named =
+        scenario.has_check(property) || scenario.has_check(PROMISED) || scenario.checks.is_none();
     if is_checker && !is_invariant && !is_named {
         let help = format!("add `\"{property}\"` to `checks`, or set `expect` to `\"pass\"`");
         at.error_with_help(format!("this scenario does not check `{property}`"), help);

@@ -18,6 +18,7 @@
 //! states    the state of the hosts at the end
 //! envelope  the fields of a foreign message that matter
 //! phrases   events -> sentences
+//! tour      the first steps of a run without a violation
 //! causality the point of no return, from continuations with other seeds
 //! ```
 //!
@@ -42,6 +43,7 @@ mod steps;
 mod symptom;
 mod thread;
 mod topic;
+mod tour;
 mod waits;
 
 use std::ops::Range;
@@ -54,6 +56,7 @@ pub use self::faults::Effort;
 pub use self::graph::{
     Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, Trigger,
 };
+pub use self::tour::tour;
 use crate::failure::replay::run_with_digests;
 use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOutput, TraceWindow};
@@ -81,6 +84,8 @@ pub struct Explanation {
     pub title: String,
     /// How the violation came about, in one or two sentences.
     pub how: String,
+    /// Whether the run has no violation, so that the steps only show how it begins.
+    pub is_tour: bool,
     /// The violating event. `None` if a deadline passed or a check of the whole run failed.
     pub violation: Option<usize>,
     /// The time of the violation. If a history check failed, this is the end of the last

@@ -68,7 +68,7 @@ pub(super) fn expectations(json: &Value, scenario: &Scenario) -> Vec<String> {
 
 pub(super) fn expectations_outside_script(scenario: &Scenario) -> Vec<String> {
     let mut names = Vec::new();
-    for check in &scenario.checks {
+    for check in scenario.named_checks() {
         match check {
             Check::Milestone(check) => names.push(check.name.clone()),
             Check::Checker(check) if Band::deserialize(&check.options).is_ok() => {

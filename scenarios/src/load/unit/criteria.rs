@@ -44,7 +44,7 @@ impl Criteria {
     /// The criteria of a scenario.
     #[must_use]
     pub fn of(scenario: &Scenario) -> Criteria {
-        let checked = scenario.checks.iter().filter_map(|check| match check {
+        let checked = scenario.named_checks().iter().filter_map(|check| match check {
             Check::Milestone(check) => Some(check.name.clone()),
             Check::Checker(_) | Check::Without(_) => None,
         });

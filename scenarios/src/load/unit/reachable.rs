@@ -1,8 +1,10 @@
 //! The milestones and message kinds that the runs of a protocol can reach.
 
-use seedbed_interface::Vocabulary;
+use seedbed_interface::AnyProtocol;
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
+
+use crate::run::MainMeasure;
 
 /// The milestones and message kinds that a sweep should reach. The results header stores them, so
 /// that `merge` does not need the protocol.
@@ -22,16 +24,20 @@ pub struct Reachable {
 }
 
 /// The milestones of a protocol that mean that it has converged, as opposed to incidents.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Convergence {
     /// The milestones whose first time is plotted.
     pub first: Vec<String>,
     /// The milestones that should hold again after the heal.
     pub after_heal: Vec<String>,
+    /// The main measures, in the order in which a sweep shows them. Empty in older results.
+    #[serde(default)]
+    pub measures: Vec<MainMeasure>,
 }
 
 impl Reachable {
-    pub(crate) fn new(words: Vocabulary) -> Reachable {
+    pub(crate) fn new(protocol: &dyn AnyProtocol) -> Reachable {
+        let words = protocol.vocabulary();
         let mut receives: VecMap<String, Vec<String>> = VecMap::new();
         for &(role, kinds) in words.receives {
             receives
@@ -44,6 +50,7 @@ impl Reachable {
         let convergence = Some(Convergence {
             first: owned(words.convergence),
             after_heal: owned(words.convergence_after_heal),
+            measures: MainMeasure::all_of(protocol),
         });
         Reachable { milestones, kinds: words.kinds, receives, convergence }
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, VecMap, Violation};
 
+use super::backlogs::BacklogTracker;
 use super::qualities::Leadership;
 use crate::format::{Check, EndShape, MilestoneCheck, Scenario, Since};
 use crate::run::faults::{FaultInjector, Reminder};
@@ -49,6 +50,7 @@ pub(crate) struct Driver<'a> {
     pub(super) checks_liveness: bool,
     /// Whether a client was unfinished at that time.
     pub(super) were_clients_late: bool,
+    pub(super) backlogs: BacklogTracker,
     /// Why the run was extended. A run that then reaches a limit reports this.
     pub(super) suspicion: Option<String>,
     /// The leader at the first fault, for the check `stable-leader`.
@@ -82,6 +84,7 @@ impl<'a> Driver<'a> {
             liveness_bound,
             checks_liveness,
             were_clients_late: false,
+            backlogs: BacklogTracker::default(),
             suspicion: None,
             first_leader: None,
             milestone_checks: Vec::new(),
@@ -119,7 +122,7 @@ impl<'a> Driver<'a> {
 
     /// Schedules the deadlines of the milestone checks that count from `since`.
     fn remind_of_milestones(&mut self, since: Since) {
-        for check in &self.scenario.checks {
+        for check in self.scenario.named_checks() {
             if let Check::Milestone(check) = check
                 && check.after == since
             {

@@ -2,7 +2,8 @@
 //!
 //! A protocol's bounds are estimates: they know neither the network nor the clients. A run that
 //! exceeds one therefore goes on, and gets a warning. It fails only after [`PATIENCE`] times the
-//! bound. Bounds that a scenario states are not extended.
+//! bound, counted from the last time that one of the protocol's backlogs shrank. Bounds that a
+//! scenario states are not extended.
 
 use std::time::Duration;
 
@@ -66,7 +67,9 @@ impl Driver<'_> {
         let timeouts = self.world.client_configs().map(|config| config.attempt_timeout);
         let bound = timeouts.fold(bound.max(hardware_bound(self.world)), Duration::max);
         let now = self.world.now();
-        let stuck_at = client.since.saturating_add(bound.saturating_mul(PATIENCE));
+        let progress = self.look_at_backlogs();
+        let idle_since = self.backlogs.shrank_at.map_or(client.since, |at| at.max(client.since));
+        let stuck_at = idle_since.saturating_add(bound.saturating_mul(PATIENCE));
         // The clients get at least all of `settle`.
         let stuck_at = stuck_at.max(self.end_at);
         if now >= stuck_at {
@@ -74,11 +77,16 @@ impl Driver<'_> {
             let message = format!("{after} after the heal, {}", client.description);
             return self.violated(CLIENTS_FINISHED, message);
         }
-        self.suspicion.get_or_insert(client.description);
+        self.suspicion.get_or_insert(progress.unwrap_or(client.description));
         let next = now.saturating_add(bound / LOOKS_PER_BOUND).min(stuck_at);
         self.end_at = self.end_at.max(next);
         self.remind(next, Reminder::Clients);
         Ok(())
+    }
+
+    /// Describes a backlog that has shrunk since the last look, if there is one.
+    fn look_at_backlogs(&mut self) -> Option<String> {
+        self.backlogs.observe(self.world.run.backlogs(), self.world.now())
     }
 
     fn heal_time(&self) -> SimTime {
@@ -105,7 +113,7 @@ impl Driver<'_> {
     /// Checks the history. While only eventual checks fail, lets the hosts converge further and
     /// repeats the final operations.
     pub(crate) fn check_until_converged(&mut self) -> Result<Vec<CheckResult>, RunEnd> {
-        let mut results = check_history(self.world, self.scenario);
+        let mut results = check_history(self.world);
         let is_slow = |results: &[CheckResult]| {
             let mut failed = results.iter().filter(|result| result.has_failed()).peekable();
             failed.peek().is_some() && failed.all(|result| result.is_eventual)
@@ -119,7 +127,9 @@ impl Driver<'_> {
         // Many protocols state no time to converge, although they need some.
         let expected = self.world.convergence;
         let bound = if expected.is_zero() { self.liveness_bound } else { expected };
-        let longest = bound.max(hardware_bound(self.world)).saturating_mul(PATIENCE);
+        let patience = bound.max(hardware_bound(self.world)).saturating_mul(PATIENCE);
+        let mut longest = patience;
+        self.look_at_backlogs();
         let mut waited = expected;
         while waited < longest && is_slow(&results) {
             let failed = results.iter().find(|result| result.has_failed());
@@ -134,7 +144,11 @@ impl Driver<'_> {
             if !self.world.clients_finished() {
                 return Ok(results);
             }
-            results = check_history(self.world, self.scenario);
+            results = check_history(self.world);
+            self.look_at_backlogs();
+            if let Some(shrank_at) = self.backlogs.shrank_at {
+                longest = patience.saturating_add(shrank_at - self.heal_time());
+            }
         }
         if !results.iter().any(CheckResult::has_failed) {
             let (waited, expected) = (approximate(waited), approximate(expected));

@@ -3,6 +3,7 @@
 //! `driver.rs` has the main loop. `liveness.rs` and `qualities.rs` have the checks that must watch
 //! or extend the running simulation.
 
+mod backlogs;
 mod driver;
 pub(super) mod liveness;
 pub(super) mod qualities;
@@ -49,6 +50,8 @@ pub(super) struct FinalResults {
     pub(super) checked: Option<Vec<CheckResult>>,
     /// The time from the heal until the clients had finished for the first time.
     pub(super) clients_finished: Option<Duration>,
+    /// Whether `stable-leader` had a leader to watch.
+    pub(super) has_watched_leader: bool,
 }
 
 pub(super) fn run_to_end(ready: ReadyRun<'_>) -> FinishedRun<'_> {
@@ -118,5 +121,6 @@ fn drive(
     ending.clients_finished = driver.clients_finished_after();
     ending.checked = Some(driver.check_until_converged()?);
     driver.watch_traffic()?;
+    ending.has_watched_leader = driver.first_leader.is_some();
     driver.look_at_leader()
 }

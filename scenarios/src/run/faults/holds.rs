@@ -5,7 +5,6 @@ use std::fmt::Write as _;
 
 use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, SimTime};
 
-use super::disks::operation_rate;
 use super::phases::Phases;
 use super::{Action, FaultInjector, FireResult, Firing};
 use crate::format::{FaultKind, Nanos};
@@ -208,9 +207,7 @@ impl FaultInjector {
         let fired = match fault {
             Fault::Slow(..) | Fault::CrashAt(..) => FireResult::Pending,
             Fault::Message(_) => FireResult::Open,
-            Fault::Disk(_, disk_fault) if operation_rate(&disk_fault.trouble).is_some() => {
-                FireResult::Open
-            }
+            Fault::Disk(_, disk_fault) if !disk_fault.is_damage() => FireResult::Open,
             Fault::Cut(_)
             | Fault::CutKinds(..)
             | Fault::Clog(_)
@@ -256,6 +253,9 @@ impl FaultInjector {
             };
             if has_effect {
                 self.count(&firing);
+            } else if host.is_some() {
+                // Outside a core, a disk fault outlasts the heal.
+                self.open.push((hold, host, firing));
             }
         }
     }
@@ -407,8 +407,9 @@ impl FaultInjector {
         let mut links_inside = LinkFilter::new(Links::between(&inside, &inside));
         for active in self.active.values_mut() {
             active.holds.retain(|_, (_, hold)| match (&hold.host, hold.fault.links_mut()) {
-                (Some(host), _) => !inside.contains(host) || hold.is_damage(),
-                (None, Some(links)) => {
+                (Some(host), None) => !inside.contains(host) || hold.is_damage(),
+                // An isolated host of the core stays cut off from the hosts outside.
+                (_, Some(links)) => {
                     links.extract(&mut links_inside);
                     !links.is_empty()
                 }
@@ -475,9 +476,7 @@ impl FaultInjector {
         let holds_now = |(id, hold): &(HoldId, Box<Hold>)| match &hold.fault {
             Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => !world.is_up(*host),
             Fault::Pause(host) => world.is_paused(*host),
-            Fault::Cut(links) if hold.host.is_none() => {
-                links.iter().any(|(from, to)| world.is_cut(from, to))
-            }
+            Fault::Cut(links) => links.iter().any(|(from, to)| world.is_cut(from, to)),
             Fault::Message(_) => !world.rule_met(*id),
             Fault::Disk(host, disk_fault) if disk_fault.is_damage() => {
                 world.disk(*host).has_bit_rot()

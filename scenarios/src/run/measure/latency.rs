@@ -70,6 +70,12 @@ impl Demand {
             && timing.sent - timing.due > self.backlog_max[timing.client.index()]
     }
 
+    /// Whether an operation of a workload has succeeded.
+    pub(crate) fn has_success(&self) -> bool {
+        let mut of_clients = self.timings.iter().filter(|timing| !timing.client.is_operator());
+        of_clients.any(|timing| timing.ending == Ending::Succeeded)
+    }
+
     fn sent(&self) -> &[Timing] {
         &self.timings[..self.timings.len() - self.unsent]
     }

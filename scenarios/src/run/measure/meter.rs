@@ -16,10 +16,12 @@ use crate::run::faults::Span;
 use crate::run::measure::standard::open_operations;
 use crate::util::quantile::percentile;
 
-/// When a run reaches this number of bins, the bins are widened.
+/// The bins of a finished run are widened until there are at most this many.
 const BINS_MAX: usize = 200;
 /// The limit that applies instead of [`BINS_MAX`] if the user chose the bin width.
 const CHOSEN_BINS_MAX: usize = 10_000;
+/// A run records up to this many bins, so that enough remain without its idle end.
+const RECORDED_BINS_MAX: usize = 4_000;
 /// The smallest automatic bin width.
 const NARROWEST_NS: u64 = 1_000_000;
 
@@ -28,6 +30,7 @@ const NARROWEST_NS: u64 = 1_000_000;
 pub(crate) struct Meter {
     pub(crate) bins: Bins,
     bins_max: usize,
+    recorded_max: usize,
     before: MessageCounts,
     /// One row per message kind, followed by client requests, client replies and bytes.
     rows: Vec<Vec<u64>>,
@@ -85,17 +88,21 @@ impl SeriesOptions {
         if self.bin_ns.is_some() { CHOSEN_BINS_MAX } else { BINS_MAX }
     }
 
+    fn recorded_max(self) -> usize {
+        self.bins_max().max(RECORDED_BINS_MAX)
+    }
+
     fn bins_for(self, scenario: &Scenario) -> Bins {
         // The command line rejects zero. This guards the division below for other callers.
         let width_ns = self.bin_ns.unwrap_or(NARROWEST_NS).max(1);
         let mut bins = Bins { width_ns, closed: 0 };
-        let length_ns = match scenario.end.as_ref().map(|end| end.shape()) {
-            Some(EndShape::Heal { at, settle }) => at.0.saturating_add(settle.0),
-            // The length of the run is unknown.
-            Some(EndShape::Milestone { .. }) | None => 0,
-        };
-        while length_ns / bins.width_ns >= self.bins_max() as u64 {
-            bins.widen();
+        // Without a heal, the length of the run is unknown.
+        if let Some(EndShape::Heal { at, settle }) = scenario.end.as_ref().map(|end| end.shape()) {
+            while at.0 / bins.width_ns >= self.bins_max() as u64
+                || at.0.saturating_add(settle.0) / bins.width_ns >= self.recorded_max() as u64
+            {
+                bins.widen();
+            }
         }
         bins
     }
@@ -115,20 +122,40 @@ impl Meter {
         let rows = vec![Vec::new(); counts.by_kind.len() + 3];
         let flow = |(name, _)| FlowRow { name, ..FlowRow::default() };
         let flows = run.flows().into_iter().map(flow).collect();
-        Meter { bins, bins_max, before: counts.clone(), rows, flows }
+        let recorded_max = options.recorded_max();
+        Meter { bins, bins_max, recorded_max, before: counts.clone(), rows, flows }
     }
 
     pub(crate) fn close_bin(&mut self, run: &dyn AnyRun) {
         self.read(run);
         self.bins.closed += 1;
-        if self.bins.closed == self.bins_max {
-            let factor = self.bins.factor();
-            let flows = self.flows.iter_mut().map(|flow| &mut flow.bins);
-            for row in self.rows.iter_mut().chain(flows) {
-                *row = row.chunks(factor).map(|chunk| chunk.iter().sum()).collect();
-            }
-            self.bins.widen();
+        if self.bins.closed == self.recorded_max {
+            self.widen();
         }
+    }
+
+    fn all_rows(&mut self) -> impl Iterator<Item = &mut Vec<u64>> {
+        self.rows.iter_mut().chain(self.flows.iter_mut().map(|flow| &mut flow.bins))
+    }
+
+    fn widen(&mut self) {
+        let factor = self.bins.factor();
+        for row in self.all_rows() {
+            *row = row.chunks(factor).map(|chunk| chunk.iter().sum()).collect();
+        }
+        self.bins.widen();
+    }
+
+    /// Chooses the final width, and drops the bins after `end`. Returns the number of bins.
+    fn cut_at(&mut self, end: SimTime) -> usize {
+        while bin_of(end, self.bins.width_ns) >= self.bins_max {
+            self.widen();
+        }
+        let count = bin_of(end, self.bins.width_ns) + 1;
+        for row in self.all_rows() {
+            trim(row, count);
+        }
+        count
     }
 
     fn read(&mut self, run: &dyn AnyRun) {
@@ -143,14 +170,22 @@ impl Meter {
         }
     }
 
-    /// Builds the series at the end of the run.
-    pub(crate) fn finish(mut self, run: &dyn AnyRun, spans: &[Span]) -> Series {
+    /// Builds the series at the end of the run. They stop with the bin of `end`, if that is given.
+    pub(crate) fn finish(
+        mut self,
+        run: &dyn AnyRun,
+        spans: &[Span],
+        end: Option<SimTime>,
+    ) -> Series {
         self.read(run);
-        self.rows.iter_mut().for_each(trim);
-        for flow in self.flows.iter_mut() {
-            trim(&mut flow.bins);
+        let sim = run.kernel();
+        let count = self.cut_at(end.unwrap_or(SimTime::MAX).min(sim.now()));
+        let width_ns = self.bins.width_ns;
+        let until_ns = width_ns.saturating_mul(count as u64);
+        let mut operations = ended(sim.records(), width_ns, sim.now());
+        for row in operations.values_mut() {
+            trim(row, count);
         }
-        let (sim, width_ns) = (run.kernel(), self.bins.width_ns);
         let bytes = self.rows.pop().unwrap_or_default();
         let kinds = sim.kinds().iter().map(|kind| kind.to_string());
         let kinds = kinds.chain([CLIENT_REQUEST, CLIENT_REPLY].map(str::to_owned));
@@ -171,10 +206,11 @@ impl Meter {
         let took = Demand::of(sim).latencies();
         Series {
             bin_ns: width_ns,
+            until_ns: (until_ns <= sim.now().nanos()).then_some(until_ns),
             sent,
             bytes,
             flows: self.flows.into_iter().map(|row| (row.name.to_owned(), row.bins)).collect(),
-            operations: ended(sim.records(), width_ns, sim.now()),
+            operations,
             latency: took.iter().map(|latency| latency.total.as_nanos() as u64).collect(),
             latency_by_bin: latency_by_bin(&took, width_ns),
             faults: spans.iter().map(|span| span.interval(sim.now())).collect(),
@@ -190,7 +226,9 @@ fn numbers_of(counts: &MessageCounts) -> impl Iterator<Item = u64> + '_ {
     counts.by_kind.iter().copied().chain(others)
 }
 
-fn trim(row: &mut Vec<u64>) {
+/// Keeps at most `bins` bins, and drops trailing empty ones.
+fn trim(row: &mut Vec<u64>, bins: usize) {
+    row.truncate(bins);
     row.truncate(row.iter().rposition(|count| *count > 0).map_or(0, |last| last + 1));
 }
 

@@ -1,6 +1,8 @@
 //! Computes the measures and time series of a run.
 
+pub(crate) mod convergence;
 pub(crate) mod latency;
+pub(crate) mod main_measures;
 pub(crate) mod meter;
 pub(crate) mod received;
 pub(crate) mod series;
@@ -8,6 +10,7 @@ pub(crate) mod standard;
 
 use seedbed_sim::VecMap;
 
+use self::convergence::{convergence_time, costs, idle_messages, last_activity};
 use self::latency::Demand;
 use self::standard::{
     CLIENTS_FINISHED_TIME, OPERATIONS_COMMITTED, measures, messages_of, open_operations,
@@ -21,14 +24,19 @@ pub(super) struct Measurements {
     pub(super) messages: Messages,
     pub(super) operations: Operations,
     pub(super) demand: Demand,
+    /// Invariant: no value is infinite. `unfinished` names such measures instead.
     pub(super) measures: VecMap<String, f64>,
+    pub(super) unfinished: Vec<String>,
 }
 
 impl Measurements {
     pub(super) fn of(run: &FinishedRun<'_>) -> Measurements {
         let (world, scenario) = (&run.world, run.request.scenario);
         let demand = Demand::of(world);
-        let messages = messages_of(world.kinds(), world.messages());
+        let mut messages = messages_of(world.kinds(), world.messages());
+        if let Some(last) = last_activity(run) {
+            messages.idle_by_kind = idle_messages(world, last);
+        }
         let ended = world.operations();
         // The outcome of operations in flight at the end of the run is unknown.
         let info = ended.info + open_operations(world.records());
@@ -46,13 +54,17 @@ impl Measurements {
             }
         }
         if let Some(time) = run.ending.clients_finished
-            && scenario.wants_measure(CLIENTS_FINISHED_TIME)
+            && world.takes_measure(scenario, CLIENTS_FINISHED_TIME)
         {
             set(CLIENTS_FINISHED_TIME, time.as_nanos() as f64);
         }
-        for (name, number) in world.run.measures() {
+        let shared = costs(run).into_iter().chain(convergence_time(run));
+        for (name, number) in shared.chain(world.run.measures()) {
             set(name, number);
         }
-        Measurements { messages, operations, demand, measures }
+        let infinite = measures.iter().filter(|(_, number)| number.is_infinite());
+        let unfinished = infinite.map(|(name, _)| name.clone()).collect();
+        measures.retain(|_, number| !number.is_infinite());
+        Measurements { messages, operations, demand, measures, unfinished }
     }
 }

@@ -1,4 +1,4 @@
-//! The time series of a run (`--series`): traffic, latencies, fault intervals and milestone times.
+//! The time series of a run: traffic, latencies, fault intervals and milestone times.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,9 @@ pub struct SeriesOptions {
 pub struct Series {
     /// The bin width, in nanoseconds.
     pub bin_ns: u64,
+    /// The end of the last bin, if the series leave out the idle end of the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until_ns: Option<u64>,
     /// Messages sent per bin, by kind. Client traffic is `client-request` and `client-reply`.
     /// Unused kinds are omitted.
     pub sent: VecMap<String, Vec<u64>>,

@@ -5,6 +5,10 @@ use std::borrow::Cow;
 use seedbed_interface::ClientHistory;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, VecMap};
 
+use super::convergence::{
+    CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START, IDLE_MESSAGE_RATE, MESSAGES_PER_OPERATION,
+    MESSAGES_UNTIL_IDLE, TIME_UNTIL_IDLE,
+};
 use super::latency::{
     AVAILABILITY, Demand, LATENCY_P50, LATENCY_P99, LONGEST_SILENCE, SERVICE_TIME_P50,
     SERVICE_TIME_P99, SUCCESS_SHARE,
@@ -25,7 +29,12 @@ pub(crate) const CLIENTS_FINISHED_TIME: &str = "clients_finished_ns";
 /// in `checks`.
 pub fn measure_names() -> &'static [(&'static str, &'static str)] {
     &[
-        ("messages_per_operation", "messages between hosts per successful operation"),
+        (MESSAGES_PER_OPERATION, "messages between hosts per successful operation, until idle"),
+        (MESSAGES_UNTIL_IDLE, "messages between hosts until the run is idle"),
+        (TIME_UNTIL_IDLE, "the time until the work is done and the hosts have converged"),
+        (IDLE_MESSAGE_RATE, "messages between hosts per second, in the idle end"),
+        (CONVERGENCE_AFTER_HEAL, "the time from the heal until the hosts converge"),
+        (CONVERGENCE_FROM_START, "the time from the start until they do, if no heal applies"),
         (LATENCY_P50, "the median time from when an operation is due until it ends"),
         (
             LATENCY_P99,
@@ -42,7 +51,7 @@ pub fn measure_names() -> &'static [(&'static str, &'static str)] {
         (OPERATIONS_INFO, "operations with an unknown outcome; only on request"),
         (AVAILABILITY, "the share of due operations that succeed, from 0 to 1; only on request"),
         (SUCCESS_SHARE, "the share of sent operations that succeed, from 0 to 1; only on request"),
-        (LONGEST_SILENCE, "the longest time without a success; only on request"),
+        (LONGEST_SILENCE, "the longest time without a successful operation"),
         (CLIENTS_FINISHED_TIME, "the time from the heal until clients finish; only on request"),
     ]
 }
@@ -61,14 +70,9 @@ pub(crate) fn measures(
     set("messages_sent", messages.sent as f64);
     set("bytes_sent", messages.bytes as f64);
     set("operations_ok", operations.ok as f64);
-    if operations.ok > 0 {
-        let by_clients = [CLIENT_REQUEST, CLIENT_REPLY].map(|kind| messages.by_kind.get(kind));
-        let by_clients: u64 = by_clients.into_iter().flatten().sum();
-        set("messages_per_operation", (messages.sent - by_clients) as f64 / operations.ok as f64);
-    }
     let on_request =
         [SERVICE_TIME_P50, SERVICE_TIME_P99, AVAILABILITY, SUCCESS_SHARE, LONGEST_SILENCE];
-    let requested = on_request.into_iter().filter(|name| scenario.wants_measure(name));
+    let requested = on_request.into_iter().filter(|name| world.takes_measure(scenario, name));
     for name in [LATENCY_P50, LATENCY_P99].into_iter().chain(requested) {
         if let Some(value) = demand.measure(name) {
             set(name, value);
@@ -81,10 +85,10 @@ pub(crate) fn measures(
             set(&measure.name, value);
         }
     }
-    if scenario.wants_measure(OPERATIONS_INFO) {
+    if world.takes_measure(scenario, OPERATIONS_INFO) {
         set(OPERATIONS_INFO, operations.info as f64);
     }
-    for (name, number) in service.read(history, &|name| scenario.wants_measure(name)) {
+    for (name, number) in service.read(history, &|name| world.takes_measure(scenario, name)) {
         set(name, number);
     }
     measures
@@ -97,12 +101,24 @@ pub(crate) fn open_operations(records: &ClientHistory) -> u64 {
     (2 * begun - records.len()) as u64
 }
 
-pub(super) fn messages_of(kinds: &[Cow<'static, str>], counts: MessageCounts) -> Messages {
+/// Names the message counts, and omits those that are zero.
+pub(super) fn count_by_kind(
+    kinds: &[Cow<'static, str>],
+    counts: impl Iterator<Item = u64>,
+    client_requests: u64,
+    client_replies: u64,
+) -> VecMap<String, u64> {
     let kinds = kinds.iter().map(|kind| kind.to_string());
-    let mut by_kind: VecMap<String, u64> = kinds.zip(counts.by_kind).collect();
-    by_kind.insert(CLIENT_REQUEST.to_owned(), counts.client_requests);
-    by_kind.insert(CLIENT_REPLY.to_owned(), counts.client_replies);
+    let mut by_kind: VecMap<String, u64> = kinds.zip(counts).collect();
+    by_kind.insert(CLIENT_REQUEST.to_owned(), client_requests);
+    by_kind.insert(CLIENT_REPLY.to_owned(), client_replies);
     by_kind.retain(|_, count| *count > 0);
+    by_kind
+}
+
+pub(super) fn messages_of(kinds: &[Cow<'static, str>], counts: MessageCounts) -> Messages {
+    let own = counts.by_kind.into_iter();
+    let by_kind = count_by_kind(kinds, own, counts.client_requests, counts.client_replies);
     Messages {
         sent: counts.sent,
         duplicated: counts.duplicated,
@@ -117,5 +133,6 @@ pub(super) fn messages_of(kinds: &[Cow<'static, str>], counts: MessageCounts) ->
         in_flight_at_end: counts.in_flight_at_end,
         bytes: counts.bytes,
         by_kind,
+        idle_by_kind: VecMap::new(),
     }
 }

@@ -10,6 +10,7 @@ use self::digest::RunDigest;
 use self::run_record::{RECORD_VERSION, RunRecord};
 use super::drive::FinishedRun;
 use super::measure::Measurements;
+use super::measure::convergence::series_end;
 use super::measure::received::received_in;
 use super::verdict::{Conclusion, FailedRun};
 use super::world::World;
@@ -24,7 +25,7 @@ pub(super) fn output_of(
     let first = conclusion.violations.first().cloned();
     let mut record = record_of(&run, measured, conclusion);
     if let Some(meter) = run.world.meter.take() {
-        record.series = Some(meter.finish(&*run.world.run, &run.injector.spans));
+        record.series = Some(meter.finish(&*run.world.run, &run.injector.spans, series_end(&run)));
     }
 
     let (world, options) = (&run.world, run.request.options);
@@ -75,6 +76,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         property,
         message,
         also: further_properties(&conclusion.violations),
+        checks: Some(conclusion.checks),
         warnings: conclusion.warnings,
         digest: RunDigest(world.digest()),
         events: world.events(),
@@ -82,6 +84,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         milestones: world.milestones().filter_map(first).collect(),
         milestones_after_heal: world.milestones().filter_map(after_heal).collect(),
         measures: measured.measures,
+        unfinished: measured.unfinished,
         messages: measured.messages,
         received: received_in(world),
         operations: measured.operations,

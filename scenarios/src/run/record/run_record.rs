@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::digest::RunDigest;
 use crate::format::{ExpectedViolation, Reseed};
+use crate::run::CheckReport;
 use crate::run::measure::received::Received;
 use crate::run::measure::series::Series;
 
@@ -35,6 +36,10 @@ pub struct RunRecord {
     pub message: Option<String>,
     /// Further properties that were violated at the same event, or afterwards with `--keep-going`.
     pub also: Vec<String>,
+    /// The properties that were checked and skipped. `None` for an aborted run, and in older
+    /// results.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checks: Option<CheckReport>,
     /// Findings that do not change the verdict, each with its explanation.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub warnings: VecMap<Warning, String>,
@@ -51,6 +56,10 @@ pub struct RunRecord {
     /// Numbers that the protocol, the service or a checker measured.
     #[serde(serialize_with = "plain_numbers")]
     pub measures: VecMap<String, f64>,
+    /// The measures that have no value because their interval never ended, such as the time of a
+    /// job that never finished.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unfinished: Vec<String>,
     /// Message counters.
     pub messages: Messages,
     /// The message kinds that hosts have handled, by role and status.
@@ -149,7 +158,8 @@ pub enum Verdict {
     /// Every property held, and every required fault that was due took effect.
     #[default]
     Pass,
-    /// Every property held, but a required fault never took effect, so the run proves little.
+    /// Every property held, but a required fault never took effect, or the workloads completed
+    /// nothing.
     Vacuous,
     /// A limit or a budget ran out before a verdict.
     Unknown,
@@ -211,6 +221,9 @@ pub struct Messages {
     pub bytes: u64,
     /// Messages sent, by kind. Client traffic is `client-request` and `client-reply`.
     pub by_kind: VecMap<String, u64>,
+    /// The part of `by_kind` that was sent in the idle end of the run.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub idle_by_kind: VecMap<String, u64>,
 }
 
 /// The number of operations with each outcome.

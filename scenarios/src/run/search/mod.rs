@@ -20,7 +20,7 @@ use super::Interrupt;
 use super::drive::{Driver, RunEnd};
 use super::setup::build::duration;
 use super::setup::topology::Topology;
-use crate::format::{Check, Scenario, SearchOrder, SearchStage, Targets};
+use crate::format::{Scenario, SearchOrder, SearchStage, Targets};
 
 /// The property that a search violates if a goal of `until` or `never` is not met.
 pub(super) const SEARCH: &str = "search";
@@ -65,16 +65,13 @@ impl Search {
         seed: u64,
         topology: &Topology,
         service: &'static dyn AnyService,
+        checks: &[&str],
         factory: Factory<'_>,
         interrupt: Option<&Interrupt>,
     ) -> Option<Search> {
         let last = scenario.search.len().checked_sub(1)?;
         let mut simulator = Simulator::new(factory, &scenario.limits, interrupt.cloned());
-        let checks = scenario.checks.iter().filter_map(|check| match check {
-            Check::Checker(named) => Some(named.name.as_str()),
-            Check::Milestone(_) | Check::Without(_) => None,
-        });
-        let (checks, mut findings) = (&checks.collect::<Vec<_>>(), Findings::default());
+        let mut findings = Findings::default();
         let mut requests = Requests { service, topology, asked: 0, inputs: Vec::new() };
         let end = scenario.search.iter().enumerate().try_for_each(|(index, given)| {
             if !simulator.settled.kernel().violations().is_empty() {

@@ -8,19 +8,19 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_interface::{AnyParams, CLIENTS_FINISHED};
+use seedbed_interface::CLIENTS_FINISHED;
 use seedbed_sim::Kernel;
 
 use self::build::{RunSetup, build};
+use super::checks::plan::{CheckPlan, why_unchecked};
 use super::faults::FaultInjector;
 use super::measure::meter::Meter;
 use super::programs::{AllowedPrograms, NOT_ALLOWED};
 use super::script::ledger::{Ledger, attach_ledger};
 use super::search::Search;
 use super::trace::tracer::{Recorder, SharedRecorder};
-use super::world::World;
+use super::world::{World, is_measured};
 use super::{Reason, RunOptions, RunRequest, TraceLevel};
-use crate::format::{Contract, Expect, Scenario};
 
 /// A simulation before its first event.
 pub(super) struct ReadyRun<'a> {
@@ -53,15 +53,28 @@ pub(super) fn prepare<'a>(
 fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     let RunRequest { protocol, scenario, seed, options } = request;
     let params = built.params.clone();
-    let is_checked =
-        |property: &str| !scenario.is_without(property) && applies(scenario, &*params, property);
+    let is_sticky = built.workloads.iter().all(|workload| workload.is_sticky);
+    let plan = CheckPlan::new(scenario, protocol, &*params, is_sticky);
+    let is_checked = |name: &str| why_unchecked(scenario, &*params, name).is_none();
     let factory =
         |checks| built.simulation(protocol, &|name| checks && is_checked(name), &|_| false);
     let interrupt = options.interrupt.as_ref();
-    let search =
-        Search::plan(scenario, seed, &built.topology, protocol.service(), &factory, interrupt);
+    let checks = plan.unconditional_names();
+    let search = Search::plan(
+        scenario,
+        seed,
+        &built.topology,
+        protocol.service(),
+        &checks,
+        &factory,
+        interrupt,
+    );
+    let plan = RefCell::new(plan);
+    let is_checked = |name: &str| plan.borrow_mut().add_invariant(scenario, &*params, name);
 
-    let mut run = built.simulation(protocol, &is_checked, &|name| scenario.wants_measure(name));
+    let vocabulary = protocol.vocabulary();
+    let mut run =
+        built.simulation(protocol, &is_checked, &|name| is_measured(&vocabulary, scenario, name));
     let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
     apply_options(run.kernel_mut(), options);
     let recorder = (options.trace != TraceLevel::Off).then(|| {
@@ -76,12 +89,17 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
 
     let injector = FaultInjector::new(scenario, seed, &built);
     let hosts = built.topology.members.len();
-    let mut world = World::new(protocol, run, built, scenario.protocol.is_list());
+    let mut world = World::new(protocol, run, built, vocabulary, scenario.protocol.is_list());
     world.meter = meter;
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
     world.recorder = recorder;
     let liveness_bound = world.convergence + params.liveness_bound(hosts);
-    let checks_liveness = applies(scenario, &*params, CLIENTS_FINISHED);
+    world.check_plan = plan.into_inner();
+    let without_liveness = why_unchecked(scenario, &*params, CLIENTS_FINISHED);
+    if let Some(reason) = without_liveness {
+        world.check_plan.skip(CLIENTS_FINISHED, reason);
+    }
+    let checks_liveness = without_liveness.is_none();
     ReadyRun { request, world, injector, search, ledger, liveness_bound, checks_liveness }
 }
 
@@ -95,21 +113,4 @@ fn apply_options(kernel: &mut Kernel, options: &RunOptions) {
     if let Some(interrupt) = options.interrupt.clone() {
         kernel.set_interrupt(Box::new(move || (interrupt.0)()));
     }
-}
-
-/// Whether a property is checked. Beyond the contract, it is checked only if the protocol still
-/// guarantees it, or if the scenario names it in `checks` or `expect`.
-fn applies(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
-    let is_expected = match &scenario.expect {
-        Expect::Violation(expected) => expected.property == property,
-        Expect::Pass => false,
-    };
-    let is_promised = match scenario.contract {
-        Contract::Within => true,
-        Contract::Beyond => scenario
-            .fault_classes()
-            .into_iter()
-            .all(|fault_class| params.holds_beyond_tolerance(fault_class, property)),
-    };
-    is_expected || is_promised || scenario.has_check(property)
 }

@@ -1,6 +1,7 @@
 //! The third stage of a run: decides its verdict.
 
 mod conditions;
+mod evidence;
 pub(super) mod limits;
 
 use seedbed_interface::Verdict as CheckVerdict;
@@ -11,7 +12,7 @@ use super::checks::check_history;
 use super::drive::{FinishedRun, RunEnd};
 use super::measure::Measurements;
 use super::search::SEARCH;
-use super::{Reason, Verdict, Warning, panics};
+use super::{CheckReport, IDLE_WORKLOADS, Reason, Verdict, Warning, panics};
 
 /// A verdict and its evidence.
 pub(super) struct Conclusion {
@@ -20,6 +21,7 @@ pub(super) struct Conclusion {
     pub(super) reason: Option<Reason>,
     /// In order. Invariant: only a failure has any.
     pub(super) violations: Vec<Violation>,
+    pub(super) checks: CheckReport,
     pub(super) warnings: VecMap<Warning, String>,
 }
 
@@ -30,11 +32,13 @@ pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusi
 
     // In a history that stops abruptly, checkers and bounds could report false violations.
     let is_cut_off = matches!(run.end, RunEnd::Limit(_) | RunEnd::ScriptLimit(_) | RunEnd::Early);
+    let mut results = Vec::new();
     if !is_cut_off && (violations.is_empty() || run.request.options.keep_going) {
         let (time, event) = (run.world.now(), run.world.events());
-        for (property, verdict) in results_of_checks(run, measured) {
+        results = results_of_checks(run, measured);
+        for (property, verdict) in results.iter().cloned() {
             match verdict {
-                CheckVerdict::Pass => {}
+                CheckVerdict::Pass | CheckVerdict::Vacuous(_) => {}
                 CheckVerdict::Fail(message, subject) => {
                     violations.push(Violation { property, message, subject, time, event });
                 }
@@ -51,8 +55,8 @@ pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusi
         (Verdict::Fail, Some(Reason::new(&first.property, first.message.clone())))
     } else if unknown.is_some() {
         (Verdict::Unknown, unknown)
-    } else if let Some(idle_fault) = run.injector.vacuous() {
-        (Verdict::Vacuous, Some(idle_fault))
+    } else if let Some(idle) = run.injector.vacuous().or_else(|| idle_workloads(run, measured)) {
+        (Verdict::Vacuous, Some(idle))
     } else {
         assert_eq!(run.end, RunEnd::End, "only a complete run can pass");
         (Verdict::Pass, None)
@@ -61,7 +65,20 @@ pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusi
     if let (Verdict::Pass, Some(message)) = (verdict, measured.demand.describe_few_successes()) {
         warnings.insert(Warning::FewSuccesses, message);
     }
-    Conclusion { verdict, reason, violations, warnings }
+    let checks = evidence::report(run, &results, &violations);
+    Conclusion { verdict, reason, violations, checks, warnings }
+}
+
+/// Every safety property holds in a system that does nothing, so such a run proves none.
+fn idle_workloads(run: &FinishedRun<'_>, measured: &Measurements) -> Option<Reason> {
+    let scenario = run.request.scenario;
+    let expects_work = !scenario.workloads.is_empty() && scenario.optional_workloads.is_none();
+    if !expects_work || measured.demand.has_success() {
+        return None;
+    }
+    let message = "workloads completed no operation, apart from the final ones: lighten the \
+                   faults, heal later, or give a reason in `optional_workloads`";
+    Some(Reason::new(IDLE_WORKLOADS, message.to_owned()))
 }
 
 /// The violations that the kernel and the driver have found, in order.
@@ -105,7 +122,7 @@ fn results_of_checks(
 ) -> Vec<(String, CheckVerdict)> {
     let results = match &run.ending.checked {
         Some(results) => results,
-        None => &check_history(&run.world, run.request.scenario),
+        None => &check_history(&run.world),
     };
     let is_unfinished = run.injector.healed && !run.world.clients_finished();
     let unfinished_since = run.injector.heal_at.filter(|_| is_unfinished);

@@ -9,6 +9,7 @@ use seedbed_scenarios::run::{RunRecord, Verdict};
 use seedbed_scenarios::util::text::format_measure;
 use serde_json::{Value, json};
 
+use super::arguments::EnvironmentFlag;
 use super::scenario::TestOptions;
 use super::{SweepOptions, SweepResult, find_program, write_scenario};
 
@@ -201,6 +202,8 @@ pub struct GlomersArgs {
     #[arg(long, visible_alias = "program", value_name = "PROGRAM")]
     bin: String,
     #[command(flatten)]
+    environment: EnvironmentFlag,
+    #[command(flatten)]
     sweep: SweepOptions,
 }
 
@@ -216,7 +219,8 @@ impl GlomersArgs {
         let mut scenarios = Vec::new();
         for (challenge, program) in &chosen {
             let Some(program) = program else { continue };
-            for (stem, scenario) in challenge.scenarios(program)? {
+            for (stem, mut scenario) in challenge.scenarios(program)? {
+                self.environment.add_to(&mut scenario);
                 let units = testbed.units_of_value(
                     Path::new(&stem),
                     &scenario,

@@ -1,5 +1,6 @@
 //! `maelstrom`: turns Maelstrom's command lines into scenarios, and sweeps those.
 
+mod arguments;
 mod glomers;
 mod logs;
 mod scenario;
@@ -22,6 +23,7 @@ use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::sweep::{Row, read_rows};
 use serde_json::Value;
 
+use arguments::{EnvironmentFlag, read_argument};
 use logs::LogOptions;
 use scenario::TestOptions;
 
@@ -59,8 +61,13 @@ pub struct TestArgs {
     #[arg(long, visible_alias = "program", value_name = "PROGRAM")]
     bin: String,
     /// The arguments of the --bin program.
-    #[arg(value_name = "ARGUMENT")]
+    #[arg(value_name = "ARGUMENT", value_parser = read_argument)]
     arguments: Vec<String>,
+    /// Further arguments of the program, which may begin with a dash.
+    #[arg(last = true, value_name = "ARGUMENT")]
+    raw_arguments: Vec<String>,
+    #[command(flatten)]
+    environment: EnvironmentFlag,
     #[command(flatten)]
     test: TestOptions,
     #[command(flatten)]
@@ -72,9 +79,13 @@ pub struct TestArgs {
 impl TestArgs {
     fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let program = find_program("--bin", &self.bin)?;
-        let command = command_of(&program, &self.arguments);
+        let command = command_of(&program, &[&self.arguments[..], &self.raw_arguments].concat());
         let name = format!("maelstrom/{}", self.test.workload);
-        let scenario = self.test.scenario(&name, &command)?;
+        let mut scenario = self.test.scenario(&name, &command)?;
+        self.environment.add_to(&mut scenario);
+        if self.test.skips_partitions() {
+            console.print_aside("note: the test has no partitions, because it has only one node\n");
+        }
 
         let testbed = &testbed.allowing_programs([program]);
         // An invalid option must not leave a folder behind.

@@ -88,7 +88,8 @@ pub(super) struct TestOptions {
     /// shows, such as `pause`, `loss`, `crash` or `clock_step`.
     #[arg(long, value_delimiter = ',', value_parser = read_nemesis, value_name = "FAULTS")]
     nemesis: Vec<RandomKind>,
-    /// The mean duration of a fault, and the mean time between faults.
+    /// The mean duration of a fault, and the mean time between faults. A short test uses half of
+    /// its time limit instead.
     #[arg(long, default_value = "10", value_parser = read_seconds, value_name = "SECONDS")]
     nemesis_interval: Nanos,
     /// The neighbours that `broadcast` suggests to each node.
@@ -149,17 +150,22 @@ fn read_nemesis(text: &str) -> Result<RandomKind, String> {
     serde_json::from_value(json!(name)).map_err(|error| error.to_string())
 }
 
+/// A program may exit after an error of its disk, and its host then restarts.
+fn may_restart_node(kind: &RandomKind) -> bool {
+    use RandomKind::{Crash, DiskFull, FailedSync, ReadErrors, WriteErrors};
+    matches!(kind, Crash | DiskFull | FailedSync | ReadErrors | WriteErrors)
+}
+
 impl TestOptions {
     /// The scenario in which each node runs `command`.
     pub(super) fn scenario(&self, name: &str, command: &[String]) -> Result<Value, CommandError> {
-        let nodes = self.node_count.map_or(self.nodes.len() as u32, NonZeroU32::get);
+        let nodes = self.count_nodes();
         let mut scenario = json!({
             "format_version": 1,
             "name": name,
             "protocol": "maelstrom",
             "params": self.params(command)?,
             "nodes": { "node": nodes, "services": 1 },
-            "boot_spread": "0s",
             "network": self.network(),
             "workloads": [{ &self.workload: self.load(nodes) }],
             "end": { "heal_at": self.time_limit, "settle": self.settle() },
@@ -169,12 +175,23 @@ impl TestOptions {
             "unreachable": MESSAGE_KINDS,
             "seeds": DEFAULT_SEEDS,
         });
-        if !self.nemesis.is_empty() {
-            let kinds: BTreeSet<RandomKind> = self.nemesis.iter().copied().collect();
-            let faults = kinds.iter().map(|kind| self.fault(*kind, nodes));
-            scenario["faults"] = faults.collect::<Result<Value, CommandError>>()?;
+        let mut kinds: BTreeSet<RandomKind> = self.nemesis.iter().copied().collect();
+        if self.skips_partitions() {
+            kinds.remove(&RandomKind::Partition);
+        }
+        if !kinds.is_empty() {
+            scenario["faults"] = kinds.iter().map(|kind| self.fault(*kind, nodes)).collect();
         }
         Ok(scenario)
+    }
+
+    fn count_nodes(&self) -> u32 {
+        self.node_count.map_or(self.nodes.len() as u32, NonZeroU32::get)
+    }
+
+    /// Whether the options ask to partition a single node. Maelstrom accepts that.
+    pub(super) fn skips_partitions(&self) -> bool {
+        self.count_nodes() == 1 && self.nemesis.contains(&RandomKind::Partition)
     }
 
     /// The number in the lowest node id.
@@ -203,7 +220,7 @@ impl TestOptions {
         }
         // A user who asks for such a fault expects the program to survive it.
         let class_of = |kind: &RandomKind| match kind {
-            RandomKind::Crash => Some("crashes"),
+            _ if may_restart_node(kind) => Some("crashes"),
             RandomKind::Duplicate => Some("duplicates"),
             _ => kind.key().starts_with("clock").then_some("clocks"),
         };
@@ -254,6 +271,7 @@ impl TestOptions {
             "rate": rate,
             "timeout": self.client_timeout(),
             "final_reads": self.has_final_reads(),
+            "restart_probes": self.has_restart_probes().then_some(true),
             "key_count": self.key_count,
             "max_txn_length": self.max_txn_length,
             "max_writes_per_key": self.max_writes_per_key,
@@ -264,6 +282,11 @@ impl TestOptions {
 
     fn has_final_reads(&self) -> bool {
         ["broadcast", "g-set", "g-counter", "pn-counter", "kafka"].contains(&self.workload.as_str())
+    }
+
+    /// A node may stay down until the heal, so only a later request shows what it has lost.
+    fn has_restart_probes(&self) -> bool {
+        self.rate > 0.0 && self.nemesis.iter().any(may_restart_node)
     }
 
     /// The time after the heal. Clients that need longer extend the run.
@@ -301,21 +324,17 @@ impl TestOptions {
     }
 
     /// Faults of one kind that take turns with calm periods, as under Jepsen's nemesis.
-    fn fault(&self, kind: RandomKind, nodes: u32) -> Result<Value, CommandError> {
+    fn fault(&self, kind: RandomKind, nodes: u32) -> Value {
         let mut kinds = vec![kind];
-        if kind == RandomKind::Partition {
-            if nodes == 1 {
-                let message = "--nemesis partition needs at least 2 nodes";
-                return Err(CommandError::usage(message));
-            }
-            if nodes >= 4 {
-                // One of Maelstrom's partitions is a ring of overlapping majorities.
-                kinds.push(RandomKind::PartialPartition);
-            }
+        if kind == RandomKind::Partition && nodes >= 4 {
+            // One of Maelstrom's partitions is a ring of overlapping majorities.
+            kinds.push(RandomKind::PartialPartition);
         }
-        let (limit, interval) = (self.time_limit.0, self.nemesis_interval.0);
+        let limit = self.time_limit.0;
+        // A short run must also have room for requests after a fault.
+        let interval = self.nemesis_interval.0.min(limit / 2);
         let cycles = (limit / (2 * interval)).clamp(1, 5_000);
-        Ok(json!({ "random": {
+        json!({ "random": {
             "name": kind.key(),
             "kinds": kinds,
             "from": Nanos(limit / 20),
@@ -323,6 +342,6 @@ impl TestOptions {
             "times": [cycles, 2 * cycles],
             "for": [Nanos(interval / 5), Nanos(interval * 9 / 5)],
             "stable": Nanos(interval / 2),
-        }}))
+        }})
     }
 }

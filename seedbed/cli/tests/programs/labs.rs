@@ -31,7 +31,7 @@ fn edit(folder: &TestDir, name: &str, part: &str, replacement: &str) {
 #[ignore = "needs python3 and user namespaces"]
 fn a_solution_passes_crashes_and_snapshots() {
     let folder = folder_with_solution();
-    assert_says(&folder.run(&grade("raft", "snapshot-all-crash")), 0, &["score 3 of 3"]);
+    assert_says(&folder.run(&grade("raft", "snapshot-all-crash")), 0, &["score 1 of 1"]);
     assert_says(&folder.run(&grade("kv", "put-get-append")), 0, &["score 8 of 8"]);
 }
 

@@ -4,6 +4,7 @@
 
 #[path = "../command/mod.rs"]
 mod command;
+mod field_reports;
 mod labs;
 mod misbehaviour;
 mod replay;

@@ -24,7 +24,7 @@ fn a_passing_test_leaves_statistics_and_logs() {
 #[ignore = "needs python3 and user namespaces"]
 fn a_broadcast_needs_retries_to_survive_partitions() {
     let folder = ready_folder();
-    let test = "maelstrom test -w broadcast --nodes n1,n2 --time-limit 3 --rate 10 \
+    let test = "maelstrom test -w broadcast --nodes n1,n2 --time-limit 3 --rate 50 \
                 --nemesis partition --nemesis-interval 1 --set params.recovery=2s";
     let correct = folder.run(&format!("{test} {}", example("python/broadcast.py")));
     assert_says(&correct, 0, &["faults partition"]);

@@ -16,6 +16,7 @@ mod run_text;
 mod schema;
 mod shrink;
 pub mod sweep;
+mod sweep_measures;
 pub(crate) mod sweep_text;
 mod validate;
 mod validate_hosts;

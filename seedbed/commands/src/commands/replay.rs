@@ -19,6 +19,7 @@ use super::run::exit_of;
 use crate::files::save_failure;
 use crate::flags::{JobsFlag, NamedRun, OneRunArgs, StoredFailure, with_note};
 use crate::pages::write_pages;
+use crate::text::describe_checks;
 use crate::text::{failure_block, failure_command, indented, push_field};
 use crate::{CommandError, Console, Exit, Testbed};
 
@@ -90,6 +91,9 @@ impl ReplayArgs {
             .map_err(|error| CommandError::bad_file(path, error))?;
         let record = &replay.output.record;
         let mut text = describe(console, failure, &replay);
+        if record.verdict != Verdict::Fail {
+            text += &describe_checks(record.checks.as_ref());
+        }
         if replay.violated_again && !replay.is_broken {
             push_field(&mut text, "next", &failure_command(console, "explain", path));
         }
@@ -164,6 +168,9 @@ impl ReplayArgs {
         let property = record.property.as_ref().map(|property| format!(": {property}"));
         let (verdict, property) = (verdict_name(record.verdict), property.unwrap_or_default());
         text += &format!("\n  verdict    {verdict}{property}\n");
+        if record.verdict != Verdict::Fail {
+            text += &describe_checks(record.checks.as_ref());
+        }
         let message = indented(record.message.as_deref().unwrap_or_default(), 5);
         console.print_result(|| json!(record), || format!("{text}{message}"));
         if digest != second {

@@ -1,4 +1,4 @@
-//! `report`: draws a failure or the results of sweeps.
+//! `report`: draws one run or the results of sweeps.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::Args;
-use seedbed_reports::failure::{page, picture};
+use seedbed_reports::failure::{PageRun, page, picture};
 use seedbed_reports::plots::StudyTable;
 use seedbed_reports::{PlotFiles, plot, plot_panels, plots, results};
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::run::{RunDigest, RunOptions, Verdict};
 use seedbed_scenarios::sweep::{Overview, holds_results, recount};
 use serde_json::{Value, json};
 
@@ -18,7 +20,7 @@ use crate::files::{expect_kind, write_file};
 use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OutputFlags, RunFlags, StoredFailure, with_note,
 };
-use crate::pages::explain_runs;
+use crate::pages::{explain_runs, trace_tour};
 use crate::{CommandError, Console, Exit, Testbed, sweep_page};
 
 /// The arguments of `report`.
@@ -31,7 +33,7 @@ use crate::{CommandError, Console, Exit, Testbed, sweep_page};
     )
 ))]
 pub struct ReportArgs {
-    /// One failure file or failing scenario, or the results of sweeps. A result is a `sweep --out`
+    /// One failure file or scenario, or the results of sweeps. A result is a `sweep --out`
     /// folder, a results.jsonl or a summary.json. Several results share the same plots.
     #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
@@ -50,7 +52,7 @@ pub struct ReportArgs {
 #[derive(Clone, Debug, Args)]
 #[group(conflicts_with = "out")]
 struct ReportFiles {
-    /// Writes the failure or the results as a self-contained HTML page.
+    /// Writes the run or the results as a self-contained HTML page.
     #[arg(long, value_name = "FILE", group = DESTINATIONS, help_heading = OUTPUT)]
     html: Option<PathBuf>,
     /// Writes a picture of the events that led to the violation.
@@ -88,7 +90,7 @@ impl ReportArgs {
         } else if files.plots.is_some() || !self.scenario.is_empty() {
             "--plots and --scenario need results; for a failure use --html or --svg"
         } else {
-            return self.report_failure(testbed, console, &files);
+            return self.report_run(testbed, console, &files);
         };
         Err(CommandError::usage(problem))
     }
@@ -129,19 +131,14 @@ impl ReportArgs {
         Ok(files)
     }
 
-    fn report_failure(
+    fn report_run(
         &self,
         testbed: &Testbed,
         console: &Console,
         files: &ReportFiles,
     ) -> Result<Exit, CommandError> {
         let named = self.run.load_all(testbed, console, &self.paths, FileKind::Failure)?;
-        let StoredFailure { path, failure } =
-            NamedRun::only(named)?.into_failure(testbed, console)?;
-        let runs = explain_runs(testbed, &console.portable_program, &path, &failure)?;
-        if runs.last().is_some_and(|run| run.explained.output.record.digest != failure.digest) {
-            console.print_stderr("warning: this build makes a different run, which fails too\n");
-        }
+        let runs = page_runs(testbed, console, NamedRun::only(named)?)?;
         if let Some(file) = &files.html {
             write_file(file, page(&runs).as_bytes())?;
         }
@@ -220,6 +217,27 @@ impl ReportArgs {
         });
         sweep_page::write(console, file, results, &overviews.collect::<Vec<_>>(), &self.scenario)
     }
+}
+
+/// The explanation of a failure, or the first steps of any other run.
+fn page_runs(
+    testbed: &Testbed,
+    console: &Console,
+    run: NamedRun,
+) -> Result<Vec<PageRun>, CommandError> {
+    if run.stored.is_none() {
+        let record = testbed.run(&run.unit, run.seed, &RunOptions::default()).record;
+        // A run that could not start has no trace.
+        if record.verdict != Verdict::Fail && record.digest != RunDigest::ABORTED {
+            return Ok(vec![trace_tour(testbed, &run.unit, run.seed)]);
+        }
+    }
+    let StoredFailure { path, failure } = run.into_failure(testbed, console)?;
+    let runs = explain_runs(testbed, &console.portable_program, &path, &failure)?;
+    if runs.last().is_some_and(|run| run.explained.output.record.digest != failure.digest) {
+        console.print_stderr("warning: this build makes a different run, which fails too\n");
+    }
+    Ok(runs)
 }
 
 fn line_of(folder: &Path, plotted: &PlotFiles) -> String {

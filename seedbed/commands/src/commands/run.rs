@@ -23,7 +23,7 @@ use crate::files::{save_failure, write_file};
 use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OneRunArgs, OutputFlags, SeriesFlags, VerboseFlag, with_note,
 };
-use crate::pages::write_pages;
+use crate::pages::{has_tour, write_pages, write_tour};
 use crate::signals::{self, STOP};
 use crate::text::{
     describe_generated, failure_block, failure_command, push_field, push_wrapped, shell_path,
@@ -36,7 +36,8 @@ use crate::{CommandError, Console, Exit, Format, Testbed};
 #[command(mut_arg(
     "out",
     with_note(
-        "PATH is a folder for run.json, trace.jsonl, history.jsonl, failures/ and the output files"
+        "PATH is a folder for run.json, run.html, trace.jsonl, history.jsonl, failures/ and \
+         the output files"
     )
 ))]
 pub struct RunArgs {
@@ -168,7 +169,9 @@ impl RunArgs {
         let options = self.options(&files);
         let output = testbed.run(&run.unit, run.seed, &options);
         let record = &output.record;
-        let written = files.write(&output)?;
+        let mut written = files.write(&output)?;
+        let page = files.prepare_page(&output);
+        written.extend(page.as_deref().map(shell_path));
         let mut exit =
             if record.is_interrupted() { Exit::Interrupted } else { exit_of(record.verdict) };
         let mut kept = None;
@@ -215,6 +218,8 @@ impl RunArgs {
         // The page takes several more runs, so the verdict comes first.
         if let Some((path, report)) = &kept {
             write_pages(testbed, console, &[(path, report)], 1);
+        } else if let Some(page) = page {
+            write_tour(&page, &run.unit, output)?;
         }
         Ok(exit)
     }
@@ -242,6 +247,14 @@ impl RunFiles {
             }
         }
         Ok(written.iter().map(|path| shell_path(path)).collect())
+    }
+
+    /// The file for the page of a run without a violation. Removes the page of an earlier run,
+    /// because its verdict is stale.
+    fn prepare_page(&self, output: &RunOutput) -> Option<PathBuf> {
+        let file = self.folder.as_ref()?.join("run.html");
+        let _ = std::fs::remove_file(&file);
+        (output.record.verdict != Verdict::Fail && has_tour(output)).then_some(file)
     }
 
     /// Returns a file that has this failure. Without `--out`, it never replaces the file that named

@@ -5,6 +5,7 @@ use seedbed_scenarios::util::text::format_measure;
 use seedbed_sim::VecMap;
 
 use crate::Console;
+use crate::text::describe_checks;
 use crate::text::{glossary_hint, indented, push_wrapped, seconds, wrap_list};
 
 /// The headline for a run that has no failure file.
@@ -58,6 +59,7 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
             &pairs(&record.milestones, |name, time| format!("{name} {}", seconds(time))),
         );
         line("measures", &pairs(&record.measures, describe_measure));
+        line("unfinished", &record.unfinished.join(", "));
         line("latency", output.backlog.as_deref().unwrap_or_default());
         for choice in &output.drawn {
             line("random", choice);
@@ -69,7 +71,7 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     for (index, searched) in output.searched.iter().enumerate() {
         line(if index == 0 { "search" } else { "" }, searched);
     }
-    text
+    text + &describe_checks(record.checks.as_ref())
 }
 
 fn count_messages(record: &RunRecord) -> String {

@@ -16,8 +16,10 @@ use seedbed_scenarios::sweep::{
 use seedbed_scenarios::util::text::{abridge_around, count_of};
 use serde_json::{Value, json};
 
+use super::sweep_measures::describe_measures;
 use crate::pages::has_page;
 use crate::progress::seeds_per_second;
+use crate::text::describe_checks;
 use crate::text::{
     failure_block, glossary_hint, indented, push_field, push_wrapped, replay_command, seconds,
     shell_path, wrap_list,
@@ -62,8 +64,10 @@ pub fn describe(
     outcome: &SweepOutcome,
     is_verbose: bool,
 ) -> String {
+    let names: Vec<String> = plan.units.iter().map(|unit| unit_name(plan, unit)).collect();
     failure_blocks(console, plan, outcome)
         + &scenario_lines(console, plan, outcome)
+        + &describe_measures(&outcome.summary, &names, is_verbose)
         + &counts(&outcome.summary)
         + &coverage(plan, outcome, is_verbose)
         + &unreached_line(&outcome.summary, !plan.shard.is_whole())
@@ -178,6 +182,7 @@ fn counts(summary: &Summary) -> String {
     let seeds = count_of(*seeds, "seed");
     format!("{seeds}: {pass} pass, {fail} fail, {unknown} unknown, {vacuous} vacuous\n")
         + &glossary_hint(*vacuous > 0)
+        + &describe_checks(summary.checks.to_report().as_ref())
 }
 
 /// The name of a unit of merged shards.
@@ -193,6 +198,8 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     };
     let rows: Vec<Vec<String>> = merged.verdicts.iter().map(row).collect();
     let mut text = verdict_lines(console, &rows, &merged.verdicts, &|_| None);
+    let names: Vec<String> = merged.verdicts.iter().map(merged_name).collect();
+    text += &describe_measures(&merged.summary, &names, false);
     for signature in &merged.summary.signatures {
         let seeds = count_of(signature.seeds, "seed");
         let _ = writeln!(text, "signature {}  in {seeds}", signature.signature);
@@ -389,21 +396,12 @@ fn milestone_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
             (*least, *most) = ((*least).min(*wanted), (*most).max(*wanted));
         }
     }
-    let has_few_seeds =
-        outcome.verdicts.iter().any(|verdict| verdict.runs < verdict.unit.criteria.seeds);
     let rows = reached.into_iter().map(|(name, (of, least, most))| {
         let seeds = outcome.summary.sometimes.get(name).copied().unwrap_or(0);
         let is_low = (seeds as f64) < least.ratio() * of as f64;
         let [least, most] = [least, most].map(|chance| format!("{:.0}", chance.ratio() * 100.0));
         let wanted = if least == most { least } else { format!("{least} to {most}") };
-        let remark = if is_low && has_few_seeds { " (checked only with all seeds)" } else { "" };
-        Share {
-            name: name.to_owned(),
-            seeds,
-            of,
-            note: format!("required {wanted} %{remark}"),
-            is_low,
-        }
+        Share { name: name.to_owned(), seeds, of, note: format!("required {wanted} %"), is_low }
     });
     rows.collect()
 }

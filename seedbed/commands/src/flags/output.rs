@@ -123,8 +123,8 @@ pub struct JunitFlag {
 /// The flags `--series` and `--bin-width`.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct SeriesFlags {
-    /// Adds time series of messages, operations, latencies and faults to the results. Also records
-    /// when each host reached each milestone.
+    /// Adds time series of messages, operations, latencies and faults to every run, and records
+    /// when each host reached each milestone. Without it, `sweep --out` does so for up to 20 seeds.
     #[arg(id = "series", long, help_heading = OUTPUT)]
     pub is_requested: bool,
     /// The bin width for --series: `100ms`. By default a run has at most 200 bins.

@@ -12,7 +12,9 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 pub(super) use binary::{has_bincode_header, read_cobra, read_dbcop_bincode};
-pub(super) use text::{read_dbcop_json, read_dbcop_text, read_plume};
+pub(super) use text::{
+    is_awdit_test, read_awdit_test, read_dbcop_json, read_dbcop_text, read_plume,
+};
 
 use super::untyped::{Actor, Event, Marks, RecordPosition, Untyped};
 use super::{Format, Source};

@@ -71,6 +71,47 @@ fn plume_line(line: &str) -> Option<PlumeLine> {
     })
 }
 
+/// Whether the first line after any separators is like `w 7 20`.
+pub(in crate::formats) fn is_awdit_test(head: &str) -> bool {
+    let steps = head.trim_start_matches(|c: char| c == '-' || c == '=' || c.is_whitespace());
+    steps.lines().next().and_then(awdit_step).is_some()
+}
+
+/// Reads AWDIT's format `test`. A line of `-` ends a transaction, and a line of `=` ends a session.
+/// Keys have no initial value, so 0 is an ordinary value.
+pub(in crate::formats) fn read_awdit_test(text: &str) -> Result<Source, HistoryError> {
+    let mut transactions = Vec::new();
+    let mut open = None;
+    let mut session = 0;
+    for (line, content) in (1..).zip(text.lines().map(str::trim)) {
+        if content.is_empty() {
+            continue;
+        }
+        if let Some(step) = awdit_step(content) {
+            let empty = SessionTransaction { session, line, outcome: Kind::Ok, steps: Vec::new() };
+            open.get_or_insert(empty).steps.push(step);
+        } else if content.chars().all(|c| c == '-' || c == '=') {
+            transactions.extend(open.take());
+            if content.contains('=') {
+                session += 1;
+            }
+        } else {
+            let expected = "expected `r KEY VALUE`, `w KEY VALUE`, `---` or `===`";
+            let found: String = content.chars().take(40).collect();
+            return Err(HistoryError::new(format!("{expected}, found `{found}`")).on_line(line));
+        }
+    }
+    transactions.extend(open);
+    source(Format::AwditTest, transactions)
+}
+
+fn awdit_step(line: &str) -> Option<RegisterStep> {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let [name @ ("r" | "w"), key, value] = words[..] else { return None };
+    let value = Some(value.parse().ok()?);
+    Some(RegisterStep { is_write: name == "w", key: number(key.parse().ok()?), value })
+}
+
 /// Reads dbcop's `.hist` files: `[x:=1 y==2 z==?]` is a transaction, `[...]!` an aborted one, and a
 /// line of dashes starts the next session.
 pub(in crate::formats) fn read_dbcop_text(text: &str) -> Result<Source, HistoryError> {

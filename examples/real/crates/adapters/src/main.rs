@@ -4,7 +4,7 @@
 //! $ cargo run -- sweep --protocol raft-rs
 //! ```
 //!
-//! These sweeps fail, because they find the bugs of docs/findings. The files in
+//! These sweeps fail, because they find some failures of docs/findings. The files in
 //! `crates/scenarios/` list those as known, and pass.
 
 mod automerge_set;

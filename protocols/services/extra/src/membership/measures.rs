@@ -188,9 +188,10 @@ impl<N: Node<Service = Membership>> Measure<N> for DetectionMeasure {
             DetectionMetric::FalseSuspicions
             | DetectionMetric::FalseDeaths
             | DetectionMetric::FalseDeathsAtHealthy => Some(self.false_positives as f64),
+            _ if self.took_ns.is_empty() => (!self.down.is_empty()).then_some(f64::INFINITY),
             _ => {
                 let sum: u64 = self.took_ns.iter().sum();
-                (!self.took_ns.is_empty()).then(|| sum as f64 / self.took_ns.len() as f64)
+                Some(sum as f64 / self.took_ns.len() as f64)
             }
         }
     }

@@ -228,6 +228,7 @@ impl Service for Membership {
 impl TestableService for Membership {
     const ABOUT: &'static str =
         "cluster membership: hosts join and leave, and each keeps a member list";
+    const MAIN_MEASURES: &'static [&'static str] = &["full_detection_ns"];
 
     compile_once!();
 
@@ -322,7 +323,7 @@ fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
     let active = owners(true);
     let gone = owners(false);
     if active.is_empty() {
-        return Verdict::unknown("rolls-agree: no final read of an active member completed".into());
+        return Verdict::vacuous("rolls-agree: no final read of an active member completed".into());
     }
     for (id, list) in lists.iter().filter(|(_, list)| list.is_live()) {
         let missing: Vec<&NodeId> = active.difference(&list.alive).collect();

@@ -59,9 +59,9 @@ fn no_flag_changes_a_failure_file() {
 }
 
 #[test]
-fn a_passing_run_has_nothing_to_explain_shrink_or_report() {
+fn a_passing_run_has_nothing_to_explain_or_shrink() {
     let lab = with_failure();
-    for command in ["explain", "shrink", "report --html page.html"] {
+    for command in ["explain", "shrink"] {
         lab.expect_words(5, &format!("{command} a.json"), "a seed 0 violates no property");
     }
 }

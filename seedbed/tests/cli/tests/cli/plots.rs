@@ -42,7 +42,7 @@ fn missing_data_is_reported() {
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(0, "sweep fine.json --seeds 5 --out plain");
     let said = ends(&lab, 0, "report plain --plots plots");
-    assert!(said.stderr.contains("--series"), "{}", said.stderr);
+    assert_eq!(said.stderr, "", "a sample of the seeds has series");
     let said = ends(&lab, 0, "report plain/summary.json --plots from-summary --format json");
     let listed: serde_json::Value = serde_json::from_str(&said.stdout).unwrap();
     assert!(listed["plots"].as_array().unwrap().len() >= 2, "{listed}");

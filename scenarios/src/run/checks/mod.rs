@@ -1,13 +1,16 @@
 //! The history checks of a scenario, and its bounds on measures.
 
+pub(super) mod plan;
+pub(super) mod report;
+
 use std::time::Duration;
 
 use seedbed_interface::{ClientHistory, Verdict};
 use seedbed_sim::{Subject, VecMap};
 use serde::Deserialize;
-use serde_json::Value;
 
-use crate::format::{Band, Check, Named, PROMISED, Scenario};
+use self::plan::{Origin, PlannedCheck};
+use crate::format::{Band, Named};
 use crate::run::measure::standard::CLIENTS_FINISHED_TIME;
 use crate::run::world::World;
 use crate::util::text::{format_measure, is_time_measure};
@@ -15,6 +18,7 @@ use crate::util::text::{format_measure, is_time_measure};
 /// The result of one entry of `checks`.
 pub(crate) struct CheckResult {
     check: Named,
+    origin: Origin,
     /// `None` for an invariant, or for a bound on a measure.
     verdict: Option<Verdict>,
     /// Whether a violation may go away if the final operations run later.
@@ -31,13 +35,16 @@ impl CheckResult {
     }
 
     /// The property and its verdict. `unfinished_for` is the time since the heal, if a client has
-    /// not finished.
+    /// not finished. [`Verdict::Vacuous`] means that the check is skipped.
     pub(crate) fn conclude(
         &self,
         measures: &VecMap<String, f64>,
         unfinished_for: Option<Duration>,
     ) -> (String, Verdict) {
         let verdict = match &self.verdict {
+            Some(Verdict::Vacuous(why)) if self.origin == Origin::Requested => {
+                Verdict::Unknown(why.clone())
+            }
             Some(verdict) => verdict.clone(),
             // A bound always has options, so this is an invariant. The kernel has checked it.
             None if self.check.options.is_null() => Verdict::Pass,
@@ -48,19 +55,20 @@ impl CheckResult {
 }
 
 /// Checks the history. Returns one result per property, in the order of `checks`.
-pub(crate) fn check_history(world: &World, scenario: &Scenario) -> Vec<CheckResult> {
+pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
     let mut results = Vec::new();
-    for check in &scenario.checks {
-        let Check::Checker(named) = check else { continue };
-        let result = |check, verdict| CheckResult { check, verdict, is_eventual: false };
-        if named.name != PROMISED {
-            results.push(result(named.clone(), None));
-        } else if let Some(why) = missing_promise(world) {
-            results.push(result(named.clone(), Some(Verdict::Unknown(why.to_owned()))));
-        } else {
-            let promised = |name: &&str| Named { name: (*name).to_owned(), options: Value::Null };
-            results.extend(world.promises.iter().map(|name| result(promised(name), None)));
-        }
+    for PlannedCheck { check, origin } in world.check_plan.checks.iter().cloned() {
+        let skipped = |why: &str| Some(Verdict::Vacuous(why.to_owned()));
+        let verdict = match origin {
+            Origin::Requested => None,
+            Origin::EmptyPromise(why) => Some(Verdict::Unknown(why.to_owned())),
+            _ if world.records().is_empty() => skipped("the run has no client operations"),
+            Origin::WithoutCrashes if has_lost_a_host(world) => {
+                skipped("promised only if no host goes down")
+            }
+            Origin::WithoutCrashes | Origin::Default => None,
+        };
+        results.push(CheckResult { check, origin, verdict, is_eventual: false });
     }
     if results.is_empty() {
         return results;
@@ -83,28 +91,38 @@ pub(crate) fn check_history(world: &World, scenario: &Scenario) -> Vec<CheckResu
     results
 }
 
-/// Says why the check `promised` has nothing to check, if that is so.
-fn missing_promise(world: &World) -> Option<&'static str> {
-    if world.promises.is_empty() {
-        Some("with these options, the protocol promises no check: name the checks")
-    } else if world.lacks_sticky_clients {
-        Some(
-            "the protocol promises its checks only to sticky clients: set `sticky` in the workload",
-        )
-    } else {
-        None
-    }
+/// Whether a host that has booted is down, or has restarted.
+fn has_lost_a_host(world: &World) -> bool {
+    world.hosts.iter().any(|host| match world.incarnation(*host) {
+        0 => false,
+        1 => !world.is_up(*host),
+        _ => true,
+    })
 }
 
 /// Fills in the verdicts of the history checkers among `results`.
-fn run_checkers(world: &World, history: &ClientHistory, results: Vec<&mut CheckResult>) {
+fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut CheckResult>) {
+    results.retain(|result| result.verdict.is_none());
     let names: Vec<&str> = results.iter().map(|result| result.check.name.as_str()).collect();
     let verdicts = world.service.check_history(history, &names);
     assert_eq!(verdicts.len(), results.len(), "a service answers each check, or it would pass");
     for (result, verdict) in results.into_iter().zip(verdicts) {
-        if verdict.is_some() {
-            result.verdict = verdict;
+        result.verdict = verdict;
+        if result.has_failed() && !world.submissions.is_empty() {
+            recheck_with_submissions(world, history, result);
         }
+    }
+}
+
+/// A client may have read a value that the script has submitted. So a violation counts only if it
+/// remains when each submission is an operation with an unknown outcome.
+fn recheck_with_submissions(world: &World, history: &ClientHistory, result: &mut CheckResult) {
+    let mut complete = [&world.submissions[..], history].concat();
+    complete.sort_by_key(|record| record.time);
+    match world.service.check_history(&complete, &[result.name()]).pop().flatten() {
+        Some(Verdict::Fail(..)) | None => {}
+        Some(Verdict::Vacuous(why)) => result.verdict = Some(Verdict::Unknown(why)),
+        verdict => result.verdict = verdict,
     }
 }
 

@@ -1,0 +1,93 @@
+//! When a run converged, and how many messages it needed until it became idle.
+//!
+//! A scenario must allow for its slowest seed, so most runs end with a long idle part. That part
+//! says nothing about the cost of the work.
+
+use seedbed_interface::Vocabulary;
+use seedbed_sim::{HistoryEvent, LatestActivity, MilestoneTimes, SimTime, VecMap};
+
+use super::standard::count_by_kind;
+use crate::run::drive::{FinishedRun, RunEnd};
+use crate::run::world::World;
+
+pub(crate) const CONVERGENCE_AFTER_HEAL: &str = "time_to_converge_after_heal_ns";
+pub(crate) const CONVERGENCE_FROM_START: &str = "time_to_converge_ns";
+pub(crate) const TIME_UNTIL_IDLE: &str = "time_until_idle_ns";
+pub(crate) const MESSAGES_UNTIL_IDLE: &str = "messages_until_idle";
+pub(crate) const MESSAGES_PER_OPERATION: &str = "messages_per_operation";
+pub(crate) const IDLE_MESSAGE_RATE: &str = "idle_messages_per_second";
+
+/// The name and the value of the run's convergence time. The value is infinite if a milestone was
+/// never reached. `None` if the protocol has no such milestones, or the run ended before its heal.
+pub(super) fn convergence_time(run: &FinishedRun<'_>) -> Option<(&'static str, f64)> {
+    let Vocabulary { convergence, convergence_after_heal, .. } = &run.world.vocabulary;
+    let latest = |names: &[&str], time_of: fn(MilestoneTimes) -> Option<SimTime>| {
+        let times = run.world.milestones().filter(|times| names.contains(&times.name)).map(time_of);
+        times.map(|time| time.map_or(f64::INFINITY, |time| time.nanos() as f64)).reduce(f64::max)
+    };
+    match run.injector.heal_at.filter(|_| !convergence_after_heal.is_empty()) {
+        Some(_) if !run.injector.healed => None,
+        Some(heal_at) => {
+            let time = latest(convergence_after_heal, |times| times.after_heal)?;
+            Some((CONVERGENCE_AFTER_HEAL, time - heal_at.nanos() as f64))
+        }
+        None => Some((CONVERGENCE_FROM_START, latest(convergence, |times| times.first)?)),
+    }
+}
+
+/// Whether the run was cut short, or did not converge after its heal.
+fn ends_busy(run: &FinishedRun<'_>) -> bool {
+    let has_converged = convergence_time(run).is_none_or(|(_, time)| time.is_finite());
+    let has_settled = has_converged && run.world.clients_finished();
+    run.end != RunEnd::End || (run.injector.healed && !has_settled)
+}
+
+/// The activity after which the run was idle. Only a run that has healed and converged has an idle
+/// end.
+pub(super) fn last_activity<'a>(run: &'a FinishedRun<'_>) -> Option<&'a LatestActivity> {
+    // The clients repeat their final operations only if the hosts were still converging.
+    let has_idle_end = run.injector.healed && !ends_busy(run) && run.world.last_round.is_none();
+    run.world.latest_activity().filter(|_| has_idle_end)
+}
+
+/// The end of the time series, if the run has an idle end. The series show all faults, and enough
+/// of the idle part to see its traffic.
+pub(in crate::run) fn series_end(run: &FinishedRun<'_>) -> Option<SimTime> {
+    let busy_ns = last_activity(run)?.time.max(run.injector.heal_at?).nanos();
+    Some(SimTime::from_nanos(busy_ns.saturating_add(busy_ns / 10)))
+}
+
+/// The messages after the last activity, by kind.
+pub(super) fn idle_messages(world: &World, last: &LatestActivity) -> VecMap<String, u64> {
+    let all = world.counts();
+    count_by_kind(
+        world.kinds(),
+        all.by_kind.iter().zip(&last.by_kind).map(|(all, active)| all - active),
+        all.client_requests - last.client_requests,
+        all.client_replies - last.client_replies,
+    )
+}
+
+/// The measures of traffic between hosts. Without a last activity, the whole run counts.
+pub(super) fn costs(run: &FinishedRun<'_>) -> Vec<(&'static str, f64)> {
+    let (world, last) = (&run.world, last_activity(run));
+    let all: u64 = world.counts().by_kind.iter().sum();
+    let active = last.map_or(all, |last| last.by_kind.iter().sum());
+    let until = last.map_or(world.now(), |last| last.time);
+    let records = world.records().iter().take_while(|record| record.time <= until);
+    let successes = records.filter(|record| matches!(record.event, HistoryEvent::Ok(_))).count();
+
+    let mut costs = if ends_busy(run) {
+        vec![(TIME_UNTIL_IDLE, f64::INFINITY), (MESSAGES_UNTIL_IDLE, f64::INFINITY)]
+    } else {
+        vec![(TIME_UNTIL_IDLE, until.nanos() as f64), (MESSAGES_UNTIL_IDLE, active as f64)]
+    };
+    if successes > 0 {
+        costs.push((MESSAGES_PER_OPERATION, active as f64 / successes as f64));
+    }
+    if until < world.now() {
+        costs
+            .push((IDLE_MESSAGE_RATE, (all - active) as f64 / (world.now() - until).as_secs_f64()));
+    }
+    costs
+}

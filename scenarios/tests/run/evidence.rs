@@ -1,0 +1,143 @@
+//! A verdict says what it has checked, and a run that checked nothing does not pass.
+
+use seedbed_scenarios::failure::signature;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::run::{
+    CheckReport, IDLE_WORKLOADS, RunOptions, RunOutput, RunRecord, Verdict,
+};
+use serde_json::{Value, json};
+
+use super::templates::{runner, unit};
+
+/// Runs `base` with the fields of `changes`.
+fn run(protocol: &str, mut base: Value, changes: &Value, seed: u64) -> RunOutput {
+    for (key, value) in changes.as_object().expect("an object") {
+        base[key] = value.clone();
+    }
+    let runner = runner();
+    runner.run(&unit(&runner, protocol, base), seed, &RunOptions::default())
+}
+
+/// A store that serves a stale read with this seed.
+fn stale_store(changes: Value) -> RunRecord {
+    let base = json!({
+        "params": { "bug": "reads-own-state" }, "nodes": 2,
+        "workloads": [{ "kv": { "clients": 2, "rate": "2/s" } }],
+        "end": { "heal_at": "3s", "settle": "10s" },
+    });
+    run("kv", base, &changes, 50).record
+}
+
+fn gossip(changes: Value) -> RunRecord {
+    let base = json!({
+        "nodes": 20, "workloads": [{ "broadcast": { "clients": 3, "rate": "10/s" } }],
+        "end": { "heal_at": "5s", "settle": "35s" },
+    });
+    run("epidemic", base, &changes, 0).record
+}
+
+fn raft(changes: Value, seed: u64) -> RunOutput {
+    run("raft", json!({ "nodes": 3, "end": { "heal_at": "4s", "settle": "5s" } }), &changes, seed)
+}
+
+#[track_caller]
+fn report_of_pass(record: RunRecord) -> CheckReport {
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+    record.checks.expect("a report")
+}
+
+#[test]
+fn a_scenario_without_checks_gets_the_promised_ones() {
+    assert!(stale_store(json!({})).violates("linearizable"));
+    let report = report_of_pass(stale_store(json!({ "params": {} })));
+    assert!(report.describe_checked().ends_with(" invariants, clients-finished, linearizable"));
+}
+
+#[test]
+fn an_empty_list_passes_on_the_invariants_and_says_so() {
+    let report = report_of_pass(stale_store(json!({ "checks": [] })));
+    assert_eq!(report.describe_skipped(), ["linearizable: not named in `checks`"]);
+    assert!(!report.describe_checked().contains("linearizable"));
+}
+
+#[test]
+fn with_nothing_to_examine_a_default_check_is_skipped_and_a_named_one_is_unknown() {
+    let report = report_of_pass(stale_store(json!({ "workloads": [] })));
+    assert_eq!(report.skipped["linearizable"], "the run has no client operations");
+    assert!(report.describe_checked().starts_with("only "));
+    let named = stale_store(json!({ "workloads": [], "checks": ["linearizable"] }));
+    assert_eq!(named.verdict, Verdict::Unknown);
+}
+
+#[test]
+fn disabled_invariants_are_listed() {
+    let all = report_of_pass(raft(json!({}), 0).record);
+    let fewer = report_of_pass(raft(json!({ "checks": [{ "without": ["electable"] }] }), 0).record);
+    assert_eq!(fewer.invariants, all.invariants - 1);
+    assert_eq!(fewer.skipped["electable"], "disabled by `without`");
+}
+
+#[test]
+fn gossip_promises_to_lose_nothing_only_without_crashes() {
+    assert!(report_of_pass(gossip(json!({}))).describe_checked().contains("nothing-lost"));
+    let outage = json!([{ "crash": { "at": "3s", "select": "all", "for": "100ms" } }]);
+    let report = report_of_pass(gossip(json!({ "faults": outage })));
+    assert_eq!(report.skipped["nothing-lost"], "promised only if no host goes down");
+}
+
+#[test]
+fn a_loss_on_some_hosts_and_one_on_all_have_different_signatures() {
+    let outage = json!([{ "crash": { "at": "3s", "select": "all", "for": "100ms" } }]);
+    let on_all = gossip(json!({ "faults": outage, "checks": ["nothing-lost"] }));
+    let on_some = gossip(json!({ "params": { "anti_entropy": null }, "checks": ["nothing-lost"] }));
+    let [one, other] = [on_all, on_some].map(|record| {
+        assert!(record.violates("nothing-lost"));
+        signature("nothing-lost", &record.message.unwrap())
+    });
+    assert_ne!(one, other);
+}
+
+#[test]
+fn workloads_that_complete_nothing_are_vacuous_unless_the_scenario_expects_that() {
+    let mut changes = json!({
+        "workloads": [{ "log": { "clients": 1, "rate": "1/s" } }],
+        "end": { "heal_at": "1ms", "settle": "5s" },
+    });
+    let record = raft(changes.clone(), 0).record;
+    assert_eq!(record.verdict, Verdict::Vacuous);
+    assert_eq!(record.property.as_deref(), Some(IDLE_WORKLOADS));
+    changes["optional_workloads"] = json!("only the final operations matter");
+    report_of_pass(raft(changes, 0).record);
+}
+
+#[test]
+fn a_disk_fault_counts_only_if_it_changes_an_operation() {
+    for fault in [
+        json!({ "disk_full": { "at": "2s", "select": "n1", "for": "1s", "free": "0B" } }),
+        json!({ "disk_slow": { "at": "2s", "select": "n1", "for": "1s", "by": "5ms" } }),
+        json!({ "disk_stuck": { "at": "2s", "select": "n1", "for": "100ms" } }),
+    ] {
+        let idle = raft(json!({ "faults": [fault] }), 0).record;
+        assert_eq!(idle.verdict, Verdict::Vacuous, "{fault}");
+        let load = json!([{ "log": { "clients": 4, "rate": "200/s" } }]);
+        report_of_pass(raft(json!({ "faults": [fault], "workloads": load }), 0).record);
+    }
+}
+
+#[test]
+fn an_isolation_that_outlasts_the_heal_of_a_core_stays_active() {
+    let changes = json!({
+        "faults": [{ "partition": { "at": "500ms", "isolate": "n1" } }],
+        "end": { "heal_at": "1s", "settle": "3s", "core_only": true },
+    });
+    // One host is always outside the core, so one link of n1 stays cut.
+    for seed in 0..6 {
+        let output = raft(changes.clone(), seed);
+        assert_eq!(
+            output.faults_active,
+            ["partition isolates n1 since 0.500s"],
+            "{:?}",
+            output.drawn
+        );
+    }
+}
