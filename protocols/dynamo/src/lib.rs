@@ -157,11 +157,11 @@ impl Protocol for Dynamo {
         let quorums_overlap = uses_same_hosts && params.r + params.w > ring.replicas;
         let tracks_causality =
             params.reconcile == Reconcile::Siblings && params.clock_limit.is_none();
+        let mut guarantees = ring.guarantees();
         if quorums_overlap && tracks_causality {
-            vec!["no-stale-reads", "eventual-convergence"]
-        } else {
-            vec!["eventual-convergence"]
+            guarantees.insert(0, "no-stale-reads");
         }
+        guarantees
     }
 
     /// A blank disk is outside the contract, because W of them lose a write.

@@ -95,6 +95,7 @@ mod scout;
 mod storage;
 
 use seedbed_common::generate::Declaration;
+use seedbed_common::parts::failover::{self, LogProgress};
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
@@ -179,10 +180,30 @@ pub enum ReadPath {
 /// After the faults end, clients must finish within this many of the longest election timeouts.
 const TIMEOUTS_UNTIL_LIVE: u32 = 10;
 
+impl<M: StateMachine> MultiPaxos<M> {
+    fn log_progress(&self) -> LogProgress {
+        let leadership = self.leadership.as_ref();
+        LogProgress {
+            commit: self.replica.applied,
+            is_waiting: leadership.is_some_and(|leader| leader.waits_for_acceptors(&self.replica)),
+        }
+    }
+
+    /// Whether this host leads, has no open proposal, and is level with all running acceptors.
+    fn has_replicated_all(&self, world: &View<'_, Self>) -> bool {
+        if !self.is_leader() || self.log_progress().is_waiting {
+            return false;
+        }
+        let applied = self.replica.applied;
+        let acceptors = self.replica.acceptors(applied + 1).iter();
+        acceptors.filter_map(|host| world.node(*host)).all(|node| node.replica.applied == applied)
+    }
+}
+
 impl<M: StateMachine> Protocol for MultiPaxos<M> {
     const NAME: &'static str = M::NAME;
     const ABOUT: &'static str = M::ABOUT;
-    const MAIN_MEASURES: &'static [&'static str] = &[parts::failover::FAILOVER_TIME];
+    const MAIN_MEASURES: &'static [&'static str] = failover::MEASURES;
     const OPTIONS: fn() -> Schema = Params::schema;
     // The status shows the round of a ballot. Several hosts may lead in one round, in turn.
     const EXEMPT_FROM: &'static [&'static str] = &["election-safety"];
@@ -221,12 +242,19 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
             ),
             Milestone::reported("members-changed", "new acceptors have chosen a command"),
             Milestone::reported("disk-rebuilt", "a host with a blank disk votes again"),
+            Milestone::anywhere(
+                "logs-agree",
+                "all running acceptors have applied every proposal of a leader",
+                |world, _, node: &Self| node.has_replicated_all(world),
+            )
+            .marks_convergence(),
         ]
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        let failover = parts::failover::failover_time(|node: &Self| node.replica.applied);
-        vec![failover, parts::leader::leaderless_time(), parts::leader::elections()]
+        let mut measures = failover::measures(Self::log_progress);
+        measures.extend([parts::leader::leaderless_time(), parts::leader::elections()]);
+        measures
     }
 
     fn selectors() -> Vec<Selector<Self>> {

@@ -173,7 +173,7 @@ mod storage;
 mod terms;
 
 use seedbed_common::generate::{Declaration, RandomKind, json};
-use seedbed_common::parts::failover::FAILOVER_TIME;
+use seedbed_common::parts::failover;
 use seedbed_services::log::{generated_clients, generated_operator};
 use std::time::Duration;
 
@@ -210,7 +210,7 @@ impl Protocol for Raft {
     const NAME: &'static str = "raft";
     const ABOUT: &'static str =
         "a replicated log with a strong leader (Ongaro and Ousterhout 2014)";
-    const MAIN_MEASURES: &'static [&'static str] = &[FAILOVER_TIME];
+    const MAIN_MEASURES: &'static [&'static str] = failover::MEASURES;
     const OPTIONS: fn() -> Schema = RaftParams::schema;
 
     fn check_params(params: &RaftParams) -> Result<(), OptionsError> {

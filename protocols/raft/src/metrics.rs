@@ -1,6 +1,6 @@
 //! Raft's milestones and measures.
 
-use seedbed_common::parts::failover::failover_time;
+use seedbed_common::parts::failover::{self, LogProgress};
 use seedbed_common::parts::leader::{LeaderCrashes, elections, leaderless_time, longest_outage};
 use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::{Milestone, Node, NodeId, Observation, View, Watch};
@@ -114,15 +114,20 @@ fn is_split(world: &View<'_, Raft>, _: NodeId, candidate: &Raft) -> bool {
 pub(crate) fn measures() -> Vec<Box<dyn Measure<Raft>>> {
     let about = "the longest time from a leader's crash until a later term's entry was committed";
     let has_committed = |crashed, node: &Raft| node.log().term_at(node.commit()) > Some(crashed);
-    vec![
-        failover_time(Raft::commit),
+    let mut measures = failover::measures(log_progress);
+    measures.extend([
         leaderless_time(),
         elections(),
         longest_outage("recovery_time_ns", about, has_committed),
         Box::<FirstElections>::default(),
         Box::<EntriesCommitted>::default(),
         Box::new(MessagesPerEntry(EntriesCommitted::default())),
-    ]
+    ]);
+    measures
+}
+
+pub(crate) fn log_progress(node: &Raft) -> LogProgress {
+    LogProgress { commit: node.commit(), is_waiting: node.log().last_index() > node.commit() }
 }
 
 /// Measures how often the first election after a leader crash ends in a split vote. Ignores

@@ -68,6 +68,7 @@ pub fn page(
                 p.muted.source { "seedbed sweep · " (source.label) }
                 @if let Some(overview) = *overview {
                     @if study.is_none() { (verdicts::headline(source, overview)) }
+                    (verdicts::counts(overview))
                     @if opens_with_measures { (opening) }
                     (verdicts::sections(source, overview, links))
                     (coverage::tables(overview))

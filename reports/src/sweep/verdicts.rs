@@ -72,7 +72,6 @@ pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks
     };
     let [unexpected, expected] = [false, true].map(|expected| overview.failure_groups(expected));
     html! {
-        (counts(overview, expected.iter().map(|(_, group)| group.runs).sum()))
         @if !unexpected.is_empty() {
             h2 { "Unexpected failures" }
             (cards(&unexpected))
@@ -127,14 +126,15 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
     }
 }
 
-/// Renders the number of runs per verdict. `expected` counts the runs that failed as expected.
-fn counts(overview: Overview<'_>, expected: u64) -> Markup {
+/// Renders the number of runs per verdict, and what they have checked.
+pub(super) fn counts(overview: Overview<'_>) -> Markup {
+    let expected: u64 = overview.failure_groups(true).iter().map(|(_, group)| group.runs).sum();
     let sum = |count: fn(&UnitTally) -> u64| overview.tallies.iter().map(count).sum::<u64>();
     let item = |count: u64, class: &str, words: &str| {
         let class = if count == 0 { "muted" } else { class };
         html! { li class=(class) { b { (grouped(count)) } " " (words) } }
     };
-    let all_checks = CheckTally::sum(overview.tallies.iter().map(|tally| &tally.checks));
+    let all_checks = CheckTally::sum(overview.verdicts.iter().map(|verdict| &verdict.checks));
     html! {
         ul.counts {
             (item(sum(|tally| tally.runs), "all", "runs in all"))
@@ -226,7 +226,7 @@ fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
     };
     let (tallies, verdicts) = (&overview.tallies[unit..=unit], &overview.verdicts[unit..=unit]);
     let details = html! {
-        (checks(tally.checks.to_report().as_ref()))
+        (checks(overview.verdicts[unit].checks.to_report().as_ref()))
         (coverage::lines(Overview { tallies, verdicts }))
     };
     fold(line, false, &details)

@@ -114,6 +114,7 @@ pub struct Scenario {
     pub limits: Limits,
     /// Checks on each run, in addition to the invariants. The default is each history check that
     /// the protocol promises. A list replaces the default, so `[]` leaves only the invariants.
+    /// A list that has only `without` keeps the default.
     pub checks: Option<Vec<Check>>,
     /// Maps milestones to the minimum share of seeds that must reach them.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -213,6 +214,14 @@ impl Scenario {
     #[must_use]
     pub fn named_checks(&self) -> &[Check] {
         self.checks.as_deref().unwrap_or_default()
+    }
+
+    /// Whether the run makes the checks that the protocol promises.
+    #[must_use]
+    pub fn checks_promises(&self) -> bool {
+        let Some(checks) = &self.checks else { return true };
+        let only_disables = checks.iter().all(|check| matches!(check, Check::Without(_)));
+        self.has_check(crate::PROMISED) || (only_disables && !checks.is_empty())
     }
 
     /// Whether `checks` names this history checker, bound or invariant.

@@ -46,6 +46,7 @@ use crate::format::Scenario;
 
 pub(crate) use checks::describe_miss;
 pub(crate) use checks::plan::promised_checks;
+pub(crate) use checks::plan::{MEASURES, SOMETIMES};
 pub use checks::report::CheckReport;
 pub(crate) use drive::qualities::QUALITY_CHECKS;
 pub use faults::Decision;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use seedbed_interface::{AnyProtocol, AnyRun, AnyService, CleanupOps, Vocabulary};
 use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, ClientRecord,
-    HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop,
+    HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop, VecSet,
 };
 use serde_json::Value;
 
@@ -50,6 +50,8 @@ pub(crate) struct World {
     pub(crate) check_plan: CheckPlan,
     /// The invocations of the steps `submit` and `agree`, which are not part of the history.
     pub(crate) submissions: Vec<ClientRecord<seedbed_sim::Value, seedbed_sim::Value>>,
+    /// The hosts that the step `ask` has tried.
+    pub(crate) asked_hosts: VecSet<NodeId>,
     /// All hosts, including the spare ones.
     pub(crate) hosts: Vec<NodeId>,
     /// The time that hosts get to converge. It starts at the heal and ends with the final
@@ -125,6 +127,7 @@ impl World {
             promises: promised_checks(protocol, &*built.params),
             check_plan: CheckPlan::default(),
             submissions: Vec::new(),
+            asked_hosts: VecSet::new(),
             hosts: built.topology.hosts.to_vec(),
             final_hosts: Vec::new(),
             last_round: None,

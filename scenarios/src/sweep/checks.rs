@@ -38,6 +38,20 @@ impl CheckTally {
         }
     }
 
+    /// Records that the sweep has checked a criterion which each run had to skip.
+    pub(super) fn mark_checked(&mut self, criterion: &str) {
+        if let Some(skipped) = self.skipped.remove(criterion) {
+            self.checked.insert(criterion.to_owned(), skipped.runs);
+        }
+    }
+
+    /// Records why the sweep has skipped such a criterion too.
+    pub(super) fn set_reason(&mut self, criterion: &str, reason: &str) {
+        if let Some(skipped) = self.skipped.get_mut(criterion) {
+            reason.clone_into(&mut skipped.reason);
+        }
+    }
+
     /// The sum of several tallies.
     pub fn sum<'a>(tallies: impl Iterator<Item = &'a CheckTally>) -> CheckTally {
         let mut sum = CheckTally::default();

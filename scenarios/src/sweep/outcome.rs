@@ -361,7 +361,7 @@ impl Summary {
             unknown: sum(|unit| unit.unknown),
             vacuous: sum(|unit| unit.vacuous),
             warnings,
-            checks: CheckTally::sum(tally.units.iter().map(|unit| &unit.checks)),
+            checks: CheckTally::sum(verdicts.iter().map(|verdict| &verdict.checks)),
             as_expected,
             events: tally.events,
             signatures,

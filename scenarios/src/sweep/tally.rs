@@ -61,7 +61,7 @@ pub struct UnitTally {
     pub refused_calls: VecSet<String>,
     /// The histograms.
     pub spread: Spread,
-    /// The values of each measure that is judged.
+    /// The values of each measure that is judged. An unfinished run has an infinite value.
     pub values: VecMap<String, Vec<f64>>,
     /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,
@@ -246,7 +246,8 @@ impl UnitTally {
             }
         }
         for measure in &criteria.measures {
-            if let Some(value) = record.number(&measure.name) {
+            let unfinished = || record.is_unfinished(&measure.name).then_some(f64::INFINITY);
+            if let Some(value) = record.number(&measure.name).or_else(unfinished) {
                 self.values.entry(measure.name.clone()).or_default().push(value);
             }
         }

@@ -3,9 +3,9 @@
 use super::checks::CheckTally;
 use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally, WarningTally};
-use crate::format::{Expect, ExpectedViolation, Statistic};
+use crate::format::{Band, Expect, ExpectedViolation, Statistic};
 use crate::load::{Criteria, point_plants_bug};
-use crate::run::{RUN_PANICKED, Warning, describe_miss};
+use crate::run::{MEASURES, RUN_PANICKED, SOMETIMES, Warning, describe_miss};
 use crate::util::quantile::percentile;
 use crate::util::text::count_of;
 
@@ -76,18 +76,24 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
             }
         }
     }
+    let mut checks = tally.checks.clone();
     let has_all_seeds = whole && tally.runs >= criteria.seeds;
     // Skip the bounds if a run reached a limit, because its measures are incomplete.
     if has_all_seeds && tally.unknown == 0 {
         check_measures(criteria, tally, &mut findings);
+        checks.mark_checked(MEASURES);
     } else if whole && tally.runs > 0 {
+        check_maxima(criteria, tally, &mut findings);
         warnings.extend(describe_skipped_bounds(criteria));
     }
     let planted = criteria.planted || point_plants_bug(&unit.point);
     let has_sometimes = !criteria.sometimes.is_empty() && !planted && !criteria.expects_violation();
-    if has_sometimes && has_all_seeds {
+    if !has_sometimes {
+        checks.set_reason(SOMETIMES, "the scenario plants a bug, or expects a violation");
+    } else if has_all_seeds {
         check_sometimes(criteria, tally, &mut findings);
-    } else if has_sometimes && whole && tally.runs > 0 {
+        checks.mark_checked(SOMETIMES);
+    } else if whole && tally.runs > 0 {
         let seeds = count_of(criteria.seeds, "seed");
         warnings.push(format!("warning: `sometimes` was not checked; it needs {seeds}"));
     }
@@ -97,7 +103,7 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     UnitVerdict {
         unit: unit.clone(),
         runs: tally.runs,
-        checks: tally.checks.clone(),
+        checks,
         as_expected: decided.then_some(findings.is_empty()),
         findings,
         warnings,
@@ -202,18 +208,46 @@ fn check_measures(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Fin
             }
             continue;
         };
-        let mut sorted = values.clone();
+        for (statistic, band) in measure.bounds() {
+            findings.extend(check_bound(name, values, statistic, band));
+        }
+    }
+}
+
+/// More seeds cannot lower a maximum, so a few are enough to exceed its bound.
+fn check_maxima(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Finding>) {
+    for measure in criteria.measures.iter().filter(|_| tally.unknown == 0) {
+        if let Some(Band::AtMost(most) | Band::Between((_, most))) = measure.max
+            && let Some(values) = tally.values.get(&measure.name)
+        {
+            findings.extend(check_bound(&measure.name, values, Statistic::Max, Band::AtMost(most)));
+        }
+    }
+}
+
+/// An unfinished run could have had any value. The bound must hold whatever that value is.
+fn check_bound(name: &str, values: &[f64], statistic: Statistic, band: Band) -> Option<Finding> {
+    let assuming = |unfinished: f64| {
+        let or_assumed = |value: &f64| if value.is_finite() { *value } else { unfinished };
+        let mut sorted: Vec<f64> = values.iter().map(or_assumed).collect();
         // The mean also needs sorted values. Otherwise the float sum would depend on the order in
         // which runs finish.
         sorted.sort_by(f64::total_cmp);
-        for (statistic, band) in measure.bounds() {
-            let (title, value) = statistic_of(statistic, &sorted);
-            if !band.contains(value) {
-                let text = format!("the {title} of {}", describe_miss(name, value, band));
-                findings.push(violated(text));
-            }
-        }
+        statistic_of(statistic, &sorted)
+    };
+    let (title, lowest) = assuming(0.0);
+    let (_, highest) = assuming(f64::INFINITY);
+    if band.contains(lowest) && band.contains(highest) {
+        return None;
     }
+    let is_too_high =
+        matches!(band, Band::AtMost(most) | Band::Between((_, most)) if lowest > most.0);
+    if is_too_high || lowest == highest {
+        return Some(violated(format!("the {title} of {}", describe_miss(name, lowest, band))));
+    }
+    let unfinished = values.iter().filter(|value| value.is_infinite()).count();
+    let runs = count_of(unfinished as u64, "run");
+    Some(not_shown(format!("the {title} of `{name}` is unknown, because {runs} never finished")))
 }
 
 /// A statistic's title, and its value.

@@ -365,7 +365,8 @@ const CASES: &[(&str, &str, &str)] = &[
     (
         "an expected violation of a check that does not run",
         "\"checks\": [ \"linearizable\" ]",
-        "\"expect\": { \"violation\": { \"property\": \"linearizable\", \"within_seeds\": 9 } }",
+        "\"checks\": [],
+  \"expect\": { \"violation\": { \"property\": \"linearizable\", \"within_seeds\": 9 } }",
     ),
     (
         "unknown measure",

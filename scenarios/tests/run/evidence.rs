@@ -141,3 +141,22 @@ fn an_isolation_that_outlasts_the_heal_of_a_core_stays_active() {
         );
     }
 }
+
+#[test]
+fn disabling_an_invariant_keeps_the_default_checks() {
+    let record = stale_store(json!({ "checks": [{ "without": ["heartbeat-quorum"] }] }));
+    assert!(record.violates("linearizable"));
+}
+
+#[test]
+fn a_promise_that_the_options_give_up_is_listed() {
+    let report = report_of_pass(gossip(json!({ "params": { "anti_entropy": null } })));
+    assert_eq!(report.skipped["nothing-lost"], "not promised with these options");
+}
+
+#[test]
+fn a_default_check_that_cannot_judge_the_workload_does_not_pass() {
+    let record = stale_store(json!({ "params": {}, "workloads": [{ "bank": {} }] }));
+    assert_eq!(record.verdict, Verdict::Unknown);
+    assert!(record.message.unwrap().contains("use the check `bank`"));
+}

@@ -21,7 +21,7 @@ fn wide_area() -> Value {
 /// `tick` expects its clients to finish 2 s after the heal.
 fn with_latency(latency: &str, checks: Value) -> RunRecord {
     run(json!({ "workloads": [{ "adds": { "clients": 2 } }], "network": { "latency": latency },
-        "checks": checks }))
+        "checks": checks, "optional_workloads": "only the final operations wait so long" }))
 }
 
 #[test]
@@ -85,6 +85,7 @@ fn buggify_ends_at_the_heal() {
     let settings = json!({
         "buggify": { "on": 1, "fires": 1 }, "boot_spread": "0", "network": { "latency": "5ms" },
         "hosts": [], "faults": [], "checks": ["log-consistent"], "end.heal_at": "1s",
+        "optional_workloads": "only the final operations follow the heal",
     });
     let record = passing("raft/quickstart", settings, 0);
     assert!(record.faults.keys().any(|kind| kind.starts_with("buggify:")));
@@ -92,7 +93,8 @@ fn buggify_ends_at_the_heal() {
 
 #[test]
 fn a_run_with_few_successes_gets_a_warning() {
-    let settings = json!({ "protocol": "ramp", "params": {}, "checks": [], "sometimes": {} });
+    let settings = json!({ "protocol": "ramp", "params": {}, "checks": [], "sometimes": {},
+        "optional_workloads": "RAMP refuses these transactions" });
     let record = passing("hat/quickstart", settings, 0);
     assert!(record.warnings[&Warning::FewSuccesses].starts_with("only "), "{:?}", record.warnings);
     assert!(passing("hat/quickstart", json!({}), 0).warnings.is_empty());

@@ -116,6 +116,11 @@ impl TestableService for Numbers {
         ]
     }
 
+    /// The checks exist to fail, so a test names them.
+    fn guarantees() -> Vec<&'static str> {
+        Vec::new()
+    }
+
     fn parse_op(value: &Value) -> Result<u64, OptionsError> {
         value.as_u64().ok_or_else(|| OptionsError::new("", "expected a number"))
     }

@@ -6,6 +6,7 @@ use std::io::{self, Write as _};
 use std::time::Duration;
 
 use seedbed_scenarios::format::Errors;
+use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::sweep::{Finding, SweepOutcome, SweepPlan, UnitVerdict};
 
 use crate::Console;
@@ -28,8 +29,14 @@ pub fn test_of(name: &str, verdict: &UnitVerdict) -> TestResult {
     let findings: Vec<&str> =
         verdict.findings.iter().map(|finding| finding.text.as_str()).collect();
     let class = verdict.unit.scenario.clone();
-    let evidence =
-        describe_checks(verdict.checks.to_report().as_ref()) + &verdict.warnings.join("\n");
+    let mut evidence = String::new();
+    if let (Expect::Violation(expected), Some((_, seed))) =
+        (&verdict.unit.criteria.expect, verdict.shown)
+    {
+        evidence = format!("seed {seed} violates `{}`, as expected\n", expected.property);
+    }
+    evidence += &describe_checks(verdict.checks.to_report().as_ref());
+    evidence += &verdict.warnings.join("\n");
     TestResult { class, evidence, ..TestResult::new(name, status, findings.join("\n")) }
 }
 

@@ -1,9 +1,12 @@
-//! The measure `failover_time_ns`: from the loss of a leader to the next commit.
+//! The time and the messages from the loss of a leader to the next commit.
 //!
-//! A leader is lost when it crashes, steps down or is replaced. A paused or partitioned leader
-//! became useless earlier than that. So a failover starts when the old leader last committed or
-//! last exchanged messages with a majority, whichever is later.
+//! A leader is lost when it crashes, steps down or is replaced. A paused, partitioned or hung
+//! leader became useless earlier than that. So a failover starts when the old leader last served:
+//! it committed an entry, or it had none to commit and exchanged messages with a majority.
+//! The failover ends when a new leader commits an entry, or has none to commit.
 
+use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_sim::{NodeId, Observation, SimTime, View, Watch};
@@ -12,56 +15,102 @@ use super::host_map::HostMap;
 use super::leader::leading_term;
 use crate::{Measure, Protocol, RunTotals};
 
-/// The name of the measure.
-pub const FAILOVER_TIME: &str = "failover_time_ns";
+const FAILOVER_TIME: &str = "failover_time_ns";
+const FAILOVER_MESSAGES: &str = "failover_messages";
 
-/// Measures the longest failover of a run. `commit_index` returns the highest index that a node
-/// knows to be committed. The first election is not a failover.
-pub fn failover_time<P: Protocol>(commit_index: fn(&P) -> u64) -> Box<dyn Measure<P>> {
-    Box::new(FailoverTime { commit_index, failovers: Failovers::default() })
+/// The names of the [`measures`], for [`Protocol::MAIN_MEASURES`].
+pub const MEASURES: &[&str] = &[FAILOVER_TIME, FAILOVER_MESSAGES];
+
+/// How far a node has come in its replicated log.
+#[derive(Clone, Copy, Debug)]
+pub struct LogProgress {
+    /// The highest index that the node knows to be committed.
+    pub commit: u64,
+    /// Whether the node waits for a majority to accept an entry. Only a leader's value is used.
+    pub is_waiting: bool,
+}
+
+/// Measures the longest failover of a run. The first election is not a failover.
+/// Both measures must be main measures, because the second reads the result of the first.
+pub fn measures<P: Protocol>(progress_of: fn(&P) -> LogProgress) -> Vec<Box<dyn Measure<P>>> {
+    let failovers = Failovers::default();
+    let messages = FailoverMessages(Rc::clone(&failovers.outages));
+    vec![Box::new(FailoverTime { progress_of, failovers }), Box::new(messages)]
 }
 
 struct FailoverTime<P> {
-    commit_index: fn(&P) -> u64,
+    progress_of: fn(&P) -> LogProgress,
     failovers: Failovers,
+}
+
+struct FailoverMessages(Rc<Outages>);
+
+/// A point in a run.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Moment {
+    time: SimTime,
+    /// The messages that hosts have received until then.
+    messages: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct FailoverCost {
+    time: Duration,
+    messages: u64,
+}
+
+#[derive(Default)]
+struct Outages {
+    /// The start of the current failover.
+    lost_at: Cell<Option<Moment>>,
+    longest: Cell<Option<FailoverCost>>,
+}
+
+impl Outages {
+    fn value(&self, number_of: fn(FailoverCost) -> f64) -> Option<f64> {
+        match self.lost_at.get() {
+            Some(_) => Some(f64::INFINITY),
+            None => self.longest.get().map(number_of),
+        }
+    }
 }
 
 #[derive(Default)]
 struct Failovers {
-    /// Invariant: `leader` and `lost_at` are never both set.
+    /// Invariant: `leader` and `outages.lost_at` are never both set.
     leader: Option<ServingLeader>,
-    /// The start of the current failover.
-    lost_at: Option<SimTime>,
+    outages: Rc<Outages>,
     /// The highest term that has had a leader.
     highest_term: Option<u64>,
     highest_commit: u64,
-    longest: Option<Duration>,
+    messages: u64,
 }
 
-/// A leader that has committed an entry.
+/// A leader that has committed an entry, or had none to commit.
 struct ServingLeader {
     host: NodeId,
-    committed_at: SimTime,
+    served_at: Moment,
+    is_waiting: bool,
     contacts: HostMap<PeerContact>,
 }
 
-/// When the latest message arrived in each direction.
+/// When the latest message arrived in each direction, while the leader had nothing to commit.
 #[derive(Default)]
 struct PeerContact {
-    from_leader: SimTime,
-    to_leader: SimTime,
+    from_leader: Moment,
+    to_leader: Moment,
 }
 
 impl ServingLeader {
     /// The last time at which this leader is known to have had a majority of `members` hosts.
-    fn last_majority(&self, members: usize) -> SimTime {
+    fn last_majority(&self, members: usize) -> Moment {
         let contacts = self.contacts.iter();
-        let mut times: Vec<SimTime> =
+        let mut times: Vec<Moment> =
             contacts.map(|(_, contact)| contact.from_leader.min(contact.to_leader)).collect();
         times.sort_unstable();
         // The leader and half of the members, rounded down, are a majority.
         let contact = times.len().checked_sub(members / 2).and_then(|index| times.get(index));
-        contact.map_or(self.committed_at, |time| self.committed_at.max(*time))
+        contact.map_or(self.served_at, |time| self.served_at.max(*time))
     }
 }
 
@@ -72,12 +121,18 @@ impl Failovers {
 
     fn lose_leader(&mut self, members: usize) {
         if let Some(leader) = self.leader.take() {
-            self.lost_at = Some(leader.last_majority(members));
+            self.outages.lost_at.set(Some(leader.last_majority(members)));
         }
     }
 
-    fn on_message(&mut self, from: NodeId, to: NodeId, now: SimTime) {
-        let Some(leader) = self.leader.as_mut().filter(|_| from != to) else { return };
+    fn on_message(&mut self, from: NodeId, to: NodeId, time: SimTime) {
+        self.messages += 1;
+        let Some(leader) = &mut self.leader else { return };
+        // Heartbeats go on while a disk hangs, so they prove nothing about a waiting leader.
+        if leader.is_waiting || from == to {
+            return;
+        }
+        let now = Moment { time, messages: self.messages };
         if from == leader.host {
             leader.contacts.get_or_insert_with(to, PeerContact::default).from_leader = now;
         } else if to == leader.host {
@@ -85,12 +140,25 @@ impl Failovers {
         }
     }
 
-    fn on_commit(&mut self, host: NodeId, now: SimTime) {
-        if let Some(lost_at) = self.lost_at.take() {
-            self.longest = self.longest.max(Some(now - lost_at));
+    /// The leader of the highest term has handled an event.
+    fn on_leader_step(&mut self, host: NodeId, progress: LogProgress, time: SimTime) {
+        let LogProgress { commit, is_waiting } = progress;
+        let now = Moment { time, messages: self.messages };
+        let has_committed = commit > self.highest_commit;
+        if let Some(leader) = &mut self.leader {
+            leader.is_waiting = is_waiting;
+            if has_committed {
+                leader.served_at = now;
+            }
+        } else if has_committed || !is_waiting {
+            let contacts = HostMap::default();
+            self.leader = Some(ServingLeader { host, served_at: now, is_waiting, contacts });
+            let cost = self.outages.lost_at.take().map(|lost_at| FailoverCost {
+                time: now.time - lost_at.time,
+                messages: now.messages - lost_at.messages,
+            });
+            self.outages.longest.set(self.outages.longest.get().max(cost));
         }
-        let new = || ServingLeader { host, committed_at: now, contacts: HostMap::default() };
-        self.leader.get_or_insert_with(new).committed_at = now;
     }
 }
 
@@ -121,22 +189,37 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
                     failovers.lose_leader(world.members().len());
                     failovers.highest_term = failovers.highest_term.max(term);
                 }
-                let commit = (self.commit_index)(node);
-                if commit > failovers.highest_commit {
-                    failovers.highest_commit = commit;
-                    if term.is_some() && term == failovers.highest_term {
-                        failovers.on_commit(host, world.now());
-                    }
+                let progress = (self.progress_of)(node);
+                if term.is_some() && term == failovers.highest_term {
+                    failovers.on_leader_step(host, progress, world.now());
                 }
+                failovers.highest_commit = failovers.highest_commit.max(progress.commit);
             }
             _ => {}
         }
     }
 
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
-        if self.failovers.lost_at.is_some() {
-            return Some(f64::INFINITY);
-        }
-        self.failovers.longest.map(|time| time.as_nanos() as f64)
+        self.failovers.outages.value(|cost| cost.time.as_nanos() as f64)
+    }
+}
+
+impl<P: Protocol> Measure<P> for FailoverMessages {
+    fn name(&self) -> &'static str {
+        FAILOVER_MESSAGES
+    }
+
+    fn about(&self) -> &'static str {
+        "the messages that hosts received from each other during the longest failover"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::empty()
+    }
+
+    fn observe(&mut self, _: &Observation<'_, P>, _: &View<'_, P>) {}
+
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
+        self.0.value(|cost| cost.messages as f64)
     }
 }

@@ -19,7 +19,7 @@ use crate::replica::{RequiredReplies, SentReplies};
 
 /// A step that needs a quorum.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Step {
+enum QuorumStep {
     Prepare(Ballot, Text),
     Read(Ballot, Text),
     Propose(Ballot, Text),
@@ -27,13 +27,13 @@ enum Step {
     Last(OpId),
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for QuorumStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Step::Prepare(ballot, key) => write!(f, "phase 1 for {key} in ballot {ballot}"),
-            Step::Read(ballot, key) => write!(f, "the read of {key} in ballot {ballot}"),
-            Step::Propose(ballot, key) => write!(f, "phase 2 for {key} in ballot {ballot}"),
-            Step::Last(id) => write!(f, "{id}"),
+            QuorumStep::Prepare(ballot, key) => write!(f, "phase 1 for {key} in ballot {ballot}"),
+            QuorumStep::Read(ballot, key) => write!(f, "the read of {key} in ballot {ballot}"),
+            QuorumStep::Propose(ballot, key) => write!(f, "phase 2 for {key} in ballot {ballot}"),
+            QuorumStep::Last(id) => write!(f, "{id}"),
         }
     }
 }
@@ -50,12 +50,13 @@ pub(super) fn reply_quorum() -> Box<dyn Invariant<Cassandra>> {
             && let Answer::Done(result) | Answer::DoneWithoutDedup(result) = answer
             && !matches!(result, KvRet::All(_))
         {
-            return replies.check(host, Step::Last(op));
+            return replies.check(host, QuorumStep::Last(op));
         }
         let Sent { from, to, message } = *seen else { return Ok(()) };
         // Any coordinator may repeat a commit, but the acceptors replied to the ballot's owner.
         if let Commit { key, proposal, .. } = message {
-            replies.check(proposal.ballot.host, Step::Propose(proposal.ballot, key.clone()))?;
+            replies
+                .check(proposal.ballot.host, QuorumStep::Propose(proposal.ballot, key.clone()))?;
         }
         match *message {
             Ring(ReadReply { request, .. } | WriteAck { request })
@@ -80,17 +81,22 @@ pub(super) fn reply_quorum() -> Box<dyn Invariant<Cassandra>> {
 }
 
 fn on_new_request(
-    replies: &mut SentReplies<Step>,
+    replies: &mut SentReplies<QuorumStep>,
     host: NodeId,
     node: &Cassandra,
     request: u64,
 ) -> InvariantResult {
     if let Some(read) = node.reads.get(&request) {
-        replies.add_request(host, request, Step::Last(read.client.id), required(&read.quorum));
+        replies.add_request(
+            host,
+            request,
+            QuorumStep::Last(read.client.id),
+            required(&read.quorum),
+        );
     } else if let Some(write) = node.writes.get(&request)
         && let Some(WaitingClient::Writer { id }) = write.client
     {
-        replies.add_request(host, request, Step::Last(id), required(&write.quorum));
+        replies.add_request(host, request, QuorumStep::Last(id), required(&write.quorum));
     } else if let Some(operation) = node.serial_operations.get(&request) {
         if let Some(previous) = previous_step(operation) {
             replies.check(host, previous)?;
@@ -103,27 +109,27 @@ fn on_new_request(
 }
 
 /// The step of the same ballot that the current phase relies on.
-fn previous_step(operation: &SerialOperation) -> Option<Step> {
+fn previous_step(operation: &SerialOperation) -> Option<QuorumStep> {
     let key = operation.quorum.key.clone();
     match operation.phase {
         Phase::Reading { .. } | Phase::Proposing { origin: Origin::EarlierOperation, .. } => {
-            Some(Step::Prepare(operation.ballot, key))
+            Some(QuorumStep::Prepare(operation.ballot, key))
         }
-        Phase::Proposing { .. } => Some(Step::Read(operation.ballot, key)),
+        Phase::Proposing { .. } => Some(QuorumStep::Read(operation.ballot, key)),
         Phase::BackingOff | Phase::Preparing { .. } | Phase::Committing { .. } => None,
     }
 }
 
 /// The step of the current phase, unless no later step relies on it.
-fn current_step(operation: &SerialOperation) -> Option<Step> {
+fn current_step(operation: &SerialOperation) -> Option<QuorumStep> {
     let key = operation.quorum.key.clone();
-    let last = Step::Last(operation.client.id);
+    let last = QuorumStep::Last(operation.client.id);
     match &operation.phase {
-        Phase::Preparing { .. } => Some(Step::Prepare(operation.ballot, key)),
-        Phase::Reading { .. } => Some(Step::Read(operation.ballot, key)),
+        Phase::Preparing { .. } => Some(QuorumStep::Prepare(operation.ballot, key)),
+        Phase::Reading { .. } => Some(QuorumStep::Read(operation.ballot, key)),
         // An empty update needs no commit.
         Phase::Proposing { update, .. } if update.is_empty() => Some(last),
-        Phase::Proposing { .. } => Some(Step::Propose(operation.ballot, key)),
+        Phase::Proposing { .. } => Some(QuorumStep::Propose(operation.ballot, key)),
         Phase::Committing { origin: Origin::ThisClient { .. } } => Some(last),
         Phase::Committing { origin: Origin::EarlierOperation } | Phase::BackingOff => None,
     }

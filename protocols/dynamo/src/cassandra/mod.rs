@@ -121,8 +121,8 @@ impl Protocol for Cassandra {
         Ok(())
     }
 
-    fn guarantees(_: &CassandraParams) -> Vec<&'static str> {
-        vec!["eventual-convergence"]
+    fn guarantees(params: &CassandraParams) -> Vec<&'static str> {
+        params.ring.guarantees()
     }
 
     /// Wrong clocks reorder writes, but the replicas still converge.

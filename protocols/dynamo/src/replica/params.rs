@@ -50,6 +50,11 @@ pub enum Placement {
 }
 
 impl RingParams {
+    /// Hints and read repair can miss a write. Only anti-entropy makes the replicas converge.
+    pub(crate) fn guarantees(&self) -> Vec<&'static str> {
+        if self.repair.is_some() { vec!["eventual-convergence"] } else { Vec::new() }
+    }
+
     /// The time for handoff and repair to reach every replica.
     pub(crate) fn convergence_bound(&self, hosts: usize) -> Duration {
         // In each repair period, a host compares its rows with one more peer.

@@ -139,7 +139,7 @@ pass
 #[test]
 fn a_read_repairs_a_stale_replica() {
     conversation(
-        r#""protocol": "dynamo", "nodes": 5,
+        r#""protocol": "dynamo", "nodes": 5, "checks": [],
         "params": { "strict": true, "ring": { "repair": null } },
         "script": [
             { "wait": "20ms" },

@@ -52,7 +52,7 @@ mod snapshots;
 use seedbed_common::generate::{Declaration, json};
 use std::time::Duration;
 
-use seedbed_common::parts::failover::{FAILOVER_TIME, failover_time};
+use seedbed_common::parts::failover;
 use seedbed_common::parts::leader;
 use seedbed_common::{
     Backlog, FaultClass, FileRange, Measure, OptionsError, Protocol, Schema, Selector, Status,
@@ -61,6 +61,7 @@ use seedbed_common::{
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
 use crate::Raft;
+use crate::metrics::log_progress;
 use node::RAFT;
 
 pub use bugs::{BUGS, Bug};
@@ -72,7 +73,7 @@ pub use params::{KvParams, ReadPath};
 impl Protocol for Kv {
     const NAME: &'static str = "kv";
     const ABOUT: &'static str = "a key/value store on Raft, with sessions";
-    const MAIN_MEASURES: &'static [&'static str] = &[FAILOVER_TIME];
+    const MAIN_MEASURES: &'static [&'static str] = failover::MEASURES;
     const OPTIONS: fn() -> Schema = KvParams::schema;
 
     fn check_params(params: &KvParams) -> Result<(), OptionsError> {
@@ -97,8 +98,9 @@ impl Protocol for Kv {
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        let failover = failover_time(|node: &Kv| node.raft().commit());
-        vec![failover, leader::leaderless_time(), leader::elections()]
+        let mut measures = failover::measures(|node: &Kv| log_progress(node.raft()));
+        measures.extend([leader::leaderless_time(), leader::elections()]);
+        measures
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {

@@ -1,7 +1,7 @@
 //! Validates `checks`, `sometimes`, `unreachable`, `measures` and `expect`.
 
 use crate::end::EndShape;
-use crate::expect::{Band, Check, Expect, Measure, MeasurePart, PROMISED, Since};
+use crate::expect::{Band, Check, Expect, Measure, MeasurePart, Since};
 use crate::known::{KnownBug, property_of};
 use crate::names::suggest;
 use crate::selector::Selector;
@@ -53,8 +53,7 @@ fn check_is_run(property: &str, at: &Cursor<'_>) {
     let Some(service) = at.vocabulary.service else { return };
     let is_checker = service.checks.iter().any(|check| check.name == property);
     let is_invariant = at.vocabulary.invariants.contains(&property);
-    let is_named =
-        scenario.has_check(property) || scenario.has_check(PROMISED) || scenario.checks.is_none();
+    let is_named = scenario.has_check(property) || scenario.checks_promises();
     if is_checker && !is_invariant && !is_named {
         let help = format!("add `\"{property}\"` to `checks`, or set `expect` to `\"pass\"`");
         at.error_with_help(format!("this scenario does not check `{property}`"), help);

@@ -6,11 +6,12 @@ pub(super) mod report;
 use std::time::Duration;
 
 use seedbed_interface::{ClientHistory, Verdict};
-use seedbed_sim::{Subject, VecMap};
+use seedbed_sim::Subject;
 use serde::Deserialize;
 
 use self::plan::{Origin, PlannedCheck};
 use crate::format::{Band, Named};
+use crate::run::measure::Measurements;
 use crate::run::measure::standard::CLIENTS_FINISHED_TIME;
 use crate::run::world::World;
 use crate::util::text::{format_measure, is_time_measure};
@@ -36,19 +37,21 @@ impl CheckResult {
 
     /// The property and its verdict. `unfinished_for` is the time since the heal, if a client has
     /// not finished. [`Verdict::Vacuous`] means that the check is skipped.
-    pub(crate) fn conclude(
+    pub(super) fn conclude(
         &self,
-        measures: &VecMap<String, f64>,
+        measured: &Measurements,
         unfinished_for: Option<Duration>,
     ) -> (String, Verdict) {
+        let is_default = matches!(self.origin, Origin::Default | Origin::WithoutCrashes);
         let verdict = match &self.verdict {
-            Some(Verdict::Vacuous(why)) if self.origin == Origin::Requested => {
-                Verdict::Unknown(why.clone())
+            Some(Verdict::Vacuous(why)) if !is_default => Verdict::Unknown(why.clone()),
+            Some(Verdict::Unknown(why)) if is_default => {
+                Verdict::Unknown(format!("{why}\nthis check runs by default; `checks` replaces it"))
             }
             Some(verdict) => verdict.clone(),
             // A bound always has options, so this is an invariant. The kernel has checked it.
             None if self.check.options.is_null() => Verdict::Pass,
-            None => check_bound(&self.check, measures, unfinished_for),
+            None => check_bound(&self.check, measured, unfinished_for),
         };
         (self.check.name.clone(), verdict)
     }
@@ -62,6 +65,10 @@ pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
         let verdict = match origin {
             Origin::Requested => None,
             Origin::EmptyPromise(why) => Some(Verdict::Unknown(why.to_owned())),
+            _ if world.check_plan.needs_sticky_clients && world.asked_hosts.len() > 1 => {
+                skipped("promised only to sticky clients, but the script asks several hosts")
+            }
+            Origin::Promised => None,
             _ if world.records().is_empty() => skipped("the run has no client operations"),
             Origin::WithoutCrashes if has_lost_a_host(world) => {
                 skipped("promised only if no host goes down")
@@ -128,7 +135,7 @@ fn recheck_with_submissions(world: &World, history: &ClientHistory, result: &mut
 
 fn check_bound(
     named: &Named,
-    measures: &VecMap<String, f64>,
+    measured: &Measurements,
     unfinished_for: Option<Duration>,
 ) -> Verdict {
     let band = match Band::deserialize(&named.options) {
@@ -144,7 +151,11 @@ fn check_bound(
         let message = format!("the clients must finish within {most} of the heal, but never did");
         return Verdict::Fail(message, Subject::default());
     }
-    let Some(number) = measures.get(&named.name) else {
+    // The run may have ended just after the interval began, so this is not a violation.
+    if measured.unfinished.contains(&named.name) {
+        return Verdict::Unknown(format!("`{}` had not finished when the run ended", named.name));
+    }
+    let Some(number) = measured.measures.get(&named.name) else {
         return Verdict::Unknown(format!("this run did not measure `{}`", named.name));
     };
     if band.contains(*number) {

@@ -2,10 +2,15 @@
 
 use seedbed_interface::{AnyParams, AnyProtocol, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_sim::VecMap;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::format::{Check, Contract, Expect, Named, PROMISED, Scenario};
 
+/// The names under which reports list the criteria of a whole sweep.
+pub(crate) const SOMETIMES: &str = "sometimes";
+pub(crate) const MEASURES: &str = "measures";
+
+const NEEDS_SWEEP: &str = "needs a full sweep of the scenario's `seeds`";
 const NOT_NAMED: &str = "not named in `checks`";
 const BEYOND_CONTRACT: &str = "not promised beyond the contract";
 const NOT_STICKY: &str =
@@ -17,6 +22,8 @@ const NO_PROMISE: &str = "with these options, the protocol promises no check: na
 pub(crate) enum Origin {
     /// The scenario asks for it. With nothing to examine, the run is unknown.
     Requested,
+    /// Like `Requested`, but the scenario asks for it through `promised`.
+    Promised,
     /// The scenario has no `checks`. With nothing to examine, the check is skipped.
     Default,
     /// Like `Default`, but it is also skipped once a host has gone down.
@@ -41,6 +48,8 @@ pub(crate) struct CheckPlan {
     pub(crate) invariants: u32,
     /// The reason for each property that is left out.
     pub(crate) skipped: VecMap<String, String>,
+    /// Whether the promises hold only for clients that stay with one host.
+    pub(crate) needs_sticky_clients: bool,
 }
 
 impl CheckPlan {
@@ -53,9 +62,10 @@ impl CheckPlan {
     ) -> CheckPlan {
         let promised = promised_checks(protocol, params);
         let conditional = params.guarantees_without_crashes();
-        let lacks_sticky_clients = params.needs_sticky_clients() && !has_sticky_clients;
+        let needs_sticky_clients = params.needs_sticky_clients();
+        let lacks_sticky_clients = needs_sticky_clients && !has_sticky_clients;
 
-        let mut plan = CheckPlan::default();
+        let mut plan = CheckPlan { needs_sticky_clients, ..CheckPlan::default() };
         for check in scenario.named_checks() {
             let Check::Checker(check) = check else { continue };
             if check.name != PROMISED {
@@ -66,13 +76,13 @@ impl CheckPlan {
                 plan.add(PROMISED, Origin::EmptyPromise(NOT_STICKY));
             } else {
                 for name in &promised {
-                    plan.add(name, Origin::Requested);
+                    plan.add(name, Origin::Promised);
                 }
             }
         }
 
         // Each remaining promise is either checked by default, or listed as skipped.
-        let wants_promises = scenario.checks.is_none() || scenario.has_check(PROMISED);
+        let wants_promises = scenario.checks_promises();
         let is_core_only = scenario.end.as_ref().is_some_and(|end| end.core_only);
         for (names, origin) in [(promised, Origin::Default), (conditional, Origin::WithoutCrashes)]
         {
@@ -99,7 +109,29 @@ impl CheckPlan {
                 plan.skip(name, NOT_NAMED);
             }
         }
+        plan.skip_forfeited_promises(protocol);
+        plan.skip_sweep_criteria(scenario);
         plan
+    }
+
+    /// Lists the checks that the protocol promises with its default options, but not with these.
+    fn skip_forfeited_promises(&mut self, protocol: &dyn AnyProtocol) {
+        let Ok(defaults) = protocol.params(&json!({})) else { return };
+        let promised = promised_checks(protocol, &*defaults);
+        for name in promised.into_iter().chain(defaults.guarantees_without_crashes()) {
+            if !self.has(name) && !self.skipped.contains_key(name) {
+                self.skip(name, "not promised with these options");
+            }
+        }
+    }
+
+    fn skip_sweep_criteria(&mut self, scenario: &Scenario) {
+        if !scenario.sometimes.is_empty() {
+            self.skip(SOMETIMES, NEEDS_SWEEP);
+        }
+        if scenario.measures.iter().any(|measure| measure.bounds().next().is_some()) {
+            self.skip(MEASURES, NEEDS_SWEEP);
+        }
     }
 
     /// Counts an invariant of the protocol, and returns whether the run checks it.

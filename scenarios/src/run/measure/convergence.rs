@@ -29,6 +29,11 @@ pub(super) fn convergence_time(run: &FinishedRun<'_>) -> Option<(&'static str, f
         Some(_) if !run.injector.healed => None,
         Some(heal_at) => {
             let time = latest(convergence_after_heal, |times| times.after_heal)?;
+            // The hosts outside a healed core need not converge.
+            let is_core_only = run.request.scenario.end.as_ref().is_some_and(|end| end.core_only);
+            if is_core_only && time.is_infinite() {
+                return None;
+            }
             Some((CONVERGENCE_AFTER_HEAL, time - heal_at.nanos() as f64))
         }
         None => Some((CONVERGENCE_FROM_START, latest(convergence, |times| times.first)?)),

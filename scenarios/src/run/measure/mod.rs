@@ -15,7 +15,7 @@ use self::latency::Demand;
 use self::standard::{
     CLIENTS_FINISHED_TIME, OPERATIONS_COMMITTED, measures, messages_of, open_operations,
 };
-use super::drive::FinishedRun;
+use super::drive::{FinishedRun, RunEnd};
 use super::search::{Findings, SEARCH_DELIVERIES, SEARCH_STATES};
 use super::{Messages, Operations};
 
@@ -63,7 +63,11 @@ impl Measurements {
             set(name, number);
         }
         let infinite = measures.iter().filter(|(_, number)| number.is_infinite());
-        let unfinished = infinite.map(|(name, _)| name.clone()).collect();
+        let mut unfinished: Vec<String> = infinite.map(|(name, _)| name.clone()).collect();
+        // A violated invariant stops the run at once. That says nothing about convergence.
+        if run.end == RunEnd::Violation && !world.violations().is_empty() {
+            unfinished.clear();
+        }
         measures.retain(|_, number| !number.is_infinite());
         Measurements { messages, operations, demand, measures, unfinished }
     }

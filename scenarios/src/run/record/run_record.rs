@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::digest::RunDigest;
 use crate::format::{ExpectedViolation, Reseed};
 use crate::run::CheckReport;
+use crate::run::measure::convergence::{CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START};
 use crate::run::measure::received::Received;
 use crate::run::measure::series::Series;
 
@@ -136,6 +137,17 @@ impl RunRecord {
             _ => return self.measures.get(name).copied(),
         };
         time.map(|time| *time as f64)
+    }
+
+    /// Whether [`RunRecord::number`] has no value because the run ended too early for it.
+    pub(crate) fn is_unfinished(&self, name: &str) -> bool {
+        let lacks = |measure: &str| self.unfinished.iter().any(|other| other == measure);
+        match name.split_once('.') {
+            Some(("milestones" | "milestones_after_heal", _)) => {
+                lacks(CONVERGENCE_AFTER_HEAL) || lacks(CONVERGENCE_FROM_START)
+            }
+            _ => lacks(name),
+        }
     }
 }
 

@@ -36,7 +36,9 @@ pub(super) fn report(
         let name = planned.check.name.as_str();
         let why_skipped = match results.get(index) {
             None => Some(ENDED_EARLY),
-            Some((_, Verdict::Vacuous(why) | Verdict::Unknown(why))) => Some(why.as_str()),
+            Some((_, Verdict::Vacuous(why) | Verdict::Unknown(why))) => {
+                Some(why.lines().next().unwrap_or_default())
+            }
             _ if name == STABLE_LEADER && !run.ending.has_watched_leader => {
                 Some("no fault began while there was a leader")
             }

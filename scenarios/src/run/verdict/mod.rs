@@ -127,5 +127,5 @@ fn results_of_checks(
     let is_unfinished = run.injector.healed && !run.world.clients_finished();
     let unfinished_since = run.injector.heal_at.filter(|_| is_unfinished);
     let unfinished_for = unfinished_since.map(|heal_at| run.world.now() - heal_at);
-    results.iter().map(|result| result.conclude(&measured.measures, unfinished_for)).collect()
+    results.iter().map(|result| result.conclude(measured, unfinished_for)).collect()
 }

@@ -45,7 +45,7 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     }
     let operations = &record.operations;
     let (ok, fail, info) = (operations.ok, operations.fail, operations.info);
-    if ok + fail + info > 0 {
+    if ok + fail + info > 0 && (is_verbose || !has_failed) {
         line("operations", &format!("{ok} ok, {fail} fail, {info} info"));
     }
     line("faults", &pairs(&record.faults, |name, count| format!("{name} {count}")));
@@ -71,7 +71,15 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     for (index, searched) in output.searched.iter().enumerate() {
         line(if index == 0 { "search" } else { "" }, searched);
     }
-    text + &describe_checks(record.checks.as_ref())
+    match &record.checks {
+        // No skipped check could have turned a failure into a pass, so the reasons can wait.
+        Some(checks) if has_failed && !is_verbose => {
+            line("checked", &checks.describe_checked());
+            line("skipped", &wrap_list(checks.skipped.keys().cloned()));
+            text
+        }
+        checks => text + &describe_checks(checks.as_ref()),
+    }
 }
 
 fn count_messages(record: &RunRecord) -> String {

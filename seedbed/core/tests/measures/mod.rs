@@ -130,3 +130,33 @@ fn a_passing_run_has_a_page() {
         assert!(page.contains(" passes</h1>") && !page.contains("Violated"), "{file}");
     }
 }
+
+#[test]
+fn a_failover_starts_when_the_disk_of_a_busy_leader_hangs() {
+    let folder = tempfile::tempdir().unwrap();
+    write_raft(folder.path(), r#"{ "disk_stuck": { "at": "3s", "select": "leader" } }"#);
+    let settings = r#"--set params.parallel_write=false --set workloads=[{"log":{"rate":"20/s"}}]"#;
+    let json = run(folder.path(), &format!("run raft.json {settings} --format json"), 0);
+    // The leader sends heartbeats for four more election timeouts.
+    assert!(number(&json, "failover_time_ns").unwrap() > 1.2e9, "{json}");
+    assert!(number(&json, "failover_messages").unwrap() > 100.0, "{json}");
+}
+
+#[test]
+fn a_bound_does_not_ignore_the_runs_that_never_converge() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = r#"{
+        "format_version": 1, "name": "a", "protocol": "epidemic", "nodes": 5, "seeds": 40,
+        "params": { "anti_entropy": null }, "network": { "loss": "20%" },
+        "workloads": [{ "broadcast": { "clients": 1, "rate": "1/s" } }],
+        "end": { "heal_at": "10s", "settle": "35s" },
+        "measures": [{ "name": "spread_time_ns", "max": { "at_most": "30s" } }]
+    }"#;
+    fs::write(folder.path().join("a.json"), scenario).unwrap();
+    for name in ["spread_time_ns", "milestones_after_heal.state-converged"] {
+        let text = run(folder.path(), &format!("sweep a.json --set measures[0].name={name}"), 5);
+        assert!(text.contains(&format!("the maximum of `{name}` is unknown")), "{text}");
+    }
+    // A few seeds are enough to exceed a maximum.
+    run(folder.path(), "sweep a.json --seeds 20 --set measures[0].max.at_most=1ms", 100);
+}
