@@ -139,7 +139,7 @@ fn a_failed_write_is_not_acknowledged() {
 #[test]
 fn final_reads_reveal_replicas_that_never_converge() {
     let params = json!({ "hint_window": "0s", "read_repair": false, "ring": { "repair": null } });
-    let settings = json!({ "params": params, "checks": ["promised"] });
+    let settings = json!({ "params": params, "checks": ["eventual-convergence"] });
     let record = try_run("cassandra/quickstart", settings, 0).expect("a scenario").record;
     assert_eq!(record.property.as_deref(), Some("eventual-convergence"));
 }

@@ -43,7 +43,8 @@ fn core_only_heals_the_core_and_the_clients() {
     assert!(output.drawn.contains(&"core n1 n2".to_owned()));
     let outside: Vec<&str> =
         output.faults_active.iter().map(|text| text.split(' ').next().unwrap_or("")).collect();
-    assert_eq!(outside, ["crash", "partition", "loss"], "{:?}", output.faults_active);
+    // Both partitions still cut their links to n3.
+    assert_eq!(outside, ["crash", "partition", "partition", "loss"], "{:?}", output.faults_active);
 }
 
 #[test]
@@ -156,6 +157,7 @@ fn beyond_the_contract_only_promised_properties_are_checked() {
 fn beyond_the_contract_liveness_is_checked_if_promised() {
     let mute = |unpromised: Value| {
         run(json!({ "contract": "beyond", "params": { "mute": true, "unpromised": unpromised },
+            "optional_workloads": "the hosts are mute",
             "faults": [{ "crash": { "at": "100ms", "select": "n3", "for": "100ms" } }],
             "workloads": [{ "adds": { "clients": 1 } }],
             "end": { "heal_at": "1s", "settle": "5s" } }))

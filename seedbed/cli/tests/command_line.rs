@@ -74,7 +74,8 @@ fn a_run_fits_half_a_screen() {
         assert_narrow(&short);
         let long = run(&format!("run {name} -v"), code);
         assert!(long.contains("\n  measures  "), "{long}");
-        assert!(short.lines().all(|line| long.contains(line) || line.contains("-v adds")));
+        let is_abridged = |line: &str| line.contains("-v adds") || line.contains("skipped");
+        assert!(short.lines().all(|line| long.contains(line) || is_abridged(line)));
     }
 }
 

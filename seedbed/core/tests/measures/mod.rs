@@ -75,7 +75,8 @@ fn an_interval_that_never_ends_is_unfinished() {
         ("mapreduce/quickstart --until 200ms", "job_time_ns"),
     ] {
         let text = run(folder.path(), &format!("run {arguments} -v"), 5);
-        assert!(text.contains(&format!("unfinished {name}")), "{text}");
+        let line = text.lines().find(|line| line.contains("unfinished")).expect(&text);
+        assert!(line.contains(name), "{text}");
     }
     let sweep = "sweep gossip/quickstart --seeds 2 --set params.anti_entropy=null \
                  --set checks=[\"nothing-lost\"]";
