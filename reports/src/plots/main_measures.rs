@@ -13,6 +13,8 @@ use crate::results::Quantity;
 /// One main measure of a group of runs, formatted for people.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MeasureRow {
+    /// The name in the record of a run.
+    pub name: String,
     /// The name, in words.
     pub label: String,
     /// A one-line description.
@@ -42,6 +44,7 @@ pub fn measure_rows(spread: &Spread, measures: &[MainMeasure]) -> Vec<MeasureRow
             value.map_or("never".to_owned(), |value| format_value(name, value))
         };
         rows.push(MeasureRow {
+            name: name.clone(),
             label: titles::label(&Quantity::Measure(name.clone())),
             about: about.clone(),
             median: quantile(500),

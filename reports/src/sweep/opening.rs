@@ -21,7 +21,8 @@ pub(super) fn take_section(scenarios: &mut [ScenarioPlots<'_>]) -> Markup {
             }
         }
         let content = html! {
-            @for (label, rows) in &scenario.tables { (table(label, rows)) }
+            @for (label, rows) in &scenario.tables { (answer(rows)) (table(label, rows)) }
+            p.muted { "All times are simulated. The heal is the moment at which the faults end." }
             (gallery(&figures, PLOT_BYTES_MAX / count))
         };
         parts.push(if count == 1 {
@@ -33,6 +34,25 @@ pub(super) fn take_section(scenarios: &mut [ScenarioPlots<'_>]) -> Markup {
     html! {
         @if !parts.is_empty() { h2 { "Convergence and messages" } }
         @for part in parts { (part) }
+    }
+}
+
+/// One sentence with the first main measure and its cost. The measure `x_messages` is the cost of
+/// `x_time_ns`. Without it, the cost is that of a client operation.
+fn answer(rows: &[MeasureRow]) -> Markup {
+    let Some(first) = rows.first() else { return html! {} };
+    let median_of = |name: &str| rows.iter().find(|row| row.name == name).map(|row| &row.median);
+    let subject = first.name.strip_suffix("_time_ns");
+    let own_cost = subject.and_then(|subject| median_of(&format!("{subject}_messages")));
+    html! {
+        p {
+            "The median " (first.label) " is " b { (first.median) } "."
+            @if let Some(cost) = own_cost {
+                " Its cost in messages is " b { (cost) } "."
+            } @else if let Some(cost) = median_of("messages_per_operation") {
+                " Each client operation costs " b { (cost) } " messages."
+            }
+        }
     }
 }
 

@@ -56,11 +56,8 @@ pub struct ViolationSpread {
 
 /// The scale factor for a measure's histogram: 1 for nanoseconds and counts, and 1000 otherwise.
 fn parts_of(measure: &str) -> u64 {
-    if ["_ns", "_sent", "_ok", "_idle"].iter().any(|ending| measure.ends_with(ending)) {
-        1
-    } else {
-        1000
-    }
+    let whole = ["_ns", "_sent", "_ok", "_idle", "failover_messages"];
+    if whole.iter().any(|ending| measure.ends_with(ending)) { 1 } else { 1000 }
 }
 
 impl Spread {

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use crate::format::{Check, Contract, Expect, Named, PROMISED, Scenario};
 
 /// The names under which reports list the criteria of a whole sweep.
-pub(crate) const SOMETIMES: &str = "sometimes";
-pub(crate) const MEASURES: &str = "measures";
+pub(crate) const SOMETIMES: &str = "sometimes-milestones";
+pub(crate) const MEASURES: &str = "measure-bounds";
 
 const NEEDS_SWEEP: &str = "needs a full sweep of the scenario's `seeds`";
 const NOT_NAMED: &str = "not named in `checks`";

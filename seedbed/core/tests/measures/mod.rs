@@ -41,6 +41,7 @@ fn a_sweep_prints_its_main_measure_and_opens_its_page_with_it() {
         );
         let page = read(folder.path(), &format!("{name}/index.html"));
         let (opening, _) = page.split_once("<h2>Scenarios").unwrap();
+        assert!(opening.contains(&format!("The median {} is", title.to_lowercase())), "{name}");
         let plots: Vec<&str> = opening.split("<figure").skip(1).collect();
         assert!(plots[0].contains(title) && plots[1].contains("by kind"), "{name}");
         assert!(opening.contains("Messages by kind over virtual time"), "{name}");
