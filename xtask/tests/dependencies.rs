@@ -65,12 +65,17 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "seedbed" | "seedbed/cli" => return Some(!is_family(to) && to != "runtimes/tokio"),
         "seedbed/tests/cli" => &["seedbed"],
         "xtask/linked" => return Some(!is_family(to)),
+        "runtimes/common" => &["protocols/common", "sim"],
         "runtimes/describe" => &["sim"],
-        "runtimes/tokio" => &["protocols/common", "runtimes/describe", "sim"],
-        "runtimes/process" => &["protocols/common", "protocols/interface", "sim"],
+        "runtimes/tokio" => &["runtimes/common", "protocols/common", "runtimes/describe", "sim"],
+        "runtimes/process" => {
+            &["runtimes/common", "protocols/common", "protocols/interface", "sim"]
+        }
         "runtimes/maelstrom" | "runtimes/server" if is_for_protocols(to) => return Some(true),
         "runtimes/maelstrom" => &["runtimes/process"],
-        "runtimes/server" => &["runtimes/describe", "runtimes/maelstrom", "runtimes/process"],
+        "runtimes/server" => {
+            &["runtimes/common", "runtimes/describe", "runtimes/maelstrom", "runtimes/process"]
+        }
         "labs" => &["checkers", "protocols/common", "sim"],
         "labs/programs" => &["labs", "protocols/common", "runtimes/process", "sim"],
         "labs/solutions" => &["labs", "seedbed", "seedbed/grader"],

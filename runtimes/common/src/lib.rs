@@ -1,0 +1,8 @@
+//! The rules of the simulated Linux. The process runtime and the tokio runtime share them.
+//!
+//! A call behaves as on Linux, or the run is unknown. Where Linux allows several results, the seed
+//! chooses. This crate says what a call means. Interception, descriptors, memory and threads stay
+//! in each runtime, and the behaviour of disks and connections stays in `seedbed-sim`.
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod errno;
