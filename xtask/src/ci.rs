@@ -100,6 +100,7 @@ fn test_servers(shell: &Shell) -> Result<()> {
 fn test_programs(shell: &Shell) -> Result<()> {
     cargo::test(shell, "process", &[], &["--ignored"])?;
     cargo::test(shell, "tokio", &[], &["--ignored"])?;
+    cargo::test(shell, "conformance", &[], &["--ignored", "--skip", "::real_ext4"])?;
     cargo::test(shell, "programs", &[], &["--ignored"])?;
     cargo::test(shell, "docs", &["automation"], &["--ignored", "--exact"])
 }

@@ -66,6 +66,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "seedbed/tests/cli" => &["seedbed"],
         "xtask/linked" => return Some(!is_family(to)),
         "runtimes/common" => &["protocols/common", "sim"],
+        "runtimes/conformance" => &[],
         "runtimes/describe" => &["sim"],
         "runtimes/tokio" => &["runtimes/common", "protocols/common", "runtimes/describe", "sim"],
         "runtimes/process" => {

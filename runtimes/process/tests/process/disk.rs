@@ -1,18 +1,16 @@
-//! Files behave as on Linux, and follow the simulated disk.
+//! Files follow the simulated disk.
 
 use std::fs::{self, File};
-use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
-use std::os::fd::AsRawFd as _;
+use std::io::Write as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
-use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use memmap2::MmapMut;
 use seedbed_sim::{CrashModel, DiskFault, FailureMode, Fault, Rate, SpaceLimit};
 
-use crate::guest::{assert_as_on_linux, guest};
-use crate::host::{Cluster, HOST, Run, say, show};
+use crate::guest::guest;
+use crate::host::{Cluster, HOST, Run, say};
 
 fn open_for_both(path: &str) -> File {
     File::options().read(true).write(true).create(true).truncate(false).open(path).unwrap()
@@ -30,40 +28,6 @@ fn map(file: &File) -> MmapMut {
 
 #[test]
 #[ignore = "needs user namespaces: see `seedbed doctor`"]
-fn positions_appends_and_holes() {
-    assert_as_on_linux(|| {
-        let mut file = open_for_both("file");
-        file.write_all(b"abcdef").unwrap();
-        file.write_all_at(b"z", 8).unwrap();
-        show(file.seek(SeekFrom::Current(-4)));
-        show(file.try_clone().unwrap().read(&mut [0; 2]));
-        show(io::read_to_string(&file));
-        file.set_len(3).unwrap();
-        File::options().append(true).open("file").unwrap().write_all(b"!").unwrap();
-        show(File::open("file").unwrap().write(b"x"));
-        show(File::create_new("file").map(drop));
-        show(Command::new("cp").args(["file", "copy"]).status());
-        show(fs::read_to_string("copy"));
-        File::create("copy").unwrap();
-        show(fs::metadata("copy").map(|copy| copy.len()));
-    });
-}
-
-#[test]
-#[ignore = "needs user namespaces: see `seedbed doctor`"]
-fn readahead_succeeds() {
-    assert_as_on_linux(|| {
-        fs::write("file", "text").unwrap();
-        let file = File::open("file").unwrap();
-        #[allow(unsafe_code, reason = "no safe library has this call")]
-        // SAFETY: The call takes no pointer.
-        let result = unsafe { nix::libc::readahead(file.as_raw_fd(), 0, 4) };
-        say(result);
-    });
-}
-
-#[test]
-#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_copy_needs_no_refused_call() {
     let cluster = guest(|| {
         fs::write("file", "text").unwrap();
@@ -77,71 +41,12 @@ fn a_copy_needs_no_refused_call() {
 
 #[test]
 #[ignore = "needs user namespaces: see `seedbed doctor`"]
-fn names_change_while_files_are_open() {
-    assert_as_on_linux(|| {
-        fs::create_dir_all("a/b").unwrap();
-        fs::write("a/b/old", "old").unwrap();
-        fs::write("a/new", "new").unwrap();
-        let [old, new] = ["a/b/old", "a/new"].map(|path| File::open(path).unwrap());
-        fs::rename("a/b/../new", "a/b/old").unwrap();
-        fs::rename("a", "c").unwrap();
-        show(io::read_to_string(old));
-        show(fs::remove_dir("c/b"));
-        show(fs::remove_file("c/b"));
-        show(fs::remove_dir_all("c"));
-        show(io::read_to_string(new));
-        show(fs::read_dir(".").map(Iterator::count));
-    });
-}
-
-#[test]
-#[ignore = "needs user namespaces: see `seedbed doctor`"]
-fn a_path_through_proc_changes_the_same_file() {
-    assert_as_on_linux(|| {
-        fs::write("file", "old text").unwrap();
-        let file = File::open("file").unwrap();
-        fs::write(format!("/proc/self/fd/{}", file.as_raw_fd()), "new").unwrap();
-        show(io::read_to_string(file));
-    });
-}
-
-#[test]
-#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_disk_is_another_device_than_the_shared_memory() {
     fn device(path: &str) -> u64 {
         fs::metadata(path).unwrap().dev()
     }
     let cluster = guest(|| say(device(".") == device("/dev/shm")));
     assert_eq!(cluster.run(0).lines(), ["false"]);
-}
-
-#[test]
-#[ignore = "needs user namespaces: see `seedbed doctor`"]
-fn a_lock_waits_for_its_holder() {
-    assert_as_on_linux(|| {
-        let [holder, waiter] = [(); 2].map(|()| open_for_both("lock"));
-        holder.lock().unwrap();
-        thread::spawn(move || {
-            thread::sleep(Duration::from_millis(50));
-            say("released");
-            drop(holder);
-        });
-        show(waiter.lock());
-    });
-}
-
-#[test]
-#[ignore = "needs user namespaces: see `seedbed doctor`"]
-fn a_mapping_and_the_calls_see_each_other() {
-    assert_as_on_linux(|| {
-        fs::write("file", "abcd").unwrap();
-        let file = open_for_both("file");
-        let mut mapping = map(&file);
-        mapping[0] = b'X';
-        file.write_all_at(b"Y", 3).unwrap();
-        say(mapping.escape_ascii());
-        show(fs::read_to_string("file"));
-    });
 }
 
 /// Says the content of each file at a restart. The first boot writes them in different ways.

@@ -31,7 +31,7 @@ pub fn is_simulated() -> bool {
 }
 
 /// The text that [`say`] has printed in a line.
-pub fn said_in(line: &str) -> Option<String> {
+fn said_in(line: &str) -> Option<String> {
     line.strip_prefix(MARK).map(str::to_owned)
 }
 

@@ -6,8 +6,6 @@
 #[cfg(has_runtime)]
 mod api;
 #[cfg(has_runtime)]
-mod conformance;
-#[cfg(has_runtime)]
 mod endings;
 #[cfg(has_runtime)]
 mod faults;

@@ -36,8 +36,8 @@ hosted!(Probe, params = ProbeParams);
 
 impl Program for Probe {
     async fn main(host: Host<Probe>) -> Result {
-        use crate::{api, conformance, endings, faults, leaks};
-        let all = [api::CASES, conformance::CASES, endings::CASES, faults::CASES, leaks::CASES];
+        use crate::{api, endings, faults, leaks};
+        let all = [api::CASES, endings::CASES, faults::CASES, leaks::CASES];
         let case = all.concat().into_iter().find(|(name, _)| *name == host.params().case);
         let result = case.expect("a listed case").1(host.clone()).await;
         host.publish(Probe { result: Some(result.unwrap_or_else(|error| format!("{error}"))) });

@@ -2,7 +2,7 @@
 //!
 //! A call arrives from a replaced function of the C library, or from the seccomp filter. A call
 //! that [`dispatch`] does not list ends the run as unknown. To add one, list it there, and compare
-//! it with the real system in `tests/tokio/conformance/`.
+//! it with the real system in `runtimes/conformance`.
 
 mod descriptors;
 mod files;

@@ -1,3 +1,5 @@
+//! The errors and options of TCP, UDP, socket pairs and pipes.
+
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::unix::net::UnixStream;
@@ -6,7 +8,18 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::Transcript;
+use crate::harness::Transcript;
+
+subjects![
+    tcp_errors,
+    tcp_streams,
+    tcp_resets,
+    tcp_back_pressure,
+    udp,
+    options,
+    shared_ports,
+    pairs_and_pipes
+];
 
 const ANY_PORT: &str = "127.0.0.1:0";
 
@@ -20,7 +33,7 @@ fn connected_pair() -> io::Result<(TcpStream, TcpStream)> {
     Ok((TcpStream::connect(listener.local_addr()?)?, listener.accept()?.0))
 }
 
-pub fn tcp_errors(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn tcp_errors(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let listener = TcpListener::bind(ANY_PORT)?;
     let address = listener.local_addr()?;
     log.outcome(TcpListener::bind(address));
@@ -33,7 +46,7 @@ pub fn tcp_errors(log: &mut Transcript, _: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn tcp_streams(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn tcp_streams(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let (mut client, mut server) = connected_pair()?;
     log.value(client.local_addr()? == server.peer_addr()?);
     server.set_read_timeout(Some(Duration::from_millis(20)))?;
@@ -51,7 +64,7 @@ pub fn tcp_streams(log: &mut Transcript, _: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn tcp_resets(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn tcp_resets(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let (mut client, server) = connected_pair()?;
     client.write_all(b"unread")?;
     settle();
@@ -72,7 +85,7 @@ pub fn tcp_resets(log: &mut Transcript, _: &Path) -> io::Result<()> {
 }
 
 #[tokio::main]
-pub async fn tcp_back_pressure(log: &mut Transcript, _: &Path) -> io::Result<()> {
+async fn tcp_back_pressure(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let listener = tokio::net::TcpListener::bind(ANY_PORT).await?;
     let address = format!("localhost:{}", listener.local_addr()?.port());
     let mut client = tokio::net::TcpStream::connect(address).await?;
@@ -88,7 +101,7 @@ pub async fn tcp_back_pressure(log: &mut Transcript, _: &Path) -> io::Result<()>
     Ok(())
 }
 
-pub fn udp(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn udp(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let (first, second) = (UdpSocket::bind(ANY_PORT)?, UdpSocket::bind(ANY_PORT)?);
     let address = second.local_addr()?;
     log.outcome(UdpSocket::bind(address));
@@ -106,7 +119,7 @@ pub fn udp(log: &mut Transcript, _: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn options(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn options(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let (client, _server) = connected_pair()?;
     log.result(client.nodelay());
     log.result(client.set_nodelay(true).and_then(|()| client.nodelay()));
@@ -126,7 +139,7 @@ fn sharing_listener(address: SocketAddr) -> io::Result<tokio::net::TcpListener> 
 }
 
 #[tokio::main]
-pub async fn shared_ports(log: &mut Transcript, _: &Path) -> io::Result<()> {
+async fn shared_ports(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let first = sharing_listener(([127, 0, 0, 1], 0).into())?;
     let address = first.local_addr()?;
     let second = sharing_listener(address)?;
@@ -139,7 +152,7 @@ pub async fn shared_ports(log: &mut Transcript, _: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn pairs_and_pipes(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn pairs_and_pipes(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let (mut first, mut second) = UnixStream::pair()?;
     log.result(first.write(b"over"));
     log.result(first.shutdown(Shutdown::Write));

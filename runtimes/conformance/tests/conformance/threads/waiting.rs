@@ -1,3 +1,5 @@
+//! Timeouts, threads and their synchronisation.
+
 use std::cell::RefCell;
 use std::io::{self, Write};
 use std::os::fd::{AsRawFd, FromRawFd};
@@ -5,11 +7,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Barrier, Condvar, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
-use super::Transcript;
+use crate::harness::Transcript;
+
+subjects![timeouts, threads, c_thread_keys, c_condition_variable, epoll_modes, tokio_timers];
 
 const PAUSE: Duration = Duration::from_millis(20);
 
-pub fn timeouts(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn timeouts(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let start = Instant::now();
     std::thread::sleep(PAUSE);
     let (_sender, receiver) = mpsc::channel::<()>();
@@ -20,7 +24,7 @@ pub fn timeouts(log: &mut Transcript, _: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn threads(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn threads(log: &mut Transcript, _: &Path) -> io::Result<()> {
     struct Farewell(mpsc::Sender<&'static str>);
     impl Drop for Farewell {
         fn drop(&mut self) {
@@ -49,7 +53,7 @@ pub fn threads(log: &mut Transcript, _: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn c_thread_keys(log: &mut Transcript, folder: &Path) -> io::Result<()> {
+fn c_thread_keys(log: &mut Transcript, folder: &Path) -> io::Result<()> {
     extern "C" fn write_file(path: *mut libc::c_void) {
         let path = unsafe { Box::from_raw(path.cast::<PathBuf>()) };
         std::fs::write(*path, "destroyed").unwrap();
@@ -63,7 +67,7 @@ pub fn c_thread_keys(log: &mut Transcript, folder: &Path) -> io::Result<()> {
 }
 
 /// C libraries wait through these functions, which call `futex` directly.
-pub fn c_condition_variable(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn c_condition_variable(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let (mut mutex, mut condition) =
         (libc::PTHREAD_MUTEX_INITIALIZER, libc::PTHREAD_COND_INITIALIZER);
     let (mutex, condition) = (&raw mut mutex as usize, &raw mut condition as usize);
@@ -84,7 +88,7 @@ pub fn c_condition_variable(log: &mut Transcript, _: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn epoll_modes(log: &mut Transcript, _: &Path) -> io::Result<()> {
+fn epoll_modes(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let epoll = unsafe { libc::epoll_create1(0) };
     let control = |operation, fd, events: i32| {
         let mut event = libc::epoll_event { events: events as u32, u64: 0 };
@@ -123,7 +127,7 @@ pub fn epoll_modes(log: &mut Transcript, _: &Path) -> io::Result<()> {
 }
 
 #[tokio::main(flavor = "current_thread")]
-pub async fn tokio_timers(log: &mut Transcript, _: &Path) -> io::Result<()> {
+async fn tokio_timers(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let start = Instant::now();
     log.value(tokio::time::timeout(PAUSE, std::future::pending::<()>()).await);
     log.value(tokio::time::timeout(500 * PAUSE, tokio::time::sleep(PAUSE)).await);

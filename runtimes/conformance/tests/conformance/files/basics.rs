@@ -1,3 +1,5 @@
+//! Reads, writes, names and locks.
+
 use std::ffi::CString;
 use std::fs::{self, File};
 use std::io::{self, IoSlice, IoSliceMut, Read, Seek, SeekFrom, Write};
@@ -5,9 +7,11 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
-use super::Transcript;
+use crate::harness::Transcript;
 
-pub fn reads_and_writes(log: &mut Transcript, folder: &Path) -> io::Result<()> {
+subjects![reads_and_writes, names, open_files_outlive_names, locks, range_locks, c_streams];
+
+fn reads_and_writes(log: &mut Transcript, folder: &Path) -> io::Result<()> {
     let path = folder.join("file");
     let mut file = File::options().read(true).write(true).create_new(true).open(&path)?;
     log.result(file.write_vectored(&[IoSlice::new(b"hello "), IoSlice::new(b"world")]));
@@ -50,7 +54,7 @@ fn sorted_names(folder: &Path) -> io::Result<Vec<(String, bool)>> {
     Ok(names)
 }
 
-pub fn names(log: &mut Transcript, folder: &Path) -> io::Result<()> {
+fn names(log: &mut Transcript, folder: &Path) -> io::Result<()> {
     let at = |name: &str| folder.join(name);
     log.outcome(File::open(at("missing")));
     log.outcome(File::create(at("missing/file")));
@@ -85,7 +89,7 @@ pub fn names(log: &mut Transcript, folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn open_files_outlive_names(log: &mut Transcript, folder: &Path) -> io::Result<()> {
+fn open_files_outlive_names(log: &mut Transcript, folder: &Path) -> io::Result<()> {
     let (old, new) = (folder.join("old"), folder.join("new"));
     fs::write(&old, "first")?;
     fs::write(&new, "second")?;
@@ -100,7 +104,7 @@ pub fn open_files_outlive_names(log: &mut Transcript, folder: &Path) -> io::Resu
     Ok(())
 }
 
-pub fn locks(log: &mut Transcript, folder: &Path) -> io::Result<()> {
+fn locks(log: &mut Transcript, folder: &Path) -> io::Result<()> {
     let path = folder.join("lock");
     let (first, second) = (File::create(&path)?, File::open(&path)?);
     log.value(first.try_lock_shared());
@@ -115,7 +119,7 @@ pub fn locks(log: &mut Transcript, folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn range_locks(log: &mut Transcript, folder: &Path) -> io::Result<()> {
+fn range_locks(log: &mut Transcript, folder: &Path) -> io::Result<()> {
     let open = || File::options().read(true).append(true).create(true).open(folder.join("lock"));
     let (first, second) = (open()?, open()?);
     let call = |file: &File, command, kind: i32, l_start, l_len| {
@@ -139,7 +143,7 @@ pub fn range_locks(log: &mut Transcript, folder: &Path) -> io::Result<()> {
 }
 
 /// These functions make their system calls inside the C library, where nothing can replace them.
-pub fn c_streams(log: &mut Transcript, folder: &Path) -> io::Result<()> {
+fn c_streams(log: &mut Transcript, folder: &Path) -> io::Result<()> {
     let path = CString::new(folder.join("stream").to_str().unwrap())?;
     unsafe {
         let stream = libc::fopen(path.as_ptr(), c"w+".as_ptr());

@@ -1,0 +1,4 @@
+//! Files and folders.
+
+mod basics;
+mod open_files;

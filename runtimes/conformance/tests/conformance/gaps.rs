@@ -1,0 +1,39 @@
+//! The subjects that a runtime does not simulate. Each must end as unknown.
+
+use crate::harness::Runtime::{self, Tokio};
+
+pub struct Gap {
+    pub runtime: Runtime,
+    /// The path of the subject's function.
+    pub subject: &'static str,
+    /// The missing feature, for the page about system calls.
+    pub feature: &'static str,
+}
+
+const fn gap(runtime: Runtime, subject: &'static str, feature: &'static str) -> Gap {
+    Gap { runtime, subject, feature }
+}
+
+const CHILDREN: &str = "child processes";
+
+pub const GAPS: &[Gap] = &[
+    // Files.
+    gap(Tokio, "files::open_files::a_child_copies_a_file", CHILDREN),
+    gap(Tokio, "files::open_files::a_mapping_and_the_calls_see_each_other", "shared mappings"),
+    // Sockets.
+    gap(Tokio, "sockets::traffic::a_connection_lives_until_its_last_descriptor_closes", CHILDREN),
+    gap(Tokio, "sockets::traffic::processes_of_one_host_can_use_unix_sockets", "Unix sockets"),
+    // Threads and processes.
+    gap(Tokio, "examples::a_child_reports_its_exit_code", CHILDREN),
+    // The machine.
+];
+
+#[test]
+fn each_gap_names_a_subject() {
+    let mut list = std::process::Command::new(std::env::current_exe().unwrap());
+    let tests = String::from_utf8(list.arg("--list").output().unwrap().stdout).unwrap();
+    for Gap { subject, feature, .. } in GAPS {
+        let is_listed = tests.lines().any(|line| line == format!("{subject}::tokio: test"));
+        assert!(is_listed, "the gap `{feature}` names the unknown subject `{subject}`");
+    }
+}

@@ -1,0 +1,4 @@
+//! Sockets and polling.
+
+mod basics;
+mod traffic;

@@ -1,0 +1,3 @@
+//! Threads, processes, signals and timers.
+
+mod waiting;
