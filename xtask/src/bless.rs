@@ -30,6 +30,9 @@ impl BlessArgs {
         println!("== golden files, schemas, reference pages, and the outputs in the documents");
         shell.set_var("SNAPSHOTS", "overwrite");
         cmd!(shell, "cargo test --workspace --tests --quiet --no-fail-fast").run()?;
+        if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
+            cargo::test(&shell, "conformance", &["machine::page"], &[])?;
+        }
         if !tools::missing(&[tools::PYTHON])?.is_empty() {
             println!("SKIPPED docs/guides/automation.md: run `.ci/install python3`");
             return Ok(());

@@ -5,4 +5,8 @@
 //! in each runtime, and the behaviour of disks and connections stays in `seedbed-sim`.
 
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod catalog;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod errno;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod scheduling;

@@ -18,6 +18,8 @@ use serde::Serialize;
 use crate::elsewhere as platform;
 #[cfg(has_runtime)]
 use crate::linux as platform;
+#[cfg(has_runtime)]
+pub use crate::linux::HARMLESS_CALLS;
 use crate::{Host, Packet, Program, Result};
 
 /// The role whose function must return.

@@ -3,6 +3,7 @@
 mod adapters;
 pub mod example;
 mod labs;
+mod linux;
 mod maelstrom;
 mod packaging;
 pub mod servers;
@@ -105,6 +106,23 @@ pub enum Step {
     TokioPackage,
     /// Measures the tokio runtime against madsim and turmoil.
     TokioSpeed,
+    /// Compares generated sequences of file and socket calls with the real kernel.
+    Differential {
+        /// The number of sequences of each kind, for each runtime.
+        #[arg(default_value_t = 500)]
+        cases: u32,
+        /// Repeats an earlier run of this step. The default differs from day to day.
+        #[arg(long)]
+        seed: Option<u64>,
+    },
+    /// Checks that real ext4 leaves only the crash states that the conformance suite allows.
+    /// Needs root.
+    Ext4,
+    /// Runs CPython's tests natively and under the process runtime. Needs root.
+    Cpython {
+        /// Such as `test_os`. By default all run, and rewrite docs/reference/cpython.md.
+        modules: Vec<String>,
+    },
     /// Tests the nodes for Maelstrom.
     #[command(subcommand)]
     Programs(maelstrom::ProgramsStep),
@@ -180,6 +198,9 @@ impl Step {
             Step::Tokio { versions } => adapters::check_tokio(shell, *versions),
             Step::TokioPackage => packaging::test_tokio_package(shell),
             Step::TokioSpeed => Ok(cmd!(shell, "bash examples/real/tokio/bench/compare").run()?),
+            Step::Differential { cases, seed } => linux::test_differential(shell, *cases, *seed),
+            Step::Ext4 => linux::test_ext4(shell),
+            Step::Cpython { modules } => linux::test_cpython(shell, modules),
             Step::Programs(step) => step.run(shell),
             Step::Servers(step) => step.run(shell),
             Step::LargeClusters(args) => args.run(),

@@ -46,6 +46,7 @@ pub fn rows() -> Result<Vec<Row>> {
     add("xtask/src/steps/suites.rs", suite_rows());
     add("xtask/src/steps/labs.rs", lab_rows());
     add("xtask/src/steps/adapters.rs", adapter_rows());
+    add("xtask/src/steps/linux.rs", linux_rows());
     add("xtask/src/steps/maelstrom.rs", maelstrom_rows());
     add("xtask/src/steps/servers.rs", server_rows()?);
     add("xtask/src/usage.rs", measurement_rows());
@@ -143,6 +144,15 @@ fn adapter_rows() -> Vec<Row> {
         row("adapters", 15, &crates, &[]),
         row("tokio", 20, &hosted, &[]),
         row("tokio newest", 20, &hosted, &[]),
+    ]
+}
+
+fn linux_rows() -> Vec<Row> {
+    let suite = Files("runtimes/conformance/**");
+    vec![
+        row("ext4", 1, std::slice::from_ref(&suite), &[MKFS_EXT4]),
+        row("differential", 10, &[Engine, TOKIO, suite], &[]),
+        row("cpython", 5, &[Engine, Files("xtask/cpython/*")], &[CPYTHON_TESTS, IP]),
     ]
 }
 

@@ -1,6 +1,6 @@
 //! The subjects that a runtime does not simulate. Each must end as unknown.
 
-use crate::harness::Runtime::{self, Tokio};
+use crate::harness::Runtime::{self, Process, Tokio};
 
 pub struct Gap {
     pub runtime: Runtime,
@@ -26,6 +26,8 @@ pub const GAPS: &[Gap] = &[
     // Threads and processes.
     gap(Tokio, "examples::a_child_reports_its_exit_code", CHILDREN),
     // The machine.
+    gap(Process, "machine::settings::a_program_survives_a_refused_call", "namespaces"),
+    gap(Tokio, "machine::settings::a_program_survives_a_refused_call", "namespaces"),
 ];
 
 #[test]

@@ -15,8 +15,10 @@
 #[macro_use]
 mod harness;
 
+mod differential;
 mod examples;
 mod files;
 mod gaps;
+mod machine;
 mod sockets;
 mod threads;

@@ -72,6 +72,7 @@ impl Supervisor {
 
         let process = if flags & libc::CLONE_THREAD != 0 { parent_process } else { child };
         let mut thread = Thread::new(child, process);
+        thread.settings.set(self.thread(id).settings.get());
         if flags & libc::CLONE_CHILD_CLEARTID != 0 {
             thread.exit_futex = registers.r10;
         }
@@ -85,8 +86,10 @@ impl Supervisor {
     fn on_exec(&mut self, id: Tracee) {
         // `execve` has ended all other threads of the process, and closed some descriptors.
         let process = self.thread(id).process;
+        let settings = self.thread(id).settings.get();
         self.threads.retain(|_, thread| thread.process != process);
         self.threads.insert(process, Thread::new(process, process));
+        self.thread(process).settings.set(settings);
         self.release_vfork_parent(process);
         self.epoch += 1;
         self.may_close = true;

@@ -1,5 +1,9 @@
 //! The state of a traced thread between its turns.
 
+use std::cell::Cell;
+
+use seedbed_linux::scheduling::ThreadSettings;
+
 use super::calls::FutexKey;
 use super::clock::{Clock, Deadline};
 use super::tracee::{Registers, Tracee};
@@ -60,6 +64,7 @@ pub(super) struct CallProgress {
 #[derive(Debug)]
 pub(super) struct Thread {
     pub(super) process: Tracee,
+    pub(super) settings: Cell<ThreadSettings>,
     pub(super) state: ThreadState,
     /// The registers at the entry of its latest system call.
     pub(super) registers: Registers,
@@ -82,6 +87,7 @@ impl Thread {
     pub(super) fn new(id: Tracee, process: Tracee) -> Thread {
         Thread {
             process,
+            settings: Cell::default(),
             state: ThreadState::Ready { signal: 0 },
             registers: id.registers(),
             call: CallProgress::default(),

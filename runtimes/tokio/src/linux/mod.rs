@@ -19,6 +19,8 @@ mod thread;
 
 use seedbed_sim::Isolation;
 
+pub use self::native::traps::HARMLESS_CALLS;
+
 pub(crate) const ISOLATION: Isolation = native::zygote::isolate;
 
 /// Sets up the global state of a fresh process, before its run begins.

@@ -113,6 +113,13 @@ impl Process {
         thread.handle.get()
     }
 
+    pub(super) fn find_thread(
+        &self,
+        is_wanted: impl Fn(&Thread) -> bool,
+    ) -> Option<&'static Thread> {
+        self.threads.borrow().iter().copied().find(|thread| is_wanted(thread))
+    }
+
     pub(super) fn has_thread(&self, handle: usize) -> bool {
         self.threads.borrow().iter().any(|thread| thread.handle.get() == handle)
     }

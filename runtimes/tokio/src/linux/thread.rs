@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 
+use seedbed_linux::scheduling::ThreadSettings;
 use seedbed_sim::SyncToken;
 
 use super::ending::Ending;
@@ -12,6 +13,8 @@ use super::process::Process;
 
 /// The stack of a main thread on Linux, and of a thread that asks for no size.
 pub(super) const STACK_BYTES: usize = 8 << 20;
+/// The room for a thread's name, with its final zero.
+pub(super) const NAME_BYTES: usize = 16;
 
 /// The calls in one step that may find nothing to do before the caller counts as busy-waiting.
 const POLLS_PER_STEP: u32 = 1_000;
@@ -44,6 +47,8 @@ pub(super) struct Thread {
     pub(super) process: &'static Process,
     /// The position in the order of creation, from 0.
     pub(super) number: u32,
+    pub(super) name: Cell<[u8; NAME_BYTES]>,
+    pub(super) settings: Cell<ThreadSettings>,
     pub(super) wait: Cell<Wait>,
     /// The monotonic time at which the wait ends, in nanoseconds.
     pub(super) deadline: Cell<Option<u64>>,
@@ -70,6 +75,8 @@ impl Thread {
         let thread: &'static Thread = Box::leak(Box::new(Thread {
             process,
             number,
+            name: Thread::current().map(|creator| creator.name.clone()).unwrap_or_default(),
+            settings: Thread::current().map(|creator| creator.settings.clone()).unwrap_or_default(),
             wait: Cell::new(Wait::Nothing),
             deadline: Cell::new(None),
             fiber: Cell::new(None),

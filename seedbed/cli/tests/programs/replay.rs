@@ -43,8 +43,8 @@ print('drew', function(), file=sys.stderr)";
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
-fn an_exit_after_a_refused_call_is_unknown() {
-    let handler = "import _socket; _socket.socket()";
+fn a_refused_call_is_unknown() {
+    let handler = "import ctypes; ctypes.CDLL(None).unshare(0)";
     let folder = folder_with_node(HANDLER, handler);
-    assert_says(&folder.run(ECHO), 5, &["soon after seedbed refused `socket`"]);
+    assert_says(&folder.run(ECHO), 5, &["`unshare`"]);
 }

@@ -9,7 +9,7 @@ mod trial;
 pub use crashes::CrashSubject;
 pub use seedbed_scenarios::run::Verdict;
 pub use transcript::Transcript;
-pub use trial::{Runtime, Trial};
+pub use trial::{Runtime, Trial, TrialRun};
 
 /// A small program. It gets an empty folder, which is also its working directory. It has a process
 /// of its own, and never runs as root. An error ends the process with a panic.

@@ -29,6 +29,7 @@ pub struct Trial {
     runtime: Runtime,
     job: Job,
     scenario: Value,
+    traces_calls: bool,
 }
 
 /// The result of a [`Trial`] with one seed.
@@ -42,7 +43,7 @@ impl Trial {
     pub fn new(runtime: Runtime, subject: Subject) -> Trial {
         let end = json!({ "when": FINISHED, "at_most": "3h" });
         let scenario = json!({ "format_version": 1, "name": "subject", "nodes": 1, "end": end });
-        Trial { runtime, job: Job::new(subject), scenario }
+        Trial { runtime, job: Job::new(subject), scenario, traces_calls: false }
     }
 
     /// Runs this subject at each boot but the first. The run then ends only when it returns.
@@ -67,6 +68,10 @@ impl Trial {
         self.with("faults", faults).with("contract", json!("beyond"))
     }
 
+    pub fn tracing_calls(self) -> Trial {
+        Trial { traces_calls: true, ..self }
+    }
+
     pub fn run(&self, seed: u64) -> TrialRun {
         let mut scenario = self.scenario.clone();
         let program = std::env::current_exe().unwrap().display().to_string();
@@ -87,7 +92,11 @@ impl Trial {
         };
         scenario["protocol"] = json!(name);
         let runner = RegistryRunner::new(Registry::new().with(protocol).allowing_program(program));
-        let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
+        let options = RunOptions {
+            trace: TraceLevel::Full,
+            calls: self.traces_calls,
+            ..RunOptions::default()
+        };
         let unit = runner.prepare(&scenario, name).expect("a valid scenario");
         let output = runner.run(&unit, seed, &options);
         let lines = output.recording.iter().flat_map(|recording| &recording.lines);

@@ -12,6 +12,7 @@ mod futex;
 mod network;
 mod polling;
 mod processes;
+mod scheduling;
 mod signals;
 mod streams;
 mod system;
@@ -23,6 +24,8 @@ use std::fmt::Write as _;
 use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
+use seedbed_linux::catalog;
+use seedbed_linux::errno::CallError;
 use syscalls::Sysno;
 
 pub(super) use disk::DataFiles;
@@ -127,7 +130,7 @@ impl Supervisor {
         let arguments = [rdi, rsi, rdx, r10, r8, r9];
         self.call_details.clear();
         let Some(name) = Sysno::new(orig_rax as usize) else {
-            self.output.refused_calls.push(format!("number {orig_rax}"));
+            // The simulated kernel is older than any call that has no name here.
             skip_call(id, registers, -(Errno::ENOSYS as i64));
             return true;
         };
@@ -169,10 +172,11 @@ impl Supervisor {
             Supervisor::timer_call,
             Supervisor::process_call,
             Supervisor::signal_call,
+            Supervisor::scheduling_call,
             Supervisor::system_call,
         ];
         let handled = subjects.into_iter().find_map(|subject| subject(self, call));
-        handled.unwrap_or_else(|| self.refuse(call.name.name()))
+        handled.unwrap_or_else(|| self.fail_call(catalog::answer_unhandled(Some(call.name.name()))))
     }
 
     /// Passes the result to the thread, and records the call.
@@ -221,10 +225,20 @@ impl Supervisor {
         }
     }
 
-    /// Fails a call that is not simulated, and lists it in the run's reports.
-    fn refuse(&mut self, name: &str) -> CallResult {
-        self.output.refused_calls.push(name.to_owned());
+    /// Ends the run as unknown. With an invented error, the program would take another path than
+    /// on Linux, and neither a pass nor a failure would be true.
+    fn refuse(&mut self, feature: &str) -> CallResult {
+        self.output.refused_calls.push(feature.to_owned());
+        self.give_up(format!("uses {feature}, which seedbed does not simulate"));
         Err(Errno::ENOSYS)
+    }
+
+    /// Applies the error of a shared rule.
+    fn fail_call(&mut self, error: CallError) -> CallResult {
+        match error {
+            CallError::Errno(code) => Err(Errno::from_raw(code)),
+            CallError::NotSimulated(feature) => self.refuse(&feature),
+        }
     }
 
     /// Sends a query to the node. Earlier writes to mapped files must precede its effects.

@@ -13,11 +13,14 @@ mod locks;
 mod paths;
 mod pipes;
 mod polling;
+mod scheduling;
 mod socket_options;
 mod sockets;
 mod system;
 mod waiting;
 
+use seedbed_linux::catalog;
+use seedbed_linux::errno::CallError;
 use syscalls::Sysno;
 
 pub(super) use self::io::{FIRST_DESCRIPTOR, Io};
@@ -37,6 +40,14 @@ pub(crate) type CallResult<T = usize> = Result<T, Errno>;
 #[cold]
 fn not_simulated(feature: &str) -> ! {
     Thread::current().expect("a hosted thread").end_process(Ending::not_simulated(feature))
+}
+
+/// Applies the error of a shared rule.
+fn fail_call(error: CallError) -> CallResult {
+    match error {
+        CallError::Errno(code) => Err(Errno(code)),
+        CallError::NotSimulated(feature) => not_simulated(&feature),
+    }
 }
 
 /// Whether the call manages memory. The seccomp filter decides about those.
@@ -67,11 +78,11 @@ fn dispatch(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> Call
         .or_else(|| descriptors::dispatch(thread, number, arguments))
         .or_else(|| files::dispatch(thread, number, arguments))
         .or_else(|| paths::dispatch(thread, number, arguments))
+        .or_else(|| scheduling::dispatch(thread, number, arguments))
         .or_else(|| system::dispatch(thread, number, arguments));
     #[cfg(target_arch = "x86_64")]
     let result = result.or_else(|| legacy::dispatch(thread, number, arguments));
     result.unwrap_or_else(|| {
-        let name = Sysno::new(number as usize).map_or(number.to_string(), |call| call.to_string());
-        not_simulated(&format!("the system call `{name}`"))
+        fail_call(catalog::answer_unhandled(Sysno::new(number as usize).map(|call| call.name())))
     })
 }

@@ -1,14 +1,14 @@
 //! The calls about the process and its machine. No answer depends on the real ones.
 
+use seedbed_linux::scheduling::are_random_flags;
+
 use super::files::USER;
-use super::{CallResult, not_simulated};
+use super::{CallResult, Errno, not_simulated};
 use crate::linux::ending::Ending;
 use crate::linux::native::memory::{Plain, Word, page_bytes};
 use crate::linux::process::Process;
 use crate::linux::thread::{STACK_BYTES, Thread, Wait};
 
-/// Each host has two CPUs, so a multi-thread runtime starts two workers.
-const CPU_MASK: u64 = 0b11;
 /// The memory that each host reports, all of it free.
 const MEMORY_BYTES: u64 = 8 << 30;
 const OPEN_FILES_MAX: u64 = 1 << 20;
@@ -23,6 +23,7 @@ pub(super) fn dispatch(
     let [mut first, second, third, fourth, ..] = *all;
     let process = thread.process;
     Some(match number {
+        libc::SYS_getrandom if !are_random_flags(third.int() as u32) => Err(Errno(libc::EINVAL)),
         libc::SYS_getrandom => first.bytes_mut(second.size()).map(|buffer| {
             process.fill_random(buffer);
             buffer.len()
@@ -35,13 +36,7 @@ pub(super) fn dispatch(
         }
         libc::SYS_umask => Ok(0o022),
         libc::SYS_uname => describe_machine(process, first),
-        libc::SYS_sched_getaffinity => third.write(CPU_MASK).map(|()| size_of_val(&CPU_MASK)),
         libc::SYS_sysinfo => describe_memory(first),
-        libc::SYS_getcpu => {
-            first.write_optional(0_u32);
-            second.write_optional(0_u32);
-            Ok(0)
-        }
         libc::SYS_getrusage => second.write(libc::rusage::zeroed()).map(|()| 0),
         libc::SYS_prlimit64 => {
             let limit = match second.int() as u32 {
@@ -53,13 +48,9 @@ pub(super) fn dispatch(
             Ok(0)
         }
         libc::SYS_prctl => match first.int() {
-            libc::PR_SET_NAME => Ok(0),
             PR_GET_AUXV => auxiliary_vector(second, third.size()),
-            libc::PR_GET_NAME => second.write([0_u8; 16]).map(|()| 0),
             option => not_simulated(&format!("the option {option} of `prctl`")),
         },
-        // One thread runs at a time, so priorities and barriers change nothing.
-        libc::SYS_sched_setaffinity | libc::SYS_setpriority | libc::SYS_membarrier => Ok(0),
         // No signal ever arrives. The earlier action is the default, and no signal was blocked.
         libc::SYS_rt_sigaction => {
             third.write_optional([0_u64; 4]);
@@ -88,7 +79,7 @@ fn auxiliary_vector(out: Word, room: usize) -> CallResult {
 }
 
 /// Differs between the boots of a host, as it would in reality.
-fn process_id(process: &Process) -> usize {
+pub(super) fn process_id(process: &Process) -> usize {
     1_000 * process.incarnation as usize
 }
 

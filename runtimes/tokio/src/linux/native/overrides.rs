@@ -117,8 +117,20 @@ extern "C" fn timespec_get(out: &mut libc::timespec, base: c_int) -> c_int {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn sched_getcpu() -> c_int {
-    // SAFETY: The type is that of the C library's function.
-    if hosted_caller().is_some() { 0 } else { unsafe { original!(sched_getcpu: fn() -> c_int)() } }
+    match hosted_caller() {
+        Some(thread) => thread.settings.get().cpu() as c_int,
+        // SAFETY: The type is that of the C library's function.
+        None => unsafe { original!(sched_getcpu: fn() -> c_int)() },
+    }
+}
+
+/// The real id that the C library has stored for a thread.
+pub(in crate::linux) fn donor_id(thread: &Thread) -> c_int {
+    let mut clock = 0;
+    // SAFETY: The handle is that of a donor, which lives as long as its hosted thread.
+    unsafe { libc::pthread_getcpuclockid(thread.handle.get() as pthread_t, &mut clock) };
+    // The id of a CPU clock is the inverted id of its thread, and three bits for its kind.
+    !(clock >> 3)
 }
 
 /// The original would run the exit handlers of the whole run, and not only of one host.

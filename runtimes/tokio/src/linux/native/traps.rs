@@ -25,7 +25,7 @@ const PASS: usize = 0x5eed_bed0 << 32;
 const PASS_MASK: usize = 0xffff_ffff << 32;
 
 /// The calls that any code may make. They reach nothing outside the process.
-const HARMLESS_CALLS: &[i64] = &[
+pub const HARMLESS_CALLS: &[i64] = &[
     libc::SYS_brk,
     libc::SYS_madvise,
     libc::SYS_mprotect,

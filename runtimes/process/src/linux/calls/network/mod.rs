@@ -54,14 +54,14 @@ impl Supervisor {
         let [family, kind, protocol, ..] = call.arguments.map(|argument| argument as i32);
         let is_udp = match (family, kind & !DESCRIPTOR_FLAGS, protocol) {
             (libc::AF_UNIX, ..) => return Ok(Outcome::Pass),
-            _ if self.launch.hosts.is_empty() => return self.refuse("socket"),
+            _ if self.launch.hosts.is_empty() => return Err(Errno::EAFNOSUPPORT),
             // It lists the interfaces of the host's own namespace.
             (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => return Ok(Outcome::Pass),
             (libc::AF_INET, libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => false,
             (libc::AF_INET, libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => true,
             // Most programs try IPv6, and expect a kernel that lacks it.
             (libc::AF_INET6, ..) => {
-                return self.refuse("socket for IPv6").or(Err(Errno::EAFNOSUPPORT));
+                return Err(Errno::EAFNOSUPPORT);
             }
             (libc::AF_INET, _, libc::IPPROTO_MPTCP) => return Err(Errno::EPROTONOSUPPORT),
             _ => return self.refuse("socket of another kind than TCP or UDP"),

@@ -1,0 +1,94 @@
+//! Makes every system call under a runtime, and observes how the runtime treats it.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+use std::{io, process, thread};
+
+use nix::errno::Errno;
+use seedbed_linux::catalog::answer_unhandled;
+use seedbed_linux::errno::CallError;
+use syscalls::Sysno;
+
+use crate::harness::{Runtime, Transcript, Trial, TrialRun};
+
+/// The process runtime passes the probe of these calls, but simulates them for other arguments.
+const SIMULATED_OTHERWISE: &[Sysno] = &[];
+
+/// A runtime may refuse the probe of these calls, because 0 is an unusual command.
+const REFUSED_PROBES: &[Sysno] = &[Sysno::ioctl, Sysno::prctl];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Treatment {
+    Simulated,
+    PassedThrough,
+    Fails(Errno),
+    Refused,
+}
+
+/// Makes the calls of its input, with all arguments 0. It never runs natively.
+fn make_calls(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    let own_id = process::id();
+    for name in log.input.split(' ') {
+        log.text(format!("probing {name}"));
+        // The sleep ends the step, so the trace has this entry even if the call ends the run.
+        thread::sleep(Duration::from_millis(1));
+        let number = name.parse::<Sysno>().unwrap().id() as usize;
+        let result = unsafe { syscalls::raw::syscall6(number, 0, 0, 0, 0, 0, 0) } as isize;
+        if process::id() != own_id {
+            unsafe { libc::_exit(0) };
+        }
+        log.text(format!("{name} returns {result}"));
+    }
+    Ok(())
+}
+
+pub fn probe_all(runtime: Runtime) -> BTreeMap<Sysno, Treatment> {
+    // Only a signal handler can make this call, and both filters allow it.
+    let mut treatments = BTreeMap::from([(Sysno::rt_sigreturn, Treatment::PassedThrough)]);
+    loop {
+        let rest = Vec::from_iter(Sysno::iter().filter(|call| !treatments.contains_key(call)));
+        if rest.is_empty() {
+            return treatments;
+        }
+        // A call may block for ever or end the run. The next run then continues after it.
+        let names = Vec::from_iter(rest.iter().map(Sysno::name)).join(" ");
+        let run = Trial::new(runtime, make_calls).input(names).tracing_calls().run(0);
+        assert!(!run.entries.is_empty(), "{}", run.describe());
+        for name in run.entries.iter().filter_map(|entry| entry.text.strip_prefix("probing ")) {
+            let call = name.parse().unwrap();
+            treatments.insert(call, classify(runtime, call, &run));
+        }
+    }
+}
+
+fn classify(runtime: Runtime, call: Sysno, run: &TrialRun) -> Treatment {
+    let prefix = format!("{call} returns ");
+    let result = run.entries.iter().find_map(|entry| entry.text.strip_prefix(&prefix));
+    match (answer_unhandled(Some(call.name())), result) {
+        (CallError::Errno(code), Some(result)) if result == (-code).to_string() => {
+            Treatment::Fails(Errno::from_raw(code))
+        }
+        (_, None) if run.is_not_simulated() && !REFUSED_PROBES.contains(&call) => {
+            Treatment::Refused
+        }
+        (_, None) => Treatment::Simulated,
+        (_, Some(result)) => {
+            assert_ne!(result, (-libc::ENOSYS).to_string(), "add `{call}` to the catalog");
+            let is_passed = match runtime {
+                Runtime::Process => !is_answered(call, run) && !SIMULATED_OTHERWISE.contains(&call),
+                Runtime::Tokio => {
+                    seedbed_tokio::plumbing::HARMLESS_CALLS.contains(&call.id().into())
+                }
+            };
+            if is_passed { Treatment::PassedThrough } else { Treatment::Simulated }
+        }
+    }
+}
+
+/// The supervisor traces the result of a call only if it has produced or examined that result.
+fn is_answered(call: Sysno, run: &TrialRun) -> bool {
+    let start = format!(" calls {call}(");
+    let mut lines = run.output.recording.iter().flat_map(|recording| &recording.lines);
+    lines.any(|line| line.text.contains(&start) && line.text.contains(") = "))
+}

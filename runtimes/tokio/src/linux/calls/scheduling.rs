@@ -1,0 +1,79 @@
+//! Connects the calls of a hosted thread to `seedbed_linux::scheduling`, and keeps its name.
+
+use std::cell::Cell;
+
+use seedbed_linux::errno::{self, CallError};
+use seedbed_linux::scheduling::{self, SchedulingCall, ThreadSettings};
+
+use super::{CallResult, fail_call, system};
+use crate::linux::native::memory::Word;
+use crate::linux::native::overrides::donor_id;
+use crate::linux::thread::{NAME_BYTES, Thread};
+
+/// A multi-thread runtime starts one worker for each CPU.
+const CPUS: u32 = 2;
+const BAD_ADDRESS: CallError = CallError::Errno(libc::EFAULT);
+
+pub(super) fn dispatch(
+    thread: &'static Thread,
+    number: i64,
+    all: &[Word; 6],
+) -> Option<CallResult> {
+    Some(match (number, all[0].int()) {
+        (libc::SYS_prctl, libc::PR_SET_NAME) => set_name(thread, all[1]),
+        (libc::SYS_prctl, libc::PR_GET_NAME) => all[1].write(thread.name.get()).map(|()| 0),
+        _ => match scheduling::answer(number, &HostedCall { thread, arguments: *all })? {
+            Ok(value) => Ok(value as usize),
+            Err(error) => fail_call(error),
+        },
+    })
+}
+
+fn set_name(thread: &Thread, text: Word) -> CallResult {
+    let mut name = [0; NAME_BYTES];
+    for (index, byte) in name[..NAME_BYTES - 1].iter_mut().enumerate() {
+        *byte = text.item::<u8>(index).read()?;
+        if *byte == 0 {
+            break;
+        }
+    }
+    thread.name.set(name);
+    Ok(0)
+}
+
+struct HostedCall {
+    thread: &'static Thread,
+    arguments: [Word; 6],
+}
+
+impl SchedulingCall for HostedCall {
+    fn arguments(&self) -> [u64; 6] {
+        self.arguments.map(|word| word.size() as u64)
+    }
+
+    fn read(&self, argument: usize, length: usize) -> errno::CallResult<Vec<u8>> {
+        self.arguments[argument].bytes(length).map(Vec::from).or(Err(BAD_ADDRESS))
+    }
+
+    fn write(&self, argument: usize, bytes: &[u8]) -> errno::CallResult {
+        let mut address = self.arguments[argument];
+        address.bytes_mut(bytes.len()).or(Err(BAD_ADDRESS))?.copy_from_slice(bytes);
+        Ok(())
+    }
+
+    fn settings(&self, id: i32) -> Option<&Cell<ThreadSettings>> {
+        if id == 0 {
+            return Some(&self.thread.settings);
+        }
+        let process = self.thread.process;
+        let first_id = system::process_id(process);
+        let found = process.find_thread(|thread| first_id + thread.number as usize == id as usize);
+        // Functions such as `pthread_setaffinity_np` pass the id that the C library has stored.
+        let found = found.or_else(|| process.find_thread(|thread| donor_id(thread) == id));
+        Some(&found?.settings)
+    }
+
+    fn cpus(&self) -> u32 {
+        CPUS
+    }
+}
