@@ -201,6 +201,8 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
     }
 
     fn generated_fields(params: &ProgramParams) -> Declaration {
-        generated_servers().params(json!({ "process": { "cpu_limit": params.process.cpu_limit } }))
+        let ProcessOptions { cpu_limit, memory, .. } = params.process;
+        let limits = json!({ "cpu_limit": cpu_limit, "memory": memory });
+        generated_servers().params(json!({ "process": limits }))
     }
 }

@@ -15,7 +15,7 @@ options! {
     pub(crate) struct MaelstromParams {
         /// The program and its arguments. The program is a path, or a name in `PATH`.
         pub(crate) command: Vec<String> = Vec::new(),
-        /// The environment variables of the program in addition to `PATH` and `HOME`, by name.
+        /// The environment variables of the program, by name. It inherits none.
         pub(crate) environment: BTreeMap<String, String> = BTreeMap::new(),
         /// The workload that the program implements, such as `broadcast`.
         pub(crate) workload: WorkloadName = WorkloadName::LinKv,

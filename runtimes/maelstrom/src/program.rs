@@ -123,6 +123,8 @@ impl ProgramHost {
         if let Some(body) = setup.requests.front() {
             let line = self.input_line(SETUP_CLIENT, &body.to_string());
             self.process.write_line(&line);
+            // A node may read its disk only after it has learned its id.
+            ctx.set_recovering(true);
             setup.seconds = 0;
             self.setup = Some(setup);
             ctx.set_timer(HostTimer::Setup, Duration::from_secs(1));

@@ -109,13 +109,15 @@ impl Protocol for MaelstromHost {
             "final_reads": params.workload.has_final_reads(),
             "restart_probes": params.tolerates.contains(&ExtraFault::Crashes),
         });
+        let process = &params.process;
+        let limits = json!({ "cpu_limit": process.cpu_limit, "memory": process.memory });
         let mut fields = Declaration::new()
             // The user states these. The seed generates the topology and the simulated machine.
             .params(json!({
                 "workload": params.workload,
                 "first_id": params.first_id,
                 "recovery": params.recovery,
-                "process": { "cpu_limit": params.process.cpu_limit },
+                "process": limits,
             }))
             .nodes(json!({ "node": one_of([1, 2, 3, 3, 3, 5, 5]), SERVICES: 1 }))
             .workloads(json!([{ params.workload.name(): load }]))

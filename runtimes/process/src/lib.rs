@@ -61,4 +61,4 @@ use unsupported as platform;
 
 pub use platform::probe_machine;
 pub use process::{Process, ProcessOptions, ProcessSpec, Progress, quote_line};
-pub use wire::{DATA_FOLDER, ExitReason};
+pub use wire::{DATA_FOLDER, ExitReason, PROJECT_FOLDER};

@@ -1,12 +1,11 @@
 //! [`Process`], a node's handle for its program.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::env;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use seedbed_common::options;
-use seedbed_common::units::Nanos;
+use seedbed_common::units::{Nanos, Size};
 use seedbed_sim::sockets::{SocketId, Sockets};
 use seedbed_sim::{Context, DiskResult, FileSystem, LogLevel, Node, NodeId, Obstacle, SyncToken};
 
@@ -14,8 +13,6 @@ use crate::excuses::{DiskTrouble, Excuse, Excuses};
 use crate::platform::{SupervisorLink, describe_machine};
 use crate::wire::{DiskEntry, Ending, ExitReason, Launch, StepInput, StepOutput};
 
-/// The variables that a program inherits, so that it finds the same interpreter as in a shell.
-const INHERITED: [&str; 2] = ["PATH", "HOME"];
 /// The number of lines that [`Process::describe_log`] shows.
 const LOG_LINES_KEPT: usize = 12;
 /// A message shows at most this many characters of one line.
@@ -28,6 +25,7 @@ const ERROR_WORDS: [&str; 7] =
 
 // The properties of runs that end as unknown.
 const CANNOT_START: &str = "cannot-start";
+const OUT_OF_MEMORY: &str = "out-of-memory";
 const BUSY_LOOP: &str = "busy-loop";
 const NOT_SIMULATED: &str = "not-simulated";
 
@@ -37,12 +35,15 @@ options! {
         /// The number of cores that the program sees. Its threads still take turns.
         #[range("1..64", usual = "1..4")]
         pub cpus: u32 = 2,
+        /// The memory that the program sees. If its processes use more, the run is unknown.
+        #[range("16MiB..1024GiB", usual = "4GiB..8GiB")]
+        pub memory: Size = Size(4 << 30),
         /// A sleep or a timeout ends up to this much later than requested. A larger value makes
         /// programs with short sleeps faster to simulate.
         #[range("1ns..1s", usual = "50us..5ms")]
         pub timer_slack: Nanos = Nanos(500_000),
-        /// If a thread computes for this long without a system call, the run is unknown. This is
-        /// real CPU time.
+        /// If a thread computes for this long without waiting, the run is unknown. This is real CPU
+        /// time. All threads together get 20 times as much in each simulated second.
         #[range("100ms..24h", usual = "1s..10min")]
         pub cpu_limit: Nanos = Nanos::from_secs(5),
     }
@@ -53,7 +54,7 @@ options! {
 pub struct ProcessSpec {
     /// The program and its arguments. The program is a path, or a name in `PATH`.
     pub command: Vec<String>,
-    /// The environment variables in addition to `PATH` and `HOME`, by name.
+    /// The environment variables by name. `PATH`, `HOME`, `LANG` and `TZ` have fixed defaults.
     pub environment: BTreeMap<String, String>,
     /// The simulated machine.
     pub options: ProcessOptions,
@@ -73,6 +74,7 @@ pub struct Process {
     /// The input that the next step delivers.
     stdin: Vec<u8>,
     terminates: bool,
+    has_disk: bool,
     stdout: LineBuffer,
     stderr: LineBuffer,
     last_log_lines: VecDeque<String>,
@@ -104,22 +106,22 @@ impl Process {
         sockets: Option<&Sockets>,
         timer: N::Timer,
     ) -> Process {
-        let inherit = |name: &&str| Some(((*name).to_owned(), env::var(name).ok()?));
-        let mut environment: BTreeMap<_, _> = INHERITED.iter().filter_map(inherit).collect();
-        ctx.footprint().settings.extend(environment.clone());
         describe_machine(ctx.footprint());
-        environment.extend(spec.environment.clone());
+        if spec.has_disk {
+            ctx.set_recovering(true);
+        }
 
         let files = ctx.file_system();
         let launch = Launch {
             command: spec.command.clone(),
-            environment: environment.into_iter().collect(),
+            environment: spec.environment.clone().into_iter().collect(),
             host_name: ctx.me().to_string(),
             hosts: sockets.map_or_else(Vec::new, list_hosts),
             disk: spec.has_disk.then(|| list_folder(&files, "")),
             logs_stdout: spec.logs_stdout,
             seed: ctx.rng().next(),
             cpus: spec.options.cpus,
+            memory_bytes: spec.options.memory.0,
             timer_slack_ns: spec.options.timer_slack.0,
             cpu_limit: spec.options.cpu_limit.duration(),
             traces_calls: ctx.traces_calls(),
@@ -134,6 +136,7 @@ impl Process {
             link,
             stdin: Vec::new(),
             terminates: false,
+            has_disk: spec.has_disk,
             stdout: LineBuffer::default(),
             stderr: LineBuffer::default(),
             last_log_lines: VecDeque::new(),
@@ -208,6 +211,9 @@ impl Process {
             }
             self.last_log_lines.push_back(line.clone());
         }
+        if self.has_disk && output.awaits_input {
+            ctx.set_recovering(false);
+        }
         match output.idle_ns {
             Some(idle_ns) => ctx.set_timer(timer, Duration::from_nanos(idle_ns)),
             None => ctx.cancel_timer(timer),
@@ -221,6 +227,7 @@ impl Process {
         let log = self.describe_log();
         let reason = match ending {
             Ending::Exit(reason) => reason,
+            Ending::OutOfMemory(problem) => give_up(ctx, OUT_OF_MEMORY, &(problem + &log)),
             Ending::Stuck(problem) => give_up(ctx, BUSY_LOOP, &(problem + &log)),
             Ending::NotSimulated(problem) => give_up(ctx, NOT_SIMULATED, &(problem + &log)),
         };
@@ -315,7 +322,13 @@ fn record<N: Node>(ctx: &mut Context<'_, N>, output: &mut StepOutput) {
     for call in output.calls.drain(..) {
         ctx.log(LogLevel::Debug, || call);
     }
-    ctx.footprint().files.extend(output.files_read.drain(..));
+    ctx.footprint().settings.extend(output.settings.drain(..));
+    for file in output.files_read.drain(..) {
+        if file.is_program {
+            ctx.footprint().program_files.insert(file.name.clone());
+        }
+        ctx.footprint().files.insert(file.name, file.path);
+    }
     ctx.footprint().refused_calls.extend(output.refused_calls.drain(..));
 }
 

@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 
 /// The working directory of a program.
 pub const DATA_FOLDER: &str = "/seedbed/data";
+/// The path under which a program sees the folder in which seedbed runs. It is read-only.
+pub const PROJECT_FOLDER: &str = "/seedbed/up3/up2/up1/project";
 
 /// The program to start, and its simulated machine.
 #[derive(Debug, Serialize, Deserialize)]
@@ -31,6 +33,7 @@ pub(crate) struct Launch {
     pub(crate) logs_stdout: bool,
     pub(crate) seed: u64,
     pub(crate) cpus: u32,
+    pub(crate) memory_bytes: u64,
     pub(crate) timer_slack_ns: u64,
     pub(crate) cpu_limit: Duration,
     pub(crate) traces_calls: bool,
@@ -70,9 +73,24 @@ pub(crate) struct StepOutput {
     pub(crate) digest: u64,
     /// One line for each system call, if [`Launch::traces_calls`] is set.
     pub(crate) calls: Vec<String>,
-    pub(crate) files_read: Vec<String>,
+    /// Whether the program can do nothing until it gets input, or a timeout ends.
+    pub(crate) awaits_input: bool,
+    /// The facts about the caller on which the run depends, by name.
+    pub(crate) settings: Vec<(String, String)>,
+    pub(crate) files_read: Vec<RealFile>,
     pub(crate) refused_calls: Vec<String>,
     pub(crate) ending: Option<Ending>,
+}
+
+/// A file or folder of the real machine that a program has used.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct RealFile {
+    /// The name in failure files, which is the same in every clone.
+    pub(crate) name: String,
+    /// The path outside the sandbox.
+    pub(crate) path: String,
+    /// Whether it is a part of the program under test.
+    pub(crate) is_program: bool,
 }
 
 /// Why a supervisor takes no further step.
@@ -82,6 +100,8 @@ pub(crate) enum Ending {
     Exit(ExitReason),
     /// A thread reaches no system call. The text names it.
     Stuck(String),
+    /// The program has too much memory, or too many threads. The text says which.
+    OutOfMemory(String),
     /// The program needs something that is not simulated. The text says what it does.
     NotSimulated(String),
 }

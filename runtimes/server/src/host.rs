@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use seedbed_describe::Decoders;
 use seedbed_maelstrom::service::{KEEPS_RUNNING, Maelstrom, Misbehaviour};
-use seedbed_process::{DATA_FOLDER, ExitReason, Process, ProcessSpec, quote_line};
+use seedbed_process::{DATA_FOLDER, ExitReason, PROJECT_FOLDER, Process, ProcessSpec, quote_line};
 use seedbed_sim::sockets::{SocketKind, Sockets, address_of};
 use seedbed_sim::{
     ConnectionEvent, ConnectionId, Context, DiskResult, FileSystem, Node, NodeId, Obstacle, Op,
@@ -92,6 +92,7 @@ pub(crate) fn host_variables(ctx: &HostContext<'_>, params: &ServerParams) -> Va
     let mut variables = describe(ctx.me());
     variables.insert("hosts".to_owned(), ctx.members().iter().copied().map(describe).collect());
     variables.insert("data".to_owned(), json!(DATA_FOLDER));
+    variables.insert("project".to_owned(), json!(PROJECT_FOLDER));
     variables.insert("workload".to_owned(), json!(params.workload));
     variables.insert("vars".to_owned(), json!(params.vars));
     variables
@@ -213,6 +214,10 @@ impl ServerHost {
         let describe = |exit| server.describe_exit(exit) + &server.describe_log();
         let ending = progress.exit.as_ref().map(describe).unwrap_or_default();
         self.watch(ctx, &progress.log);
+        if !self.is_ready {
+            // A server may wait for input during its recovery, for example from its own children.
+            ctx.set_recovering(true);
+        }
         match progress.exit {
             Some(exit) if self.is_stopping && is_orderly(&exit) => ctx.ready_to_stop(),
             Some(_) => {

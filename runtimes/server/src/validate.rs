@@ -10,8 +10,8 @@ use crate::params::{RequestMapping, ServerParams};
 use crate::templates::Templates;
 
 /// The variables of every template.
-const OF_HOST: [&str; 8] =
-    ["host", "number", "address", "role", "hosts", "data", "workload", "vars"];
+const OF_HOST: [&str; 9] =
+    ["host", "number", "address", "role", "hosts", "data", "project", "workload", "vars"];
 /// The fields of the requests of all workloads.
 const OF_REQUESTS: [&str; 12] = [
     "key", "value", "from", "to", "element", "delta", "message", "echo", "txn", "msg", "offsets",

@@ -81,6 +81,13 @@ pub fn replay_failure(
     Ok(Replay { output, divergence, violated_again, build_differences, changed_inputs, is_broken })
 }
 
+/// Whether a run without the violation may show a fix. An external program that has not changed
+/// still has its bug, whatever else has made its run differ.
+#[must_use]
+pub fn may_be_fixed(failure: &Failure, output: &RunOutput) -> bool {
+    failure.external.as_ref().is_none_or(|inputs| inputs.has_changed_program(&output.footprint))
+}
+
 /// How many other seeds `replay` tries before it reports that a failure is gone.
 pub const OTHER_SEEDS: usize = 200;
 /// The same for a run of external programs, which takes seconds.

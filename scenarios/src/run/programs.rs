@@ -1,9 +1,12 @@
 //! External programs: the user's consent to start them, and the inputs that a replay depends on.
 
-use std::path::Path;
-use std::time::UNIX_EPOCH;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 
+use seedbed_interface::programs::find_in_path;
 use seedbed_sim::{Footprint, VecMap};
 use serde::{Deserialize, Serialize};
 
@@ -20,16 +23,21 @@ impl AllowedPrograms {
     /// Checks that all `programs` are allowed.
     ///
     /// # Errors
-    /// Names the first program that is not allowed, and the option that allows it.
+    /// Names the programs that are not allowed, and the options that allow them.
     pub fn check<'a>(&self, programs: impl IntoIterator<Item = &'a String>) -> Result<(), String> {
         let is_allowed = |program: &str| self.0.iter().any(|other| is_same(program, other));
-        let Some(program) = programs.into_iter().find(|program| !is_allowed(program)) else {
+        let (mut names, mut options) = (Vec::new(), Vec::new());
+        for program in programs.into_iter().filter(|program| !is_allowed(program)) {
+            names.push(format!("the program `{program}`"));
+            options.push(format!("--allow-run {}", shlex::try_quote(program).unwrap_or_default()));
+        }
+        if names.is_empty() {
             return Ok(());
-        };
-        let word = shlex::try_quote(program).unwrap_or_default();
+        }
         Err(format!(
-            "this scenario starts the program `{program}`. If you trust the program and the \
-             arguments in the file, add `--allow-run {word}`"
+            "this scenario starts {}. If you trust that code and the options in the file, add `{}`",
+            names.join(" and "),
+            options.join(" ")
         ))
     }
 }
@@ -50,10 +58,10 @@ fn is_same(program: &str, allowed: &str) -> bool {
 pub struct ExternalInputs {
     /// The programs, as the scenario names them.
     pub programs: Vec<String>,
-    /// The hash of each file that the programs have read, and after `@` the time of its last
-    /// change. For a folder, the hash of its names.
+    /// The hash of each file that the programs have read, and outside the project after `@` the
+    /// time of its last change. For a folder, the hash of its names.
     pub files: VecMap<String, String>,
-    /// The CPU, the kernel and the environment variables.
+    /// The CPU, the kernel, and the paths of programs from `PATH`.
     pub settings: VecMap<String, String>,
     /// The system calls that were refused.
     pub refused_calls: Vec<String>,
@@ -66,12 +74,20 @@ impl ExternalInputs {
         if programs.is_empty() {
             return None;
         }
-        let hashed = |path: &String| Some((path.clone(), hash_path(Path::new(path)).ok()?));
+        let hashed = |(name, path): (&String, &String)| Some((name.clone(), hash_path(path).ok()?));
         Some(ExternalInputs {
             programs: programs.to_vec(),
             files: footprint.files.iter().filter_map(hashed).collect(),
             settings: footprint.settings.clone().into_iter().collect(),
             refused_calls: footprint.refused_calls.iter().cloned().collect(),
+        })
+    }
+
+    /// Whether a file of the programs has another content now. `footprint` is that of a new run.
+    #[must_use]
+    pub fn has_changed_program(&self, footprint: &Footprint) -> bool {
+        hash_program_files(footprint).iter().any(|(name, now)| {
+            self.files.get(name).is_some_and(|before| before.split('@').next() != Some(now))
         })
     }
 
@@ -86,15 +102,16 @@ impl ExternalInputs {
         }
         for (path, before) in &self.files {
             // A failure file must not make seedbed read a file that its programs do not read.
-            if !footprint.files.contains(path) {
-                if !footprint.files.is_empty() && !Path::new(path).exists() {
+            let Some(real) = footprint.files.get(path) else {
+                let is_real_path = path.contains('/') && !path.starts_with("/seedbed/");
+                if !footprint.files.is_empty() && is_real_path && !Path::new(path).exists() {
                     changes.push(format!("{path} no longer exists"));
                 }
                 continue;
-            }
-            match hash_path(Path::new(path)) {
+            };
+            match hash_path(real) {
                 Ok(now) if now == *before => {}
-                Ok(_) if Path::new(path).is_dir() => {
+                Ok(_) if Path::new(real).is_dir() => {
                     changes.push(format!("the folder {path} has other entries"));
                 }
                 Ok(now) if now.split('@').next() == before.split('@').next() => {
@@ -108,12 +125,41 @@ impl ExternalInputs {
     }
 }
 
+/// The hash of each file that belongs to the programs of a run, by name.
+pub(crate) fn hash_program_files(footprint: &Footprint) -> VecMap<String, String> {
+    let hashed = |name: &String| Some((name.clone(), hash_program_file(name)?));
+    footprint.program_files.iter().filter_map(hashed).collect()
+}
+
+/// The hash of a program's file. A name without a slash is looked up in `PATH`.
+pub(crate) fn hash_program_file(name: &str) -> Option<String> {
+    /// The hashes by path, size and time. Each run asks, and a server has many megabytes.
+    static KNOWN: Mutex<BTreeMap<(PathBuf, u64, Duration), u64>> = Mutex::new(BTreeMap::new());
+
+    let path = if name.contains('/') { name.into() } else { find_in_path(name)? };
+    let metadata = fs::metadata(&path).ok().filter(fs::Metadata::is_file)?;
+    let version = (path.clone(), metadata.len(), modification_time(&metadata).ok()?);
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let hash = known.get(&version).copied().or_else(|| hash_file(&path).ok())?;
+    known.insert(version, hash);
+    Some(hex(hash))
+}
+
+fn modification_time(metadata: &fs::Metadata) -> io::Result<Duration> {
+    Ok(metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default())
+}
+
 /// The hash of a regular file's content, or of the names in a folder.
-fn hash_path(path: &Path) -> io::Result<String> {
+fn hash_path(path: &str) -> io::Result<String> {
+    let path = Path::new(path);
     let metadata = fs::metadata(path)?;
     if metadata.is_file() {
-        let modified = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-        return Ok(format!("{}@{}", hex(hash_file(path)?), modified.as_secs()));
+        let content = hex(hash_file(path)?);
+        // A program does not see the times of the project's files.
+        if path.is_relative() {
+            return Ok(content);
+        }
+        return Ok(format!("{content}@{}", modification_time(&metadata)?.as_secs()));
     }
     let mut names = Vec::new();
     for entry in fs::read_dir(path)? {
@@ -148,8 +194,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (root, script) = (folder.path(), folder.path().join("node.py"));
         fs::write(&script, "one").unwrap();
+        let name_of = |path: &Path| path.display().to_string();
         let mut footprint = Footprint {
-            files: [root, &script].map(|path| path.display().to_string()).into(),
+            files: [root, &script].map(|path| (name_of(path), name_of(path))).into(),
+            program_files: [name_of(&script)].into(),
             settings: [("kernel".to_owned(), "6.1".to_owned())].into(),
             ..Footprint::default()
         };
@@ -159,8 +207,9 @@ mod tests {
         fs::File::options().write(true).open(&script).unwrap().set_modified(UNIX_EPOCH).unwrap();
         let touched = format!("{} has another modification time", script.display());
         assert_eq!(inputs.changes(&footprint), [touched]);
+        assert!(!inputs.has_changed_program(&footprint));
 
-        fs::write(&script, "two").unwrap();
+        fs::write(&script, "three").unwrap();
         fs::write(root.join("json.py"), "").unwrap();
         footprint.settings.insert("kernel".to_owned(), "6.8".to_owned());
         let expected = [
@@ -169,5 +218,6 @@ mod tests {
             format!("{} has another content", script.display()),
         ];
         assert_eq!(inputs.changes(&footprint), expected);
+        assert!(inputs.has_changed_program(&footprint));
     }
 }

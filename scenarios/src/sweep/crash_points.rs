@@ -21,9 +21,11 @@ use crate::util::threads::parallel_for;
 const DOWNTIME: &str = "100ms";
 /// A point that no run reaches. A crash that waits for it only makes the kernel number the points.
 const UNREACHABLE_POINT: u64 = 1_000_000_000_000;
+/// A point gets a case for each subset of this many latest unsynced operations.
+const SUBSET_OPERATIONS: u32 = 4;
 
 /// One crash at a numbered point.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PointCrash {
     /// The host.
     pub host: NodeId,
@@ -31,6 +33,8 @@ pub struct PointCrash {
     pub point: u64,
     /// The fate of its unsynced writes.
     pub lose: CrashLoss,
+    /// For reordered writes: the lost operations. The latest has the number 0.
+    pub only: Option<Vec<u32>>,
 }
 
 /// The crashes of one run, in order: one, or a second one during the recovery from the first.
@@ -120,8 +124,12 @@ impl<'a> CrashPoints<'a> {
     pub fn first_round(&self) -> Result<CrashRound, Box<RunRecord>> {
         let number = self.unit.scenario.nodes.hosts()[0].number;
         let host = NodeId::host(number - 1);
-        let output =
-            self.run(&[PointCrash { host, point: UNREACHABLE_POINT, lose: CrashLoss::Torn }]);
+        let output = self.run(&[PointCrash {
+            host,
+            point: UNREACHABLE_POINT,
+            lose: CrashLoss::Torn,
+            only: None,
+        }]);
         if output.record.verdict >= Verdict::Unknown {
             return Err(Box::new(output.record));
         }
@@ -175,18 +183,25 @@ impl<'a> CrashPoints<'a> {
     pub fn unit_of(&self, case: &[PointCrash]) -> Unit {
         let mut scenario = Value::clone(&self.unit.json);
         let mut faults = scenario["faults"].as_array().cloned().unwrap_or_default();
-        for PointCrash { host, point, lose } in case {
-            faults.push(json!({ "crash": {
+        for PointCrash { host, point, lose, only } in case {
+            let mut crash = json!({
                 "at": "0s",
                 "select": host.to_string(),
                 "point": point,
                 "lose": lose,
                 "for": DOWNTIME,
-            }}));
+            });
+            if let Some(only) = only {
+                crash["only"] = json!(only);
+            }
+            faults.push(json!({ "crash": crash }));
         }
         scenario["faults"] = Value::from(faults);
         let unit = self.runner.prepare(&scenario, &self.unit.protocol).expect("a valid scenario");
-        let points = case.iter().map(|crash| format!("-{}-{}", crash.host, crash.point));
+        let points = case.iter().map(|crash| {
+            let lost = crash.only.iter().flatten().map(|number| format!("-lost{number}"));
+            format!("-{}-{}{}", crash.host, crash.point, String::from_iter(lost))
+        });
         Unit { file_stem: self.unit.file_stem.clone() + &points.collect::<String>(), ..unit }
     }
 
@@ -203,25 +218,40 @@ impl<'a> CrashPoints<'a> {
             round.skipped += 1;
             return;
         }
-        // Unsynced writes may be lost, kept in the page cache, or torn.
-        let models: &[CrashLoss] = match point.has_unsynced_writes {
-            true => &[CrashLoss::Strict, CrashLoss::Nothing, CrashLoss::Torn],
-            false => &[CrashLoss::Strict],
-        };
-        for &lose in models {
-            let crash = PointCrash { host: point.host, point: point.number, lose };
+        let mut add = |lose, only| {
+            let crash = PointCrash { host: point.host, point: point.number, lose, only };
             round.cases.push([earlier, &[crash]].concat());
+        };
+        // Unsynced writes may be lost, kept in the page cache, torn or reordered.
+        add(CrashLoss::Strict, None);
+        if point.unsynced_operations > 0 {
+            add(CrashLoss::Nothing, None);
+            add(CrashLoss::Torn, None);
+        }
+        for lost in reordered_losses(point.unsynced_operations as u32) {
+            add(CrashLoss::Reorder, Some(lost));
         }
     }
 
     fn shuffled(&self, mut round: CrashRound) -> CrashRound {
         // Threads add the cases in any order.
-        round.cases.sort_by_key(|case| order_of(case));
+        round.cases.sort_by_cached_key(|case| order_of(case));
         Streams::new(self.seed).open(Purpose::Scenario, 0).shuffle(&mut round.cases);
         round
     }
 }
 
-fn order_of(case: &[PointCrash]) -> Vec<(u64, NodeId, u8)> {
-    case.iter().map(|crash| (crash.point, crash.host, crash.lose as u8)).collect()
+/// The sets of operations that reordering loses in turn: each subset of the latest ones, and each
+/// older one alone. Other crash models lose none and all.
+fn reordered_losses(unsynced: u32) -> Vec<Vec<u32>> {
+    let latest = unsynced.min(SUBSET_OPERATIONS);
+    let subset = |mask: u32| Vec::from_iter((0..latest).filter(|bit| mask & (1 << bit) != 0));
+    let losses = (1..1 << latest).map(subset).chain((latest..unsynced).map(|older| vec![older]));
+    losses.filter(|lost| lost.len() < unsynced as usize).collect()
+}
+
+fn order_of(case: &[PointCrash]) -> Vec<(u64, NodeId, u8, Option<Vec<u32>>)> {
+    case.iter()
+        .map(|crash| (crash.point, crash.host, crash.lose as u8, crash.only.clone()))
+        .collect()
 }

@@ -8,6 +8,7 @@ use super::failures::{ShortestFailures, remove_page};
 use super::header::Header;
 use super::outcome::{HostSummary, Summary, evaluate_all, write_summary};
 use super::plan::{Job, UnitInfo};
+use super::program_files::require_same_program;
 use super::seeds::Seeds;
 use super::store::{Locator, PartStore, StoreError, holds_results, peek_header, results_of};
 use super::tally::UnitTally;
@@ -98,6 +99,7 @@ fn common_header(shards: &[PathBuf]) -> Result<Header, StoreError> {
             )));
         }
     }
+    require_same_program(shards)?;
     common.ok_or_else(|| no_results(""))
 }
 

@@ -37,6 +37,7 @@ mod outcome;
 mod over_time;
 mod overview;
 mod plan;
+mod program_files;
 mod seeds;
 mod shard;
 mod spread;

@@ -15,6 +15,7 @@ use super::checks::CheckTally;
 use super::failures::{WrittenFailure, remove_displaced};
 use super::header::Header;
 use super::plan::{Job, SweepPlan, UnitInfo};
+use super::program_files::require_unchanged_program;
 use super::spread::Spread;
 use super::stopwatch::Stopwatch;
 use super::store::{
@@ -179,6 +180,7 @@ fn resume(
             )));
         }
     }
+    require_unchanged_program(out)?;
     let locator = Locator::new(units, &plan.seeds);
     let store = PartStore::gather(out, header, &locator, results_of(out), |job, row| {
         if row.signature.is_some() {

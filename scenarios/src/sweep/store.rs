@@ -334,7 +334,7 @@ pub fn peek_header(path: &Path) -> Result<Header, StoreError> {
 }
 
 /// Returns the header of a results file, and a reader for its rows.
-fn open_results(path: &Path) -> Result<(Header, impl BufRead), StoreError> {
+pub(super) fn open_results(path: &Path) -> Result<(Header, impl BufRead), StoreError> {
     let mut reader = BufReader::new(open_regular(path).map_err(StoreError::io(path))?);
     let mut line = Vec::new();
     reader.read_until(b'\n', &mut line).map_err(StoreError::io(path))?;

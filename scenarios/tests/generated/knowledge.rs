@@ -128,7 +128,7 @@ impl<'s> Writer<'s> {
         self.choose_transport(wanted, place);
         // `kind` requires `"in": "send"`.
         if place.owner == "Crash" {
-            wanted.retain(|key| *key != "point");
+            wanted.retain(|key| !["point", "only"].contains(key));
             self.crash_of_kind = wanted.contains(&"kind");
             if self.crash_of_kind && !wanted.contains(&"in") {
                 wanted.push("in");

@@ -91,6 +91,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.generate_without", "it needs `generate`"),
     ("Scenario.optional_workloads", "`tests/run/evidence.rs` covers it"),
     ("Scenario.known", "the tests of the command line cover it"),
+    ("Crash.only", "the tests of programs cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),
     ("Scenario.inputs", "Raft takes no input files"),
     ("Measure.part", "it needs a new name; `tests/run/availability.rs` covers it"),

@@ -6,6 +6,7 @@
 mod canary;
 mod ci;
 pub mod commands;
+mod consent;
 mod console;
 mod error;
 mod exit_codes;
@@ -80,7 +81,8 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
     };
     let console = Console::new(line.format, program);
     let registry = line.allow_run.into_iter().fold(registry, Registry::allowing_program);
-    let testbed = Testbed::new(registry, commit, line.allow_read);
+    let mut testbed = Testbed::new(registry, commit, line.allow_read);
+    testbed.probe_machine = info.probe_machine;
     let result = line.command.execute(&testbed, &console, &info);
     let exit = result.unwrap_or_else(|error| error.report(&console));
     let exit = exit.or(console.exit());

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use seedbed_scenarios::failure::replay::may_be_fixed;
 use seedbed_scenarios::format::{Expect, FileKind};
 use seedbed_scenarios::load::Criteria;
 use seedbed_scenarios::load::Runner;
@@ -93,8 +94,19 @@ fn replay(
     if FileKind::of_file(path) != Some(FileKind::Scenario) {
         let failure = read_failure(path)?;
         let unit = testbed.unit_of_failure(path, &failure)?;
-        let record = run(&unit, failure.seed);
-        return Ok(record.violates(&failure.property).then_some(record));
+        let output = testbed.run(&unit, failure.seed, &RunOptions::default());
+        if output.record.violates(&failure.property) {
+            return Ok(Some(output.record));
+        }
+        if may_be_fixed(&failure, &output) {
+            return Ok(None);
+        }
+        let message = format!(
+            "{}: the run differs, but no change of the program explains it\n  \
+             help: `replay` names the changed inputs",
+            path.display()
+        );
+        return Err(CommandError::new(Exit::Unproven, message));
     }
     for unit in testbed.load_units(console, path, &[])? {
         let records = |count| (0..count).map(|seed| run(&unit, seed));

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
+use seedbed_interface::Probe;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::format::{
@@ -24,6 +25,8 @@ use seedbed_scenarios::sweep::grid_points;
 use seedbed_sim::panic_message;
 use serde_json::Value;
 
+use crate::commands::doctor::require_features;
+use crate::consent::describe_program_inputs;
 use crate::files::expect_kind;
 use crate::{CommandError, Console, Exit};
 
@@ -36,13 +39,15 @@ pub struct Testbed {
     pub commit: &'static str,
     /// The disk with the folders of `--allow-read`, and the built-in scenarios.
     pub files: DiskAndLibrary,
+    /// Tests the machine before a scenario starts an external program.
+    pub(crate) probe_machine: Option<fn() -> Vec<Probe>>,
 }
 
 impl Testbed {
     /// A testbed with these protocols.
     pub fn new(registry: Registry, commit: &'static str, allowed: Vec<PathBuf>) -> Testbed {
         let files = registry.files(allowed);
-        Testbed { bench: RegistryRunner::new(registry), commit, files }
+        Testbed { bench: RegistryRunner::new(registry), commit, files, probe_machine: None }
     }
 
     /// Returns a copy that may also read the inputs of these units.
@@ -62,16 +67,24 @@ impl Testbed {
         copy
     }
 
-    /// Rejects units that would start a program which the command line has not allowed. Each run
-    /// checks this too, but an early error is clearer than many unknown runs.
+    /// Rejects units that would start a program which the command line has not allowed, or which
+    /// this machine cannot run. Each run checks this too, but an early error is clearer.
     pub fn require_consent(&self, units: &[Unit]) -> Result<(), CommandError> {
         let registry = &self.bench.registry;
         for unit in units {
             for plan in registry.plans(&unit.scenario).unwrap_or_default() {
                 registry.allowed_programs().check(&plan.programs).map_err(|problem| {
                     let name = &unit.scenario.name;
-                    CommandError::usage(format!("{name}: {problem}"))
+                    let inputs = describe_program_inputs(&unit.json);
+                    CommandError::usage(format!(
+                        "{name}: {problem}\n  note: these options can run code too:{inputs}"
+                    ))
                 })?;
+                if let Some(probe_machine) =
+                    self.probe_machine.filter(|_| !plan.programs.is_empty())
+                {
+                    require_features(probe_machine, "seedbed")?;
+                }
             }
         }
         Ok(())

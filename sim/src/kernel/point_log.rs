@@ -25,9 +25,10 @@ pub struct PassedPoint {
     /// False if a crash here leaves the same disk and the same sent messages as a crash at the
     /// host's previous point.
     pub is_distinct: bool,
-    /// Whether the disk has unsynced changes, so that the crash model matters.
-    pub has_unsynced_writes: bool,
-    /// Whether the step is a boot, or one of the steps right after it that change the disk.
+    /// An upper bound on the disk's unsynced operations. With 0, the crash model does not matter.
+    pub unsynced_operations: u64,
+    /// Whether the step is a boot, or one of the steps right after it that change the disk. A runtime
+    /// can declare a longer recovery.
     pub is_recovery: bool,
 }
 
@@ -93,7 +94,8 @@ impl Kernel {
         let operations = disk_operations(effects);
         let is_boot = counter.incarnation != Some(machine.incarnation);
         counter.incarnation = Some(machine.incarnation);
-        counter.is_recovering = is_boot || (counter.is_recovering && operations > 0);
+        counter.is_recovering =
+            is_boot || machine.is_recovering || (counter.is_recovering && operations > 0);
 
         let mut cut = other;
         if actions > 0 {
@@ -113,7 +115,7 @@ impl Kernel {
                     number,
                     time: self.core.now,
                     is_distinct: if kept == 0 { has_synced || is_boot } else { prefix != previous },
-                    has_unsynced_writes: unsynced_before > 0 || prefix.operation > start.operation,
+                    unsynced_operations: unsynced_before + (prefix.operation - start.operation),
                     is_recovery: counter.is_recovering,
                 });
                 previous = prefix;

@@ -13,8 +13,11 @@ use crate::util::id::NodeId;
 /// in through [`Context::footprint`]. No event depends on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Footprint {
-    /// The absolute paths of the real files and folders that the programs have read.
-    pub files: BTreeSet<String>,
+    /// The real path of each file and folder that the programs have read, by a name that is the
+    /// same in every clone. The names of the project's files are relative.
+    pub files: BTreeMap<String, String>,
+    /// The names of the files that belong to the programs under test, and not to the system.
+    pub program_files: BTreeSet<String>,
     /// Other inputs by name, such as `kernel` and `CPU`.
     pub settings: BTreeMap<String, String>,
     /// The system calls that failed because the runtime does not simulate them.
@@ -25,6 +28,7 @@ impl Footprint {
     /// Adds all facts of `other`.
     pub fn merge(&mut self, other: Footprint) {
         self.files.extend(other.files);
+        self.program_files.extend(other.program_files);
         self.settings.extend(other.settings);
         self.refused_calls.extend(other.refused_calls);
     }
@@ -41,6 +45,12 @@ impl<N: Node> Context<'_, N> {
     /// not see, such as system calls.
     pub fn add_to_digest(&mut self, word: u64) {
         self.effects().list.push(RawEffect::Digest(word));
+    }
+
+    /// Declares whether the program still recovers from its last crash. A program needs many steps
+    /// for that, and some only read. Only [`PassedPoint`](crate::PassedPoint) depends on this.
+    pub fn set_recovering(&mut self, is_recovering: bool) {
+        self.machine.is_recovering = is_recovering;
     }
 
     /// Whether the run has this client or operator. A program may name one that does not exist.

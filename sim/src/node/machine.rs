@@ -26,6 +26,8 @@ pub(crate) struct Machine {
     pub(crate) side_channels: Option<Box<SideChannels>>,
     /// Whether the node has called `ctx.reboot()`. Any crash is then a power failure.
     pub(crate) is_rebooting: bool,
+    /// The latest value of `ctx.set_recovering`.
+    pub(crate) is_recovering: bool,
     /// The disk's fingerprint when it was last folded into the run's digest.
     pub(crate) disk_folded: u64,
     pub(crate) clocks: Clocks,
@@ -167,6 +169,7 @@ impl Machine {
         self.busy = Duration::ZERO;
         self.is_slow = false;
         self.is_rebooting = false;
+        self.is_recovering = false;
         self.disk.close_all();
         if let Some(side_channels) = &mut self.side_channels {
             side_channels.mount = None;

@@ -197,6 +197,7 @@ impl Reference {
         match model {
             CrashModel::Strict => Some(vec![self.durable()]),
             CrashModel::Process => unreachable!("a process crash has its own action"),
+            CrashModel::Chosen { .. } => unreachable!("`Reorder` has all its outcomes"),
             CrashModel::Ordered => {
                 Some(prefixes.map(|len| self.surviving(&prefix(len), None)).collect())
             }

@@ -92,8 +92,9 @@ class RocksDB(LevelDB):
     prefix = "rocksdb"
 
     def load(self):
-        # A program in seedbed gets PATH, but not LD_LIBRARY_PATH.
-        for folder in os.get_exec_path():
+        # A program in seedbed gets no variable of the shell, so it uses the folder of `.ci/install`.
+        tools = os.path.join(os.path.dirname(__file__), "../../../../target/tools")
+        for folder in [*os.get_exec_path(), f"{tools}/rocksdb/lib"]:
             if os.path.exists(path := f"{folder}/../lib/librocksdb.so.11"):
                 return ctypes.CDLL(path)
         return ctypes.CDLL("librocksdb.so.11")

@@ -12,9 +12,7 @@ use nix::fcntl::OFlag;
 use nix::libc;
 use nix::sys::personality::{self, Persona};
 use nix::sys::ptrace::{self, Options};
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::SigSet;
-use nix::sys::stat::{Mode, umask};
 use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, execve, pipe2, read, setsid};
 use procfs_core::process::MMapPath;
 use seccompiler::{
@@ -23,7 +21,7 @@ use seccompiler::{
 };
 use syscalls::Sysno;
 
-use super::calls::UNTRACED;
+use super::calls::{UNTRACED, limits};
 use super::cannot;
 use super::native::clock_page::{PAGE_BYTES, replacement_of};
 use super::native::{cpu, kernel};
@@ -35,12 +33,6 @@ use crate::wire::Launch;
 /// enough to the vDSO for a relative jump.
 const CLOCK_ADDRESS: u64 = 0x7fff_fe00_0000;
 const DEFAULT_VARIABLES: [(&str, &str); 2] = [("LANG", "C.UTF-8"), ("TZ", "UTC")];
-/// The limits of every program. That of the stack decides the addresses of all libraries.
-const LIMITS: [(Resource, u64); 3] = [
-    (Resource::RLIMIT_STACK, 8 << 20),
-    (Resource::RLIMIT_NOFILE, 4096),
-    (Resource::RLIMIT_CORE, 0),
-];
 
 /// Forks the program's first process. Its first stop is at the entry of `execve`.
 pub(super) fn spawn(launch: &Launch, stdio: [&OwnedFd; 3]) -> Result<Tracee, String> {
@@ -86,13 +78,9 @@ fn become_program(
         .and_then(|()| kernel::close_others_on_exec())
         .map_err(cannot("set up the descriptors"))?;
     setsid().map_err(cannot("start a session"))?;
-    umask(Mode::S_IWGRP | Mode::S_IWOTH);
     kernel::reset_signals();
     SigSet::empty().thread_set_mask().map_err(cannot("unblock signals"))?;
-    for (resource, wanted) in LIMITS {
-        let (_, most) = getrlimit(resource).map_err(cannot("read a limit"))?;
-        setrlimit(resource, wanted.min(most), wanted.min(most)).map_err(cannot("set a limit"))?;
-    }
+    limits::set_program_limits().map_err(cannot("set a limit"))?;
     let untraced = untraced_calls().map_err(cannot("build a seccomp rule"))?;
     install_filter(untraced, SeccompAction::Trace(0), SeccompAction::Allow)?;
 

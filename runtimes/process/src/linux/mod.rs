@@ -13,6 +13,7 @@
 //!   queries.rs     the messages about sockets and files
 //! In the supervisor:
 //!   serve.rs       its main function
+//!   layout.rs      the fixed paths of the program and its project
 //!   sandbox.rs     namespaces and mounts
 //!   interface.rs   the network interface that a program can list
 //!   supervisor.rs  the state of a host, and the step that runs its threads one at a time
@@ -23,6 +24,7 @@
 //!   image.rs       the changes to a new program image
 //!   watchdog.rs    threads that reach no stop
 //!   spin.rs        the proof that such a thread only waits for another
+//!   usage.rs       the bounds on real memory and CPU time
 //!   tracee.rs      ptrace, and the memory of a thread
 //!   native/        all `unsafe` code
 //! ```
@@ -33,6 +35,7 @@ mod cores;
 mod devices;
 mod image;
 mod interface;
+mod layout;
 mod link;
 #[allow(unsafe_code, reason = "`fork`, signal handlers and shared memory have no safe interface")]
 mod native;
@@ -45,6 +48,7 @@ mod stops;
 mod supervisor;
 mod thread;
 mod tracee;
+mod usage;
 mod watchdog;
 
 pub(crate) use link::SupervisorLink;

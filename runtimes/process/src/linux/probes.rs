@@ -12,6 +12,7 @@ use seedbed_interface::Probe;
 use seedbed_sim::Footprint;
 use syscalls::Sysno;
 
+use super::layout::Layout;
 use super::link::helper_command;
 use super::native::{cpu, kernel};
 use super::{cannot, image, sandbox};
@@ -46,7 +47,7 @@ pub fn probe_machine() -> Vec<Probe> {
 
 fn test_namespaces() -> Result<(), String> {
     sandbox::enter_namespaces()?;
-    sandbox::build_root(&[], 1, &[])
+    sandbox::build_root(&Layout::default(), 1, 1 << 30, &[])
 }
 
 fn test_ptrace() -> Result<(), String> {

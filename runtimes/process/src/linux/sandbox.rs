@@ -3,8 +3,9 @@
 //! | path | content |
 //! |---|---|
 //! | `/seedbed/data` | the working directory, which stands for the simulated disk |
+//! | `/seedbed/up3`, `/seedbed/tools` | the project and the programs, read-only; see `layout.rs` |
 //! | `/etc/hosts` | the simulated hosts |
-//! | `/tmp`, `/dev/shm` | empty and writable |
+//! | `/tmp`, `/dev/shm`, `/seedbed/home` | empty and writable |
 //! | `/proc`, `/sys`, `/dev` | a few fixed files |
 //! | all others | the real machine, read-only |
 
@@ -24,16 +25,15 @@ use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{chdir, chroot, getegid, geteuid};
 
 use super::cannot;
+use super::layout::{HOME_FOLDER, Layout, MovedFolder, PARENT_MOUNT, PARENTS_FOLDER, is_root};
 use super::native::kernel;
 use crate::wire::DATA_FOLDER;
 
 /// The file that holds the clock page.
 pub(super) const CLOCK_FILE: &str = "/seedbed/clock";
-/// The memory that a program sees.
-pub(super) const MEMORY_BYTES: u64 = 4 << 30;
 /// The mount points that do not show the real machine. Each writable one holds up to 1 GiB.
-pub(super) const PRIVATE_MOUNTS: [&str; 6] =
-    ["/", "/proc", "/tmp", "/dev/shm", "/seedbed", DATA_FOLDER];
+pub(super) const PRIVATE_MOUNTS: [&str; 7] =
+    ["/", "/proc", "/tmp", "/dev/shm", "/seedbed", PARENTS_FOLDER, DATA_FOLDER];
 
 /// The new root is built over this folder, which every system has and no program needs.
 const STAGE: &str = "/sys";
@@ -50,7 +50,15 @@ pub(super) fn enter_namespaces() -> Result<(), String> {
         | CloneFlags::CLONE_NEWNS
         | CloneFlags::CLONE_NEWNET
         | CloneFlags::CLONE_NEWIPC;
-    unshare(namespaces).map_err(cannot("create namespaces"))?;
+    unshare(namespaces).map_err(|error| match error {
+        // The usual text of this error speaks of a full disk.
+        Errno::ENOSPC => {
+            "cannot create user namespaces: a limit such as `user.max_user_namespaces` \
+                          is too low"
+                .to_owned()
+        }
+        _ => cannot("create user namespaces")(error),
+    })?;
     fs::write("/proc/self/setgroups", "deny")
         .and_then(|()| fs::write("/proc/self/uid_map", format!("{GUEST_ID} {user} 1")))
         .and_then(|()| fs::write("/proc/self/gid_map", format!("{GUEST_ID} {group} 1")))
@@ -69,11 +77,11 @@ pub(super) fn enter_namespaces() -> Result<(), String> {
     }
 }
 
-/// Builds the host's file tree, and makes it the root. If one of the `needed` paths lies in the
-/// real `/tmp`, it stays visible.
+/// Builds the host's file tree, and makes it the root.
 pub(super) fn build_root(
-    needed: &[PathBuf],
+    layout: &Layout,
     cpus: u32,
+    memory_bytes: u64,
     hosts: &[(String, Ipv4Addr)],
 ) -> Result<(), String> {
     let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
@@ -84,12 +92,13 @@ pub(super) fn build_root(
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
     mount(Some("proc"), &staged("/proc"), Some("proc"), flags, NONE)
         .map_err(cannot("mount /proc"))?;
-    add_hardware_files(cpus).map_err(cannot("describe the simulated hardware"))?;
+    add_hardware_files(cpus, memory_bytes).map_err(cannot("describe the simulated hardware"))?;
     add_host_names(hosts).map_err(cannot("replace /etc/hosts"))?;
     kernel::make_read_only(Path::new(STAGE))
         .map_err(cannot("make the mounts read-only, which needs Linux 5.12"))?;
 
-    add_writable_folders(needed).map_err(cannot("mount the writable folders"))?;
+    add_writable_folders(&layout.needed).map_err(cannot("mount the writable folders"))?;
+    add_moved_folders(&layout.moved).map_err(cannot("mount the project's folder"))?;
     chroot(STAGE).and_then(|()| chdir(DATA_FOLDER)).map_err(cannot("change the root"))
 }
 
@@ -154,14 +163,14 @@ fn add_devices() -> io::Result<()> {
 }
 
 /// Writes the files from which programs learn the number of cores and the size of the memory.
-fn add_hardware_files(cpus: u32) -> io::Result<()> {
+fn add_hardware_files(cpus: u32, memory_bytes: u64) -> io::Result<()> {
     let folder = staged("/sys/devices/system/cpu");
     fs::create_dir_all(&folder)?;
     for name in ["online", "possible", "present"] {
         fs::write(folder.join(name), format!("0-{}\n", cpus - 1))?;
     }
 
-    let total = MEMORY_BYTES / 1024;
+    let total = memory_bytes / 1024;
     let meminfo = format!("MemTotal: {total} kB\nMemFree: {total} kB\nMemAvailable: {total} kB\n");
     let mut cpuinfo = String::new();
     let mut stat = "cpu  0 0 0 0 0 0 0 0\n".to_owned();
@@ -204,12 +213,58 @@ fn add_writable_folders(needed: &[PathBuf]) -> io::Result<()> {
     for path in ["/tmp", "/dev/shm", "/seedbed"] {
         mount_memory(path)?;
     }
+    fs::create_dir(staged(HOME_FOLDER))?;
     fs::create_dir(staged(DATA_FOLDER))?;
     mount_memory(DATA_FOLDER)?;
     for path in needed_in_tmp(needed)? {
         expose(&path)?;
         if !path.is_symlink() {
             kernel::make_read_only(&staged(path))?;
+        }
+    }
+    Ok(())
+}
+
+fn add_moved_folders(folders: &[MovedFolder]) -> io::Result<()> {
+    // With a mount of their own, the links do not shift the inode numbers of other files.
+    fs::create_dir(staged(PARENTS_FOLDER))?;
+    mount_memory(PARENTS_FOLDER)?;
+    for MovedFolder { real, inside, .. } in folders {
+        let target = staged(inside);
+        fs::create_dir_all(target.parent().expect("a folder in the stage"))?;
+        if is_root(real) {
+            // A mount would show the real `/proc` and `/dev`.
+            symlink("/", target)?;
+            continue;
+        }
+        fs::create_dir_all(&target)?;
+        match bind(real, &target) {
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            result => result.and_then(|()| Ok(kernel::make_read_only(&target)?))?,
+        }
+    }
+    for folder in folders {
+        if let Some(stand_in) = &folder.stand_in {
+            link_entries(&folder.real, &staged(stand_in))?;
+        }
+    }
+    Ok(kernel::make_read_only(&staged(PARENTS_FOLDER))?)
+}
+
+/// Fills the stand-in for a parent of the project.
+fn link_entries(parent: &Path, stand_in: &Path) -> io::Result<()> {
+    /// A larger folder, such as a crowded `/tmp`, would slow down each boot. It seems empty.
+    const ENTRIES_MAX: usize = 1_000;
+
+    let entries = fs::read_dir(parent).into_iter().flatten().flatten().take(ENTRIES_MAX + 1);
+    let names = Vec::from_iter(entries.map(|entry| entry.file_name()));
+    if names.len() > ENTRIES_MAX {
+        return Ok(());
+    }
+    for name in names {
+        match symlink(Path::new("..").join(PARENT_MOUNT).join(&name), stand_in.join(name)) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            result => result?,
         }
     }
     Ok(())

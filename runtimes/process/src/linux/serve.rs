@@ -1,15 +1,15 @@
 //! The main function of the helper processes.
 
-use std::env;
-use std::fs;
 use std::io::{self, BufReader};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
-use std::path::{self, Path, PathBuf};
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::{AccessFlags, Pid, access};
+use nix::sys::stat::{Mode, umask};
+use nix::unistd::Pid;
 
+use super::calls::limits;
+use super::layout::Layout;
 use super::native::{cpu, kernel};
 use super::probes::FEATURES;
 use super::queries::{NodeChannel, Report};
@@ -52,41 +52,21 @@ fn supervise() -> io::Result<()> {
 }
 
 fn start(mut launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
-    let program = locate(&launch.command[0])?;
-    launch.command[0] = program.to_string_lossy().into_owned();
-    let mut needed: Vec<PathBuf> = launch.command.iter().map(PathBuf::from).collect();
-    for (_, value) in &launch.environment {
-        needed.extend(env::split_paths(value));
-    }
+    let mut layout = Layout::arrange(&mut launch)?;
+    layout.settings.insert("ulimit".to_owned(), limits::describe_low_limits());
+    limits::raise_own_limits().map_err(cannot("raise a limit"))?;
+    // This also covers the files that the supervisor creates for the program.
+    umask(Mode::S_IWGRP | Mode::S_IWOTH);
 
     let advise = |problem: String| format!("{problem}. `seedbed doctor` says what to change");
     sandbox::enter_namespaces().map_err(advise)?;
     if let Some((_, address)) = launch.hosts.iter().find(|(name, _)| *name == launch.host_name) {
         interface::configure(*address).map_err(cannot("set the host's address")).map_err(advise)?;
     }
-    sandbox::build_root(&needed, launch.cpus, &launch.hosts).map_err(advise)?;
+    sandbox::build_root(&layout, launch.cpus, launch.memory_bytes, &launch.hosts)
+        .map_err(advise)?;
     cpu::trap_in_supervisor().map_err(cannot("trap RDTSC")).map_err(advise)?;
-    Supervisor::new(launch, node).map_err(advise)
-}
-
-/// The absolute path of an executable. A name without a slash is looked up in `PATH`.
-fn locate(program: &str) -> Result<PathBuf, String> {
-    let is_executable = |path: &Path| path.is_file() && access(path, AccessFlags::X_OK).is_ok();
-    if !program.contains('/') {
-        let folders = env::var_os("PATH").unwrap_or_default();
-        let mut paths = env::split_paths(&folders).map(|folder| folder.join(program));
-        let found = paths.find(|path| path.is_absolute() && is_executable(path));
-        return found
-            .ok_or_else(|| format!("`{program}` is not in PATH; for a file, write ./NAME"));
-    }
-    let path = path::absolute(program).map_err(cannot(&format!("find `{program}`")))?;
-    if !fs::metadata(&path).map_err(cannot(&format!("find `{program}`")))?.is_file() {
-        return Err(format!("`{program}` is not a file"));
-    }
-    if !is_executable(&path) {
-        return Err(format!("`{program}` is not executable: run `chmod +x {program}`"));
-    }
-    Ok(path)
+    Supervisor::new(launch, layout, node).map_err(advise)
 }
 
 /// Kills and reaps all processes of the host, so that their CPU time counts as that of seedbed.

@@ -14,10 +14,12 @@ use seedbed_sim::rng::{Purpose, Streams};
 
 use super::calls::{DataFiles, FileTable, SocketTable, StandardStreams, Timers};
 use super::clock::Clock;
+use super::layout::Layout;
 use super::native::kernel;
 use super::queries::{NodeChannel, StepStart};
-use super::thread::{Thread, ThreadState};
+use super::thread::{Thread, ThreadState, Wait};
 use super::tracee::{Tracee, Waiter};
+use super::usage::UsageWatch;
 use super::{cannot, image, watchdog};
 use crate::wire::{Launch, StepOutput};
 
@@ -46,6 +48,10 @@ pub(super) struct Supervisor {
     pub(super) launch: Launch,
     pub(super) node: NodeChannel,
     pub(super) clock: Clock,
+    pub(super) layout: Layout,
+    pub(super) usage: UsageWatch,
+    /// The program's random bytes. With a stream of their own, an extra call does not change them.
+    pub(super) entropy: Rng,
     pub(super) rng: Rng,
     pub(super) waiter: Waiter,
     pub(super) threads: BTreeMap<Tracee, Thread>,
@@ -76,7 +82,11 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     /// Starts the program inside the sandbox.
-    pub(super) fn new(launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
+    pub(super) fn new(
+        launch: Launch,
+        mut layout: Layout,
+        node: NodeChannel,
+    ) -> Result<Supervisor, String> {
         let clock = Clock::new().map_err(cannot("create the clock"))?;
         let (streams, [stdin, stdout, stderr]) =
             StandardStreams::new().map_err(cannot("create pipes"))?;
@@ -84,7 +94,15 @@ impl Supervisor {
             DataFiles::new(launch.disk.as_deref()).map_err(cannot("fill the data folder"))?;
         let first = image::spawn(&launch, [&stdin, &stdout, &stderr])?;
         kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
+        let output = StepOutput {
+            settings: std::mem::take(&mut layout.settings).into_iter().collect(),
+            files_read: Vec::from_iter(layout.program.take()),
+            ..StepOutput::default()
+        };
         let mut supervisor = Supervisor {
+            layout,
+            usage: UsageWatch::default(),
+            entropy: Streams::new(launch.seed).open_named(Purpose::Host, 0, "entropy"),
             rng: Streams::new(launch.seed).open(Purpose::Host, 0),
             launch,
             node,
@@ -105,7 +123,7 @@ impl Supervisor {
             turn: 0,
             digest: Digest::new(),
             call_details: String::new(),
-            output: StepOutput::default(),
+            output,
         };
         supervisor.adopt_first(first)?;
         Ok(supervisor)
@@ -157,8 +175,26 @@ impl Supervisor {
                 _ => delay_ns.saturating_add(lead_ns),
             };
             output.idle_ns = self.next_delay_ns().map(on_kernel_clock);
+            output.awaits_input = output.idle_ns != Some(0) && self.awaits_input();
         }
         output
+    }
+
+    /// Whether all threads wait, and one of them for a descriptor. A main thread that only sleeps
+    /// has more to do.
+    fn awaits_input(&self) -> bool {
+        let mut has_reader = false;
+        for (id, thread) in &self.threads {
+            let ThreadState::Blocked(wait) = thread.state else { return false };
+            let call = thread.registers.orig_rax as i64;
+            let sleeps = [libc::SYS_nanosleep, libc::SYS_clock_nanosleep].contains(&call);
+            if wait == Wait::Sync || (sleeps && *id == thread.process) {
+                return false;
+            }
+            let awaits_child = [libc::SYS_wait4, libc::SYS_waitid].contains(&call);
+            has_reader |= matches!(wait, Wait::Change { .. }) && !awaits_child;
+        }
+        has_reader
     }
 
     /// The time until a thread or a timer needs the next step.

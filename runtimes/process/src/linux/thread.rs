@@ -7,6 +7,7 @@ use seedbed_linux::scheduling::ThreadSettings;
 use super::calls::FutexKey;
 use super::clock::{Clock, Deadline};
 use super::tracee::{Registers, Tracee};
+use super::usage::CpuSample;
 
 /// A thread may make this many empty polls at full speed.
 const FREE_POLLS: u64 = 200;
@@ -77,6 +78,8 @@ pub(super) struct Thread {
     pub(super) stalled_until_ns: u64,
     /// The number of times in a row that it was found spinning.
     pub(super) spins: u32,
+    /// The first sample of its CPU time since it last waited.
+    pub(super) awake_since: Option<CpuSample>,
     /// The calls since it last waited.
     calls_awake: u64,
     /// The polls without a result since it last waited.
@@ -95,6 +98,7 @@ impl Thread {
             may_have_signal: false,
             stalled_until_ns: 0,
             spins: 0,
+            awake_since: None,
             calls_awake: 0,
             empty_polls: 0,
         }
@@ -116,6 +120,7 @@ impl Thread {
     }
 
     pub(super) fn count_wait(&mut self) {
+        self.awake_since = None;
         self.calls_awake = 0;
         self.empty_polls = 0;
     }

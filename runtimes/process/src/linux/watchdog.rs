@@ -11,6 +11,7 @@ use procfs_core::FromRead;
 use procfs_core::process::{MMapPath, Stat};
 use syscalls::Sysno;
 
+use super::native::kernel;
 use super::spin::{self, Analysis};
 use super::supervisor::Supervisor;
 use super::thread::ThreadState;
@@ -20,7 +21,7 @@ use crate::wire::Ending;
 /// The period of the timer that interrupts the supervisor's waits.
 pub(super) const TICK: Duration = Duration::from_millis(20);
 /// The unit of the CPU times in `/proc`.
-const CPU_TIME_UNIT: Duration = Duration::from_millis(10);
+pub(super) const CPU_TIME_UNIT: Duration = Duration::from_millis(10);
 /// The watchdog first looks for a spin after this much CPU time, and then at growing intervals.
 const FIRST_LOOK: Duration = Duration::from_millis(20);
 /// A thread that sleeps in the real kernel for this many ticks in a row will not wake up.
@@ -44,6 +45,7 @@ enum Finding {
     MaySpin,
     ComputesTooLong,
     SleepsForReal,
+    UsesTooMuch(Ending),
 }
 
 impl TurnWatch {
@@ -90,7 +92,10 @@ impl Supervisor {
                     continue;
                 }
                 Some(stop) => return self.end_turn(id, stop),
-                None => watch.on_tick(id, self.launch.cpu_limit),
+                None => match self.memory_excess() {
+                    Some(ending) => Finding::UsesTooMuch(ending),
+                    None => watch.on_tick(id, self.launch.cpu_limit),
+                },
             };
             if !matches!(finding, Finding::Nothing) && self.intervene(id, finding) {
                 return;
@@ -101,6 +106,9 @@ impl Supervisor {
     fn end_turn(&mut self, id: Tracee, stop: Stop) {
         self.thread(id).spins = 0;
         self.on_stop(id, stop);
+        if kernel::take_tick() && self.output.ending.is_none() {
+            self.check_usage(id);
+        }
     }
 
     /// Interrupts a running thread. Returns whether its turn has ended.
@@ -110,6 +118,10 @@ impl Supervisor {
         let stop = self.waiter.wait(id);
         if stop != Stop::Interrupted {
             self.end_turn(id, stop);
+            return true;
+        }
+        if let Finding::UsesTooMuch(ending) = finding {
+            self.output.ending = Some(ending);
             return true;
         }
         let thread = describe_thread(id);
@@ -144,6 +156,7 @@ impl Supervisor {
                 let (now_ns, turn) = (self.clock.now(), self.turn);
                 let thread = self.thread(id);
                 thread.state = ThreadState::Spinning { turn };
+                thread.awake_since = None;
                 thread.stalled_until_ns = now_ns + (FIRST_PAUSE_NS << thread.spins);
                 thread.spins = (thread.spins + 1).min(DOUBLINGS_MAX);
             }
@@ -153,7 +166,7 @@ impl Supervisor {
 }
 
 /// A text such as ``thread 3 (`python3`)``.
-fn describe_thread(id: Tracee) -> String {
+pub(super) fn describe_thread(id: Tracee) -> String {
     let name = fs::read_to_string(id.proc_file("comm")).unwrap_or_default();
     format!("thread {} (`{}`)", id.0, name.trim())
 }

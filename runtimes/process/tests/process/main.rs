@@ -6,6 +6,7 @@
     reason = "the programs use clocks and threads, as foreign code does"
 )]
 
+mod bounds;
 mod busy_loops;
 mod disk;
 mod faults;

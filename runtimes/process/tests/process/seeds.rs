@@ -59,3 +59,19 @@ fn the_program_sees_the_configured_cores() {
     cluster.spec.options.cpus = 7;
     assert_eq!(cluster.run(0).lines(), ["7"]);
 }
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn extra_calls_do_not_change_the_random_bytes() {
+    let mut cluster = guest(|| {
+        if std::env::var_os("EXTRA").is_some() {
+            std::thread::sleep(std::time::Duration::from_millis(1));
+        }
+        let (mut device, mut bytes) = (std::fs::File::open("/dev/urandom").unwrap(), [0; 8]);
+        std::io::Read::read_exact(&mut device, &mut bytes).unwrap();
+        say(u64::from_le_bytes(bytes));
+    });
+    let plain = cluster.run(0);
+    cluster.spec.environment.insert("EXTRA".to_owned(), String::new());
+    assert_eq!(plain.lines(), cluster.run(0).lines());
+}

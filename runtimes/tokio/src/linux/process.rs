@@ -52,6 +52,8 @@ pub(super) struct Process {
     threads: RefCell<Vec<&'static Thread>>,
     threads_created: Cell<u32>,
     rng: RefCell<Rng>,
+    /// The program's random bytes. With a stream of their own, an extra call does not change them.
+    entropy: RefCell<Rng>,
     /// `None` unless the run is traced.
     lines: Option<RefCell<Vec<LogLine>>>,
     ending: Cell<Option<Ending>>,
@@ -74,6 +76,7 @@ impl Process {
             threads: RefCell::default(),
             threads_created: Cell::new(0),
             rng: RefCell::new(ctx.rng().fork()),
+            entropy: RefCell::new(ctx.rng().fork()),
             lines: ctx.is_traced().then(RefCell::default),
             ending: Cell::new(None),
         }))
@@ -172,7 +175,7 @@ impl Process {
 
     pub(super) fn fill_random(&self, buffer: &mut [u8]) {
         for chunk in buffer.chunks_mut(size_of::<u64>()) {
-            chunk.copy_from_slice(&self.rng.borrow_mut().next().to_le_bytes()[..chunk.len()]);
+            chunk.copy_from_slice(&self.entropy.borrow_mut().next().to_le_bytes()[..chunk.len()]);
         }
     }
 

@@ -43,6 +43,10 @@ fault! {
             usual: "0..1000000000000",
         }))]
         pub point: Option<u64>,
+        /// For `"lose": "reorder"`: loses only these unsynced operations, in place of a random
+        /// subset. The latest operation has the number 0. `run --crash-points` writes this field.
+        #[schemars(extend("range" = Ranges { valid: "0..1000000000", usual: "0..15" }))]
+        pub only: Option<Vec<u32>>,
     }
     lasts: "The downtime. By default the host stays down until a restart or a heal.",
     models: "A power failure or kernel panic. `lose: nothing` models `kill -9`, and \
@@ -63,6 +67,15 @@ impl FaultSettings for Crash {
     fn check(&self, at: &Cursor<'_>) {
         if self.point.is_some() && self.moment.is_some() {
             at.key("point").key_error("`point` cannot be combined with `in`", Some("keep one"));
+        }
+        if let Some(only) = &self.only {
+            let ends = only.iter().min().zip(only.iter().max());
+            if self.lose != CrashLoss::Reorder {
+                let message = "`only` applies only to reordered writes";
+                at.key("only").key_error(message, Some("add `\"lose\": \"reorder\"`"));
+            } else if ends.is_some_and(|(lowest, highest)| highest - lowest >= u16::BITS) {
+                at.key("only").key_error("the numbers in `only` may differ by at most 15", None);
+            }
         }
         if let Some(kind) = &self.kind {
             if self.moment == Some(CrashMoment::Send) {

@@ -27,6 +27,13 @@ pub(super) fn crash_model(loss: CrashLoss) -> Option<CrashModel> {
     }
 }
 
+/// The kernel's model for an `only`. Validation has checked that the numbers fit the mask.
+fn model_losing(operations: &[u32]) -> CrashModel {
+    let skipped = operations.iter().copied().min().unwrap_or(0);
+    let mask = operations.iter().fold(0, |mask, number| mask | (1 << (number - skipped)));
+    CrashModel::Chosen { skipped, mask }
+}
+
 /// The kernel's timing for an `in`, and its description.
 pub(super) fn crash_timing(moment: CrashMoment) -> (CrashTiming, &'static str) {
     match moment {
@@ -46,7 +53,7 @@ impl FaultInjector {
         world: &mut World,
     ) -> Option<FireResult> {
         let hosts = self.resolver(world, rng).hosts(&crash.select)?;
-        let model = crash_model(crash.lose);
+        let model = crash.only.as_deref().map(model_losing).or(crash_model(crash.lose));
         let blank = crash.lose == CrashLoss::Everything;
         let (at, what) = match (crash.point, crash.moment, &crash.kind) {
             (Some(number), _, _) => {

@@ -12,6 +12,7 @@ use super::drive::FinishedRun;
 use super::measure::Measurements;
 use super::measure::convergence::series_end;
 use super::measure::received::received_in;
+use super::programs::hash_program_files;
 use super::verdict::{Conclusion, FailedRun};
 use super::world::World;
 use super::{RunOutput, ViolationPoint};
@@ -93,6 +94,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         refused_calls: world.footprint().refused_calls.into_iter().collect(),
         reseeds: request.scenario.reseeds.clone(),
         series: None,
+        program_files: hash_program_files(&world.footprint()),
     }
 }
 

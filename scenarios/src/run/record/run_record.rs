@@ -75,6 +75,9 @@ pub struct RunRecord {
     /// The system calls of external programs that failed because seedbed does not simulate them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_calls: Vec<String>,
+    /// The hash of each external program, and of each file of the project that it has read.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub program_files: VecMap<String, String>,
     /// The seed changes during the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reseeds: Vec<Reseed>,

@@ -54,7 +54,7 @@ impl TestDir {
     }
 }
 
-fn said(output: Output) -> CommandOutput {
+pub(crate) fn said(output: Output) -> CommandOutput {
     let text = |bytes: Vec<u8>| {
         let text = String::from_utf8(bytes).expect("text");
         text.replace(env!("CARGO_BIN_EXE_seedbed"), "seedbed")

@@ -4,12 +4,14 @@
 
 #[path = "../command/mod.rs"]
 mod command;
+mod crash_points;
 mod field_reports;
 mod labs;
 mod misbehaviour;
 mod replay;
 mod safety;
 mod servers;
+mod travel;
 mod workloads;
 
 use std::fs::{self, Permissions};
@@ -18,6 +20,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use command::{CommandOutput, TestDir, repository};
+use serde_json::{Value, json};
 
 /// A version manager's `python3` may be a slow shell script, so the tests use that of the system.
 const PYTHON: &str = "/usr/bin/python3";
@@ -55,8 +58,24 @@ fn folder_with_node(part: &str, replacement: &str) -> TestDir {
 
 fn write_node(folder: &TestDir, part: &str, replacement: &str) {
     assert!(ECHO_NODE.contains(part));
-    folder.write("node", format!("#!{PYTHON} -S{}", ECHO_NODE.replacen(part, replacement, 1)));
-    fs::set_permissions(folder.path("node"), Permissions::from_mode(0o755)).unwrap();
+    let source = format!("#!{PYTHON} -S{}", ECHO_NODE.replacen(part, replacement, 1));
+    write_program(folder, "node", &source);
+}
+
+fn write_program(folder: &TestDir, name: &str, source: &str) {
+    folder.write(name, source);
+    fs::set_permissions(folder.path(name), Permissions::from_mode(0o755)).unwrap();
+}
+
+/// A scenario with one host and no clients. It fails if the command prints `BAD`.
+fn script_scenario(command: Value) -> Value {
+    json!({
+        "format_version": 1, "name": "script", "protocol": "server", "nodes": 1,
+        "params": { "command": command, "log": { "violation": "^BAD" } },
+        "faults": [],
+        "end": { "heal_at": "2s", "settle": "10s" },
+        "checks": ["clean-log", "keeps-running"],
+    })
 }
 
 /// Checks the exit code, and that the output has all `parts`. Line breaks count as spaces.

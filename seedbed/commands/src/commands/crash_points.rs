@@ -43,8 +43,8 @@ const SINGLE_RUN_FLAGS: [&str; 11] = [
 #[command(mut_arg("for", only_for_crash_points), mut_arg("jobs", only_for_crash_points))]
 pub struct CrashPointArgs {
     /// Repeats the run with a crash at each step, disk operation and send of each host. Unsynced
-    /// writes are lost, kept and torn in turn. Then crashes each host again while it recovers,
-    /// unless it runs an external program.
+    /// writes are lost, kept, torn and reordered in turn. Then crashes each host again while it
+    /// recovers.
     #[arg(id = "crash_points", long = "crash-points")]
     #[arg(conflicts_with_all = SINGLE_RUN_FLAGS)]
     pub is_requested: bool,
@@ -160,7 +160,8 @@ impl PointCounts {
 
 fn describe_case(case: &CrashCase) -> String {
     let crashes = case.iter().map(|crash| {
-        format!("{} at point {} (lose {})", crash.host, crash.point, json!(crash.lose))
+        let only = crash.only.as_ref().map(|only| format!(", only {only:?}")).unwrap_or_default();
+        format!("{} at point {} (lose {}{only})", crash.host, crash.point, json!(crash.lose))
     });
     crashes.collect::<Vec<_>>().join(", then ")
 }

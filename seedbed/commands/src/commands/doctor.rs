@@ -1,5 +1,7 @@
 //! `doctor`: tests whether this machine can run external programs.
 
+use std::sync::OnceLock;
+
 use seedbed_interface::Probe;
 use serde_json::json;
 
@@ -22,7 +24,7 @@ pub(super) fn execute(
     console: &Console,
     info: &ProgramInfo,
 ) -> Result<Exit, CommandError> {
-    let probes = probe(testbed, info)?;
+    let probes = prober(testbed, info)?();
     let is_ready = !probes.iter().any(is_blocking);
     let text = || {
         let conclusion = if is_ready { "can" } else { "cannot" };
@@ -40,23 +42,28 @@ pub fn require_ready(
     console: &Console,
     info: &ProgramInfo,
 ) -> Result<(), CommandError> {
-    let Some(Probe { name, problem, .. }) = probe(testbed, info)?.into_iter().find(is_blocking)
-    else {
-        return Ok(());
-    };
-    let (problem, program) = (problem.unwrap_or_default(), &console.program);
+    require_features(prober(testbed, info)?, &console.program)
+}
+
+/// Like [`require_ready`]. It tests the machine only once, however many scenarios ask.
+pub(crate) fn require_features(
+    probe_machine: fn() -> Vec<Probe>,
+    program: &str,
+) -> Result<(), CommandError> {
+    static MISSING: OnceLock<Option<Probe>> = OnceLock::new();
+    let missing = MISSING.get_or_init(|| probe_machine().into_iter().find(is_blocking));
+    let Some(Probe { name, problem: Some(problem), .. }) = missing else { return Ok(()) };
     let message = format!(
         "this command needs {name}: {problem}\n  help: `{program} doctor` says what to change"
     );
     Err(CommandError::new(Exit::Internal, message))
 }
 
-fn probe(testbed: &Testbed, info: &ProgramInfo) -> Result<Vec<Probe>, CommandError> {
+fn prober(testbed: &Testbed, info: &ProgramInfo) -> Result<fn() -> Vec<Probe>, CommandError> {
     let help =
         testbed.bench.registry.missing_help().unwrap_or("use the installed program `seedbed`");
     let message = format!("this build cannot run external programs\n  help: {help}");
-    let probe_machine = info.probe_machine.ok_or(CommandError::usage(message))?;
-    Ok(probe_machine())
+    info.probe_machine.ok_or(CommandError::usage(message))
 }
 
 fn is_blocking(probe: &Probe) -> bool {

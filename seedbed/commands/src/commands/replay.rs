@@ -6,18 +6,19 @@ use clap::Args;
 use seedbed_reports::compare::verdict_name;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::replay::{
-    RepeatedRun, Replay, replay_failure, run_twice, try_other_seeds,
+    RepeatedRun, Replay, may_be_fixed, replay_failure, run_twice, try_other_seeds,
 };
 use seedbed_scenarios::format::FileKind;
-use seedbed_scenarios::load::Unit;
-use seedbed_scenarios::run::RunDigest;
-use seedbed_scenarios::run::Verdict;
+use seedbed_scenarios::load::{Runner, Unit};
+use seedbed_scenarios::run::{RunDigest, RunOptions, TraceLevel, Verdict};
 use seedbed_scenarios::sweep::trace_failure;
 use serde_json::json;
 
 use super::run::exit_of;
-use crate::files::save_failure;
-use crate::flags::{JobsFlag, NamedRun, OneRunArgs, StoredFailure, with_note};
+use crate::files::{save_failure, write_file};
+use crate::flags::{
+    JobsFlag, NamedRun, OUTPUT, OneRunArgs, OutputFlags, StoredFailure, TraceFlags, with_note,
+};
 use crate::pages::write_pages;
 use crate::text::describe_checks;
 use crate::text::{failure_block, failure_command, indented, push_field};
@@ -46,6 +47,11 @@ pub struct ReplayArgs {
     bisect: bool,
     #[command(flatten)]
     jobs: JobsFlag,
+    #[command(flatten)]
+    trace: TraceFlags,
+    /// Replaces the file of --trace.
+    #[arg(long, requires = "trace", help_heading = OUTPUT)]
+    overwrite: bool,
 }
 
 impl ReplayArgs {
@@ -61,9 +67,12 @@ impl ReplayArgs {
     }
 
     fn replay(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let runs = match self.digest {
-            Some(_) => vec![self.run.load(testbed, console)?],
-            None => self.run.load_all(testbed, console, FileKind::Failure)?,
+        let runs = if self.digest.is_some() || self.trace.file.is_some() {
+            let run = self.run.load(testbed, console)?;
+            self.write_trace(testbed, &run)?;
+            vec![run]
+        } else {
+            self.run.load_all(testbed, console, FileKind::Failure)?
         };
         let mut exit = Exit::Success;
         for NamedRun { unit, seed, stored, .. } in &runs {
@@ -77,6 +86,20 @@ impl ReplayArgs {
             });
         }
         Ok(exit)
+    }
+
+    /// The trace gets a run of its own, so that it cannot affect the comparison.
+    fn write_trace(&self, testbed: &Testbed, run: &NamedRun) -> Result<(), CommandError> {
+        let Some(path) = &self.trace.file else { return Ok(()) };
+        OutputFlags { out: None, overwrite: self.overwrite }.claim_files([path])?;
+        let options = RunOptions {
+            trace: TraceLevel::Full,
+            states: 0..u64::MAX,
+            calls: self.trace.calls,
+            ..RunOptions::default()
+        };
+        let recording = testbed.run(&run.unit, run.seed, &options).recording.unwrap_or_default();
+        write_file(path, recording.to_json_lines().as_bytes())
     }
 
     fn replay_file(
@@ -110,7 +133,7 @@ impl ReplayArgs {
             (true, _) if self.bisect => Exit::Skip,
             (true, _) => Exit::Nondeterministic,
             (false, true) => Exit::Violated,
-            (false, false) => self.search(failure, unit, testbed, console)?,
+            (false, false) => self.search(failure, &replay, unit, testbed, console)?,
         })
     }
 
@@ -119,6 +142,7 @@ impl ReplayArgs {
     fn search(
         &self,
         failure: &Failure,
+        replay: &Replay,
         unit: &Unit,
         testbed: &Testbed,
         console: &Console,
@@ -141,12 +165,14 @@ impl ReplayArgs {
             records.len(),
             records.len() - pass - fail
         ));
+        let unproven = if self.bisect { Exit::Skip } else { Exit::Unproven };
+        if !may_be_fixed(failure, &replay.output) {
+            console
+                .conclude("the run differs, but no change of the program explains it".to_owned());
+            return Ok(unproven);
+        }
         console.conclude(format!("no seed violates {}", failure.property));
-        Ok(match pass {
-            0 if self.bisect => Exit::Skip,
-            0 => Exit::Unproven,
-            _ => Exit::Success,
-        })
+        Ok(if pass == 0 { unproven } else { Exit::Success })
     }
 
     /// Reports two runs of a seed, and returns the exit code.

@@ -21,7 +21,8 @@ use super::crash_points::CrashPointArgs;
 use super::run_text;
 use crate::files::{save_failure, write_file};
 use crate::flags::{
-    DESTINATIONS, NamedRun, OUTPUT, OneRunArgs, OutputFlags, SeriesFlags, VerboseFlag, with_note,
+    DESTINATIONS, NamedRun, OUTPUT, OneRunArgs, OutputFlags, SeriesFlags, TraceFlags, VerboseFlag,
+    with_note,
 };
 use crate::pages::{has_tour, write_pages, write_tour};
 use crate::signals::{self, STOP};
@@ -56,12 +57,8 @@ pub struct RunArgs {
     verbose: VerboseFlag,
     #[command(flatten)]
     output: OutputFlags,
-    /// Writes every event to this file, as JSON Lines.
-    #[arg(long, value_name = "FILE", group = DESTINATIONS, help_heading = OUTPUT)]
-    trace: Option<PathBuf>,
-    /// Adds the system calls of external programs to the trace.
-    #[arg(long, requires = "trace", help_heading = OUTPUT)]
-    calls: bool,
+    #[command(flatten)]
+    trace: TraceFlags,
     /// Writes the history of client operations to this file, as JSON Lines.
     #[arg(long, value_name = "FILE", group = DESTINATIONS, help_heading = OUTPUT)]
     history: Option<PathBuf>,
@@ -136,7 +133,7 @@ impl RunArgs {
             Some(path) => Some(path.clone()),
             None => folder.as_ref().map(|folder| folder.join(name)),
         };
-        let trace = place(&self.trace, "trace.jsonl");
+        let trace = place(&self.trace.file, "trace.jsonl");
         let history = place(&self.history, "history.jsonl");
         RunFiles { folder, trace, history }
     }
@@ -146,7 +143,7 @@ impl RunArgs {
             trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
             states: if trace.is_some() { 0..u64::MAX } else { 0..0 },
             omitted: 0..0,
-            calls: self.calls,
+            calls: self.trace.calls,
             keep_going: self.keep_going,
             until_ns: self.until.map(|until| until.0),
             history: history.is_some(),

@@ -11,7 +11,7 @@ use clap::Arg;
 
 pub use many_runs::{JobsFlag, ManyRunsFlags, ReachedFlag, TimeLimitFlag};
 pub(crate) use one_run::{NamedRun, OneRunArgs, RunFlags, StoredFailure, read_failure};
-pub use output::{JunitFlag, OutputFlags, SeriesFlags, VerboseFlag};
+pub use output::{JunitFlag, OutputFlags, SeriesFlags, TraceFlags, VerboseFlag};
 pub use selection::{ProgramFlag, ScenarioOverrides, Selection, SetFlag, command_of, find_program};
 
 /// The heading in `--help` of the flags that choose or change a scenario.

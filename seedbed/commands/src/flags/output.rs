@@ -25,6 +25,17 @@ const RESULT_NAMES: [&str; 7] = [
     "summary.json",
 ];
 
+/// The flags `--trace` and `--calls`.
+#[derive(Debug, Args)]
+pub struct TraceFlags {
+    /// Writes every event to this file, as JSON Lines.
+    #[arg(id = "trace", long, value_name = "FILE", group = DESTINATIONS, help_heading = OUTPUT)]
+    pub file: Option<PathBuf>,
+    /// Adds the system calls of external programs to the trace.
+    #[arg(long, requires = "trace", help_heading = OUTPUT)]
+    pub calls: bool,
+}
+
 /// The flags `--out` and `--overwrite`.
 #[derive(Clone, Debug, Default, Args)]
 #[command(group(ArgGroup::new(DESTINATIONS).multiple(true)))]

@@ -1,8 +1,10 @@
 //! The options `--protocol`, `--program` and `--set`, which change the scenarios of a command.
 
-use std::path::{self, Path, PathBuf};
+use std::env;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
+use seedbed_interface::programs::PROJECT_PLACEHOLDER;
 use seedbed_scenarios::format::nearest_path;
 use seedbed_scenarios::load::library::ROOT;
 use serde_json::json;
@@ -54,11 +56,22 @@ pub struct Selection {
     pub settings: Vec<String>,
 }
 
-/// The absolute path of a program that is a file, so that a failure replays in any folder. Any
-/// other name stays as it is.
-fn absolute_program(name: &str) -> String {
-    let path = path::absolute(name).ok().filter(|_| Path::new(name).is_file());
-    path.map_or_else(|| name.to_owned(), |path| path.display().to_string())
+/// The path of a file, from the working directory if it lies there. A failure then replays in any
+/// clone. Returns `None` if there is no such file.
+fn portable_path(name: &str) -> Option<PathBuf> {
+    let path = Path::new(name);
+    let project = env::current_dir().ok().filter(|folder| folder.parent().is_some());
+    let inside = project.and_then(|project| path.strip_prefix(project).ok());
+    let plain = inside.or(path.strip_prefix(".").ok()).unwrap_or(path);
+    path.is_file().then(|| plain.to_owned())
+}
+
+/// A program that is a file gets a path with a slash. Any other name stays as it is.
+fn program_name(name: &str) -> String {
+    match portable_path(name) {
+        Some(path) if !path.starts_with("..") => Path::new(".").join(path).display().to_string(),
+        _ => name.to_owned(),
+    }
 }
 
 /// The name under which a scenario starts the program that this option names.
@@ -69,20 +82,23 @@ pub fn find_program(option: &str, name: &str) -> Result<String, CommandError> {
         let message = format!("{option} {name}: no such file{hint}");
         return Err(CommandError::usage(message));
     }
-    Ok(absolute_program(name))
+    Ok(program_name(name))
 }
 
-/// A program with its arguments. Those that are files become absolute, because the program has its
-/// own working directory.
+/// A program with its arguments. Those that are files start from the project's folder, because the
+/// program has its own working directory.
 pub fn command_of(program: &str, arguments: &[String]) -> Vec<String> {
-    let arguments = arguments.iter().map(|argument| absolute_program(argument));
+    let arguments = arguments.iter().map(|argument| match portable_path(argument) {
+        Some(path) => Path::new(PROJECT_PLACEHOLDER).join(path).display().to_string(),
+        None => argument.clone(),
+    });
     [program.to_owned()].into_iter().chain(arguments).collect()
 }
 
 impl ScenarioOverrides {
     /// The program of `--program`.
     pub fn program(&self) -> Option<String> {
-        self.program.name.as_deref().map(absolute_program)
+        self.program.name.as_deref().map(program_name)
     }
 
     /// The flags as a shell reads them, for a command that the output suggests.

@@ -190,7 +190,7 @@ impl Supervisor {
         let Ok(metadata) = fs::metadata(path) else { return };
         let is_real = !self.files.is_private(metadata.dev());
         if is_real && (metadata.is_file() || metadata.is_dir()) {
-            self.output.files_read.push(path.to_string_lossy().into_owned());
+            self.output.files_read.push(self.layout.real_file(path));
         }
     }
 

@@ -9,9 +9,11 @@
 mod disk;
 mod files;
 mod futex;
+pub(super) mod limits;
 mod network;
 mod polling;
 mod processes;
+mod real_files;
 mod scheduling;
 mod signals;
 mod streams;
@@ -57,14 +59,12 @@ pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::getgid,
     Sysno::getpid,
     Sysno::getppid,
-    Sysno::getrlimit,
     Sysno::gettid,
     Sysno::getuid,
     Sysno::madvise,
     Sysno::mprotect,
     Sysno::mremap,
     Sysno::munmap,
-    Sysno::prlimit64,
     Sysno::readlink,
     Sysno::readlinkat,
     Sysno::rt_sigaction,
@@ -72,7 +72,6 @@ pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::rt_sigreturn,
     Sysno::set_robust_list,
     Sysno::set_tid_address,
-    Sysno::setrlimit,
     Sysno::sigaltstack,
     Sysno::umask,
 ];
@@ -162,6 +161,7 @@ impl Supervisor {
 
     fn dispatch(&mut self, call: &Call) -> CallResult {
         let subjects = [
+            Supervisor::real_file_call,
             Supervisor::time_call,
             Supervisor::futex_call,
             Supervisor::transfer_call,
@@ -170,6 +170,7 @@ impl Supervisor {
             Supervisor::disk_call,
             Supervisor::file_call,
             Supervisor::timer_call,
+            Supervisor::limit_call,
             Supervisor::process_call,
             Supervisor::signal_call,
             Supervisor::scheduling_call,

@@ -9,7 +9,6 @@ use super::processes::USAGE_BYTES;
 use super::transfer::TRANSFER_BYTES_MAX;
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::clock::SECOND_NS;
-use crate::linux::sandbox::MEMORY_BYTES;
 use crate::linux::supervisor::Supervisor;
 
 /// The calls that concern only the caller's own settings.
@@ -41,7 +40,7 @@ impl Supervisor {
             }
             Sysno::sysinfo => {
                 // The last field is the unit of the sizes.
-                let (uptime, memory) = (uptime_ns / SECOND_NS, MEMORY_BYTES);
+                let (uptime, memory) = (uptime_ns / SECOND_NS, self.launch.memory_bytes);
                 let fields = [uptime, 0, 0, 0, memory, memory, 0, 0, 0, 0, 1, 0, 0, 1];
                 thread.write_words(first, fields).and(SUCCESS)
             }
@@ -55,7 +54,7 @@ impl Supervisor {
     }
 
     pub(in crate::linux) fn random_bytes(&mut self, length: usize) -> Vec<u8> {
-        let words = std::iter::repeat_with(|| self.rng.next());
+        let words = std::iter::repeat_with(|| self.entropy.next());
         words.flat_map(u64::to_le_bytes).take(length).collect()
     }
 }

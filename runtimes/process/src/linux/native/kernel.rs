@@ -3,9 +3,11 @@
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::path::Path;
 use std::ptr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::sys::resource::Resource;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use nix::unistd::{ForkResult, Pid};
 use nix::{NixPath, libc};
@@ -106,11 +108,34 @@ pub(in crate::linux) fn reset_signals() {
     }
 }
 
+/// Returns the soft and the hard limit of a process, and replaces them with `new`.
+pub(in crate::linux) fn exchange_limit(
+    process: Pid,
+    resource: Resource,
+    new: Option<[u64; 2]>,
+) -> nix::Result<[u64; 2]> {
+    let new = new.map(|[rlim_cur, rlim_max]| libc::rlimit { rlim_cur, rlim_max });
+    let new = new.as_ref().map_or(ptr::null(), ptr::from_ref);
+    let mut old = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: `new` is null or points to a limit, and `old` is a valid place for one.
+    Errno::result(unsafe { libc::prlimit(process.as_raw(), resource as u32, new, &mut old) })?;
+    Ok([old.rlim_cur, old.rlim_max])
+}
+
+static HAS_TICKED: AtomicBool = AtomicBool::new(false);
+
+/// Whether a period of [`start_ticking`] has ended since the last call.
+pub(in crate::linux) fn take_tick() -> bool {
+    HAS_TICKED.swap(false, Ordering::Relaxed)
+}
+
 /// Interrupts the blocking calls of this process with `EINTR`, once in each period.
 pub(in crate::linux) fn start_ticking(period: Duration) -> nix::Result<()> {
-    extern "C" fn ignore(_: i32) {}
-    let action = SigAction::new(SigHandler::Handler(ignore), SaFlags::empty(), SigSet::empty());
-    // SAFETY: The handler does nothing.
+    extern "C" fn note_tick(_: i32) {
+        HAS_TICKED.store(true, Ordering::Relaxed);
+    }
+    let action = SigAction::new(SigHandler::Handler(note_tick), SaFlags::empty(), SigSet::empty());
+    // SAFETY: The handler only sets an atomic flag.
     unsafe { sigaction(Signal::SIGALRM, &action) }?;
 
     let period = libc::timeval { tv_sec: 0, tv_usec: period.as_micros() as i64 };

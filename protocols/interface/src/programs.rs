@@ -1,0 +1,31 @@
+//! The names of external programs and their files.
+
+use std::env;
+use std::path::{Path, PathBuf};
+
+/// In a program's argument or variable, this text stands for the folder in which seedbed runs.
+pub const PROJECT_PLACEHOLDER: &str = "{{ project }}";
+/// The folders in the `PATH` of every program.
+pub const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// Finds a program in the user's `PATH`, or else in the system's folders. The folder of the result
+/// has no links, so `/bin` and `/usr/bin` give the same path.
+#[must_use]
+pub fn find_in_path(name: &str) -> Option<PathBuf> {
+    let own = env::var_os("PATH").unwrap_or_default();
+    let mut folders = env::split_paths(&own).chain(env::split_paths(SYSTEM_PATH));
+    let folder =
+        folders.find(|folder| folder.is_absolute() && is_executable(&folder.join(name)))?;
+    Some(folder.canonicalize().ok()?.join(name))
+}
+
+/// Whether a path names a file with a permission to execute it.
+#[must_use]
+pub fn is_executable(path: &Path) -> bool {
+    let Ok(metadata) = path.metadata() else { return false };
+    #[cfg(unix)]
+    if std::os::unix::fs::MetadataExt::mode(&metadata) & 0o111 == 0 {
+        return false;
+    }
+    metadata.is_file()
+}
