@@ -121,6 +121,9 @@ impl ExternalInputs {
                 Err(error) => changes.push(format!("{path} cannot be read: {error}")),
             }
         }
+        for name in footprint.program_files.iter().filter(|name| !self.files.contains_key(*name)) {
+            changes.push(format!("{name} is read only by the new run"));
+        }
         changes
     }
 }

@@ -34,6 +34,8 @@ const LIMITS: [(Resource, u64); 16] = [
     (Resource::RLIMIT_SIGPENDING, 4096),
     (Resource::RLIMIT_STACK, 8 << 20),
 ];
+/// A program may not lower these limits. They depend on real time, or concern the simulated disk.
+const NOT_SIMULATED: [Resource; 2] = [Resource::RLIMIT_CPU, Resource::RLIMIT_FSIZE];
 
 /// The value that the real kernel enforces in place of `fixed`.
 fn enforced(resource: Resource, fixed: u64) -> u64 {
@@ -75,36 +77,46 @@ impl Supervisor {
         let [first, second, third, fourth, ..] = call.arguments;
         Some(match call.name {
             Sysno::getrlimit | Sysno::setrlimit if second == 0 => Err(Errno::EFAULT),
-            Sysno::getrlimit => exchange_limit(call, call.process, first, 0, second),
-            Sysno::setrlimit => exchange_limit(call, call.process, first, second, 0),
+            Sysno::getrlimit => self.exchange_limit(call, call.process, first, 0, second),
+            Sysno::setrlimit => self.exchange_limit(call, call.process, first, second, 0),
             Sysno::prlimit64 => match first as i32 {
-                0 => exchange_limit(call, call.process, second, third, fourth),
+                0 => self.exchange_limit(call, call.process, second, third, fourth),
                 // Process 1 is the supervisor.
                 1 => Err(Errno::EPERM),
-                _ => exchange_limit(call, Tracee::from_argument(first), second, third, fourth),
+                _ => self.exchange_limit(call, Tracee::from_argument(first), second, third, fourth),
             },
             _ => return None,
         })
     }
-}
 
-/// Sets a limit from the address `new`, and writes the previous one to `old`. Each may be null.
-fn exchange_limit(call: &Call, process: Tracee, number: u64, new: u64, old: u64) -> CallResult {
-    let limit = LIMITS.into_iter().find(|(resource, _)| *resource as u32 == number as u32);
-    let (resource, fixed) = limit.ok_or(Errno::EINVAL)?;
-    let most = enforced(resource, fixed);
-    let mut wanted = None;
-    if new != 0 {
-        let [soft, hard] = call.thread.read_words(new)?;
-        if soft > hard {
-            return Err(Errno::EINVAL);
+    /// Sets a limit from the address `new`, and writes the previous one to `old`. Each may be null.
+    fn exchange_limit(
+        &mut self,
+        call: &Call,
+        process: Tracee,
+        number: u64,
+        new: u64,
+        old: u64,
+    ) -> CallResult {
+        let limit = LIMITS.into_iter().find(|(resource, _)| *resource as u32 == number as u32);
+        let (resource, fixed) = limit.ok_or(Errno::EINVAL)?;
+        let most = enforced(resource, fixed);
+        let mut wanted = None;
+        if new != 0 {
+            let [soft, hard] = call.thread.read_words(new)?;
+            if soft > hard {
+                return Err(Errno::EINVAL);
+            }
+            if hard > fixed {
+                return Err(Errno::EPERM);
+            }
+            if soft < fixed && NOT_SIMULATED.contains(&resource) {
+                return self.refuse(&format!("setrlimit with {resource:?}"));
+            }
+            wanted = Some([soft.min(most), hard.min(most)]);
         }
-        if hard > fixed {
-            return Err(Errno::EPERM);
-        }
-        wanted = Some([soft.min(most), hard.min(most)]);
+        let previous = kernel::exchange_limit(process.0, resource, wanted)?;
+        let shown = previous.map(|value| if value == most { fixed } else { value });
+        call.thread.write_words(old, shown).and(SUCCESS)
     }
-    let previous = kernel::exchange_limit(process.0, resource, wanted)?;
-    let shown = previous.map(|value| if value == most { fixed } else { value });
-    call.thread.write_words(old, shown).and(SUCCESS)
 }
