@@ -6,6 +6,7 @@ use seedbed_common::generate::{Declaration, Json, json};
 use seedbed_common::{Protocol, Schema, Status, TestableService, Tolerance, options};
 use seedbed_labs::raft::Report;
 use seedbed_labs::raft::service::{RaftEvent, generated_servers};
+use seedbed_process::exits::CHILD_INVARIANT;
 use seedbed_process::{Process, ProcessOptions, ProcessSpec, quote_line};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, Op, OpId, SyncToken};
 use serde::Serialize;
@@ -132,6 +133,8 @@ impl<A: LabAdapter> Node for LabProgram<A> {
     type Message = ProgramMessage;
     type Timer = WakeUp;
     type Params = ProgramParams;
+
+    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[CHILD_INVARIANT];
 
     fn boot(ctx: &mut HostContext<'_, A>, params: &ProgramParams) -> Self {
         let spec = ProcessSpec {

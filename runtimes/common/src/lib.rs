@@ -8,5 +8,11 @@
 pub mod catalog;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod errno;
+pub mod exits;
+pub mod machine;
+pub mod proc_files;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod scheduling;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod signals;
+pub mod stalls;

@@ -1,5 +1,6 @@
 //! A host: either it runs the program, or it provides the services.
 
+use seedbed_process::exits::CHILD_INVARIANT;
 use seedbed_sim::{Context, DiskResult, Node, NodeId, Obstacle, OpId, SyncToken};
 use serde::Serialize;
 
@@ -41,6 +42,8 @@ impl Node for MaelstromHost {
     type Message = Packet;
     type Timer = HostTimer;
     type Params = MaelstromParams;
+
+    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[CHILD_INVARIANT];
 
     fn boot(ctx: &mut HostContext<'_>, params: &MaelstromParams) -> MaelstromHost {
         if ctx.role() != SERVICES {

@@ -1,5 +1,6 @@
 //! The parts that another protocol needs to offer Maelstrom's workloads.
 
+pub use seedbed_process::exits::KEEPS_RUNNING;
 use seedbed_sim::{Answer, Invariant, InvariantError, Node, Observation, Watch, ensure, invariant};
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -12,8 +13,6 @@ pub use crate::replies::{
 use crate::replies::{Reply, ReplyFields};
 pub use crate::requests::Maelstrom;
 
-/// The invariant that a program does not exit by itself.
-pub const KEEPS_RUNNING: &str = "keeps-running";
 /// The invariant that a program prints only valid messages.
 pub const WELL_FORMED: &str = "well-formed";
 

@@ -45,7 +45,6 @@
 //! }
 //! ```
 
-mod excuses;
 #[cfg(has_runtime)]
 mod linux;
 mod process;
@@ -61,4 +60,5 @@ use unsupported as platform;
 
 pub use platform::probe_machine;
 pub use process::{Process, ProcessOptions, ProcessSpec, Progress, quote_line};
-pub use wire::{DATA_FOLDER, ExitReason, PROJECT_FOLDER};
+pub use seedbed_linux::exits::{self, ExitReason};
+pub use wire::{DATA_FOLDER, PROJECT_FOLDER};

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use seedbed_common::options;
 use seedbed_common::units::{Nanos, Size};
+use seedbed_linux::exits::{DiskTrouble, Excuses, ExitReason, NO_CHILD_CRASHES, NOT_SIMULATED};
+use seedbed_linux::machine;
+use seedbed_linux::stalls::STALL_MAX;
 use seedbed_sim::sockets::{SocketId, Sockets};
 use seedbed_sim::{Context, DiskResult, FileSystem, LogLevel, Node, NodeId, Obstacle, SyncToken};
 
-use crate::excuses::{DiskTrouble, Excuse, Excuses};
 use crate::platform::{SupervisorLink, describe_machine};
-use crate::wire::{DiskEntry, Ending, ExitReason, Launch, StepInput, StepOutput};
+use crate::wire::{ChildCrash, DiskEntry, Ending, Launch, StepInput, StepOutput};
 
 /// The number of lines that [`Process::describe_log`] shows.
 const LOG_LINES_KEPT: usize = 12;
@@ -27,17 +29,23 @@ const ERROR_WORDS: [&str; 7] =
 const CANNOT_START: &str = "cannot-start";
 const OUT_OF_MEMORY: &str = "out-of-memory";
 const BUSY_LOOP: &str = "busy-loop";
-const NOT_SIMULATED: &str = "not-simulated";
 
 options! {
     /// The simulated machine of a program.
     pub struct ProcessOptions {
         /// The number of cores that the program sees. Its threads still take turns.
         #[range("1..64", usual = "1..4")]
-        pub cpus: u32 = 2,
+        pub cpus: u32 = machine::CPUS,
         /// The memory that the program sees. If its processes use more, the run is unknown.
         #[range("16MiB..1024GiB", usual = "4GiB..8GiB")]
-        pub memory: Size = Size(4 << 30),
+        pub memory: Size = Size(machine::MEMORY_BYTES),
+        /// A thread may stall for this long at a system call, which reveals races. Stalls take at
+        /// most about 5 % of the time. With 0, no thread stalls.
+        #[range("0s..1min", usual = "0s..1s")]
+        pub stall_max: Nanos = STALL_MAX,
+        /// Whether the machine reboots if its program exits after a failed sync. Otherwise only the
+        /// program restarts, and the page cache still shows the data that the sync has lost.
+        pub reboots_after_failed_sync: bool = false,
         /// A sleep or a timeout ends up to this much later than requested. A larger value makes
         /// programs with short sleeps faster to simulate.
         #[range("1ns..1s", usual = "50us..5ms")]
@@ -79,6 +87,7 @@ pub struct Process {
     stderr: LineBuffer,
     last_log_lines: VecDeque<String>,
     excuses: Excuses,
+    reboots_after_failed_sync: bool,
     has_exited: bool,
 }
 
@@ -122,6 +131,7 @@ impl Process {
             seed: ctx.rng().next(),
             cpus: spec.options.cpus,
             memory_bytes: spec.options.memory.0,
+            stall_max_ns: spec.options.stall_max.0,
             timer_slack_ns: spec.options.timer_slack.0,
             cpu_limit: spec.options.cpu_limit.duration(),
             traces_calls: ctx.traces_calls(),
@@ -141,6 +151,7 @@ impl Process {
             stderr: LineBuffer::default(),
             last_log_lines: VecDeque::new(),
             excuses: Excuses::default(),
+            reboots_after_failed_sync: spec.options.reboots_after_failed_sync,
             has_exited: false,
         }
     }
@@ -193,10 +204,8 @@ impl Process {
             Err(problem) => give_up(ctx, NOT_SIMULATED, &problem),
         };
         let now = ctx.monotonic_clock();
-        // Only the first refusal of a call can explain an exit. The host survived earlier ones.
-        let known = &ctx.footprint().refused_calls;
-        for call in output.refused_calls.iter().filter(|call| !known.contains(*call)) {
-            self.excuses.note_refused_call(call, now);
+        for call in output.refused_calls.drain(..) {
+            self.excuses.note_refusal(ctx, call);
         }
         if let Some(trouble) = self.link.take_disk_trouble() {
             self.excuses.note_disk_trouble(trouble, now);
@@ -218,6 +227,9 @@ impl Process {
             Some(idle_ns) => ctx.set_timer(timer, Duration::from_nanos(idle_ns)),
             None => ctx.cancel_timer(timer),
         }
+        for crash in &output.crashes {
+            self.on_child_crash(ctx, crash);
+        }
         let exit = output.ending.and_then(|ending| self.end(ctx, ending));
         Progress { lines: self.stdout.push(&output.stdout, self.has_exited), log, exit }
     }
@@ -231,23 +243,22 @@ impl Process {
             Ending::Stuck(problem) => give_up(ctx, BUSY_LOOP, &(problem + &log)),
             Ending::NotSimulated(problem) => give_up(ctx, NOT_SIMULATED, &(problem + &log)),
         };
-        match self.excuses.explain(&reason, ctx.monotonic_clock()) {
+        match self.excuses.excuse(ctx, &reason, &log) {
             None => return Some(reason),
-            Some(Excuse::RefusedCall(call)) => {
-                let problem =
-                    format!("has a program that {reason} soon after seedbed refused `{call}`{log}");
-                give_up(ctx, NOT_SIMULATED, &problem)
-            }
-            Some(Excuse::Disk(trouble)) => {
-                ctx.note(|| format!("restarts: its program {reason} after an error of the disk"));
-                match trouble {
-                    DiskTrouble::FailedCall => ctx.crash(),
-                    // The page cache would still show the data that the sync has lost.
-                    DiskTrouble::FailedSync => ctx.reboot(),
-                }
-            }
+            Some(DiskTrouble::FailedSync) if self.reboots_after_failed_sync => ctx.reboot(),
+            Some(_) => ctx.crash(),
         }
         None
+    }
+
+    /// Many servers do their work in children, and would hide a crash by starting a new one.
+    fn on_child_crash<N: Node>(&self, ctx: &mut Context<'_, N>, crash: &ChildCrash) {
+        let log = self.describe_log();
+        if self.excuses.excuse(ctx, &crash.reason, &log).is_none() {
+            let (name, exit) = (&crash.name, self.describe_exit(&crash.reason));
+            let message = format!("the child process `{name}` on {} {exit}{log}", ctx.me());
+            ctx.violate(NO_CHILD_CRASHES, message);
+        }
     }
 
     /// Describes the end of the program in one line, with the log line that most likely explains
@@ -329,7 +340,9 @@ fn record<N: Node>(ctx: &mut Context<'_, N>, output: &mut StepOutput) {
         }
         ctx.footprint().files.insert(file.name, file.path);
     }
-    ctx.footprint().refused_calls.extend(output.refused_calls.drain(..));
+    for stall in &output.stalls {
+        ctx.note_stall(|| stall.to_string());
+    }
 }
 
 /// Ends the run as unknown. `problem` continues a sentence that begins with the host.

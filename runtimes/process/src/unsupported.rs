@@ -1,10 +1,10 @@
 //! Stands in for the runtime on platforms that do not have it.
 
 use seedbed_interface::Probe;
+use seedbed_linux::exits::DiskTrouble;
 use seedbed_sim::sockets::{SocketId, Sockets};
 use seedbed_sim::{DiskResult, FileSystem, Footprint, SyncToken};
 
-use crate::excuses::DiskTrouble;
 use crate::wire::{Launch, StepInput, StepOutput};
 
 const NEEDS: &str = "seedbed runs external programs only on Linux with glibc, on x86-64. Use a \

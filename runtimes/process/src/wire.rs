@@ -4,11 +4,12 @@
 //! answered by one [`StepOutput`]. Before that, the supervisor may send queries about the host's
 //! sockets and files; see `linux/queries.rs`.
 
-use std::fmt;
 use std::io::{self, Read, Write};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use seedbed_linux::exits::ExitReason;
+use seedbed_linux::stalls::ThreadStall;
 use seedbed_sim::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -34,6 +35,7 @@ pub(crate) struct Launch {
     pub(crate) seed: u64,
     pub(crate) cpus: u32,
     pub(crate) memory_bytes: u64,
+    pub(crate) stall_max_ns: u64,
     pub(crate) timer_slack_ns: u64,
     pub(crate) cpu_limit: Duration,
     pub(crate) traces_calls: bool,
@@ -79,6 +81,8 @@ pub(crate) struct StepOutput {
     pub(crate) settings: Vec<(String, String)>,
     pub(crate) files_read: Vec<RealFile>,
     pub(crate) refused_calls: Vec<String>,
+    pub(crate) stalls: Vec<ThreadStall>,
+    pub(crate) crashes: Vec<ChildCrash>,
     pub(crate) ending: Option<Ending>,
 }
 
@@ -106,22 +110,11 @@ pub(crate) enum Ending {
     NotSimulated(String),
 }
 
-/// How a program has ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ExitReason {
-    /// It exited with this code.
-    Code(i32),
-    /// The signal with this name killed it.
-    Signal(String),
-}
-
-impl fmt::Display for ExitReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ExitReason::Code(code) => write!(f, "exited with code {code}"),
-            ExitReason::Signal(name) => write!(f, "was killed by {name}"),
-        }
-    }
+/// A child process that has crashed or aborted by itself.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ChildCrash {
+    pub(crate) name: String,
+    pub(crate) reason: ExitReason,
 }
 
 /// Writes a message, preceded by its length.

@@ -1,15 +1,15 @@
 //! A host: its server, its client, and the sockets that they share.
 
 use std::path::Path;
-use std::time::Duration;
 
 use seedbed_describe::Decoders;
 use seedbed_maelstrom::service::{KEEPS_RUNNING, Maelstrom, Misbehaviour};
-use seedbed_process::{DATA_FOLDER, ExitReason, PROJECT_FOLDER, Process, ProcessSpec, quote_line};
+use seedbed_process::exits::{CHILD_INVARIANT, STOP_GRACE};
+use seedbed_process::{DATA_FOLDER, PROJECT_FOLDER, Process, ProcessSpec, quote_line};
 use seedbed_sim::sockets::{SocketKind, Sockets, address_of};
 use seedbed_sim::{
     ConnectionEvent, ConnectionId, Context, DiskResult, FileSystem, Node, NodeId, Obstacle, Op,
-    OpId, SyncToken, TransportNeeds,
+    OpId, RECOVERS, SyncToken, TransportNeeds,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -22,11 +22,7 @@ use crate::templates::{Templates, Variables};
 
 /// The invariant that no log line matches `log.violation`.
 pub(crate) const CLEAN_LOG: &str = "clean-log";
-/// A server that ignores SIGTERM for this long is killed, as by `docker stop`.
-const STOP_GRACE: Duration = Duration::from_secs(10);
-
-/// If a host has never worked for this long, its description is more likely wrong than its server.
-const FIRST_START_MAX: Duration = Duration::from_secs(30);
+const NOT_READY: &str = "no line has matched `log.ready`";
 
 pub(crate) type HostContext<'a> = Context<'a, ServerHost>;
 
@@ -127,14 +123,6 @@ fn process_spec(ctx: &mut HostContext<'_>, params: &ServerParams, words: &[Strin
     spec
 }
 
-/// Whether a server may end in this way after SIGTERM. Exit codes differ between servers.
-fn is_orderly(exit: &ExitReason) -> bool {
-    match exit {
-        ExitReason::Code(_) => true,
-        ExitReason::Signal(name) => name == "SIGTERM",
-    }
-}
-
 /// Creates a file so that no crash can leave a part of it.
 fn install_file(files: &FileSystem, path: &str, text: &str) -> DiskResult {
     const UNFINISHED: &str = ".installing";
@@ -173,6 +161,8 @@ impl ServerHost {
         if std::mem::replace(&mut self.is_ready, true) {
             return;
         }
+        ctx.startup().problem = None;
+        ctx.startup().has_been_ready = true;
         let params = &self.params;
         if params.client.program.is_empty() {
             self.client =
@@ -187,15 +177,13 @@ impl ServerHost {
         self.client = Some(Client::Program(Box::new(ProgramClient::new(process, params.workload))));
     }
 
-    /// Ends the run as unknown if the host has never worked.
+    /// Ends the run as unknown if the host has never worked. Its description is then more likely
+    /// wrong than its server.
     fn diagnose(&self, ctx: &mut HostContext<'_>) {
         match (&self.server, &self.client) {
             (Some(server), _) if !self.is_ready => {
                 let log = server.describe_log();
-                reject_options(
-                    ctx,
-                    &format!("no line has matched `log.ready` in {FIRST_START_MAX:?}{log}"),
-                );
+                reject_options(ctx, &format!("{NOT_READY} in {}{log}", self.params.startup));
             }
             (_, Some(Client::Program(client))) if client.has_never_replied() => {
                 let log = client.process.describe_log();
@@ -213,13 +201,16 @@ impl ServerHost {
         let progress = server.step(ctx, Some(&mut self.sockets), HostTimer::Server);
         let describe = |exit| server.describe_exit(exit) + &server.describe_log();
         let ending = progress.exit.as_ref().map(describe).unwrap_or_default();
+        if !self.is_ready && !progress.log.is_empty() {
+            ctx.startup().problem = Some(format!("{NOT_READY}{}", server.describe_log()));
+        }
         self.watch(ctx, &progress.log);
         if !self.is_ready {
             // A server may wait for input during its recovery, for example from its own children.
             ctx.set_recovering(true);
         }
         match progress.exit {
-            Some(exit) if self.is_stopping && is_orderly(&exit) => ctx.ready_to_stop(),
+            Some(exit) if self.is_stopping && exit.is_orderly() => ctx.ready_to_stop(),
             Some(_) => {
                 let message = format!("the server on {} {ending}", ctx.me());
                 ctx.deliver(Misbehaviour { property: KEEPS_RUNNING, message });
@@ -302,6 +293,8 @@ impl Node for ServerHost {
 
     const STOP_TIMER: Option<HostTimer> = Some(HostTimer::Stop);
     const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
+    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] =
+        &[CHILD_INVARIANT, (RECOVERS, "after the heal, each server becomes ready again")];
 
     fn boot(ctx: &mut HostContext<'_>, params: &ServerParams) -> ServerHost {
         let mut host = ServerHost {
@@ -316,8 +309,10 @@ impl Node for ServerHost {
                 .expect("`check_params` has accepted the patterns"),
             params: params.clone(),
         };
+        ctx.startup().problem = Some(NOT_READY.to_owned());
+        ctx.startup().time_max = params.startup.duration();
         if ctx.incarnation() == 1 {
-            ctx.set_timer(HostTimer::Diagnosis, FIRST_START_MAX);
+            ctx.set_timer(HostTimer::Diagnosis, params.startup.duration());
         }
         if let Err(error) = host.start(ctx) {
             ctx.note(|| format!("reboots, because it cannot create its `files`: {error}"));

@@ -39,6 +39,9 @@ options! {
         /// The faults that the server survives, beyond crashes, pauses, network faults and disk
         /// errors: `clocks`, `blank-disks` and `bit-rot`.
         pub(crate) tolerates: Vec<ExtraFault> = Vec::new(),
+        /// The time that a server may need until it is ready, without faults.
+        #[range("1ms..24h", usual = "5s..10min")]
+        pub(crate) startup: Nanos = Nanos::from_secs(30),
         /// The time from the heal until the final reads.
         #[range("0s..24h", usual = "0s..1min")]
         pub(crate) recovery: Nanos = Nanos::from_secs(3),

@@ -10,6 +10,7 @@ use seedbed_common::{
     Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
 };
 use seedbed_maelstrom::service::{self, EACH_TYPE_TESTED, KEEPS_RUNNING, WELL_FORMED, reported};
+use seedbed_process::exits::EXIT_INVARIANT;
 use seedbed_sim::{Invariant, Milestone, NodeId, View};
 
 use crate::host::{CLEAN_LOG, ServerHost};
@@ -51,7 +52,7 @@ impl Protocol for ServerHost {
     fn invariants(_: &ServerParams) -> Vec<Box<dyn Invariant<Self>>> {
         vec![
             reported(CLEAN_LOG, "no log line matches `log.violation`"),
-            reported(KEEPS_RUNNING, "a program exits only when asked, or after a disk error"),
+            reported(KEEPS_RUNNING, EXIT_INVARIANT.1),
             reported(WELL_FORMED, "a client program prints only valid replies"),
         ]
     }

@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 use seedbed_sim::sockets::address_of;
 use seedbed_sim::{Answer, Context, Item, NodeId, Op, OpId, Ret};
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use crate::{Program, Result};
+use crate::{Program, Result, platform};
 
 /// One boot of a host, as its program sees it. Clones are cheap, and any thread may use them.
 ///
@@ -176,6 +177,12 @@ impl<P: Program> Host<P> {
     /// Adds a note to the trace. Unlike a log line, a note can be part of a failure's explanation.
     pub fn note(&self, text: impl Into<String>) {
         self.push(Output::Note(text.into()));
+    }
+
+    /// Sets the length of the longest stall for the rest of this boot, up to a minute. The seed
+    /// stalls threads at system calls, to reveal races. The default is 10 ms, and 0 means none.
+    pub fn limit_stalls(&self, longest: Duration) {
+        platform::node::limit_stalls(longest.min(Duration::from_secs(60)));
     }
 
     /// Returns true if the program should take an unusual but legal path. It is always false unless

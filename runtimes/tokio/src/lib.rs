@@ -44,7 +44,7 @@
 //!
 //! - The crate needs Linux with glibc. It is tested on x86-64, and only compiled for aarch64.
 //! - All hosts of a run share their statics and their environment. Both survive a crash.
-//! - A thread runs until it waits, so data races go unnoticed.
+//! - Threads switch only at system calls, so races between plain memory accesses go unnoticed.
 //! - A call that is not simulated ends the run as *unknown*.
 //!
 //! The guide `docs/guides/tokio.md` has the details.
@@ -66,6 +66,10 @@ mod program;
 
 pub use seedbed_describe::Decoder;
 
+#[cfg(not(has_runtime))]
+use crate::elsewhere as platform;
 pub use crate::host::Host;
+#[cfg(has_runtime)]
+use crate::linux as platform;
 pub use crate::packet::Packet;
 pub use crate::program::{Error, Program, Result};

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 pub use seedbed_common as common;
 use seedbed_common::generate::{Declaration, json};
+pub use seedbed_linux::exits::EXIT_INVARIANT;
 pub use seedbed_sim as sim;
 use seedbed_sim::{
     ConnectionEvent, ConnectionId, Context, DiskResult, Isolation, Milestone, Node, NodeId, Op,
@@ -14,27 +15,39 @@ use seedbed_sim::{
 pub use serde;
 use serde::Serialize;
 
-#[cfg(not(has_runtime))]
-use crate::elsewhere as platform;
-#[cfg(has_runtime)]
-use crate::linux as platform;
 #[cfg(has_runtime)]
 pub use crate::linux::HARMLESS_CALLS;
-use crate::{Host, Packet, Program, Result};
+use crate::{Host, Packet, Program, Result, platform};
 
 /// The role whose function must return.
-const CLIENT: &str = "client";
+pub(crate) const CLIENT: &str = "client";
 const CLIENTS_DONE: &str = "clients-done";
 
 pub const ISOLATION: Isolation = platform::ISOLATION;
 
-/// The only timer of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct Wakeup;
+pub enum HostTimer {
+    /// A thread can run.
+    WakeUp,
+    /// A graceful stop begins.
+    Stop,
+    /// A graceful stop has taken too long.
+    Kill,
+}
+
+impl HostTimer {
+    pub fn name(self) -> &'static str {
+        match self {
+            HostTimer::WakeUp => "wake-up",
+            HostTimer::Stop => "SIGTERM",
+            HostTimer::Kill => "SIGKILL",
+        }
+    }
+}
 
 /// The input of a step.
 pub enum Event<P: Program> {
-    Timer,
+    Timer(HostTimer),
     Datagram(Packet<P>),
     Connection(ConnectionId, ConnectionEvent<Packet<P>>),
     Synced(SyncToken, DiskResult),

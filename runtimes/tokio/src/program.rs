@@ -4,7 +4,7 @@ use seedbed_sim::Node;
 use seedbed_sim::sockets::Payload;
 use tokio::runtime::Builder;
 
-use crate::plumbing::Wakeup;
+use crate::plumbing::HostTimer;
 use crate::{Decoder, Host, Packet};
 
 /// Any error of a program.
@@ -49,7 +49,7 @@ pub type Result<T = ()> = std::result::Result<T, Error>;
 ///     }
 /// }
 /// ```
-pub trait Program: Node<Message = Packet<Self>, Timer = Wakeup> + Default {
+pub trait Program: Node<Message = Packet<Self>, Timer = HostTimer> + Default {
     /// The message kinds that counters, plots and faults distinguish. See [`Program::kind_of`].
     const KINDS: &'static [&'static str] = &["data"];
 
@@ -60,8 +60,9 @@ pub trait Program: Node<Message = Packet<Self>, Timer = Wakeup> + Default {
     /// the program's own deduplication.
     const DEDUPLICATES: bool = false;
 
-    /// Runs at every boot. If it returns, the process exits and the host restarts it. A panic in
-    /// any task or thread violates `node-panicked`.
+    /// Runs at every boot. If it returns, the process exits. That violates `keeps-running`, except
+    /// in a graceful stop. A panic in any task or thread violates `node-panicked`. Soon after an
+    /// error of the disk, the host restarts the program instead.
     fn main(host: Host<Self>) -> impl Future<Output = Result>;
 
     /// The runtime for [`Program::main`]. The default has one thread. All drivers get enabled.
@@ -102,7 +103,10 @@ macro_rules! hosted {
                 type Service = $crate::hosted!(@or_unit $($service)?);
                 type Params = $crate::hosted!(@or_unit $($params)?);
                 type Message = $crate::Packet<Self>;
-                type Timer = plumbing::Wakeup;
+                type Timer = plumbing::HostTimer;
+                const STOP_TIMER: Option<Self::Timer> = Some(plumbing::HostTimer::Stop);
+                const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] =
+                    &[plumbing::EXIT_INVARIANT];
                 const TRANSPORT: kernel::TransportNeeds = kernel::sockets::Sockets::TRANSPORT;
                 const ISOLATION: Option<kernel::Isolation> = Some(plumbing::ISOLATION);
 
@@ -128,8 +132,8 @@ macro_rules! hosted {
                     plumbing::handle(self, ctx, HostEvent::Connection(connection, event));
                 }
 
-                fn on_timer(&mut self, ctx: &mut kernel::Context<'_, Self>, _: Self::Timer) {
-                    plumbing::handle(self, ctx, HostEvent::Timer);
+                fn on_timer(&mut self, ctx: &mut kernel::Context<'_, Self>, timer: Self::Timer) {
+                    plumbing::handle(self, ctx, HostEvent::Timer(timer));
                 }
 
                 fn on_request(
@@ -150,8 +154,8 @@ macro_rules! hosted {
                     plumbing::handle(self, ctx, HostEvent::Synced(token, result));
                 }
 
-                fn describe_timer(_: Self::Timer) -> String {
-                    "wake-up".to_owned()
+                fn describe_timer(timer: Self::Timer) -> String {
+                    timer.name().to_owned()
                 }
             }
         };
@@ -165,7 +169,7 @@ macro_rules! hosted {
 ///
 /// The role `client` is special. Its function must return `Ok`, and an error fails the run like a
 /// panic. The milestone `clients-done` holds once all clients have returned. End the scenario with
-/// it, or a client that hangs goes unnoticed. Any other role restarts when its function returns.
+/// it, or a client that hangs goes unnoticed. Any other role must keep running.
 #[macro_export]
 macro_rules! programs {
     ($visibility:vis $name:ident { $($role:ident => $main:path),+ $(,)? }) => {

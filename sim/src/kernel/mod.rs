@@ -20,6 +20,7 @@ mod faults;
 mod final_operations;
 mod holds;
 mod host;
+mod hosted;
 mod lifecycle;
 mod limits;
 mod links;

@@ -330,6 +330,7 @@ impl Kernel {
             RawEffect::Digest(word) => self.core.digest.fold(word),
             RawEffect::Reached(name) => self.core.reach_by_name(name),
             RawEffect::Note(text) => self.core.trace(Some(id), TraceEvent::Note, &text),
+            RawEffect::Hosted(event) => self.on_hosted_event(id, *event),
             RawEffect::Crash => *end = StepEnd::Crashes,
             RawEffect::ReadyToStop => {
                 if matches!(end, StepEnd::Completes) {

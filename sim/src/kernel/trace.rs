@@ -188,6 +188,8 @@ pub enum TraceEvent<'a> {
     Synced,
     /// A node called `ctx.note`.
     Note,
+    /// A runtime stalled a thread of its program.
+    Stall,
     /// A node wrote a log line.
     Log {
         /// The severity.

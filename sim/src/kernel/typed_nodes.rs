@@ -164,6 +164,7 @@ impl<N: Node> TypedNodes<N> {
                 | RawEffect::Digest(_)
                 | RawEffect::Reached(_)
                 | RawEffect::Note(_)
+                | RawEffect::Hosted(_)
                 | RawEffect::Crash
                 | RawEffect::ReadyToStop
                 | RawEffect::DiskAt(_)

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::disk::{DiskResult, SyncId, SyncRequest};
 use crate::node::files::SyncToken;
+use crate::node::hosted::HostedEvent;
 use crate::node::logs::LogLine;
 use crate::util::id::{HoldId, NodeId, OpId};
 
@@ -71,6 +72,7 @@ pub(crate) enum RawEffect {
     Reached(&'static str),
     Note(String),
     Log(Box<LogLine>),
+    Hosted(Box<HostedEvent>),
     /// A word for the digest of the run.
     Digest(u64),
     Crash,

@@ -316,6 +316,7 @@ fn translate<S: Node, N: Embeds<S>>(
             | RawEffect::Digest(_)
             | RawEffect::Reached(_)
             | RawEffect::Note(_)
+            | RawEffect::Hosted(_)
             | RawEffect::Crash
             | RawEffect::ReadyToStop
             | RawEffect::DiskAt(_)

@@ -10,6 +10,7 @@ use crate::node::connections::ConnectionTable;
 use crate::node::effects::RawEffect;
 use crate::node::files::mount::Mount;
 use crate::node::footprint::Footprint;
+use crate::node::hosted::Startup;
 use crate::node::isolation::Obstacle;
 use crate::node::logs::{self, LogCapture};
 use crate::node::shared::{Buggify, Shared};
@@ -60,6 +61,7 @@ struct RareState {
     connections: ConnectionTable,
     obstacle: Option<Obstacle>,
     footprint: Footprint,
+    startup: Startup,
 }
 
 /// The disk reads of one step.
@@ -220,6 +222,14 @@ impl Machine {
 
     pub(crate) fn footprint_mut(&mut self) -> &mut Footprint {
         &mut self.rare.get_or_insert_default().footprint
+    }
+
+    pub(crate) fn startup(&self) -> Option<&Startup> {
+        Some(&self.rare.as_ref()?.startup)
+    }
+
+    pub(crate) fn startup_mut(&mut self) -> &mut Startup {
+        &mut self.rare.get_or_insert_default().startup
     }
 
     pub(crate) fn clear_connections(&mut self) {

@@ -12,6 +12,7 @@ pub(crate) mod embedded;
 pub(crate) mod files;
 pub(crate) mod footprint;
 pub(crate) mod foreign;
+pub(crate) mod hosted;
 pub(crate) mod isolation;
 pub(crate) mod logs;
 pub(crate) mod machine;
@@ -91,6 +92,10 @@ pub trait Node: Sized + Serialize + 'static {
     /// How the scenario runner gets a fresh process for each run. Only a runtime for hosted code,
     /// such as `seedbed-tokio`, sets this.
     const ISOLATION: Option<Isolation> = None;
+
+    /// The name and summary of each invariant that a runtime for hosted programs checks itself. It
+    /// reports their violations with [`Context::violate`].
+    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[];
 
     /// Creates the node at the first boot and at every restart. Only `ctx.disk()` survives a
     /// restart.

@@ -368,6 +368,7 @@ impl<N: Node> NodeHarness<N> {
             // The harness has no lifted invariants, no digest and no mid-step crashes.
             RawEffect::Inner(_)
             | RawEffect::Digest(_)
+            | RawEffect::Hosted(_)
             | RawEffect::DiskAt(_)
             | RawEffect::Bookmark(_)
             | RawEffect::Cut { .. }

@@ -49,6 +49,8 @@ const NEEDS: &[Needs] = {
     let valkey = &["valkey-server", "./valkey/client.py"];
     let mosquitto = &["mosquitto", "./mosquitto/client.py"];
     let zookeeper = &["java", "./zookeeper/client.py"];
+    let postgres = &["./postgres/start.sh", "./postgres/client.py"];
+    let rabbitmq = &["/usr/lib/rabbitmq/bin/rabbitmq-server", "./rabbitmq/client.py"];
     &[
         needs("etcd/lost-write", &[ETCD, OLD_ETCD], etcd, Fallback(OLD_ETCD)),
         needs("etcd/upgrade", &[ETCD, OLD_ETCD], etcd, Fallback(OLD_ETCD)),
@@ -56,6 +58,10 @@ const NEEDS: &[Needs] = {
         needs("redis/failover", &[REDIS, REDIS_CLIENT], redis, Usual),
         needs("redis/", &[REDIS], redis, Usual),
         needs("zookeeper/", &[ZOOKEEPER, ZOOKEEPER_CLIENT], zookeeper, Usual),
+        needs("postgres/", &[POSTGRES, POSTGRES_CLIENT], postgres, Usual),
+        needs("rabbitmq/", &[RABBITMQ, RABBITMQ_CLIENT], rabbitmq, Usual),
+        needs("nginx/", &[NGINX], &["/usr/sbin/nginx"], Usual),
+        needs("gunicorn/", &[GUNICORN], &["gunicorn"], Usual),
         needs("sqlite/", &[SQLITE], &["./sqlite/client.py"], Usual),
         needs("leveldb/", &[LEVELDB], &["./leveldb/client.py"], Usual),
         needs("rocksdb/", &[SYSTEM_PYTHON, ROCKSDB], &["./leveldb/client.py"], Prefer(ROCKSDB)),

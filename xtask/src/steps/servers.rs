@@ -26,8 +26,16 @@ pub const REPRODUCERS: [&str; 6] = [
 ];
 
 /// The default examples of `repeat`.
-pub const REPEATED: [&str; 4] =
-    ["etcd/cluster", "redis/always", "zookeeper/cluster", "sqlite/wal-full"];
+pub const REPEATED: [&str; 8] = [
+    "etcd/cluster",
+    "redis/always",
+    "zookeeper/cluster",
+    "sqlite/wal-full",
+    "postgres/commits",
+    "nginx/files",
+    "gunicorn/echo",
+    "rabbitmq/confirms",
+];
 
 const WORKLOADS: [&str; 5] =
     ["g-set", "pn-counter", "lin-kv", "txn-list-append", "txn-rw-register"];

@@ -181,7 +181,7 @@ fn server_rows() -> Result<Vec<Row>> {
         row("servers seeds", 30, &inputs, &[ETCD, REDIS, ZOOKEEPER, ZOOKEEPER_CLIENT]),
         row("servers shards", 1, &inputs, &[REDIS]),
         row("servers shrink", 5, &inputs, &[ETCD, OLD_ETCD]),
-        row("servers repeat", 15, &inputs, &example::tools_of(&servers::REPEATED)?),
+        row("servers repeat", 40, &inputs, &example::tools_of(&servers::REPEATED)?),
         row("servers sqlite", 15, &inputs, &[SQLITE]),
         row("servers compare", 20, &[&inputs[..], &[RAFT]].concat(), &[ETCD, PYTHON]),
     ])

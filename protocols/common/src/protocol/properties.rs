@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use seedbed_sim::{Invariant, Milestone, Node};
+use seedbed_sim::{Invariant, Milestone, Node, Watch, invariant};
 
 use crate::{Protocol, Selector, TestableService};
 
@@ -55,6 +55,10 @@ impl<P: Protocol> Properties<P> {
             selectors: P::selectors(),
             observer: None,
         };
+        // These observe nothing. They give `checks`, `without` and the reports their names.
+        for (name, about) in P::RUNTIME_INVARIANTS {
+            all.invariants.push(invariant::<P>(name, about, Watch::empty(), |_, _| Ok(())));
+        }
         let shared = P::Service::properties::<P>(&P::guarantees(params));
         for invariant in shared.invariants {
             let name = invariant.name();

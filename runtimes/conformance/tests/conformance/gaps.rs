@@ -25,6 +25,18 @@ pub const GAPS: &[Gap] = &[
     gap(Tokio, "sockets::traffic::processes_of_one_host_can_use_unix_sockets", "Unix sockets"),
     // Threads and processes.
     gap(Tokio, "examples::a_child_reports_its_exit_code", CHILDREN),
+    gap(Tokio, "threads::exits::a_child_that_crashes_fails", CHILDREN),
+    gap(Tokio, "threads::exits::a_child_that_its_parent_aborts_passes", CHILDREN),
+    gap(Tokio, "threads::processes::a_robust_mutex_reports_its_dead_owner", CHILDREN),
+    gap(Tokio, "threads::processes::a_descriptor_stands_for_a_child", CHILDREN),
+    gap(Tokio, "threads::processes::system_v_memory_and_semaphores", "System V IPC"),
+    gap(Tokio, "threads::signals::a_signalfd_ends_a_poll", "`signalfd`"),
+    gap(Tokio, "threads::timers::a_timer_of_cpu_time_ignores_a_sleep", "timers that send a signal"),
+    gap(
+        Tokio,
+        "threads::timers::a_timer_queues_one_signal_with_its_value",
+        "timers that send a signal",
+    ),
     // The machine.
     gap(Process, "machine::settings::a_program_survives_a_refused_call", "namespaces"),
     gap(Tokio, "machine::settings::a_program_survives_a_refused_call", "namespaces"),

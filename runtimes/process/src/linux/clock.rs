@@ -1,18 +1,16 @@
 //! The virtual clocks of a host.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 
 use nix::libc;
+use seedbed_linux::machine::UPTIME_AT_START_NS;
+pub(super) use seedbed_linux::machine::{SECOND_NS, WALL_CLOCK_AT_START_S};
 
 use super::native::clock_page::{self, ClockPage};
 use super::sandbox::CLOCK_FILE;
-
-pub(super) const SECOND_NS: u64 = 1_000_000_000;
-/// The wall clock at the start of a run: 1 January 2030.
-pub(super) const WALL_CLOCK_AT_START_S: u64 = 1_893_456_000;
-/// The monotonic clock starts here, because some programs take 0 for "not set".
-const UPTIME_AT_START_NS: u64 = 100 * SECOND_NS;
+use super::tracee::Tracee;
 
 const WALL_CLOCKS: [i32; 2] = [libc::CLOCK_REALTIME, libc::CLOCK_REALTIME_COARSE];
 const MONOTONIC_CLOCKS: [i32; 4] = [
@@ -21,6 +19,16 @@ const MONOTONIC_CLOCKS: [i32; 4] = [
     libc::CLOCK_MONOTONIC_COARSE,
     libc::CLOCK_BOOTTIME,
 ];
+
+/// Linux's id for the CPU clock of a process. The ids of all CPU clocks are negative.
+pub(super) fn process_clock(process: Tracee) -> i32 {
+    !process.0.as_raw() << 3 | 0b010
+}
+
+/// The same for one thread.
+pub(super) fn thread_clock(thread: Tracee) -> i32 {
+    process_clock(thread) | 0b100
+}
 
 /// The limit that a program sets for a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,8 +60,8 @@ impl Deadline {
 #[derive(Debug)]
 pub(super) struct Clock {
     page: &'static ClockPage,
-    /// The time that has passed during steps. It stands for the CPU time.
-    cpu_time_ns: u64,
+    /// The time that the turns of each thread and process have taken, by the id of its clock.
+    cpu_times_ns: BTreeMap<i32, u64>,
 }
 
 impl Clock {
@@ -62,7 +70,7 @@ impl Clock {
         for id in MONOTONIC_CLOCKS {
             page.offsets_ns[id as usize].store(UPTIME_AT_START_NS, Relaxed);
         }
-        Ok(Clock { page, cpu_time_ns: 0 })
+        Ok(Clock { page, cpu_times_ns: BTreeMap::new() })
     }
 
     /// The time on the kernel's monotonic clock of this host.
@@ -82,7 +90,13 @@ impl Clock {
 
     pub(super) fn advance(&mut self, time_ns: u64) {
         self.page.now_ns.fetch_add(time_ns, Relaxed);
-        self.cpu_time_ns += time_ns;
+    }
+
+    /// Adds to the CPU time of a thread and its process.
+    pub(super) fn charge(&mut self, thread: Tracee, process: Tracee, time_ns: u64) {
+        for id in [thread_clock(thread), process_clock(process)] {
+            *self.cpu_times_ns.entry(id).or_default() += time_ns;
+        }
     }
 
     /// Lets programs read a clock this often without a stop.
@@ -90,11 +104,11 @@ impl Clock {
         self.page.free_reads.store(count, Relaxed);
     }
 
-    /// Reads the clock with this id. Any unknown id is a clock of CPU time.
+    /// Reads the clock with this id. An id from a program must pass `resolve_clock` first.
     pub(super) fn read(&self, id: i32) -> u64 {
         let offset = usize::try_from(id).ok().and_then(|index| self.page.offsets_ns.get(index));
         match offset.map(|offset| offset.load(Relaxed)) {
-            None | Some(0) => self.cpu_time_ns,
+            None | Some(0) => self.cpu_times_ns.get(&id).copied().unwrap_or(0),
             Some(offset) => self.now().saturating_add(offset),
         }
     }
@@ -109,6 +123,22 @@ impl Clock {
             }
             Timeout::At { clock, time_ns } => Some(Deadline { clock, time_ns }),
         }
+    }
+
+    /// The limit of a sleep or timer. A step of the wall clock moves only an absolute one.
+    pub(super) fn timeout_on(&self, clock: i32, time_ns: u64, is_absolute: bool) -> Timeout {
+        if is_absolute {
+            Timeout::At { clock, time_ns }
+        } else if clock < 0 {
+            Timeout::At { clock, time_ns: self.read(clock).saturating_add(time_ns) }
+        } else {
+            Timeout::After(time_ns)
+        }
+    }
+
+    /// The idle time after which a deadline is due. `None` for a CPU clock, which then stops.
+    pub(super) fn delay_until(&self, deadline: Deadline) -> Option<u64> {
+        Some(self.until(deadline)).filter(|left_ns| *left_ns == 0 || deadline.clock >= 0)
     }
 
     /// The time since a deadline. `None` if it lies in the future.

@@ -32,6 +32,9 @@ use crate::wire::Launch;
 /// The address of the clock file in every process. It lies in the unused gap below the stack, close
 /// enough to the vDSO for a relative jump.
 const CLOCK_ADDRESS: u64 = 0x7fff_fe00_0000;
+/// The unused half of the clock page. It holds the arguments of calls that the supervisor changes.
+pub(super) const SCRATCH_ADDRESS: u64 = CLOCK_ADDRESS + 2 * PAGE_BYTES - SCRATCH_BYTES;
+pub(super) const SCRATCH_BYTES: u64 = PAGE_BYTES / 2;
 const DEFAULT_VARIABLES: [(&str, &str); 2] = [("LANG", "C.UTF-8"), ("TZ", "UTC")];
 
 /// Forks the program's first process. Its first stop is at the entry of `execve`.

@@ -8,6 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
 
+use seedbed_linux::exits::DiskTrouble;
 use seedbed_sim::sockets::{SocketId, Sockets};
 use seedbed_sim::{DiskResult, FileSystem, SyncToken};
 
@@ -17,7 +18,6 @@ use super::devices::{DiskDevice, NetworkDevice};
 use super::native::entry::role_variable;
 use super::queries::{Query, Report, Response, StepStart};
 use super::serve::SUPERVISOR;
-use crate::excuses::DiskTrouble;
 use crate::wire::{self, Launch, StepInput, StepOutput};
 
 /// A command that starts the current executable in one of the roles of [`super::serve::main`].

@@ -47,7 +47,7 @@ pub fn probe_machine() -> Vec<Probe> {
 
 fn test_namespaces() -> Result<(), String> {
     sandbox::enter_namespaces()?;
-    sandbox::build_root(&Layout::default(), 1, 1 << 30, &[])
+    sandbox::build_root(&Layout::default(), 1, &[])
 }
 
 fn test_ptrace() -> Result<(), String> {

@@ -23,6 +23,7 @@ use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{chdir, chroot, getegid, geteuid};
+use seedbed_linux::machine::USER_ID;
 
 use super::cannot;
 use super::layout::{HOME_FOLDER, Layout, MovedFolder, PARENT_MOUNT, PARENTS_FOLDER, is_root};
@@ -37,8 +38,6 @@ pub(super) const PRIVATE_MOUNTS: [&str; 7] =
 
 /// The new root is built over this folder, which every system has and no program needs.
 const STAGE: &str = "/sys";
-/// The id of a program's user and group. It is not root, so the program has no capabilities.
-const GUEST_ID: u32 = 65534;
 const NONE: Option<&str> = None;
 
 /// Enters new namespaces, and returns in a child that is process 1 there. Process ids therefore
@@ -60,8 +59,8 @@ pub(super) fn enter_namespaces() -> Result<(), String> {
         _ => cannot("create user namespaces")(error),
     })?;
     fs::write("/proc/self/setgroups", "deny")
-        .and_then(|()| fs::write("/proc/self/uid_map", format!("{GUEST_ID} {user} 1")))
-        .and_then(|()| fs::write("/proc/self/gid_map", format!("{GUEST_ID} {group} 1")))
+        .and_then(|()| fs::write("/proc/self/uid_map", format!("{USER_ID} {user} 1")))
+        .and_then(|()| fs::write("/proc/self/gid_map", format!("{USER_ID} {group} 1")))
         .map_err(cannot("map the user into its namespace"))?;
 
     let child = kernel::fork().map_err(cannot("fork"))?;
@@ -81,7 +80,6 @@ pub(super) fn enter_namespaces() -> Result<(), String> {
 pub(super) fn build_root(
     layout: &Layout,
     cpus: u32,
-    memory_bytes: u64,
     hosts: &[(String, Ipv4Addr)],
 ) -> Result<(), String> {
     let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
@@ -92,7 +90,7 @@ pub(super) fn build_root(
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
     mount(Some("proc"), &staged("/proc"), Some("proc"), flags, NONE)
         .map_err(cannot("mount /proc"))?;
-    add_hardware_files(cpus, memory_bytes).map_err(cannot("describe the simulated hardware"))?;
+    add_hardware_files(cpus).map_err(cannot("describe the simulated hardware"))?;
     add_host_names(hosts).map_err(cannot("replace /etc/hosts"))?;
     kernel::make_read_only(Path::new(STAGE))
         .map_err(cannot("make the mounts read-only, which needs Linux 5.12"))?;
@@ -162,26 +160,12 @@ fn add_devices() -> io::Result<()> {
     fs::create_dir(staged("/dev/shm"))
 }
 
-/// Writes the files from which programs learn the number of cores and the size of the memory.
-fn add_hardware_files(cpus: u32, memory_bytes: u64) -> io::Result<()> {
+/// Writes the files from which programs learn the number of cores.
+fn add_hardware_files(cpus: u32) -> io::Result<()> {
     let folder = staged("/sys/devices/system/cpu");
     fs::create_dir_all(&folder)?;
     for name in ["online", "possible", "present"] {
         fs::write(folder.join(name), format!("0-{}\n", cpus - 1))?;
-    }
-
-    let total = memory_bytes / 1024;
-    let meminfo = format!("MemTotal: {total} kB\nMemFree: {total} kB\nMemAvailable: {total} kB\n");
-    let mut cpuinfo = String::new();
-    let mut stat = "cpu  0 0 0 0 0 0 0 0\n".to_owned();
-    for cpu in 0..cpus {
-        cpuinfo += &format!("processor\t: {cpu}\nmodel name\t: simulated\n\n");
-        stat += &format!("cpu{cpu} 0 0 0 0 0 0 0 0\n");
-    }
-    for (name, text) in [("meminfo", meminfo), ("cpuinfo", cpuinfo), ("stat", stat)] {
-        let source = staged("/sys").join(name);
-        fs::write(&source, text)?;
-        bind(&source, &staged("/proc").join(name))?;
     }
     Ok(())
 }

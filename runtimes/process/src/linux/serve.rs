@@ -63,8 +63,7 @@ fn start(mut launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
     if let Some((_, address)) = launch.hosts.iter().find(|(name, _)| *name == launch.host_name) {
         interface::configure(*address).map_err(cannot("set the host's address")).map_err(advise)?;
     }
-    sandbox::build_root(&layout, launch.cpus, launch.memory_bytes, &launch.hosts)
-        .map_err(advise)?;
+    sandbox::build_root(&layout, launch.cpus, &launch.hosts).map_err(advise)?;
     cpu::trap_in_supervisor().map_err(cannot("trap RDTSC")).map_err(advise)?;
     Supervisor::new(launch, layout, node).map_err(advise)
 }

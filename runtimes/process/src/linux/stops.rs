@@ -4,8 +4,11 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
 use nix::libc;
-use nix::sys::signal::Signal;
-use procfs_core::process::MMapPath;
+use procfs_core::FromRead;
+use procfs_core::process::{MMapPath, Stat};
+use seedbed_linux::exits::ExitReason;
+use seedbed_linux::signals;
+use seedbed_linux::stalls::StallPoint;
 use syscalls::Sysno;
 
 use super::calls::FutexKey;
@@ -16,7 +19,7 @@ use super::supervisor::{Supervisor, TracedProcess, Zombie};
 use super::thread::{CallProgress, Thread, ThreadState};
 use super::tracee::{Stop, Tracee};
 use super::{cannot, image};
-use crate::wire::{Ending, ExitReason};
+use crate::wire::{ChildCrash, Ending};
 
 /// The virtual time that a system call takes.
 const CALL_COST_NS: u64 = 1_000;
@@ -35,7 +38,7 @@ impl Supervisor {
             }
         }
         let handle = kernel::open_process(first.0).map_err(cannot("open the process"))?;
-        self.processes.insert(first, TracedProcess { handle, parent: None });
+        self.processes.insert(first, TracedProcess::new(handle));
         self.threads.insert(first, Thread::new(first, first));
         self.thread(first).state = ThreadState::AtCall;
         Ok(())
@@ -50,6 +53,7 @@ impl Supervisor {
                 thread.registers = id.registers();
                 thread.call = CallProgress::default();
                 self.clock.advance(CALL_COST_NS);
+                self.maybe_stall(id, StallPoint::Before);
             }
             Stop::Cloned { is_vfork } => self.on_clone(id, is_vfork),
             Stop::Executed => self.on_exec(id),
@@ -79,7 +83,10 @@ impl Supervisor {
         self.threads.insert(child, thread);
         if process == child {
             let handle = kernel::open_process(child.0).expect("the child exists");
-            self.processes.insert(child, TracedProcess { handle, parent: Some(parent_process) });
+            let (parent, creator) = (Some(parent_process), Some(id));
+            self.processes
+                .insert(child, TracedProcess { parent, creator, ..TracedProcess::new(handle) });
+            self.stand_ins.inherit(parent_process, child);
         }
     }
 
@@ -90,6 +97,8 @@ impl Supervisor {
         self.threads.retain(|_, thread| thread.process != process);
         self.threads.insert(process, Thread::new(process, process));
         self.thread(process).settings.set(settings);
+        self.timers.forget_posix_timers(process);
+        self.wake_robust_waiters();
         self.release_vfork_parent(process);
         self.epoch += 1;
         self.may_close = true;
@@ -111,7 +120,7 @@ impl Supervisor {
         let code = id.read_array(registers.rip).ok().filter(|_| signal == libc::SIGSEGV);
         let Some(instruction) = code.and_then(Instruction::decode) else {
             self.thread(id).state = ThreadState::Ready { signal };
-            return;
+            return self.prepare_delivery(id, signal);
         };
         self.clock.advance(READ_COST_NS);
         if instruction == Instruction::Cpuid {
@@ -144,6 +153,8 @@ impl Supervisor {
             // The kernel has cleared the word, but its own wake-up reaches no virtual wait.
             let key = FutexKey::Private { process: thread.process, address: thread.exit_futex };
             self.wake_futex(key, u32::MAX, 1);
+            self.wake_robust_waiters();
+            self.signal_orphans();
         } else {
             self.end_process(thread.process, status);
         }
@@ -161,12 +172,47 @@ impl Supervisor {
         self.epoch += 1;
         self.may_close = true;
 
-        match self.processes.remove(&process).expect("a known process").parent {
-            Some(parent) => {
-                self.zombies.push(Zombie { id: process, parent });
-                self.note_signal_to(parent);
+        self.wake_robust_waiters();
+        let ended = self.processes.remove(&process).expect("a known process");
+        let reason = exit_reason(status);
+        let Some(parent) = ended.parent else {
+            self.output.ending = Some(Ending::Exit(reason));
+            return;
+        };
+        self.zombies.push(Zombie { id: process, parent });
+        self.note_signal_to(parent);
+        let was_sent =
+            status.signal().is_some_and(|signal| ended.foreign_signals & signals::bit(signal) != 0);
+        if reason.is_crash() && !was_sent {
+            self.output.crashes.push(ChildCrash { name: ended.name, reason });
+        }
+        self.reparent_children_of(process);
+        self.signal_orphans();
+    }
+
+    /// The kernel has passed them to the supervisor, or to an ancestor that is a subreaper.
+    fn reparent_children_of(&mut self, ended: Tracee) {
+        let running =
+            self.processes.iter_mut().filter_map(|(id, child)| Some((*id, child.parent.as_mut()?)));
+        let zombies = self.zombies.iter_mut().map(|zombie| (zombie.id, &mut zombie.parent));
+        for (child, parent) in running.chain(zombies).filter(|(_, parent)| **parent == ended) {
+            if let Ok(stat) = Stat::from_file(child.proc_file("stat")) {
+                *parent = Tracee::from_argument(stat.ppid as u64);
             }
-            None => self.output.ending = Some(Ending::Exit(exit_reason(status))),
+        }
+    }
+
+    /// Sends the signal of `PR_SET_PDEATHSIG` to each process whose creator has ended.
+    fn signal_orphans(&mut self) {
+        let mut orphans = Vec::new();
+        for (id, process) in &mut self.processes {
+            let ended = process.creator.take_if(|creator| !self.threads.contains_key(creator));
+            if ended.is_some() && process.orphan_signal != 0 {
+                orphans.push((*id, process.orphan_signal));
+            }
+        }
+        for (orphan, signal) in orphans {
+            self.send_signal(orphan, None, signal);
         }
     }
 
@@ -185,9 +231,8 @@ impl Supervisor {
 }
 
 fn exit_reason(status: ExitStatus) -> ExitReason {
-    let Some(number) = status.signal() else {
-        return ExitReason::Code(status.code().unwrap_or_default());
-    };
-    let name = Signal::try_from(number).map(|signal| signal.to_string());
-    ExitReason::Signal(name.unwrap_or_else(|_| format!("signal {number}")))
+    match status.signal() {
+        Some(number) => ExitReason::of_signal(number),
+        None => ExitReason::Code(status.code().unwrap_or_default()),
+    }
 }

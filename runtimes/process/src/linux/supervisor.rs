@@ -8,11 +8,15 @@ use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
 
 use nix::libc;
+use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, StallPoint, Stalls, ThreadStall};
 use seedbed_sim::Rng;
 use seedbed_sim::digest::Digest;
 use seedbed_sim::rng::{Purpose, Streams};
+use syscalls::Sysno;
 
-use super::calls::{DataFiles, FileTable, SocketTable, StandardStreams, Timers};
+use super::calls::{
+    DataFiles, FileTable, IpcTimes, SocketTable, StandIns, StandardStreams, Timers,
+};
 use super::clock::Clock;
 use super::layout::Layout;
 use super::native::kernel;
@@ -25,8 +29,6 @@ use crate::wire::{Launch, StepOutput};
 
 /// The most turns in one step. The host's outputs and inputs wait until its step ends.
 const TURNS_PER_STEP: u32 = 200;
-/// A thread that could continue is preempted at one of this many stops.
-const STOPS_PER_PREEMPTION: u64 = 8;
 
 #[derive(Debug)]
 pub(super) struct TracedProcess {
@@ -34,6 +36,27 @@ pub(super) struct TracedProcess {
     pub(super) handle: OwnedFd,
     /// `None` for the first process.
     pub(super) parent: Option<Tracee>,
+    /// The thread that has created the process.
+    pub(super) creator: Option<Tracee>,
+    /// The signal that it gets when that thread ends, or 0.
+    pub(super) orphan_signal: i32,
+    /// The signals that other processes have sent to it, one bit each.
+    pub(super) foreign_signals: u64,
+    /// Its name when it last received a signal. The name of a dead process may be gone.
+    pub(super) name: String,
+}
+
+impl TracedProcess {
+    pub(super) fn new(handle: OwnedFd) -> TracedProcess {
+        TracedProcess {
+            handle,
+            parent: None,
+            creator: None,
+            orphan_signal: 0,
+            foreign_signals: 0,
+            name: String::new(),
+        }
+    }
 }
 
 /// A process that has ended, and that its parent may still wait for.
@@ -62,6 +85,9 @@ pub(super) struct Supervisor {
     pub(super) data: DataFiles,
     pub(super) sockets: SocketTable,
     pub(super) timers: Timers,
+    pub(super) stand_ins: StandIns,
+    pub(super) ipc_times: IpcTimes,
+    stalls: Stalls,
     /// Whether the current turn may close the last descriptor of a socket or a file.
     pub(super) may_close: bool,
     /// Whether this step has written to a simulated socket or to standard output.
@@ -99,6 +125,8 @@ impl Supervisor {
             files_read: Vec::from_iter(layout.program.take()),
             ..StepOutput::default()
         };
+        let stall_rng = Streams::new(launch.seed).open_named(Purpose::Host, 0, "stalls");
+        let stalls = Stalls::new(stall_rng, launch.stall_max_ns);
         let mut supervisor = Supervisor {
             layout,
             usage: UsageWatch::default(),
@@ -116,6 +144,9 @@ impl Supervisor {
             data,
             sockets: SocketTable::new().map_err(cannot("prepare the sockets"))?,
             timers: Timers::default(),
+            stand_ins: StandIns::default(),
+            ipc_times: IpcTimes::default(),
+            stalls,
             may_close: false,
             has_sent: false,
             cpuid_answers: BTreeMap::new(),
@@ -218,7 +249,7 @@ impl Supervisor {
         let runnable = self.threads.iter().filter(|(_, thread)| can_run(thread));
         let runnable: Vec<Tracee> = runnable.map(|(id, _)| *id).collect();
         let can_continue = previous.is_some_and(|previous| runnable.contains(&previous));
-        if can_continue && self.rng.below(STOPS_PER_PREEMPTION) != 0 {
+        if can_continue && self.rng.below(CALLS_PER_PREEMPTION) != 0 {
             return previous;
         }
         self.rng.pick(&runnable).copied()
@@ -240,7 +271,24 @@ impl Supervisor {
         self.turn += 1;
         // The real kernel delivers pending signals when the thread continues.
         self.thread(id).may_have_signal = false;
+        let throttle_ns = std::mem::take(&mut self.thread(id).throttle_ns);
+        let (process, started_ns) = (self.thread(id).process, self.clock.now());
         self.run_to_stop(id, signal);
+        self.clock.charge(id, process, self.clock.now() - started_ns + throttle_ns);
+    }
+
+    /// Lets the seed stall a thread at its current call. Returns whether the thread stalls.
+    pub(super) fn maybe_stall(&mut self, id: Tracee, point: StallPoint) -> bool {
+        let now_ns = self.clock.now();
+        let Some(length_ns) = self.stalls.generate(self.threads.len(), now_ns) else {
+            return false;
+        };
+        let thread = self.thread(id);
+        thread.stalled_until_ns = thread.stalled_until_ns.max(now_ns + length_ns);
+        let call = Sysno::new(thread.registers.orig_rax as usize).map_or("?", |call| call.name());
+        let thread = id.0.as_raw() as u32;
+        self.output.stalls.push(ThreadStall { thread, call: call.to_owned(), point, length_ns });
+        true
     }
 
     pub(super) fn thread(&mut self, id: Tracee) -> &mut Thread {

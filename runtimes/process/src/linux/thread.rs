@@ -15,9 +15,9 @@ const FREE_POLLS: u64 = 200;
 const FREE_POLLS_AFTER_TRANSFER: u64 = 8;
 /// A thread may make this many calls without waiting at full speed.
 const FREE_CALLS: u64 = 200_000;
-/// Each further call stalls the thread this much longer than the previous one.
-const STALL_STEP_NS: u64 = 50_000;
-const STALL_MAX_NS: u64 = 1_000_000;
+/// Each further call pauses the thread this much longer than the previous one.
+const THROTTLE_STEP_NS: u64 = 50_000;
+const THROTTLE_MAX_NS: u64 = 1_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ThreadState {
@@ -74,6 +74,12 @@ pub(super) struct Thread {
     pub(super) exit_futex: u64,
     /// Whether a signal has been sent to it or its process since it last ran.
     pub(super) may_have_signal: bool,
+    /// Whether a signal may be pending for it, even a blocked one.
+    pub(super) may_have_pending: bool,
+    /// The signals for its process that the supervisor has sent to this thread, one bit each.
+    pub(super) redirected_signals: u64,
+    /// The pause that slows down its busy loop. It counts as CPU time when the turn ends.
+    pub(super) throttle_ns: u64,
     /// It does not run before this time.
     pub(super) stalled_until_ns: u64,
     /// The number of times in a row that it was found spinning.
@@ -96,6 +102,9 @@ impl Thread {
             call: CallProgress::default(),
             exit_futex: 0,
             may_have_signal: false,
+            may_have_pending: true,
+            redirected_signals: 0,
+            throttle_ns: 0,
             stalled_until_ns: 0,
             spins: 0,
             awake_since: None,
@@ -115,7 +124,9 @@ impl Thread {
             }
             ThreadState::Blocked(_) if self.may_have_signal => Some(0),
             ThreadState::Blocked(Wait::Change { epoch: seen }) if seen != epoch => Some(0),
-            ThreadState::Blocked(_) => self.call.deadline.map(|deadline| clock.until(deadline)),
+            ThreadState::Blocked(_) => {
+                self.call.deadline.and_then(|deadline| clock.delay_until(deadline))
+            }
         }
     }
 
@@ -138,6 +149,7 @@ impl Thread {
             self.empty_polls += 1;
             excess = excess.max(self.empty_polls.saturating_sub(FREE_POLLS));
         }
-        self.stalled_until_ns = now_ns + (excess * STALL_STEP_NS).min(STALL_MAX_NS);
+        self.throttle_ns = (excess * THROTTLE_STEP_NS).min(THROTTLE_MAX_NS);
+        self.stalled_until_ns = now_ns + self.throttle_ns;
     }
 }

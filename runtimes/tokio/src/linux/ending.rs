@@ -2,36 +2,42 @@
 
 use std::backtrace::Backtrace;
 
+use seedbed_linux::exits::{ExitReason, NOT_SIMULATED};
 use seedbed_sim::Obstacle;
 
 use super::native::Mode;
 use super::thread::Thread;
 
-/// The property of a run whose program needs something that the simulator lacks.
-const NOT_SIMULATED: &str = "not-simulated";
 /// The property of a run in which two processes use the same static.
 const SHARED_STATIC: &str = "shared-static";
 /// The property of a run in which a thread never waits.
 const ENDLESS_LOOP: &str = "endless-loop";
 
+/// The exit code of a Rust program that panics.
+const PANIC_CODE: i32 = 101;
 /// The most frames that a message shows.
 const FRAMES_MAX: usize = 16;
 
 /// Why the threads of a process stop running.
 #[derive(Debug)]
 pub(super) enum Ending {
-    /// The process ends, and its host restarts it. The text becomes a note.
-    Exit(String),
-    /// The program has panicked, aborted or crashed. The run fails.
-    Failure(String),
+    /// The process has ended. The text continues a sentence about the program.
+    Exit(ExitReason, String),
+    /// The program has panicked, aborted or crashed. The text says how and where.
+    Failure(ExitReason, String),
     /// The run cannot go on. Its verdict is unknown.
     Obstacle(Obstacle),
 }
 
 impl Ending {
-    /// A failure other than a panic.
-    pub(super) fn fault(problem: &str) -> Ending {
-        Ending::Failure(format!("{problem}{}", backtrace()))
+    pub(super) fn exit(reason: ExitReason) -> Ending {
+        let text = reason.to_string();
+        Ending::Exit(reason, text)
+    }
+
+    /// A failure for which a real process would die of `signal`.
+    pub(super) fn fault(signal: i32, problem: &str) -> Ending {
+        Ending::Failure(ExitReason::of_signal(signal), format!("{problem}{}", backtrace()))
     }
 
     /// `what` names a call or a feature, such as ``the system call `fork` ``.
@@ -101,7 +107,7 @@ pub(super) fn install_panic_hook() {
         let location = info.location().map(|place| format!("\nat {place}")).unwrap_or_default();
         let text = format!("{payload}{location}");
         if is_hosted {
-            thread.end_process(Ending::Failure(text));
+            thread.end_process(Ending::Failure(ExitReason::Code(PANIC_CODE), text));
         }
         let message = format!("has triggered a bug in seedbed-tokio: {text}");
         thread.end_process(Ending::obstacle(NOT_SIMULATED, message))

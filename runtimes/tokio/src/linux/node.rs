@@ -2,7 +2,7 @@
 //!
 //! Each handler is one *step*. It passes its event to the process, resumes ready threads until all
 //! of them wait, and hands their effects to the kernel. The earliest deadline of those threads
-//! becomes the host's only timer.
+//! becomes the host's wake-up timer.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -11,15 +11,17 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_describe::Decoders;
+use seedbed_linux::exits::{Excuses, ExitReason, KEEPS_RUNNING, STOP_GRACE};
 use seedbed_sim::{ConnectionEvent, Context, Obstacle, Op, OpId};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
+use super::calls::signals;
 use super::ending::Ending;
 use super::native::Mode;
 use super::process::{Process, Run};
 use super::thread::{STACK_BYTES, Thread, Wait};
 use crate::host::{Host, Outputs, Request};
-use crate::plumbing::{Event, Wakeup};
+use crate::plumbing::{CLIENT, Event, HostTimer};
 use crate::{Packet, Program};
 
 thread_local! {
@@ -34,6 +36,11 @@ pub(super) fn allow_boots() {
     RUN.set(Some(Box::leak(Box::default())));
 }
 
+pub(crate) fn limit_stalls(longest: Duration) {
+    let process = Thread::current().expect("a hosted thread").process;
+    process.stalls.borrow_mut().max_ns = longest.as_nanos() as u64;
+}
+
 /// A process, with the parts that depend on the type of its program.
 struct Instance<P: Program> {
     process: &'static Process,
@@ -44,6 +51,15 @@ struct Instance<P: Program> {
     /// The deadline for which the host's timer is set.
     timer: Cell<Option<u64>>,
     decoders: RefCell<Decoders>,
+    excuses: RefCell<Excuses>,
+    /// Whether a graceful stop has begun.
+    is_stopping: Cell<bool>,
+}
+
+/// The host's reaction to the end of its process.
+enum Sequel {
+    Stop,
+    Restart,
 }
 
 pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P {
@@ -61,6 +77,8 @@ pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P
         request_sender: Cell::new(Some(request_sender)),
         timer: Cell::new(None),
         decoders: RefCell::default(),
+        excuses: RefCell::default(),
+        is_stopping: Cell::new(false),
     });
     let crashed = INSTANCES.with_borrow_mut(|all| all.insert(ctx.me().index(), instance.clone()));
     // Dropping its channel would wake the threads of the crashed process.
@@ -78,11 +96,11 @@ fn run_main<P: Program>(host: Host<P>) -> ! {
     let runtime = P::runtime(host.params()).enable_all().build().expect("a valid runtime");
     let result = runtime.block_on(Box::pin(P::main(host)));
     drop(runtime);
-    let note = match result {
-        Ok(()) => "exits, because `main` has returned".to_owned(),
-        Err(error) => format!("exits with an error: {error}"),
+    let ending = match result {
+        Ok(()) => Ending::Exit(ExitReason::Code(0), "exited, because `main` returned".to_owned()),
+        Err(error) => Ending::Exit(ExitReason::Code(1), format!("exited with an error: {error}")),
     };
-    Thread::current().expect("a hosted thread").end_process(Ending::Exit(note))
+    Thread::current().expect("a hosted thread").end_process(ending)
 }
 
 pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event: Event<P>) {
@@ -91,7 +109,13 @@ pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event:
     let process = instance.process;
     process.begin_step(ctx);
     match event {
-        Event::Timer => instance.timer.set(None),
+        Event::Timer(HostTimer::WakeUp) => instance.timer.set(None),
+        Event::Timer(HostTimer::Stop) => {
+            instance.is_stopping.set(true);
+            ctx.set_timer(HostTimer::Kill, STOP_GRACE);
+            signals::terminate(process);
+        }
+        Event::Timer(HostTimer::Kill) => return ctx.ready_to_stop(),
         Event::Datagram(packet) => process.io.borrow_mut().sockets.on_datagram(packet.payload),
         Event::Connection(connection, event) => {
             let event = ConnectionEvent::map(event, |packet| packet.payload);
@@ -121,6 +145,8 @@ impl<P: Program> Instance<P> {
         let requests = self.requests.clone();
         self.process.spawn(STACK_BYTES, move || {
             let thread = Thread::current().expect("a hosted thread");
+            thread.is_helper.set(true);
+            thread.blocked_signals.set(u64::MAX);
             let next_request = || requests.borrow_mut().pop_front();
             loop {
                 match next_request() {
@@ -134,13 +160,10 @@ impl<P: Program> Instance<P> {
 
     fn finish_step(&self, state: &mut P, ctx: &mut Context<'_, P>) {
         let ending = self.run_threads(state, ctx);
-        if let Some(Ending::Failure(message)) = ending {
-            // This skips the panic hook, so the message keeps the location in the program.
-            std::panic::resume_unwind(Box::new(message));
+        if let Some(trouble) = self.process.disk_trouble.take() {
+            self.excuses.borrow_mut().note_disk_trouble(trouble, ctx.monotonic_clock());
         }
-        if let Some(Ending::Obstacle(Obstacle { property, message })) = ending {
-            ctx.give_up(Obstacle { property, message: format!("{} {message}", ctx.me()) });
-        }
+        let sequel = ending.map(|ending| self.judge(ctx, ending));
 
         let mut decoders = self.process.is_traced().then(|| self.decoders.borrow_mut());
         self.process.io.borrow_mut().sockets.flush(ctx, |kind, payload| {
@@ -148,18 +171,51 @@ impl<P: Program> Instance<P> {
                 decoders.as_mut().map(|decoders| decoders.describe(kind, &payload, P::decoder));
             Packet::new(payload, text)
         });
-        if let Some(Ending::Exit(note)) = ending {
-            ctx.note(|| note);
-            return ctx.crash();
+        match sequel {
+            Some(Sequel::Stop) => return ctx.ready_to_stop(),
+            Some(Sequel::Restart) => return ctx.crash(),
+            None => {}
         }
 
         let deadline = self.process.next_deadline();
         if self.timer.replace(deadline) != deadline {
             match deadline {
-                Some(at) => ctx.set_timer(Wakeup, Duration::from_nanos(at - self.process.now())),
-                None => ctx.cancel_timer(Wakeup),
+                Some(at) => {
+                    ctx.set_timer(HostTimer::WakeUp, Duration::from_nanos(at - self.process.now()))
+                }
+                None => ctx.cancel_timer(HostTimer::WakeUp),
             }
         }
+    }
+
+    /// Applies the rules of [`seedbed_linux::exits`]. It does not return if the run cannot go on.
+    fn judge(&self, ctx: &mut Context<'_, P>, ending: Ending) -> Sequel {
+        let is_excused = |ctx: &mut Context<'_, P>, reason: &ExitReason, text: &str| {
+            // A client's failure is the result of the test.
+            let excuse = self.excuses.borrow().excuse(ctx, reason, &format!("\n{text}"));
+            excuse.is_some() && ctx.role() != CLIENT
+        };
+        match ending {
+            Ending::Obstacle(Obstacle { property, message }) => {
+                ctx.give_up(Obstacle { property, message: format!("{} {message}", ctx.me()) })
+            }
+            Ending::Failure(reason, text) => {
+                if !is_excused(ctx, &reason, &text) {
+                    // This skips the panic hook, so the message keeps the location in the program.
+                    std::panic::resume_unwind(Box::new(text));
+                }
+            }
+            Ending::Exit(reason, text) => {
+                ctx.note(|| format!("has a program that {text}"));
+                if self.is_stopping.get() && reason.is_orderly() {
+                    return Sequel::Stop;
+                }
+                if !is_excused(ctx, &reason, &text) {
+                    ctx.violate(KEEPS_RUNNING, format!("the program on {} {text}", ctx.me()));
+                }
+            }
+        }
+        Sequel::Restart
     }
 
     /// Runs threads until all of them wait, or the process ends.
@@ -168,6 +224,9 @@ impl<P: Program> Instance<P> {
         while ending.is_none() && self.process.run_one_thread() {
             for line in self.process.take_lines() {
                 ctx.log(line.level, || line.text);
+            }
+            if let Some(stall) = self.process.new_stall.take() {
+                ctx.note_stall(|| stall.to_string());
             }
             ending = self.process.take_ending();
             self.outputs.apply(state, ctx, |refused| {

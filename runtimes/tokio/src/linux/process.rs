@@ -6,17 +6,19 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
+use seedbed_linux::exits::DiskTrouble;
+use seedbed_linux::machine::{SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
+use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls, ThreadStall};
 use seedbed_sim::{Context, LogLine, Node, NodeId, OpId, Rng};
 
 use super::calls::Io;
+use super::calls::signals::Signals;
 use super::ending::Ending;
+use super::native::signals::SignalStatics;
 use super::native::traps;
 use super::thread::{Thread, Wait};
 
-/// The monotonic clock of a machine that has just started. Programs treat zero as "never".
-const UPTIME_AT_START_NS: u64 = 1_000 * 1_000_000_000;
-/// The wall clock at the start of a run: 1 January 2030.
-const WALL_CLOCK_AT_START_NS: i64 = 1_893_456_000 * 1_000_000_000;
+const WALL_CLOCK_AT_START_NS: i64 = (WALL_CLOCK_AT_START_S * SECOND_NS) as i64;
 
 /// The state that all processes of a run share.
 #[derive(Default)]
@@ -30,6 +32,12 @@ pub(super) struct Run {
     boots: Cell<u32>,
     /// Whether any process has called `exit`.
     pub(super) has_seen_exit: Cell<bool>,
+    /// The signals for which any process has installed a handler, one bit each.
+    pub(super) handled_signals: Cell<u64>,
+    /// The host and the number of each stalled thread.
+    pub(super) stalled: RefCell<BTreeSet<(NodeId, u32)>>,
+    /// The process whose [`SignalStatics`] are in place.
+    latest: Cell<Option<&'static Process>>,
 }
 
 /// Processes are never freed. A crash only stops resuming their threads.
@@ -46,6 +54,16 @@ pub(super) struct Process {
     pub(super) results: RefCell<BTreeMap<usize, usize>>,
     /// The calls of this step that have found nothing to do.
     pub(super) polls: Cell<u32>,
+    /// The time that its threads have spent in loops around a clock. Other work takes no time.
+    pub(super) cpu_time_ns: Cell<u64>,
+    /// The limits that the program has changed, by resource.
+    pub(super) limits: RefCell<BTreeMap<u32, libc::rlimit>>,
+    pub(super) signals: RefCell<Signals>,
+    signal_statics: Option<RefCell<SignalStatics>>,
+    pub(super) stalls: RefCell<Stalls>,
+    /// The stall that has just suspended a thread. The node takes it for the trace.
+    pub(super) new_stall: Cell<Option<ThreadStall>>,
+    pub(super) disk_trouble: Cell<Option<DiskTrouble>>,
     /// Both clocks stand still during a step.
     monotonic_ns: Cell<u64>,
     wall_ns: Cell<i64>,
@@ -61,6 +79,7 @@ pub(super) struct Process {
 
 impl Process {
     pub(super) fn new<N: Node>(run: &'static Run, ctx: &mut Context<'_, N>) -> &'static Process {
+        run.stalled.borrow_mut().retain(|(host, _)| *host != ctx.me());
         let with_role = |host: &NodeId| (*host, ctx.role_of(*host).to_owned());
         Box::leak(Box::new(Process {
             run,
@@ -71,6 +90,13 @@ impl Process {
             io: RefCell::new(Io::new(ctx)),
             results: RefCell::default(),
             polls: Cell::new(0),
+            cpu_time_ns: Cell::new(0),
+            limits: RefCell::default(),
+            signals: RefCell::new(Signals::new()),
+            signal_statics: SignalStatics::initial().map(RefCell::new),
+            stalls: RefCell::new(Stalls::new(ctx.rng().fork(), STALL_MAX.0)),
+            new_stall: Cell::new(None),
+            disk_trouble: Cell::new(None),
             monotonic_ns: Cell::new(0),
             wall_ns: Cell::new(0),
             threads: RefCell::default(),
@@ -116,23 +142,66 @@ impl Process {
         thread.handle.get()
     }
 
-    pub(super) fn find_thread(
-        &self,
-        is_wanted: impl Fn(&Thread) -> bool,
-    ) -> Option<&'static Thread> {
-        self.threads.borrow().iter().copied().find(|thread| is_wanted(thread))
-    }
-
     pub(super) fn has_thread(&self, handle: usize) -> bool {
         self.threads.borrow().iter().any(|thread| thread.handle.get() == handle)
     }
 
+    /// The oldest thread of the program that meets a condition.
+    pub(super) fn find_thread(
+        &self,
+        is_wanted: impl Fn(&Thread) -> bool,
+    ) -> Option<&'static Thread> {
+        self.threads
+            .borrow()
+            .iter()
+            .copied()
+            .find(|thread| !thread.is_helper.get() && is_wanted(thread))
+    }
+
+    /// The number of the program's threads.
+    pub(super) fn thread_count(&self) -> usize {
+        self.threads.borrow().iter().filter(|thread| !thread.is_helper.get()).count()
+    }
+
+    /// The result of `getpid`. It differs between the boots of a host.
+    pub(super) fn id(&self) -> i32 {
+        1_000 * self.incarnation as i32
+    }
+
+    pub(super) fn generate_stall(&self) -> Option<u64> {
+        self.stalls.borrow_mut().generate(self.thread_count(), self.now())
+    }
+
+    pub(super) fn generate_preemption(&self) -> bool {
+        self.thread_count() > 1 && self.random_below(CALLS_PER_PREEMPTION) == 0
+    }
+
+    /// Whether a thread of another host is stalled.
+    pub(super) fn has_stalled_neighbour(&self) -> bool {
+        self.run.stalled.borrow().iter().any(|(host, _)| *host != self.host)
+    }
+
+    pub(super) fn shares_signal_statics(&self) -> bool {
+        self.signal_statics.is_none() && self.run.boots.get() > 1
+    }
+
+    fn install_signal_statics(&'static self) {
+        let previous = self.run.latest.replace(Some(self));
+        if previous.is_some_and(|previous| previous.number == self.number) {
+            return;
+        }
+        for statics in previous.into_iter().chain([self]).flat_map(|owner| &owner.signal_statics) {
+            statics.borrow_mut().swap();
+        }
+    }
+
     /// Runs one of the ready threads until it waits. Returns false if all threads wait.
-    pub(super) fn run_one_thread(&self) -> bool {
+    pub(super) fn run_one_thread(&'static self) -> bool {
         if self.io.borrow_mut().take_change() {
             self.wake_all(Wait::Io);
         }
         let Some(thread) = self.pick_ready_thread() else { return false };
+        self.install_signal_statics();
         if thread.resume() {
             self.threads.borrow_mut().retain(|other| other.number != thread.number);
             self.wake_all(Wait::Join);

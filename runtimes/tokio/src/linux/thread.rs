@@ -2,9 +2,13 @@
 
 use std::cell::{Cell, RefCell};
 
+use seedbed_linux::exits::ExitReason;
 use seedbed_linux::scheduling::ThreadSettings;
+use seedbed_linux::stalls::{StallPoint, ThreadStall};
 use seedbed_sim::SyncToken;
+use syscalls::Sysno;
 
+use super::calls::signals;
 use super::ending::Ending;
 use super::native::Mode;
 use super::native::fiber::{self, Fiber};
@@ -30,6 +34,8 @@ pub(super) enum Wait {
     Nothing,
     /// Only its deadline.
     Time,
+    /// A signal, even one that the thread blocks.
+    Signal,
     /// A change of any descriptor.
     Io,
     /// A `FUTEX_WAKE`.
@@ -57,6 +63,9 @@ pub(super) struct Thread {
     /// The value of `pthread_self`.
     pub(super) handle: Cell<usize>,
     pub(super) clock_reads: Cell<u32>,
+    pub(super) blocked_signals: Cell<u64>,
+    /// Whether the thread belongs to this runtime, and not to the program.
+    pub(super) is_helper: Cell<bool>,
     destructors: RefCell<Vec<Box<dyn FnOnce()>>>,
 }
 
@@ -82,6 +91,10 @@ impl Thread {
             fiber: Cell::new(None),
             handle: Cell::new(0),
             clock_reads: Cell::new(0),
+            blocked_signals: Cell::new(
+                Thread::current().map_or(0, |creator| creator.blocked_signals.get()),
+            ),
+            is_helper: Cell::new(false),
             destructors: RefCell::default(),
         }));
         let fiber = Fiber::new(stack_bytes, move || thread.run(body))?;
@@ -124,8 +137,43 @@ impl Thread {
         has_ended
     }
 
-    /// Suspends the thread until the event or the deadline.
+    /// The result of `gettid`.
+    pub(super) fn id(&self) -> i32 {
+        self.process.id() + self.number as i32
+    }
+
+    /// Ends the thread's wait for the sake of a signal, if Linux would.
+    pub(super) fn interrupt(&self) {
+        if matches!(self.wait.get(), Wait::Signal | Wait::Io | Wait::Futex | Wait::Join) {
+            self.wait.set(Wait::Nothing);
+        }
+    }
+
+    /// Lets the seed stall or preempt the running thread at the call with this number.
+    pub(super) fn maybe_switch(&self, call: i64, point: StallPoint) {
+        let process = self.process;
+        if self.is_helper.get() {
+            return;
+        }
+        if let Some(length_ns) = process.generate_stall() {
+            let call = Sysno::new(call as usize).map_or("?", |call| call.name()).to_owned();
+            let stall = ThreadStall { thread: self.id() as u32, call, point, length_ns };
+            process.new_stall.set(Some(stall));
+            process.run.stalled.borrow_mut().insert((process.host, self.number));
+            self.wait_for(Wait::Time, Some(process.now() + length_ns));
+            process.run.stalled.borrow_mut().remove(&(process.host, self.number));
+        } else if process.generate_preemption() {
+            self.let_others_run();
+        }
+        signals::deliver(self);
+    }
+
+    /// Suspends the thread until the event or the deadline. A signal may end the wait earlier.
     pub(super) fn wait_for(&self, event: Wait, deadline: Option<u64>) {
+        // A handler may cause the event, so the caller must look again.
+        if matches!(event, Wait::Io | Wait::Join) && signals::deliver(self) {
+            return;
+        }
         self.wait.set(event);
         self.deadline.set(deadline);
         fiber::suspend();
@@ -152,6 +200,7 @@ impl Thread {
         self.clock_reads.set(self.clock_reads.get() + 1);
         if self.clock_reads.get() > CLOCK_READS_IN_A_ROW {
             self.clock_reads.set(0);
+            self.process.cpu_time_ns.set(self.process.cpu_time_ns.get() + BUSY_WAIT_NS);
             self.wait_for(Wait::Time, Some(self.process.now() + BUSY_WAIT_NS));
         }
     }
@@ -174,10 +223,10 @@ impl Thread {
         self.destructors.borrow_mut().push(destructor);
     }
 
-    /// Ends the process. Its host restarts it.
+    /// Ends the process with this code.
     pub(super) fn exit(&self, code: i32) -> ! {
         self.process.run.has_seen_exit.set(true);
-        self.end_process(Ending::Exit(format!("exits with code {code}")))
+        self.end_process(Ending::exit(ExitReason::Code(code)))
     }
 
     /// Stops all threads of the process for ever, and leaves the reason for the node.

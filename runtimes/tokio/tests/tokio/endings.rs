@@ -137,9 +137,12 @@ async fn busy_waits(_: Host<Probe>) -> Result<String> {
 }
 
 #[test]
-fn a_process_that_exits_is_restarted() {
-    let output = Trial::of("exit_twice").traced().output();
-    assert_eq!(lines(&output, "note"), ["exits with code 3", "exits"]);
+fn an_exit_fails_the_run_unless_the_scenario_allows_restarts() {
+    assert_ends(Trial::of("exit_twice"), Verdict::Fail, "keeps-running", &["exited with code 3"]);
+    let checks = json!([{ "without": ["keeps-running"] }]);
+    let output = Trial::of("exit_twice").with("checks", checks).traced().output();
+    let notes = ["has a program that exited with code 3", "has a program that exited"];
+    assert_eq!(lines(&output, "note"), notes);
     assert_eq!(output.shown[0].1["result"], "boot 3");
 }
 

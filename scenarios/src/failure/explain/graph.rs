@@ -123,6 +123,8 @@ pub struct Event {
     pub notes: Vec<String>,
     /// How many of the first entries in `notes` the node wrote itself.
     pub written: usize,
+    /// The stalls of threads that began in this event. Each is a phrase without a subject.
+    pub stalls: Vec<String>,
     /// The node's log lines. An explanation never quotes them.
     pub log: Vec<LogEntry>,
     /// The operation that ended.

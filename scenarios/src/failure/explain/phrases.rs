@@ -190,6 +190,7 @@ impl EventGraph {
         }
         let notes = event.best_notes(topic).into_iter();
         parts.extend(notes.map(|note| shorten(note, topic, 2 * CONTENT_MAX)));
+        parts.extend(event.stalls.iter().cloned());
         let departures =
             &self.messages[self.messages.partition_point(|message| message.sent < index)..];
         if let Some(first) =

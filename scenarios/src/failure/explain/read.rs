@@ -165,6 +165,7 @@ impl GraphBuilder {
             | TraceKind::Misdirected
             | TraceKind::Dropped => return self.alter(line),
             TraceKind::Note
+            | TraceKind::Stall
             | TraceKind::Log
             | TraceKind::Delivered
             | TraceKind::ConnectionCall
@@ -206,6 +207,7 @@ impl GraphBuilder {
                 event.notes.insert(event.written, line.text.clone());
                 event.written += 1;
             }
+            (TraceKind::Stall, _) => event.stalls.push(line.text.clone()),
             (TraceKind::Log, _) => {
                 let level = line.kind.clone().unwrap_or_default();
                 event.log.push(LogEntry { level, text: line.text.clone() });

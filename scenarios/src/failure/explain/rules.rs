@@ -12,6 +12,9 @@ use crate::util::text::seconds;
 const CHAIN_MAX: usize = 4;
 /// An outage is recent until its host has handled this many events.
 const RECENT_EVENTS: usize = 40;
+/// A stall may matter if it began at most this long before the violation or a cited operation.
+const RECENT_STALL_NS: u64 = 50_000_000;
+const STALLS_MAX: usize = 3;
 
 impl Selection<'_> {
     /// Adds the event that set a host's status. For a leader, may also add the start of its
@@ -185,6 +188,23 @@ impl Selection<'_> {
             if let Some(arrival) = reply.and_then(|reply| graph.messages[reply].handled) {
                 self.propose(Weight::Helpful, arrival);
             }
+        }
+    }
+
+    /// Adds the latest stalls of threads on these hosts. A race needs no fault, so a stall may be
+    /// the only unusual event of its run.
+    pub(super) fn stalls(&mut self, lanes: &[usize]) {
+        let graph = self.graph;
+        let cited = self.explanation.operations.iter().map(|index| &graph.operations[*index]);
+        let first = cited.map(|operation| operation.invoked).min().unwrap_or(self.last);
+        let since_ns = self.time(first).saturating_sub(RECENT_STALL_NS);
+        let events = graph.events[..=self.last].iter().enumerate().rev();
+        let recent = events.take_while(|(_, event)| event.time_ns >= since_ns);
+        let stalling =
+            recent.filter(|(_, event)| !event.stalls.is_empty() && lanes.contains(&event.lane));
+        for (index, _) in stalling.take(STALLS_MAX) {
+            // `propose` would skip a boot, in which a thread can stall too.
+            self.proposals.push((Weight::Essential, index));
         }
     }
 

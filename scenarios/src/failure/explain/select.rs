@@ -209,6 +209,7 @@ impl<'a> Selection<'a> {
 
     /// Fills the explanation with events that concern the topic, and adds the state of `lanes`.
     fn conclude(&mut self, lanes: &[usize]) {
+        self.stalls(lanes);
         let room = if self.is_solved { PATTERN_STEPS_MAX } else { STEPS_MAX };
         self.follow(lanes, self.last, room.saturating_sub(self.chosen().len()));
         // A host that only passes requests on has no state worth showing, so add the hosts on which

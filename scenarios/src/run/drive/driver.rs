@@ -13,7 +13,7 @@ use crate::run::world::World;
 use crate::run::{RunOptions, Warning};
 
 /// A run that waits for a milestone continues for this long, then for twice as long, and so on.
-const FIRST_EXTENSION: Duration = Duration::from_millis(100);
+pub(super) const FIRST_EXTENSION: Duration = Duration::from_millis(100);
 
 /// The reason why a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub(crate) enum RunEnd {
     InScript(String),
     /// A search ended without a verdict, for this reason.
     InSearch(String),
+    /// A hosted program has never become ready. The text names its host.
+    NeverReady(String),
     /// A property was violated.
     Violation,
     /// It has reached a limit.

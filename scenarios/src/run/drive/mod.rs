@@ -7,6 +7,7 @@ mod backlogs;
 mod driver;
 pub(super) mod liveness;
 pub(super) mod qualities;
+mod startup;
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -117,6 +118,7 @@ fn drive(
         }
     }
     driver.finish()?;
+    driver.await_startup()?;
     driver.warn_of_slow_recovery();
     ending.clients_finished = driver.clients_finished_after();
     ending.checked = Some(driver.check_until_converged()?);

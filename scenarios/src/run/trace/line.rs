@@ -49,6 +49,7 @@ fn classify(event: TraceEvent<'_>) -> TraceLine {
         E::DiskError => plain(K::DiskError),
         E::Synced => plain(K::Synced),
         E::Note => plain(K::Note),
+        E::Stall => plain(K::Stall),
         E::Log { level } => named(K::Log, level.name()),
         E::Milestone { name } => named(K::Milestone, name),
         E::Fault { kind } => named(K::Fault, kind),

@@ -137,6 +137,8 @@ pub enum TraceKind {
     /// The node called `Context::note`.
     #[default]
     Note,
+    /// A thread of a hosted program stalls.
+    Stall,
     /// The node wrote a log line.
     Log,
     /// The node delivers an item to its application.

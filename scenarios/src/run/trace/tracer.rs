@@ -262,7 +262,10 @@ impl Recorder {
                 Some(node.failed_syncs.remove(0))
             }
             TraceEvent::Synced => node.last_release,
-            TraceEvent::Note | TraceEvent::Log { .. } | TraceEvent::Delivered => Some(step),
+            TraceEvent::Note
+            | TraceEvent::Stall
+            | TraceEvent::Log { .. }
+            | TraceEvent::Delivered => Some(step),
             TraceEvent::ConnectionCall { .. } if !is_release => Some(step),
             _ => None,
         };

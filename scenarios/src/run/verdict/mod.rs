@@ -31,7 +31,10 @@ pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusi
     let mut unknown = why_incomplete(run);
 
     // In a history that stops abruptly, checkers and bounds could report false violations.
-    let is_cut_off = matches!(run.end, RunEnd::Limit(_) | RunEnd::ScriptLimit(_) | RunEnd::Early);
+    let is_cut_off = matches!(
+        run.end,
+        RunEnd::Limit(_) | RunEnd::ScriptLimit(_) | RunEnd::Early | RunEnd::NeverReady(_)
+    );
     let mut results = Vec::new();
     if !is_cut_off && (violations.is_empty() || run.request.options.keep_going) {
         let (time, event) = (run.world.now(), run.world.events());
@@ -111,6 +114,7 @@ fn why_incomplete(run: &FinishedRun<'_>) -> Option<Reason> {
         RunEnd::InScript(at) => {
             Reason::new("script", format!("the run ended at {time}, when the script was at {at}"))
         }
+        RunEnd::NeverReady(why) => Reason::new("never-ready", why.clone()),
         RunEnd::InSearch(why) => Reason::new(SEARCH, why.clone()),
     })
 }

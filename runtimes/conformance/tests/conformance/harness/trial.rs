@@ -44,6 +44,7 @@ impl Trial {
         let end = json!({ "when": FINISHED, "at_most": "3h" });
         let scenario = json!({ "format_version": 1, "name": "subject", "nodes": 1, "end": end });
         Trial { runtime, job: Job::new(subject), scenario, traces_calls: false }
+            .with("checks", json!(["keeps-running"]))
     }
 
     /// Runs this subject at each boot but the first. The run then ends only when it returns.
@@ -86,7 +87,6 @@ impl Trial {
                 params["vars"] = json!({ "job": json!(self.job).to_string() });
                 params["environment"][JOB_VARIABLE] = json!("{{ vars.job }}");
                 params["log"]["milestones"] = json!({ FINISHED: format!("^{FINISHED_LINE}") });
-                scenario["checks"] = json!(["keeps-running"]);
                 ("server", seedbed_server::protocols()[0])
             }
         };

@@ -1,3 +1,8 @@
 //! Threads, processes, signals and timers.
 
+mod exits;
+mod processes;
+mod races;
+mod signals;
+mod timers;
 mod waiting;

@@ -17,9 +17,6 @@ use crate::linux::clock::WALL_CLOCK_AT_START_S;
 use crate::linux::sandbox::PRIVATE_MOUNTS;
 use crate::linux::supervisor::Supervisor;
 
-/// The files in `/proc` that are the same in every run. All others seem to be missing.
-const STABLE_IN_PROC: [&str; 7] =
-    ["cpuinfo", "meminfo", "stat", "self/cmdline", "self/exe", "self/fd", "self/maps"];
 /// The calls that the real kernel answers in the same way in every run.
 const REPEATABLE: [Sysno; 32] = [
     Sysno::chdir,
@@ -81,6 +78,12 @@ impl FileTable {
         })
     }
 
+    /// The inode number that the program sees in place of a real one.
+    pub(super) fn visible_inode(&mut self, device: u64, inode: u64) -> u64 {
+        let unused = self.inodes.len() as u64 + 1;
+        *self.inodes.entry([device, inode]).or_insert(unused)
+    }
+
     /// Whether a device is one of the host's own mounts.
     pub(super) fn is_private(&self, device: u64) -> bool {
         self.private_devices.contains(&device)
@@ -96,31 +99,11 @@ pub(super) fn absolute(call: &Call, folder: i32, path: PathBuf) -> nix::Result<P
     Ok(fs::read_link(call.thread.proc_file(&link)).map_err(|_| Errno::EBADF)?.join(path))
 }
 
-fn is_stable_in_proc(path: &Path) -> bool {
-    STABLE_IN_PROC.iter().any(|name| path.starts_with(Path::new("/proc").join(name)))
-}
-
-/// Whether a file seems to be missing. The links in `/proc` may lead to files that are not hidden.
-fn is_hidden(file: &Path) -> bool {
-    let is_in_proc = |target: PathBuf| target.starts_with("/proc");
-    file.starts_with("/proc")
-        && !is_stable_in_proc(file)
-        && file.canonicalize().is_ok_and(is_in_proc)
-}
-
 /// The absolute path of the regular file that a call names.
 fn named_file(call: &Call, folder: i32, path: u64) -> Option<PathBuf> {
     // An empty or null path stands for the descriptor itself.
     let path = call.thread.read_path(path).ok().filter(|path| !path.as_os_str().is_empty())?;
     absolute(call, folder, path).ok().filter(|path| path.is_file())
-}
-
-/// Programs expect that they can open a file that `access` has found.
-fn check_access(call: &Call, folder: i32, path: u64) -> CallResult {
-    match named_file(call, folder, path) {
-        Some(file) if is_hidden(&file) => Err(Errno::ENOENT),
-        _ => Ok(Outcome::Pass),
-    }
 }
 
 impl Supervisor {
@@ -133,8 +116,8 @@ impl Supervisor {
             Sysno::fstat => self.stat(call, second),
             Sysno::stat | Sysno::lstat => self.stat_path(call, libc::AT_FDCWD, first, second),
             Sysno::newfstatat => self.stat_path(call, first as i32, second, third),
-            Sysno::access => check_access(call, libc::AT_FDCWD, first),
-            Sysno::faccessat | Sysno::faccessat2 => check_access(call, first as i32, second),
+            Sysno::access | Sysno::faccessat | Sysno::faccessat2 => Ok(Outcome::Pass),
+            Sysno::readlink | Sysno::readlinkat => Ok(Outcome::Pass),
             Sysno::flock => self.lock(call),
             Sysno::statfs | Sysno::fstatfs => {
                 let (kind, block, count) = (libc::EXT4_SUPER_MAGIC as u64, 4096, 1 << 20);
@@ -158,9 +141,6 @@ impl Supervisor {
         if let Some(result) = self.open_data(call, &path, flags) {
             return result;
         }
-        if path.starts_with("/proc") {
-            return if is_stable_in_proc(&path) { Ok(Outcome::Pass) } else { Err(Errno::ENOENT) };
-        }
         self.record_file(&path);
         Ok(Outcome::Pass)
     }
@@ -183,8 +163,11 @@ impl Supervisor {
 
     /// Adds a file or folder to the run's footprint, if it belongs to the real machine.
     pub(in crate::linux) fn record_file(&mut self, path: &Path) {
-        // The links in `/dev` would lead to the supervisor's own descriptors.
-        if path.starts_with("/dev") || !self.files.recorded.insert(path.to_owned()) {
+        // The links in `/dev` and `/proc` would lead to the supervisor's own descriptors.
+        if path.starts_with("/dev")
+            || path.starts_with("/proc")
+            || !self.files.recorded.insert(path.to_owned())
+        {
             return;
         }
         let Ok(metadata) = fs::metadata(path) else { return };
@@ -197,10 +180,6 @@ impl Supervisor {
     /// The size and the time of a file are inputs too: Python checks its cache with them.
     fn stat_path(&mut self, call: &Call, folder: i32, path: u64, address: u64) -> CallResult {
         if let Some(file) = named_file(call, folder, path) {
-            // Programs expect that they can open a file that `stat` has found.
-            if is_hidden(&file) {
-                return Err(Errno::ENOENT);
-            }
             self.record_file(&file);
         }
         self.stat(call, address)
@@ -238,8 +217,7 @@ impl Supervisor {
             words[SIZE] = 4096;
         }
         words[BLOCKS] = words[SIZE].div_ceil(512);
-        let unused = self.files.inodes.len() as u64 + 1;
-        words[INODE] = *self.files.inodes.entry([words[DEVICE], words[INODE]]).or_insert(unused);
+        words[INODE] = self.files.visible_inode(words[DEVICE], words[INODE]);
         // MariaDB takes a file on the device of `/dev/shm` for persistent memory, and skips syncs.
         let unused = self.files.devices.len() as u64 + 1;
         words[DEVICE] = *self.files.devices.entry(words[DEVICE]).or_insert(unused);

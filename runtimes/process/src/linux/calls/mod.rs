@@ -9,13 +9,17 @@
 mod disk;
 mod files;
 mod futex;
+mod identity;
+mod ipc;
 pub(super) mod limits;
 mod network;
 mod polling;
+mod proc_files;
 mod processes;
 mod real_files;
 mod scheduling;
 mod signals;
+mod stand_ins;
 mod streams;
 mod system;
 mod time;
@@ -28,12 +32,15 @@ use std::os::fd::OwnedFd;
 use nix::errno::Errno;
 use seedbed_linux::catalog;
 use seedbed_linux::errno::CallError;
+use seedbed_linux::stalls::StallPoint;
 use syscalls::Sysno;
 
 pub(super) use disk::DataFiles;
 pub(super) use files::FileTable;
 pub(super) use futex::FutexKey;
+pub(super) use ipc::IpcTimes;
 pub(super) use network::SocketTable;
+pub(super) use stand_ins::StandIns;
 pub(super) use streams::StandardStreams;
 pub(super) use timers::Timers;
 
@@ -53,7 +60,6 @@ pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::arch_prctl,
     Sysno::brk,
     Sysno::fcntl,
-    Sysno::getcwd,
     Sysno::getegid,
     Sysno::geteuid,
     Sysno::getgid,
@@ -65,15 +71,11 @@ pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::mprotect,
     Sysno::mremap,
     Sysno::munmap,
-    Sysno::readlink,
-    Sysno::readlinkat,
-    Sysno::rt_sigaction,
     Sysno::rt_sigprocmask,
     Sysno::rt_sigreturn,
     Sysno::set_robust_list,
     Sysno::set_tid_address,
     Sysno::sigaltstack,
-    Sysno::umask,
 ];
 
 /// The calls with which a loop polls. A poll is empty if it returns 0.
@@ -155,13 +157,22 @@ impl Supervisor {
         if self.output.ending.is_some() {
             return false;
         }
-        self.finish_call(&call, result.unwrap_or_else(|error| Outcome::Return(-(error as i64))));
+        let outcome = result.unwrap_or_else(|error| Outcome::Return(-(error as i64)));
+        self.finish_call(&call, outcome);
+        // An interrupted call must deliver its signal before another thread can take it.
+        let has_succeeded = matches!(outcome, Outcome::Return(0..) | Outcome::Executed(0..));
+        if has_succeeded && self.maybe_stall(id, StallPoint::After) {
+            self.thread(id).state = ThreadState::Ready { signal: 0 };
+            return false;
+        }
         true
     }
 
     fn dispatch(&mut self, call: &Call) -> CallResult {
         let subjects = [
+            Supervisor::stand_in_call,
             Supervisor::real_file_call,
+            Supervisor::proc_link_call,
             Supervisor::time_call,
             Supervisor::futex_call,
             Supervisor::transfer_call,
@@ -172,6 +183,8 @@ impl Supervisor {
             Supervisor::timer_call,
             Supervisor::limit_call,
             Supervisor::process_call,
+            Supervisor::identity_call,
+            Supervisor::ipc_call,
             Supervisor::signal_call,
             Supervisor::scheduling_call,
             Supervisor::system_call,

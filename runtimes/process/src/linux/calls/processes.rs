@@ -1,15 +1,31 @@
 //! The creation and the end of threads and processes.
 
+use std::fs;
+
+use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::{Pid, getpgid};
 use syscalls::Sysno;
 
-use super::{Call, CallResult, Outcome};
+use super::transfer::is_nonblocking;
+use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::supervisor::Supervisor;
 use crate::linux::tracee::Tracee;
 
 /// The size of a `rusage`.
 pub(super) const USAGE_BYTES: usize = size_of::<libc::rusage>();
+
+/// The supervisor could not follow a child with one of these flags.
+const UNSUPPORTED_CLONE_FLAGS: i32 =
+    libc::CLONE_NEWUSER | libc::CLONE_PARENT | libc::CLONE_UNTRACED;
+
+/// The process that a descriptor from `pidfd_open` stands for.
+pub(super) fn process_of_descriptor(call: &Call, number: u64) -> Option<Tracee> {
+    let details = call.thread.proc_file(&format!("fdinfo/{}", number as i32));
+    let details = fs::read_to_string(details).ok()?;
+    let id = details.lines().find_map(|line| line.strip_prefix("Pid:"))?;
+    id.trim().parse().ok().map(Tracee::from_argument)
+}
 
 /// The children for which a call waits.
 #[derive(Clone, Copy)]
@@ -36,9 +52,19 @@ impl Supervisor {
     pub(super) fn process_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, fourth, fifth, _] = call.arguments;
         Some(match call.name {
-            Sysno::clone | Sysno::fork | Sysno::vfork | Sysno::execve | Sysno::exit_group => {
-                Ok(Outcome::Pass)
+            Sysno::clone if first as i32 & UNSUPPORTED_CLONE_FLAGS != 0 => {
+                self.refuse("clone with a namespace or another parent")
             }
+            // Process 1 is the supervisor.
+            Sysno::pidfd_open if first as i32 == 1 => Err(Errno::EPERM),
+            Sysno::pidfd_open => Ok(Outcome::Pass),
+            Sysno::prctl => return self.control_orphan_signal(call),
+            Sysno::clone
+            | Sysno::fork
+            | Sysno::vfork
+            | Sysno::execve
+            | Sysno::execveat
+            | Sysno::exit_group => Ok(Outcome::Pass),
             Sysno::exit => {
                 let threads = self.threads.values().filter(|thread| thread.process == call.process);
                 // The kernel would no longer let the supervisor borrow the process's descriptors.
@@ -55,6 +81,16 @@ impl Supervisor {
                 };
                 self.wait_for_child(call, wanted, third as i32, fourth)
             }
+            Sysno::waitid if first as u32 == libc::P_PIDFD => {
+                let returns_at_once =
+                    self.borrow(call, second).and_then(|file| is_nonblocking(call, &file));
+                let options =
+                    if returns_at_once == Ok(false) { fourth as i32 } else { libc::WNOHANG };
+                match process_of_descriptor(call, second) {
+                    Some(child) => self.wait_for_child(call, Children::One(child), options, fifth),
+                    None => Ok(Outcome::Pass),
+                }
+            }
             Sysno::waitid => {
                 let wanted = match first as u32 {
                     libc::P_PID => Children::One(Tracee::from_argument(second)),
@@ -65,6 +101,24 @@ impl Supervisor {
             }
             Sysno::getpgid | Sysno::getpgrp | Sysno::getsid | Sysno::setpgid | Sysno::setsid => {
                 Ok(Outcome::Pass)
+            }
+            _ => return None,
+        })
+    }
+
+    /// The supervisor sends the signal of `PR_SET_PDEATHSIG` itself, because SIGKILL from the
+    /// kernel would end a process outside any turn.
+    fn control_orphan_signal(&mut self, call: &Call) -> Option<CallResult> {
+        let [option, argument, ..] = call.arguments;
+        let signal = &mut self.processes.get_mut(&call.process)?.orphan_signal;
+        Some(match option as i32 {
+            libc::PR_SET_PDEATHSIG if argument > libc::SIGRTMAX() as u64 => Err(Errno::EINVAL),
+            libc::PR_SET_PDEATHSIG => {
+                *signal = argument as i32;
+                SUCCESS
+            }
+            libc::PR_GET_PDEATHSIG => {
+                call.thread.write(argument, &signal.to_le_bytes()).and(SUCCESS)
             }
             _ => return None,
         })

@@ -73,7 +73,7 @@ impl FileArgument {
 }
 
 /// Like `canonicalize`, but `/proc/self` is the caller, and not the supervisor.
-fn resolve_links(call: &Call, path: &Path, follows_last: bool) -> Option<PathBuf> {
+pub(super) fn resolve_links(call: &Call, path: &Path, follows_last: bool) -> Option<PathBuf> {
     const LINKS_MAX: u32 = 40;
 
     let mut rest = Vec::from_iter(path.iter().rev().map(OsString::from));
@@ -141,6 +141,9 @@ impl Supervisor {
             let path = path.display();
             self.give_up(format!("opens {path}, which is a pipe or device of the real machine"));
             return Some(Err(Errno::EACCES));
+        }
+        if path.starts_with("/proc") {
+            return self.use_proc_file(call, &path);
         }
         if !is_in_project(&path) {
             return None;

@@ -3,49 +3,55 @@
 //! They are real. The kernel delivers one when its thread continues, which is a repeatable point.
 //! The supervisor only has to end the virtual wait of that thread.
 
+use std::fs;
+use std::mem::offset_of;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
 use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::getpgid;
-use procfs_core::FromRead;
-use procfs_core::process::Status;
+use seedbed_linux::exits::ExitReason;
+use seedbed_linux::signals::{IGNORED_BY_DEFAULT, STOPPING, bit};
 use syscalls::Sysno;
 
+use super::processes::process_of_descriptor;
 use super::time::{Fraction, read_timeout};
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::native::kernel;
+use crate::linux::native::signals::SignalInfo;
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::Wait;
 use crate::linux::tracee::{Registers, Tracee};
 
-/// The signals that do nothing unless they have a handler.
-const IGNORED_BY_DEFAULT: u64 =
-    bit(libc::SIGCHLD) | bit(libc::SIGCONT) | bit(libc::SIGURG) | bit(libc::SIGWINCH);
-
 /// The kernel's `ERESTARTSYS`. It becomes a restart or `EINTR`, as the signal's handler has asked.
 const RESTART_IF_WANTED: i64 = 512;
 
-const fn bit(signal: i32) -> u64 {
-    1 << (signal - 1)
-}
-
 /// The sets of signals of one thread, each with one [`bit`] per signal.
-struct SignalSets {
-    pending: u64,
-    blocked: u64,
+pub(super) struct SignalSets {
+    pub(super) pending: u64,
+    pub(super) blocked: u64,
     /// The signals that run a handler or end the process.
     effective: u64,
+    /// The signals that have their default action.
+    by_default: u64,
 }
 
 impl SignalSets {
-    fn of(thread: Tracee) -> SignalSets {
-        let status = Status::from_file(thread.proc_file("status")).expect("the tracee exists");
+    pub(super) fn of(thread: Tracee) -> SignalSets {
+        // The name of a thread need not be UTF-8.
+        let status = fs::read(thread.proc_file("status")).expect("the tracee exists");
+        let status = String::from_utf8_lossy(&status);
+        let (_, sets) = status.split_once("\nSigPnd:").expect("a status lists the signals");
+        let mut sets =
+            sets.split_ascii_whitespace().step_by(2).flat_map(|set| u64::from_str_radix(set, 16));
+        let [own, shared, blocked, ignored, caught] =
+            std::array::from_fn(|_| sets.next().expect("five sets"));
         SignalSets {
-            pending: status.sigpnd | status.shdpnd,
-            blocked: status.sigblk,
-            effective: status.sigcgt | !(status.sigign | IGNORED_BY_DEFAULT),
+            pending: own | shared,
+            blocked,
+            effective: caught | !(ignored | IGNORED_BY_DEFAULT),
+            by_default: !(caught | ignored),
         }
     }
 }
@@ -69,11 +75,21 @@ impl Supervisor {
         let process_of = |id| self.threads.get(&Tracee::from_argument(id)).map(|id| id.process);
         Some(match call.name {
             Sysno::kill => self.send_from(call, self.targets_of_kill(call), second as i32),
-            Sysno::tkill => self.send_from(call, Vec::from_iter(process_of(first)), second as i32),
-            Sysno::tgkill => self.send_from(call, Vec::from_iter(process_of(second)), third as i32),
+            Sysno::tkill | Sysno::rt_sigqueueinfo => {
+                self.send_from(call, Vec::from_iter(process_of(first)), second as i32)
+            }
+            Sysno::tgkill | Sysno::rt_tgsigqueueinfo => {
+                self.send_from(call, Vec::from_iter(process_of(second)), third as i32)
+            }
+            Sysno::pidfd_send_signal if call.arguments[3] as u32 != 0 => Err(Errno::EINVAL),
+            Sysno::pidfd_send_signal => {
+                let target =
+                    process_of_descriptor(call, first).filter(|id| self.processes.contains_key(id));
+                self.send_from(call, Vec::from_iter(target), second as i32)
+            }
             Sysno::pause | Sysno::rt_sigsuspend => Ok(Outcome::Block(Wait::Nothing)),
             Sysno::rt_sigtimedwait => self.wait_for_signal(call),
-            Sysno::rt_sigpending => Ok(Outcome::Pass),
+            Sysno::rt_sigaction | Sysno::rt_sigpending => Ok(Outcome::Pass),
             _ => return None,
         })
     }
@@ -95,49 +111,111 @@ impl Supervisor {
         if signal == libc::SIGSTOP {
             return self.refuse("kill with SIGSTOP");
         }
-        if call.arguments[0] as i32 == 1 {
+        if call.arguments[0] as i32 == 1 && call.name != Sysno::pidfd_send_signal {
             // Process 1 is the supervisor.
             return Err(Errno::EPERM);
         }
-        if signal != libc::SIGKILL || targets.is_empty() {
-            for target in targets {
-                self.note_signal_to(target);
-            }
+        if targets.is_empty() || !(1..=libc::SIGRTMAX()).contains(&signal) {
             return Ok(Outcome::Pass);
         }
-        // SIGKILL acts at once, even on a stopped thread. Its victims must not die in parallel.
-        for target in targets.iter().filter(|target| **target != call.process) {
-            kernel::send_signal(target.0, None, libc::SIGKILL)?;
-            self.end_process(*target, ExitStatus::from_raw(libc::SIGKILL));
+        if signal == libc::SIGKILL {
+            for target in targets.iter().filter(|target| **target != call.process) {
+                self.send_signal(*target, None, signal);
+            }
+            return if targets.contains(&call.process) { Ok(Outcome::Pass) } else { SUCCESS };
         }
-        if targets.contains(&call.process) { Ok(Outcome::Pass) } else { SUCCESS }
+        for target in &targets {
+            self.note_signal_to(*target);
+            if let Some(process) =
+                self.processes.get_mut(target).filter(|_| *target != call.process)
+            {
+                process.foreign_signals |= bit(signal);
+            }
+        }
+        if let (Sysno::kill, &[target]) = (call.name, &targets[..])
+            && let Some(first) = self.preferred_thread(target, signal)
+        {
+            self.thread(first).redirected_signals |= bit(signal);
+            let (orig_rax, rdi) = (Sysno::tkill.id() as u64, first.0.as_raw() as u64);
+            let redirected = Registers { orig_rax, rdi, ..call.registers };
+            return Ok(Outcome::Executed(self.execute(call, Some(redirected))));
+        }
+        Ok(Outcome::Pass)
     }
 
-    /// Sends the signal of a timer. Like Linux, the supervisor prefers the process's first thread.
+    /// Linux gives a signal for a process to its first thread, unless that blocks it. Here all
+    /// threads are stopped, so the next one to run would take it. `None` if any thread may.
+    pub(super) fn preferred_thread(&self, process: Tracee, signal: i32) -> Option<Tracee> {
+        let has_others =
+            self.threads.iter().any(|(id, thread)| thread.process == process && *id != process);
+        (has_others && SignalSets::of(process).blocked & bit(signal) == 0).then_some(process)
+    }
+
+    /// Sends a signal to a process or one of its threads, unless the process has ended.
     pub(in crate::linux) fn send_signal(
         &mut self,
         process: Tracee,
         thread: Option<Tracee>,
         signal: i32,
     ) {
-        let first = (SignalSets::of(process).blocked & bit(signal) == 0).then_some(process);
-        // The named thread may have ended.
-        let _ = kernel::send_signal(process.0, thread.or(first).map(|thread| thread.0), signal);
-        self.note_signal_to(process);
+        if !self.processes.contains_key(&process) {
+            return;
+        }
+        let thread =
+            thread.or_else(|| self.preferred_thread(process, signal)).map(|thread| thread.0);
+        kernel::send_signal(process.0, thread, signal).expect("the process exists");
+        if signal == libc::SIGKILL {
+            // It acts at once, even on a stopped thread. Its victims must not die in parallel.
+            self.end_process(process, ExitStatus::from_raw(signal));
+        } else {
+            self.note_signal_to(process);
+        }
+    }
+
+    /// Examines the signal that a thread is about to receive, and corrects its details.
+    pub(in crate::linux) fn prepare_delivery(&mut self, id: Tracee, signal: i32) {
+        if STOPPING & bit(signal) != 0 && SignalSets::of(id).by_default & bit(signal) != 0 {
+            return self
+                .give_up("stops a process with a signal, which is not simulated".to_owned());
+        }
+        let thread = self.thread(id);
+        let mut info = SignalInfo::arriving_at(id.0).expect("the thread has a signal");
+        if thread.redirected_signals & bit(signal) != 0 {
+            thread.redirected_signals &= !bit(signal);
+            info.code = libc::SI_USER;
+        }
+        if signal == libc::SIGCHLD {
+            info.child_times = [0; 2];
+        }
+        info.replace_at(id.0).expect("the thread has a signal");
+
+        let process = thread.process;
+        if ExitReason::of_signal(signal).is_crash() {
+            let name = fs::read_to_string(process.proc_file("comm")).unwrap_or_default();
+            self.processes.get_mut(&process).expect("a known process").name =
+                name.trim().to_owned();
+        }
     }
 
     /// Makes the blocked threads of a process look for a signal.
     pub(in crate::linux) fn note_signal_to(&mut self, process: Tracee) {
         for thread in self.threads.values_mut().filter(|thread| thread.process == process) {
             thread.may_have_signal = true;
+            thread.may_have_pending = true;
         }
+        self.stand_ins.rearm(process);
     }
 
     fn wait_for_signal(&mut self, call: &Call) -> CallResult {
-        let [set, _, timeout, ..] = call.arguments;
+        let [set, info, timeout, ..] = call.arguments;
         let [wanted] = call.thread.read_words(set)?;
         if SignalSets::of(call.thread).pending & wanted != 0 {
-            return Ok(Outcome::Pass);
+            let signal = self.execute(call, None);
+            if signal == i64::from(libc::SIGCHLD) && info != 0 {
+                call.thread
+                    .write_words(info + offset_of!(SignalInfo, child_times) as u64, [0; 2])?;
+            }
+            return Ok(Outcome::Executed(signal));
         }
         let timeout = read_timeout(call.thread, timeout, Fraction::Nanoseconds)?;
         self.block(call, Wait::Nothing, timeout, Err(Errno::EAGAIN))

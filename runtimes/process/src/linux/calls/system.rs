@@ -2,24 +2,17 @@
 
 use nix::errno::Errno;
 use nix::libc;
+use seedbed_linux::machine;
 use seedbed_linux::scheduling::are_random_flags;
 use syscalls::Sysno;
 
-use super::processes::USAGE_BYTES;
 use super::transfer::TRANSFER_BYTES_MAX;
 use super::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::clock::SECOND_NS;
 use crate::linux::supervisor::Supervisor;
 
 /// The calls that concern only the caller's own settings.
-const OWN_SETTINGS: [Sysno; 6] = [
-    Sysno::capget,
-    Sysno::getgroups,
-    Sysno::getresgid,
-    Sysno::getresuid,
-    Sysno::personality,
-    Sysno::prctl,
-];
+const OWN_SETTINGS: [Sysno; 5] =
+    [Sysno::capget, Sysno::getresgid, Sysno::getresuid, Sysno::personality, Sysno::prctl];
 
 impl Supervisor {
     pub(super) fn system_call(&mut self, call: &Call) -> Option<CallResult> {
@@ -34,18 +27,11 @@ impl Supervisor {
                 thread.write(first, &self.random_bytes(length as usize)).and(value(length))
             }
             Sysno::uname => {
-                let fields = ["Linux", &self.launch.host_name, "6.1.0", "#1", "x86_64", ""];
-                let padded = fields.map(|field| format!("{field:\0<65}"));
-                thread.write(first, padded.concat().as_bytes()).and(SUCCESS)
+                thread.write(first, &machine::system_names(&self.launch.host_name)).and(SUCCESS)
             }
-            Sysno::sysinfo => {
-                // The last field is the unit of the sizes.
-                let (uptime, memory) = (uptime_ns / SECOND_NS, self.launch.memory_bytes);
-                let fields = [uptime, 0, 0, 0, memory, memory, 0, 0, 0, 0, 1, 0, 0, 1];
-                thread.write_words(first, fields).and(SUCCESS)
-            }
-            Sysno::getrusage => thread.write(second, &[0; USAGE_BYTES]).and(SUCCESS),
-            Sysno::times => thread.write_words(first, [0; 4]).and(value(uptime_ns / 10_000_000)),
+            Sysno::sysinfo => thread
+                .write_words(first, machine::system_info(uptime_ns, self.launch.memory_bytes))
+                .and(SUCCESS),
             name if OWN_SETTINGS.contains(&name) => Ok(Outcome::Pass),
             // Some file systems answer the same, so callers fall back on `read` and `write`.
             Sysno::copy_file_range => Err(Errno::EOPNOTSUPP),

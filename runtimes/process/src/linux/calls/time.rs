@@ -2,10 +2,11 @@
 
 use nix::errno::Errno;
 use nix::libc;
+use seedbed_linux::machine::ClockKind;
 use syscalls::Sysno;
 
 use super::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::clock::{SECOND_NS, Timeout};
+use crate::linux::clock::{SECOND_NS, Timeout, process_clock, thread_clock};
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::Wait;
 use crate::linux::tracee::Tracee;
@@ -57,8 +58,10 @@ impl Supervisor {
         Some(match call.name {
             Sysno::clock_gettime => {
                 self.clock.allow_reads(self.rng.below(2 * READS_PER_STOP));
-                let time = split_time(self.clock.read(first as i32), Fraction::Nanoseconds);
-                call.thread.write_words(second, time).and(SUCCESS)
+                self.resolve_clock(call, first).and_then(|clock| {
+                    let time = split_time(self.clock.read(clock), Fraction::Nanoseconds);
+                    call.thread.write_words(second, time).and(SUCCESS)
+                })
             }
             Sysno::gettimeofday => {
                 let time = split_time(wall_ns, Fraction::Microseconds);
@@ -68,23 +71,41 @@ impl Supervisor {
                 let seconds = wall_ns / SECOND_NS;
                 call.thread.write_words(first, [seconds]).and(Ok(Outcome::Return(seconds as i64)))
             }
-            Sysno::clock_getres => call.thread.write_words(second, [0, 1]).and(SUCCESS),
-            Sysno::nanosleep => self.sleep(call, first, None),
+            Sysno::clock_getres => self
+                .resolve_clock(call, first)
+                .and_then(|_| call.thread.write_words(second, [0, 1]).and(SUCCESS)),
+            Sysno::nanosleep => self.sleep(call, first, libc::CLOCK_MONOTONIC, false),
             Sysno::clock_nanosleep => {
                 let is_absolute = second as i32 & libc::TIMER_ABSTIME != 0;
-                self.sleep(call, third, is_absolute.then_some(first as i32))
+                self.resolve_clock(call, first)
+                    .and_then(|clock| self.sleep(call, third, clock, is_absolute))
             }
             Sysno::sched_yield => SUCCESS,
             _ => return None,
         })
     }
 
-    /// Sleeps for the time at `address`, or until `absolute_clock` shows that time.
-    fn sleep(&mut self, call: &Call, address: u64, absolute_clock: Option<i32>) -> CallResult {
-        let time = read_timeout(call.thread, address, Fraction::Nanoseconds)?;
+    /// The id under which the supervisor keeps the clock that a program names.
+    pub(super) fn resolve_clock(&self, call: &Call, id: u64) -> nix::Result<i32> {
+        let existing = |id: i32| {
+            let owner = Tracee::from_argument(id as u64);
+            if self.threads.contains_key(&owner) { Ok(owner) } else { Err(Errno::EINVAL) }
+        };
+        Ok(match ClockKind::of(id as i32).ok_or(Errno::EINVAL)? {
+            ClockKind::Wall => libc::CLOCK_REALTIME,
+            ClockKind::Monotonic => libc::CLOCK_MONOTONIC,
+            ClockKind::Process(0) => process_clock(call.process),
+            ClockKind::Thread(0) => thread_clock(call.thread),
+            ClockKind::Process(id) => process_clock(existing(id)?),
+            ClockKind::Thread(id) => thread_clock(existing(id)?),
+        })
+    }
+
+    /// Sleeps for the time at `address`, or until the clock shows that time.
+    fn sleep(&mut self, call: &Call, address: u64, clock: i32, is_absolute: bool) -> CallResult {
+        let time_ns = join_time(call.thread.read_words(address)?, Fraction::Nanoseconds)?;
         // Linux applies the timer slack even to a sleep of 0, so a loop around it lets time pass.
-        let time = if time == Timeout::After(0) { Timeout::After(1) } else { time };
-        let timeout = absolute_clock.map_or(time, |clock| as_absolute(time, clock));
+        let timeout = self.clock.timeout_on(clock, time_ns.max(1), is_absolute);
         self.block(call, Wait::Nothing, timeout, SUCCESS)
     }
 

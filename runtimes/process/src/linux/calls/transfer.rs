@@ -114,9 +114,6 @@ impl Supervisor {
             name if READS.contains(&name) => self.read(call),
             name if WRITES.contains(&name) => self.write(call),
             Sysno::close | Sysno::dup2 | Sysno::dup3 | Sysno::close_range => {
-                if call.name == Sysno::close {
-                    self.timers.forget_descriptor(call.process, call.arguments[0]);
-                }
                 self.may_close = true;
                 self.pass_with_change()
             }

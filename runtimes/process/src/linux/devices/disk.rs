@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use nix::errno::Errno;
 use nix::libc;
+use seedbed_linux::exits::DiskTrouble;
 use seedbed_sim::{DiskError, DiskErrorKind, DiskResult, File, FileSystem, OpenFlags, SyncToken};
 
-use crate::excuses::DiskTrouble;
 use crate::linux::queries::{FileQuery, FinishedSync, Handle, PathQuery, Response};
 
 /// The unit in which Linux caches a file and writes it back.

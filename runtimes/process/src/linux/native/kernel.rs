@@ -146,3 +146,9 @@ pub(in crate::linux) fn start_ticking(period: Duration) -> nix::Result<()> {
     };
     Errno::result(result).map(drop)
 }
+
+/// The value of one semaphore in a System V set.
+pub(in crate::linux) fn semaphore_value(set: i32, index: u16) -> nix::Result<i32> {
+    // SAFETY: With this command, the call takes only numbers.
+    Errno::result(unsafe { libc::semctl(set, index.into(), libc::GETVAL) })
+}

@@ -4,3 +4,4 @@ pub(super) mod clock_page;
 pub(super) mod cpu;
 pub(super) mod entry;
 pub(super) mod kernel;
+pub(super) mod signals;

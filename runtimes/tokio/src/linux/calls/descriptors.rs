@@ -67,6 +67,7 @@ pub(super) fn blocking<T>(
 
         let deadline = timeout.map(|timeout| start.saturating_add(timeout));
         if direction.is_some() && deadline.is_none_or(|deadline| process.now() < deadline) {
+            super::signals::check_restartable(thread)?;
             thread.wait_for(Wait::Io, deadline);
         } else if direction.is_some() || !thread.count_poll() {
             return Err(Errno(libc::EAGAIN));

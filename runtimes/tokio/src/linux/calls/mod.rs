@@ -14,6 +14,7 @@ mod paths;
 mod pipes;
 mod polling;
 mod scheduling;
+pub(super) mod signals;
 mod socket_options;
 mod sockets;
 mod system;
@@ -21,6 +22,8 @@ mod waiting;
 
 use seedbed_linux::catalog;
 use seedbed_linux::errno::CallError;
+use seedbed_linux::exits::DiskTrouble;
+use seedbed_linux::stalls::StallPoint;
 use syscalls::Sysno;
 
 pub(super) use self::io::{FIRST_DESCRIPTOR, Io};
@@ -63,11 +66,40 @@ pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
         if number != libc::SYS_clock_gettime && number != libc::SYS_gettimeofday {
             thread.clock_reads.set(0);
         }
-        match dispatch(thread, number, arguments) {
+        let may_switch = touches_shared_state(number, arguments);
+        if may_switch {
+            thread.maybe_switch(number, StallPoint::Before);
+        }
+        let result = dispatch(thread, number, arguments);
+        if let Err(Errno(libc::EIO | libc::ENOSPC)) = result {
+            thread.process.disk_trouble.set(Some(DiskTrouble::FailedCall));
+        }
+        signals::deliver(thread);
+        if may_switch {
+            thread.maybe_switch(number, StallPoint::After);
+        }
+        match result {
             Ok(result) => result as isize,
             Err(Errno(code)) => -code as isize,
         }
     })
+}
+
+/// Whether another thread could notice the order of this call and its own.
+fn touches_shared_state(number: i64, arguments: &[Word; 6]) -> bool {
+    match number {
+        // The caller holds the lock of the stream, and all hosts share that lock.
+        libc::SYS_write | libc::SYS_writev => arguments[0].int() > libc::STDERR_FILENO,
+        libc::SYS_clock_gettime
+        | libc::SYS_gettimeofday
+        | libc::SYS_getrandom
+        | libc::SYS_getpid
+        | libc::SYS_gettid
+        | libc::SYS_prctl
+        | libc::SYS_rt_sigprocmask
+        | libc::SYS_sched_getaffinity => false,
+        _ => true,
+    }
 }
 
 fn dispatch(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> CallResult {
@@ -79,6 +111,7 @@ fn dispatch(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> Call
         .or_else(|| files::dispatch(thread, number, arguments))
         .or_else(|| paths::dispatch(thread, number, arguments))
         .or_else(|| scheduling::dispatch(thread, number, arguments))
+        .or_else(|| signals::dispatch(thread, number, arguments))
         .or_else(|| system::dispatch(thread, number, arguments));
     #[cfg(target_arch = "x86_64")]
     let result = result.or_else(|| legacy::dispatch(thread, number, arguments));

@@ -273,6 +273,7 @@ fn until_ready(
         if count > 0 || deadline.is_some_and(|deadline| thread.process.now() >= deadline) {
             return Ok(count);
         }
+        super::signals::check(thread)?;
         thread.wait_for(Wait::Io, deadline);
     }
 }

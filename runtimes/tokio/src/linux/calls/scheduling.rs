@@ -3,15 +3,14 @@
 use std::cell::Cell;
 
 use seedbed_linux::errno::{self, CallError};
+use seedbed_linux::machine::CPUS;
 use seedbed_linux::scheduling::{self, SchedulingCall, ThreadSettings};
 
-use super::{CallResult, fail_call, system};
+use super::{CallResult, fail_call};
 use crate::linux::native::memory::Word;
 use crate::linux::native::overrides::donor_id;
 use crate::linux::thread::{NAME_BYTES, Thread};
 
-/// A multi-thread runtime starts one worker for each CPU.
-const CPUS: u32 = 2;
 const BAD_ADDRESS: CallError = CallError::Errno(libc::EFAULT);
 
 pub(super) fn dispatch(
@@ -66,8 +65,7 @@ impl SchedulingCall for HostedCall {
             return Some(&self.thread.settings);
         }
         let process = self.thread.process;
-        let first_id = system::process_id(process);
-        let found = process.find_thread(|thread| first_id + thread.number as usize == id as usize);
+        let found = process.find_thread(|thread| thread.id() == id);
         // Functions such as `pthread_setaffinity_np` pass the id that the C library has stored.
         let found = found.or_else(|| process.find_thread(|thread| donor_id(thread) == id));
         Some(&found?.settings)

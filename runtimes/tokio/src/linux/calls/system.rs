@@ -1,17 +1,18 @@
 //! The calls about the process and its machine. No answer depends on the real ones.
 
+use seedbed_linux::exits::ExitReason;
+use seedbed_linux::machine::{self, MEMORY_BYTES, USER_ID};
 use seedbed_linux::scheduling::are_random_flags;
 
-use super::files::USER;
-use super::{CallResult, Errno, not_simulated};
+use super::{CallResult, Errno, not_simulated, signals};
 use crate::linux::ending::Ending;
 use crate::linux::native::memory::{Plain, Word, page_bytes};
 use crate::linux::process::Process;
-use crate::linux::thread::{STACK_BYTES, Thread, Wait};
+use crate::linux::thread::{STACK_BYTES, Thread};
 
-/// The memory that each host reports, all of it free.
-const MEMORY_BYTES: u64 = 8 << 30;
 const OPEN_FILES_MAX: u64 = 1 << 20;
+/// A program that sets a lower limit probably expects to reach it, and no limit is enforced.
+const OPEN_FILES_MIN: u64 = 1024;
 
 const PR_GET_AUXV: i32 = 0x4155_5856;
 
@@ -28,41 +29,31 @@ pub(super) fn dispatch(
             process.fill_random(buffer);
             buffer.len()
         }),
-        libc::SYS_getpid => Ok(process_id(process)),
-        libc::SYS_gettid => Ok(process_id(process) + thread.number as usize),
+        libc::SYS_getpid => Ok(process.id() as usize),
+        libc::SYS_gettid => Ok(thread.id() as usize),
         libc::SYS_getppid => Ok(1),
         libc::SYS_getuid | libc::SYS_geteuid | libc::SYS_getgid | libc::SYS_getegid => {
-            Ok(USER as usize)
+            Ok(USER_ID as usize)
         }
+        libc::SYS_getresuid | libc::SYS_getresgid => {
+            all[..3].iter().try_for_each(|out| out.write(USER_ID)).map(|()| 0)
+        }
+        libc::SYS_setuid | libc::SYS_setgid => set_ids(&all[..1]),
+        libc::SYS_setreuid | libc::SYS_setregid => set_ids(&all[..2]),
+        libc::SYS_setresuid | libc::SYS_setresgid => set_ids(&all[..3]),
+        libc::SYS_getgroups => Ok(0),
+        libc::SYS_setgroups => Err(Errno(libc::EPERM)),
         libc::SYS_umask => Ok(0o022),
         libc::SYS_uname => describe_machine(process, first),
-        libc::SYS_sysinfo => describe_memory(first),
-        libc::SYS_getrusage => second.write(libc::rusage::zeroed()).map(|()| 0),
-        libc::SYS_prlimit64 => {
-            let limit = match second.int() as u32 {
-                libc::RLIMIT_NOFILE => OPEN_FILES_MAX,
-                libc::RLIMIT_STACK => STACK_BYTES as u64,
-                _ => libc::RLIM_INFINITY,
-            };
-            fourth.write_optional(libc::rlimit { rlim_cur: limit, rlim_max: limit });
-            Ok(0)
+        libc::SYS_sysinfo => {
+            first.write(machine::system_info(process.now(), MEMORY_BYTES)).map(|()| 0)
         }
+        libc::SYS_getrusage => second.write(libc::rusage::zeroed()).map(|()| 0),
+        libc::SYS_prlimit64 => change_limit(process, second.int() as u32, third, fourth),
         libc::SYS_prctl => match first.int() {
             PR_GET_AUXV => auxiliary_vector(second, third.size()),
             option => not_simulated(&format!("the option {option} of `prctl`")),
         },
-        // No signal ever arrives. The earlier action is the default, and no signal was blocked.
-        libc::SYS_rt_sigaction => {
-            third.write_optional([0_u64; 4]);
-            Ok(0)
-        }
-        libc::SYS_rt_sigprocmask => {
-            third.write_optional(0_u64);
-            Ok(0)
-        }
-        libc::SYS_tgkill if third.int() == libc::SIGABRT => {
-            thread.end_process(Ending::fault("a thread has aborted"))
-        }
         libc::SYS_exit_group => thread.exit(first.int()),
         libc::SYS_clone | libc::SYS_clone3 => not_simulated("a child process (`clone`)"),
         _ => return None,
@@ -78,41 +69,49 @@ fn auxiliary_vector(out: Word, room: usize) -> CallResult {
     Ok(size_of_val(&vector))
 }
 
-/// Differs between the boots of a host, as it would in reality.
-pub(super) fn process_id(process: &Process) -> usize {
-    1_000 * process.incarnation as usize
+fn set_ids(ids: &[Word]) -> CallResult {
+    let is_allowed = machine::may_assume_ids(ids.iter().map(|id| id.int() as u32));
+    if is_allowed { Ok(0) } else { Err(Errno(libc::EPERM)) }
 }
 
-fn describe_memory(out: Word) -> CallResult {
-    let mut memory = libc::sysinfo::zeroed();
-    memory.mem_unit = 1;
-    memory.totalram = MEMORY_BYTES;
-    memory.freeram = MEMORY_BYTES;
-    out.write(memory).map(|()| 0)
-}
-
-fn describe_machine(process: &Process, out: Word) -> CallResult {
-    let mut names = libc::utsname::zeroed();
-    let host = process.host.to_string();
-    let fields = [
-        (&mut names.sysname, "Linux"),
-        (&mut names.nodename, &host),
-        (&mut names.release, "6.1.0"),
-        (&mut names.machine, std::env::consts::ARCH),
-    ];
-    for (field, text) in fields {
-        for (letter, byte) in field.iter_mut().zip(text.bytes()) {
-            *letter = byte as libc::c_char;
+fn change_limit(process: &Process, resource: u32, new: Word, old: Word) -> CallResult {
+    let initial = match resource {
+        libc::RLIMIT_NOFILE => OPEN_FILES_MAX,
+        libc::RLIMIT_STACK => STACK_BYTES as u64,
+        libc::RLIMIT_CORE => 0,
+        0..=libc::RLIMIT_RTTIME => libc::RLIM_INFINITY,
+        _ => return Err(Errno(libc::EINVAL)),
+    };
+    let stored = process.limits.borrow().get(&resource).copied();
+    let before = stored.unwrap_or(libc::rlimit { rlim_cur: initial, rlim_max: initial });
+    if let Some(new) = new.read_optional::<libc::rlimit>() {
+        if new.rlim_cur > new.rlim_max {
+            return Err(Errno(libc::EINVAL));
         }
+        if new.rlim_max > before.rlim_max {
+            return Err(Errno(libc::EPERM));
+        }
+        let least = if resource == libc::RLIMIT_NOFILE { OPEN_FILES_MIN } else { initial };
+        if new.rlim_cur < least {
+            not_simulated(&format!("a lower limit for the resource {resource} of `setrlimit`"));
+        }
+        process.limits.borrow_mut().insert(resource, new);
     }
-    out.write(names).map(|()| 0)
+    old.write_optional(before);
+    Ok(0)
+}
+
+fn describe_machine(process: &Process, mut out: Word) -> CallResult {
+    let names = machine::system_names(&process.host.to_string());
+    out.bytes_mut(names.len())?.copy_from_slice(&names);
+    Ok(0)
 }
 
 /// `std::process::exit` remembers its first caller in a static, and makes every later one pause.
 pub(super) fn pause(thread: &Thread) -> CallResult {
     if thread.process.run.has_seen_exit.get() {
-        thread.end_process(Ending::Exit("exits".to_owned()));
+        // The real code is unknown, and no verdict depends on it.
+        thread.end_process(Ending::Exit(ExitReason::Code(1), "exited".to_owned()));
     }
-    thread.wait_for(Wait::Time, None);
-    unreachable!("no signal ever arrives")
+    signals::suspend(thread, thread.blocked_signals.get())
 }

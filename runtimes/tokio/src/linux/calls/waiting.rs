@@ -1,8 +1,9 @@
 //! Clocks, sleeps and futexes.
 
-use libc::{CLOCK_REALTIME, CLOCK_REALTIME_COARSE, CLOCK_TAI, timespec};
+use libc::{CLOCK_REALTIME, timespec};
+use seedbed_linux::machine::ClockKind;
 
-use super::{CallResult, Errno, not_simulated};
+use super::{CallResult, Errno, not_simulated, signals};
 use crate::linux::ending::Ending;
 use crate::linux::native::memory::{Word, is_static};
 use crate::linux::process::Process;
@@ -13,6 +14,7 @@ const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
 /// A thread that waits this long for a lock in a static ends the run. The owner has probably
 /// crashed, and a real restart would have freed the lock.
 const STATIC_WAIT_MAX_NS: u64 = 5 * NANOSECONDS_PER_SECOND;
+const STATIC_RETRY_NS: u64 = 1_000_000;
 
 pub(super) fn dispatch(
     thread: &'static Thread,
@@ -21,7 +23,15 @@ pub(super) fn dispatch(
 ) -> Option<CallResult> {
     let [first, second, third, fourth, ..] = *all;
     Some(match number {
+        libc::SYS_clock_gettime | libc::SYS_clock_getres | libc::SYS_clock_nanosleep
+            if ClockKind::of(first.int()).is_none() =>
+        {
+            Err(Errno(libc::EINVAL))
+        }
         libc::SYS_clock_gettime => second.write(read_clock(thread, first.int())).map(|()| 0),
+        libc::SYS_futex if has_partial_bitset(second.int(), all[5].int()) => {
+            not_simulated("a futex with a bit set")
+        }
         libc::SYS_futex => futex(thread, first, second.int(), third.int() as u32, fourth),
         libc::SYS_gettimeofday => {
             let now = read_clock(thread, CLOCK_REALTIME);
@@ -32,8 +42,8 @@ pub(super) fn dispatch(
             second.write_optional(timespec_of(1));
             Ok(0)
         }
-        libc::SYS_nanosleep => sleep(thread, libc::CLOCK_MONOTONIC, 0, first),
-        libc::SYS_clock_nanosleep => sleep(thread, first.int(), second.int(), third),
+        libc::SYS_nanosleep => sleep(thread, libc::CLOCK_MONOTONIC, 0, first, second),
+        libc::SYS_clock_nanosleep => sleep(thread, first.int(), second.int(), third, fourth),
         libc::SYS_sched_yield => {
             if !thread.count_poll() {
                 thread.let_others_run();
@@ -57,9 +67,10 @@ pub(super) fn timespec_of(nanoseconds: u64) -> timespec {
 }
 
 fn time_on(process: &Process, clock: i32) -> u64 {
-    match clock {
-        CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_TAI => process.wall_clock(),
-        _ => process.now(),
+    match ClockKind::of(clock) {
+        Some(ClockKind::Wall) => process.wall_clock(),
+        Some(ClockKind::Process(_) | ClockKind::Thread(_)) => process.cpu_time_ns.get(),
+        Some(ClockKind::Monotonic) | None => process.now(),
     }
 }
 
@@ -73,15 +84,35 @@ fn read_clock(thread: &Thread, clock: i32) -> timespec {
     timespec_of(time_on(thread.process, clock))
 }
 
-fn sleep(thread: &Thread, clock: i32, flags: i32, time: Word) -> CallResult {
-    let (process, time) = (thread.process, nanoseconds(time.read()?));
+fn sleep(thread: &Thread, clock: i32, flags: i32, time: Word, left: Word) -> CallResult {
+    let time: timespec = time.read()?;
+    if time.tv_sec < 0 || time.tv_nsec as u64 >= NANOSECONDS_PER_SECOND {
+        return Err(Errno(libc::EINVAL));
+    }
+    if !matches!(ClockKind::of(clock), Some(ClockKind::Wall | ClockKind::Monotonic)) {
+        not_simulated("a sleep on a clock of CPU time");
+    }
+    let (process, time) = (thread.process, nanoseconds(time));
     let deadline = match flags & libc::TIMER_ABSTIME {
         0 => process.now().saturating_add(time),
         _ => deadline_on(process, clock, time),
     };
     thread.count_poll();
-    thread.wait_for(Wait::Time, Some(deadline));
-    Ok(0)
+    while signals::check(thread).is_ok() {
+        thread.wait_for(Wait::Signal, Some(deadline));
+        if process.now() >= deadline {
+            return Ok(0);
+        }
+    }
+    if flags & libc::TIMER_ABSTIME == 0 {
+        left.write_optional(timespec_of(deadline.saturating_sub(process.now())));
+    }
+    Err(Errno(libc::EINTR))
+}
+
+fn has_partial_bitset(operation: i32, bits: i32) -> bool {
+    let command = operation & libc::FUTEX_CMD_MASK;
+    matches!(command, libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET) && bits != -1
 }
 
 fn futex(
@@ -112,6 +143,13 @@ fn futex(
 }
 
 fn wait(thread: &'static Thread, address: usize, deadline: Option<u64>) -> CallResult {
+    signals::check(thread)?;
+    // A stalled thread of another host may hold the lock, and it could not wake this thread. A
+    // spurious wake-up makes the caller try again.
+    if is_static(address) && deadline.is_none() && thread.process.has_stalled_neighbour() {
+        thread.wait_for(Wait::Time, Some(thread.process.now() + STATIC_RETRY_NS));
+        return Ok(0);
+    }
     let futexes = &thread.process.run.futexes;
     let limit = is_static(address).then(|| thread.process.now() + STATIC_WAIT_MAX_NS);
     futexes.borrow_mut().entry(address).or_default().push(thread);
@@ -128,6 +166,10 @@ fn wait(thread: &'static Thread, address: usize, deadline: Option<u64>) -> CallR
         futexes.remove(&address);
     }
     drop(futexes);
+    if deadline.or(limit).is_none_or(|end| thread.process.now() < end) {
+        // A signal has ended the wait. Another thread may have taken it meanwhile.
+        return signals::check_restartable(thread).map(|()| 0);
+    }
     if deadline.is_none() {
         thread.end_process(Ending::shared_static("has waited for 5 s on a lock in a static"));
     }

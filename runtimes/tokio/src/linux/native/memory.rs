@@ -34,7 +34,6 @@ macro_rules! plain {
 plain!(u8, u16, i32, u32, u64, usize, IoVector, MessageHeader);
 plain!(libc::epoll_event, libc::flock, libc::itimerspec, libc::pollfd, libc::rlimit, libc::rusage);
 plain!(libc::sockaddr_in, libc::stat, libc::statfs, libc::statx, libc::timespec, libc::timeval);
-plain!(libc::sysinfo, libc::utsname);
 
 // SAFETY: An array has only the bits of its items.
 unsafe impl<T: Plain, const N: usize> Plain for [T; N] {}

@@ -6,6 +6,7 @@
 //! | `fiber` | hosted threads that take turns on the simulator's thread |
 //! | `traps` | the seccomp filter, and the signal handlers that catch system calls and faults |
 //! | `overrides` | the functions that replace those of the C library |
+//! | `signals` | the signal handlers of hosted code, and their statics |
 //! | `heap` | memory whose addresses are the same in every run |
 //! | `memory` | access to the arguments of a system call |
 //! | `cpu` | the registers of each architecture |
@@ -17,6 +18,7 @@ pub(super) mod fiber;
 mod heap;
 pub(super) mod memory;
 pub(super) mod overrides;
+pub(super) mod signals;
 pub(super) mod traps;
 pub(super) mod zygote;
 

@@ -11,6 +11,7 @@ use std::net::SocketAddrV4;
 use std::sync::{Mutex, PoisonError};
 
 use libc::{addrinfo, pthread_attr_t, pthread_key_t, pthread_t, sockaddr_in};
+use seedbed_linux::stalls::StallPoint;
 
 use super::Mode;
 use super::memory::Word;
@@ -92,6 +93,35 @@ system_calls! {
     writev(fd, parts, count) = SYS_writev;
 }
 
+/// Defines functions that change the ids of the process. The originals would signal every donor.
+macro_rules! id_calls {
+    ($($name:ident = $number:ident;)*) => {$(
+        #[unsafe(no_mangle)]
+        unsafe extern "C" fn $name(a: usize, b: usize, c: usize) -> c_int {
+            // SAFETY: The function has at most three arguments, and ignores the other registers.
+            unsafe {
+                match hosted_caller() {
+                    Some(_) => syscall(libc::$number, a, b, c, 0, 0, 0) as c_int,
+                    None => original!($name: fn(usize, usize, usize) -> c_int)(a, b, c),
+                }
+            }
+        }
+    )*};
+}
+
+// A process has only one id, so setting the effective one is the same as setting all.
+id_calls! {
+    setuid = SYS_setuid;
+    seteuid = SYS_setuid;
+    setreuid = SYS_setreuid;
+    setresuid = SYS_setresuid;
+    setgid = SYS_setgid;
+    setegid = SYS_setgid;
+    setregid = SYS_setregid;
+    setresgid = SYS_setresgid;
+    setgroups = SYS_setgroups;
+}
+
 fn read_clock(clock: libc::clockid_t) -> libc::timespec {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `now` outlives the call.
@@ -143,6 +173,17 @@ unsafe extern "C" fn exit(code: c_int) -> ! {
     }
 }
 
+/// The original would hold the lock of the simulator's heap during its system call.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn fork() -> c_int {
+    if let Some(thread) = hosted_caller() {
+        Mode::Simulator.enter();
+        thread.end_process(Ending::not_simulated("a child process (`fork`)"));
+    }
+    // SAFETY: The type is that of the C library's function.
+    unsafe { original!(fork: fn() -> c_int)() }
+}
+
 type StartRoutine = unsafe extern "C" fn(*mut c_void) -> *mut c_void;
 
 #[unsafe(no_mangle)]
@@ -171,6 +212,7 @@ unsafe extern "C" fn pthread_create(
         let created = thread.process.spawn(stack_bytes, body);
         // SAFETY: The caller has provided room for the handle.
         unsafe { *handle = created as pthread_t };
+        thread.maybe_switch(libc::SYS_clone, StallPoint::After);
     });
     0
 }
@@ -189,6 +231,16 @@ unsafe extern "C" fn pthread_join(handle: pthread_t, result: *mut usize) -> c_in
         *result = returned;
     }
     0
+}
+
+/// The original would name the donor, whose id differs between runs.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_kill(handle: pthread_t, signal: c_int) -> c_int {
+    let Some(thread) = hosted_caller() else {
+        // SAFETY: The type is that of the C library's function.
+        return unsafe { original!(pthread_kill: fn(pthread_t, c_int) -> c_int)(handle, signal) };
+    };
+    Mode::Simulator.during(|| calls::signals::send_to_handle(thread, handle as usize, signal))
 }
 
 /// The scheduler frees each hosted thread when it ends, whether it is detached or not.
@@ -218,7 +270,10 @@ unsafe extern "C-unwind" fn _Unwind_RaiseException(exception: *mut [u8; 8]) -> c
     let is_panic = unsafe { *exception } == *b"MOZ\0RUST";
     if let Some(thread) = hosted_caller().filter(|_| is_panic) {
         Mode::Simulator.enter();
-        thread.end_process(Ending::fault("a thread has panicked under the program's own hook"));
+        thread.end_process(Ending::fault(
+            libc::SIGABRT,
+            "a thread has panicked under the program's own hook",
+        ));
     }
     // SAFETY: The type is that of the original.
     unsafe { original!(_Unwind_RaiseException: fn(*mut [u8; 8]) -> c_int)(exception) }

@@ -209,7 +209,7 @@ extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, _: *mut c_void) {
         libc::SIGSEGV | libc::SIGBUS => "a thread has accessed invalid memory",
         _ => "a thread has executed an invalid instruction",
     };
-    thread.end_process(Ending::fault(problem))
+    thread.end_process(Ending::fault(signal, problem))
 }
 
 extern "C" fn on_tick(_: c_int, _: *mut siginfo_t, _: *mut c_void) {

@@ -19,7 +19,7 @@ use std::time::Duration;
 use seedbed_sim::{IsolatedJob, IsolationError};
 
 use super::overrides::original;
-use super::{fiber, heap, traps};
+use super::{fiber, heap, signals, traps};
 use crate::linux::prepare_run;
 
 /// A process with this variable becomes a zygote.
@@ -202,6 +202,7 @@ extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mu
     unsafe { hide_vdso(arguments.add(count as usize + 1)) };
     // SAFETY: The call only changes a setting. Without it, each donor would map its own heap.
     unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) };
+    signals::locate_statics();
     loop {
         let mut status = 0;
         // SAFETY: The zygote has only one thread, so the child inherits no lock. The child ends

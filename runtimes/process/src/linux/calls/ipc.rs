@@ -1,0 +1,162 @@
+//! Shared memory and semaphores of System V.
+//!
+//! Each boot has its own IPC namespace, so the objects are real. The supervisor replaces their
+//! times, and does the waiting.
+
+use std::collections::BTreeMap;
+use std::mem::offset_of;
+
+use nix::errno::Errno;
+use nix::libc;
+use syscalls::Sysno;
+
+use super::time::{Fraction, read_timeout};
+use super::{Call, CallResult, Outcome};
+use crate::linux::clock::SECOND_NS;
+use crate::linux::native::kernel;
+use crate::linux::supervisor::Supervisor;
+
+/// Linux's `SEMOPM`.
+const OPERATIONS_MAX: usize = 500;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum IpcObject {
+    Segment(i32),
+    Semaphores(i32),
+}
+
+/// Seconds on the wall clock. Linux reports 0 for an event that has not happened.
+#[derive(Clone, Copy, Debug, Default)]
+struct ObjectTimes {
+    changed: u64,
+    /// The latest `shmat` or `semop`.
+    used: u64,
+    detached: u64,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::linux) struct IpcTimes(BTreeMap<IpcObject, ObjectTimes>);
+
+/// Whether a `semop` would wait. If it has an error instead, the real call reports that.
+fn would_wait(call: &Call) -> nix::Result<bool> {
+    let [set, address, count, ..] = call.arguments;
+    if count as u32 as usize > OPERATIONS_MAX {
+        return Err(Errno::E2BIG);
+    }
+    // A `sembuf` has an index, a change and flags, of 16 bits each.
+    let mut operations = vec![[[0; 2]; 3]; count as u32 as usize];
+    call.thread.read_into(address, operations.as_flattened_mut().as_flattened_mut())?;
+    let mut values = BTreeMap::new();
+    for operation in operations {
+        let [index, change, flags] = operation.map(i16::from_le_bytes).map(i32::from);
+        let Ok(stored) = kernel::semaphore_value(set as i32, index as u16) else {
+            return Ok(false);
+        };
+        let value = values.entry(index).or_insert(stored);
+        *value += change;
+        if *value < 0 || (change == 0 && *value != 0) {
+            return Ok(flags & libc::IPC_NOWAIT == 0);
+        }
+    }
+    Ok(false)
+}
+
+impl Supervisor {
+    pub(super) fn ipc_call(&mut self, call: &Call) -> Option<CallResult> {
+        let [first, second, third, fourth, ..] = call.arguments;
+        let (segment, set) =
+            (IpcObject::Segment(first as i32), IpcObject::Semaphores(first as i32));
+        Some(match call.name {
+            // The simulated machine has reserved no huge pages.
+            Sysno::shmget if third as i32 & libc::SHM_HUGETLB != 0 => Err(Errno::ENOMEM),
+            Sysno::shmget => self.get_object(call, IpcObject::Segment),
+            Sysno::semget => self.get_object(call, IpcObject::Semaphores),
+            Sysno::shmat => self.use_object(call, segment, |times| &mut times.used),
+            Sysno::shmdt => self.detach_segment(call),
+            Sysno::shmctl => self.control_object(call, segment, second as i32, third),
+            Sysno::semctl => self.control_object(call, set, third as i32, fourth),
+            Sysno::semop => self.change_semaphores(call, 0),
+            Sysno::semtimedop => self.change_semaphores(call, fourth),
+            _ => return None,
+        })
+    }
+
+    fn get_object(&mut self, call: &Call, object_of: fn(i32) -> IpcObject) -> CallResult {
+        let id = self.execute(call, None);
+        if id >= 0 {
+            let changed = self.clock.read(libc::CLOCK_REALTIME) / SECOND_NS;
+            let times = ObjectTimes { changed, ..ObjectTimes::default() };
+            self.ipc_times.0.entry(object_of(id as i32)).or_insert(times);
+        }
+        Ok(Outcome::Executed(id))
+    }
+
+    /// Executes a call that does not wait. If it succeeds, it sets one of the object's times.
+    fn use_object(
+        &mut self,
+        call: &Call,
+        object: IpcObject,
+        time_in: fn(&mut ObjectTimes) -> &mut u64,
+    ) -> CallResult {
+        let result = self.execute(call, None);
+        if let Some(times) = self.ipc_times.0.get_mut(&object).filter(|_| result >= 0) {
+            *time_in(times) = self.clock.read(libc::CLOCK_REALTIME) / SECOND_NS;
+            self.epoch += 1;
+        }
+        // `shmat` returns an address, and the digest leaves those out.
+        Ok(Outcome::Executed(result.min(0)))
+    }
+
+    fn detach_segment(&mut self, call: &Call) -> CallResult {
+        let mut maps = call.thread.memory_maps().into_iter();
+        let map = maps.find(|map| map.address.0 == call.arguments[0]).ok_or(Errno::EINVAL)?;
+        // The inode of a segment is its id.
+        self.use_object(call, IpcObject::Segment(map.inode as i32), |times| &mut times.detached)
+    }
+
+    fn control_object(
+        &mut self,
+        call: &Call,
+        object: IpcObject,
+        command: i32,
+        address: u64,
+    ) -> CallResult {
+        match (object, command) {
+            (_, libc::IPC_STAT) => self.describe_object(call, object, address),
+            (_, libc::IPC_RMID) => self.pass_with_change(),
+            (_, libc::IPC_SET) | (IpcObject::Semaphores(_), libc::SETVAL | libc::SETALL) => {
+                self.use_object(call, object, |times| &mut times.changed)
+            }
+            (IpcObject::Semaphores(_), libc::GETVAL | libc::GETALL | libc::GETPID) => {
+                Ok(Outcome::Pass)
+            }
+            _ => self.refuse(&format!("{} with the command {command}", call.name)),
+        }
+    }
+
+    fn describe_object(&mut self, call: &Call, object: IpcObject, address: u64) -> CallResult {
+        let result = self.execute(call, None);
+        if let Some(times) = self.ipc_times.0.get(&object).filter(|_| result == 0) {
+            // A set of semaphores has a reserved word in place of the second time.
+            let offset = match object {
+                IpcObject::Segment(_) => offset_of!(libc::shmid_ds, shm_atime),
+                IpcObject::Semaphores(_) => offset_of!(libc::semid_ds, sem_otime),
+            };
+            let words = [times.used, times.detached, times.changed];
+            call.thread.write_words(address + offset as u64, words)?;
+        }
+        Ok(Outcome::Executed(result))
+    }
+
+    fn change_semaphores(&mut self, call: &Call, timeout: u64) -> CallResult {
+        let set = call.arguments[0] as i32;
+        if self.thread(call.thread).call.has_blocked && kernel::semaphore_value(set, 0).is_err() {
+            return Err(Errno::EIDRM);
+        }
+        if would_wait(call)? {
+            let timeout = read_timeout(call.thread, timeout, Fraction::Nanoseconds)?;
+            return self.block(call, self.any_change(), timeout, Err(Errno::EAGAIN));
+        }
+        self.use_object(call, IpcObject::Semaphores(set), |times| &mut times.used)
+    }
+}

@@ -1,0 +1,150 @@
+//! The files in `/proc`, by whichever path a program reaches them.
+//!
+//! Most real ones differ between runs. A file is therefore real only if it repeats. Otherwise it
+//! has a generated text, or it seems to be missing and the reports list it.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use nix::errno::Errno;
+use nix::libc;
+use procfs_core::FromRead;
+use procfs_core::process::Stat;
+use seedbed_linux::proc_files::{MachineFacts, ProcessFacts};
+use syscalls::Sysno;
+
+use super::files::absolute;
+use super::real_files::resolve_links;
+use super::stand_ins::HANDOVER_FILE;
+use super::{Call, CallResult, Outcome};
+use crate::linux::clock::process_clock;
+use crate::linux::supervisor::Supervisor;
+use crate::linux::thread::ThreadState;
+use crate::linux::tracee::Tracee;
+
+/// The entries of a process's folder that are the same in every run.
+const REPEATABLE: [&str; 9] =
+    ["auxv", "children", "cmdline", "cwd", "environ", "exe", "fd", "root", "task"];
+/// The same for the files about its network namespace.
+const REPEATABLE_IN_NET: [&str; 2] = ["net/if_inet6", "net/route"];
+
+enum ProcEntry {
+    Real,
+    Generated(String),
+    Hidden,
+}
+
+/// Splits a name such as `7/stat` or `7/task/8/stat` into its thread and the rest.
+fn split_owner(name: &str) -> Option<(Tracee, &str)> {
+    let (id, rest) = name.split_once('/').unwrap_or((name, ""));
+    let owner = Tracee::from_argument(id.parse().ok()?);
+    rest.strip_prefix("task/").map_or(Some((owner, rest)), split_owner)
+}
+
+/// The real list of mappings, without the numbers of devices and inodes.
+fn list_mappings(owner: Tracee) -> Option<String> {
+    let mut text = String::new();
+    for line in fs::read_to_string(owner.proc_file("maps")).ok()?.lines() {
+        let fields = Vec::from_iter(line.splitn(6, ' '));
+        let [range, access, offset, _, _, path] = fields[..] else { return None };
+        text += &format!("{range} {access} {offset} 00:00 0 {}\n", path.trim_start());
+    }
+    Some(text)
+}
+
+impl Supervisor {
+    /// Handles a call whose resolved path lies in `/proc`. `None` if the real kernel may answer.
+    pub(super) fn use_proc_file(&mut self, call: &Call, path: &Path) -> Option<CallResult> {
+        let name = path.strip_prefix("/proc").ok()?.to_str()?;
+        let real = fs::symlink_metadata(path).ok().filter(|real| !real.is_symlink())?;
+        let open_flags = match call.name {
+            Sysno::open => Some(call.arguments[1] as i32),
+            Sysno::openat => Some(call.arguments[2] as i32),
+            _ => None,
+        };
+        match self.proc_entry(name) {
+            ProcEntry::Generated(text) => Some(self.open_text(call, &text, open_flags?)),
+            ProcEntry::Hidden if open_flags.is_some() || !real.is_dir() => {
+                let name =
+                    split_owner(name).map_or(name.to_owned(), |(_, rest)| format!("PID/{rest}"));
+                self.output.refused_calls.push(format!("/proc/{name}"));
+                Some(Err(Errno::ENOENT))
+            }
+            _ => None,
+        }
+    }
+
+    fn proc_entry(&self, name: &str) -> ProcEntry {
+        let text = match split_owner(name) {
+            // Process 1 is the supervisor.
+            Some((owner, _)) if owner.0.as_raw() == 1 => None,
+            Some((_, rest)) if rest.is_empty() || REPEATABLE.contains(&rest) => {
+                return ProcEntry::Real;
+            }
+            Some((_, rest)) if REPEATABLE_IN_NET.contains(&rest) => return ProcEntry::Real,
+            Some((owner, "maps")) => list_mappings(owner),
+            Some((owner, rest)) => self.facts_of(owner).and_then(|facts| facts.file(rest)),
+            None if name.is_empty() => return ProcEntry::Real,
+            None => {
+                let facts = MachineFacts {
+                    host_name: &self.launch.host_name,
+                    cpus: self.launch.cpus,
+                    memory_bytes: self.launch.memory_bytes,
+                    uptime_ns: self.clock.read(libc::CLOCK_MONOTONIC),
+                };
+                facts.file(name)
+            }
+        };
+        text.map_or(ProcEntry::Hidden, ProcEntry::Generated)
+    }
+
+    fn facts_of(&self, id: Tracee) -> Option<ProcessFacts> {
+        let real = Stat::from_file(id.proc_file("stat")).ok()?;
+        let thread = self.threads.get(&id);
+        let process = thread.map_or(id, |thread| thread.process);
+        Some(ProcessFacts {
+            thread: real.pid,
+            process: process.0.as_raw(),
+            parent: real.ppid,
+            group: real.pgrp,
+            session: real.session,
+            name: real.comm,
+            state: match thread.map(|thread| thread.state) {
+                None => "Z (zombie)",
+                Some(ThreadState::Blocked(_)) => "S (sleeping)",
+                Some(_) => "R (running)",
+            },
+            threads: real.num_threads as usize,
+            cpu_time_ns: self.clock.read(process_clock(process)),
+        })
+    }
+
+    fn open_text(&mut self, call: &Call, text: &str, flags: i32) -> CallResult {
+        if flags & libc::O_ACCMODE != libc::O_RDONLY {
+            // A container mounts parts of `/proc` in this way too.
+            return Err(Errno::EROFS);
+        }
+        fs::write(HANDOVER_FILE, text).map_err(|_| Errno::ENOMEM)?;
+        self.hand_over_file(call, flags).map(Outcome::Executed)
+    }
+
+    /// Replaces the real inode in a target such as `socket:[1234]`.
+    pub(super) fn proc_link_call(&mut self, call: &Call) -> Option<CallResult> {
+        let [first, second, third, fourth, ..] = call.arguments;
+        let (folder, path, buffer, room) = match call.name {
+            Sysno::readlink => (libc::AT_FDCWD, first, second, third as i32),
+            Sysno::readlinkat => (first as i32, second, third, fourth as i32),
+            _ => return None,
+        };
+        let path = absolute(call, folder, call.thread.read_path(path).ok()?).ok()?;
+        let link = resolve_links(call, &path, false).filter(|link| link.starts_with("/proc"))?;
+        let target = fs::read_link(&link).ok().filter(|target| target.is_relative() && room > 0)?;
+        let file = fs::metadata(link).ok()?;
+        let kind = target.to_str()?.strip_suffix(&format!(":[{}]", file.ino()))?;
+        let mut target = format!("{kind}:[{}]", self.files.visible_inode(file.dev(), file.ino()));
+        target.truncate(room as usize);
+        let length = Outcome::Return(target.len() as i64);
+        Some(call.thread.write(buffer, target.as_bytes()).and(Ok(length)))
+    }
+}

@@ -1,0 +1,49 @@
+//! The events of a hosted program that only its runtime can see.
+
+use std::time::Duration;
+
+use crate::node::Node;
+use crate::node::context::Context;
+use crate::node::effects::RawEffect;
+
+/// The property that a host which has been ready is ready again after the heal.
+pub const RECOVERS: &str = "recovers";
+
+/// The start-up of a host's program. See [`Context::startup`].
+#[derive(Clone, Debug, Default)]
+pub struct Startup {
+    /// The reason why the current boot is not ready. `None` once it is.
+    pub problem: Option<String>,
+    /// Whether any boot of the host has been ready.
+    pub has_been_ready: bool,
+    /// At its end, a run waits this long for the host.
+    pub time_max: Duration,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum HostedEvent {
+    Stall(String),
+    Violation { property: &'static str, message: String },
+}
+
+/// Methods for runtimes of hosted programs.
+impl<N: Node> Context<'_, N> {
+    /// Violates one of the [`Node::RUNTIME_INVARIANTS`], unless the run does not check it.
+    pub fn violate(&mut self, property: &'static str, message: String) {
+        let event = HostedEvent::Violation { property, message };
+        self.effects().list.push(RawEffect::Hosted(Box::new(event)));
+    }
+
+    /// Adds the stall of a thread to the trace. An explanation shows those near its violation.
+    pub fn note_stall(&mut self, text: impl FnOnce() -> String) {
+        if self.is_traced() {
+            self.effects().list.push(RawEffect::Hosted(Box::new(HostedEvent::Stall(text()))));
+        }
+    }
+
+    /// The start-up of this host's program. It survives restarts. A healed run does not pass while
+    /// a running host has a [problem](Startup::problem).
+    pub fn startup(&mut self) -> &mut Startup {
+        self.machine.startup_mut()
+    }
+}
