@@ -148,7 +148,7 @@ pub use node::connections::ConnectionEvent;
 pub use node::context::Context;
 pub use node::disk_handle::DiskHandle;
 pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
-pub use node::files::{File, FileSystem, SyncToken};
+pub use node::files::{File, FileSystem, Inodes, SyncToken};
 pub use node::footprint::Footprint;
 pub use node::foreign::Foreign;
 #[doc(hidden)]

@@ -9,6 +9,12 @@ pub mod catalog;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod errno;
 pub mod exits;
+#[cfg(all(
+    target_os = "linux",
+    target_env = "gnu",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
+pub mod files;
 pub mod machine;
 pub mod proc_files;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]

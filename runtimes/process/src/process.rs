@@ -10,10 +10,10 @@ use seedbed_linux::exits::{DiskTrouble, Excuses, ExitReason, NO_CHILD_CRASHES, N
 use seedbed_linux::machine;
 use seedbed_linux::stalls::STALL_MAX;
 use seedbed_sim::sockets::{SocketId, Sockets};
-use seedbed_sim::{Context, DiskResult, FileSystem, LogLevel, Node, NodeId, Obstacle, SyncToken};
+use seedbed_sim::{Context, DiskResult, LogLevel, Node, NodeId, Obstacle, SyncToken};
 
 use crate::platform::{SupervisorLink, describe_machine};
-use crate::wire::{ChildCrash, DiskEntry, Ending, Launch, StepInput, StepOutput};
+use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput};
 
 /// The number of lines that [`Process::describe_log`] shows.
 const LOG_LINES_KEPT: usize = 12;
@@ -126,7 +126,7 @@ impl Process {
             environment: spec.environment.clone().into_iter().collect(),
             host_name: ctx.me().to_string(),
             hosts: sockets.map_or_else(Vec::new, list_hosts),
-            disk: spec.has_disk.then(|| list_folder(&files, "")),
+            has_disk: spec.has_disk,
             logs_stdout: spec.logs_stdout,
             seed: ctx.rng().next(),
             cpus: spec.options.cpus,
@@ -301,21 +301,6 @@ fn last_error(log: &VecDeque<String>) -> Option<String> {
 fn list_hosts(sockets: &Sockets) -> Vec<(String, Ipv4Addr)> {
     let names = (0..).map(|index| NodeId::host(index).to_string());
     names.map_while(|name| Some((name.clone(), sockets.resolve(&name)?))).collect()
-}
-
-/// All names in and below a folder of the disk, parents first.
-fn list_folder(files: &FileSystem, folder: &str) -> Vec<DiskEntry> {
-    let mut entries = Vec::new();
-    for entry in files.read_dir(format!("/{folder}")).expect("no fault affects a listing") {
-        let path = format!("{folder}{}", entry.name);
-        if entry.metadata.is_dir {
-            entries.push(DiskEntry { path: path.clone(), length: None });
-            entries.extend(list_folder(files, &format!("{path}/")));
-        } else {
-            entries.push(DiskEntry { path, length: Some(entry.metadata.len) });
-        }
-    }
-    entries
 }
 
 /// Shortens a line of a program for a message.

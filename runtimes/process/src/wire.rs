@@ -28,8 +28,8 @@ pub(crate) struct Launch {
     pub(crate) host_name: String,
     /// The names and addresses of all hosts. Empty if the program has no network.
     pub(crate) hosts: Vec<(String, Ipv4Addr)>,
-    /// The names on the simulated disk, parents first. `None` if the program has no such disk.
-    pub(crate) disk: Option<Vec<DiskEntry>>,
+    /// Whether the working directory is the simulated disk.
+    pub(crate) has_disk: bool,
     /// Whether standard output counts as standard error.
     pub(crate) logs_stdout: bool,
     pub(crate) seed: u64,
@@ -39,14 +39,6 @@ pub(crate) struct Launch {
     pub(crate) timer_slack_ns: u64,
     pub(crate) cpu_limit: Duration,
     pub(crate) traces_calls: bool,
-}
-
-/// A file or folder on the simulated disk.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct DiskEntry {
-    pub(crate) path: String,
-    /// `None` for a folder.
-    pub(crate) length: Option<u64>,
 }
 
 /// The host's clocks at the start of a step, and its new input.

@@ -4,6 +4,7 @@
 //! `tests/disk/real_folder.rs` checks that against a real directory.
 
 use std::borrow::Cow;
+use std::ops::Range;
 
 use bitflags::bitflags;
 
@@ -145,7 +146,7 @@ impl Contents {
         if truncates {
             self.set_len(inode, 0)?;
         }
-        self.open.entry(inode).or_default().handles += 1;
+        self.add_handle(inode);
         Ok(inode)
     }
 
@@ -279,9 +280,9 @@ impl Contents {
         self.truncate(file, &self.path_for_faults(file), len)
     }
 
-    pub(crate) fn allocate_open(&mut self, file: InodeId, len: u64) -> CallResult {
+    pub(crate) fn allocate_open(&mut self, file: InodeId, range: Range<u64>) -> CallResult {
         self.fingerprint.word(file.0);
-        self.allocate(file, &self.path_for_faults(file), len)
+        self.allocate(file, &self.path_for_faults(file), range)
     }
 
     /// Whether `directory` is the one at `prefix`, or lies below it.
@@ -291,7 +292,7 @@ impl Contents {
 
     /// The current path of an open file. It is empty if the file has no name, or if no fault needs
     /// it: the search takes time.
-    fn path_for_faults(&self, file: InodeId) -> String {
+    pub(super) fn path_for_faults(&self, file: InodeId) -> String {
         let path = self.fault_state.as_ref().and_then(|_| self.cache.names.path_of(file));
         path.unwrap_or_default().to_owned()
     }

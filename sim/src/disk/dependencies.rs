@@ -2,7 +2,7 @@
 //!
 //! A sync and a crash both make only some of the journal's operations durable. Both use
 //! [`Dependencies`] to add the earlier operations that those need. The durable tree therefore never
-//! has a cycle or a file with two names, and a rename never loses its file.
+//! has a cycle, and a rename never loses its file or leaves both names.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::inode::InodeId;
 use super::journal::{Change, Operation};
 use super::names::EntryName;
+use super::pages::PageDependencies;
 
 /// The rules that say when a change of a name becomes durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +40,7 @@ pub(super) struct Dependencies {
     needs_directories: bool,
     needs_all_names: bool,
     needs_data_of: BTreeSet<InodeId>,
+    pages: PageDependencies,
 }
 
 impl Dependencies {
@@ -49,6 +51,9 @@ impl Dependencies {
     /// Whether the operation becomes durable, because it is chosen or a later one needs it. Call
     /// this for each operation, from the last one to the first.
     pub(super) fn include(&mut self, operation: &Operation, is_chosen: bool) -> bool {
+        if operation.is_paged && !operation.change.is_of_names() {
+            return self.include_paged(operation, is_chosen);
+        }
         // ext4 has truncations in the same journal as names. The file's earlier writes must come
         // first, or a later sync would apply them after the truncation.
         if self.needs_all_names && matches!(operation.change, Change::Truncate { .. }) {
@@ -57,6 +62,18 @@ impl Dependencies {
         let is_included = is_chosen || self.needs(operation);
         if is_included && operation.change.is_of_names() {
             self.add_needs_of(operation);
+        }
+        is_included
+    }
+
+    fn include_paged(&mut self, operation: &Operation, is_chosen: bool) -> bool {
+        let is_resize = operation.change.written_range().is_none();
+        let is_included = is_chosen
+            || (is_resize && self.needs_all_names)
+            || self.needs(operation)
+            || self.pages.needs(operation);
+        if is_included {
+            self.pages.add_needs_of(operation);
         }
         is_included
     }

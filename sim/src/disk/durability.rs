@@ -4,21 +4,28 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::contents::Contents;
 use super::crash::{self, CrashLoss, CrashModel};
+use super::dependencies::FileSystemKind;
 use super::error::{DiskError, DiskErrorKind, DiskOperation, DiskResult};
 use super::fault_state::{BadWrite, FaultState};
 use super::fingerprint::OperationTag;
 use super::inode::InodeId;
 use super::journal::{Change, Operation, SyncInFlight};
-use super::sync::{SyncCaller, SyncId, SyncRequest};
+use super::sync::{SyncCaller, SyncId, SyncPart, SyncRequest};
 use super::tree::Tree;
 
 /// Syncs.
 impl Contents {
-    /// Requests a sync of one file or directory, or of everything if `inode` is `None`.
-    pub(super) fn request_sync(&mut self, inode: Option<InodeId>) -> SyncRequest {
-        let request = match inode {
+    /// Requests a sync of one file or directory, or of everything if `target` is `None`.
+    pub(super) fn request_sync(&mut self, target: Option<(InodeId, SyncPart)>) -> SyncRequest {
+        // ext4 stores the times together with the length.
+        let has_times = self.kind == FileSystemKind::Ext4
+            || target.is_none_or(|(_, part)| part.has_attributes());
+        if self.journal.is_paged && has_times {
+            self.durable.adopt_times(&self.cache, target.map(|(inode, _)| inode));
+        }
+        let request = match target {
             None => self.journal.cover_all(),
-            Some(inode) => self.journal.cover_inode(inode, self.kind),
+            Some((inode, part)) => self.journal.cover_inode(inode, part, self.kind),
         };
         if let SyncRequest::Starts(id) = request {
             self.fingerprint.entry(OperationTag::SyncRequested).word(id.0);
@@ -30,12 +37,12 @@ impl Contents {
     /// result. A handler cannot be suspended until the sync completes.
     pub(super) fn request_sync_with_result(
         &mut self,
-        inode: Option<InodeId>,
+        target: Option<(InodeId, SyncPart)>,
         caller: SyncCaller,
     ) -> (SyncRequest, DiskResult) {
         // Earlier syncs come first. If one fails, this request covers its names again.
         self.decide_all();
-        let request = self.request_sync(inode);
+        let request = self.request_sync(target);
         if let SyncRequest::Starts(_) = request {
             self.journal.in_flight.back_mut().expect("the sync is in flight").caller = caller;
             self.decide_all();
@@ -44,11 +51,11 @@ impl Contents {
         // error.
         let counts = |sync: &&SyncInFlight| {
             request == SyncRequest::Starts(sync.id)
-                || (inode.is_none() && sync.caller != SyncCaller::Blocks)
+                || (target.is_none() && sync.caller != SyncCaller::Blocks)
         };
         let syncs = self.journal.in_flight.iter().filter(counts);
         let path = syncs.filter_map(|sync| sync.failed.as_ref()?.values().next()).next();
-        let unseen = self.unseen_error.take_if(|_| inode.is_none());
+        let unseen = self.unseen_error.take_if(|_| target.is_none());
         let error = unseen.or(path.map(|path| sync_error(path)));
         (request, error.map_or(Ok(()), Err))
     }
@@ -135,6 +142,10 @@ impl Contents {
             });
         }
         for inode in unlinked {
+            // A hard link in another directory can become durable after the removal.
+            if self.durable.names.count(inode) > 0 || self.journal.will_name(inode) {
+                continue;
+            }
             self.durable.drop_inode(inode);
             // A sync of an open file takes time and can fail, even if the file has no name.
             if !self.open.contains_key(&inode) {
@@ -263,6 +274,7 @@ impl Contents {
                 rebuilt.apply(file, change, self.journal.written(change), &mut self.store);
             }
             rebuilt.drop_unreachable();
+            rebuilt.adopt_times(&self.cache, None);
             self.cache.restore(&rebuilt, touched, &mut self.store);
         }
         self.has_inherited_writes = self.journal.live().next().is_some();
@@ -286,18 +298,32 @@ impl Contents {
 
         let Self { cache, durable, journal, fingerprint, store, fault_state, .. } = self;
         fingerprint.entry(OperationTag::Crash);
-        for (&Operation { file, ref change, .. }, fate) in journal.live().zip(fates) {
+        let is_in_order =
+            matches!(model, CrashModel::Strict | CrashModel::Ordered | CrashModel::Torn);
+        let mut has_zeros = false;
+        for (operation, fate) in journal.live().zip(fates) {
+            let &Operation { file, ref change, .. } = operation;
             fingerprint.word(fate);
             let written = journal.written(change);
             let survivors = &written[..super::inode::index(fate.min(written.len() as u64))];
             if fate != crash::LOST {
                 durable.apply(file, change, survivors, store);
+                durable.adopt_times(cache, Some(file));
                 if let Some(fault_state) = fault_state {
                     clear_rot(fault_state, file, change, survivors.len() as u64);
                 }
+            } else if operation.is_paged
+                && !is_in_order
+                && durable.keep_length_of(operation, store, draw)
+            {
+                fingerprint.entry(OperationTag::Truncate);
+                has_zeros = true;
             }
             loss.operations += u64::from(fate != crash::KEPT);
             loss.bytes += (written.len() - survivors.len()) as u64;
+        }
+        if has_zeros {
+            loss.description += "; a file keeps its new length, with zeros";
         }
         // Do this only after all operations: a later one may make a directory reachable.
         durable.drop_unreachable();
@@ -340,6 +366,11 @@ fn clear_rot(fault_state: &mut FaultState, file: InodeId, change: &Change, writt
     match change {
         Change::Write { offset, .. } => fault_state.rot.clear(file, *offset..offset + written),
         Change::Truncate { len } => fault_state.rot.clear(file, *len..u64::MAX),
-        Change::Allocate { .. } | Change::Create(_) | Change::Rename(_) | Change::Remove(_) => {}
+        Change::Allocate { .. }
+        | Change::Attributes(_)
+        | Change::Create(_)
+        | Change::Link(_)
+        | Change::Rename(_)
+        | Change::Remove(_) => {}
     }
 }

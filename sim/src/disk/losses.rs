@@ -33,6 +33,8 @@ impl Contents {
                 Change::Write { .. } => format!("part of a write to {path}"),
                 Change::Truncate { .. } | Change::Allocate { .. } => format!("resize of {path}"),
                 Change::Create(_) => format!("creation of {}", new_paths[file]),
+                Change::Link(_) => format!("link {}", new_paths[file]),
+                Change::Attributes(_) => format!("mode or times of {path}"),
                 Change::Rename(_) => format!("rename of {path} to {}", new_paths[file]),
                 Change::Remove(_) => format!("removal of {path}"),
             };

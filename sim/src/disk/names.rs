@@ -25,7 +25,7 @@ struct Directory {
     entries: BTreeMap<Box<str>, InodeId>,
 }
 
-/// Invariant: each inode has at most one name.
+/// Invariant: a directory has at most one name.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Names {
     /// A directory that never had a name or an entry is missing here.
@@ -33,10 +33,13 @@ pub(super) struct Names {
     /// Every file that a path leads to, sorted by that path. Most calls name a file by its whole
     /// path, and this index spares them the walk.
     paths: Vec<(Box<str>, InodeId)>,
+    /// The number of names of each inode that has any, including those to which no path leads.
+    counts: BTreeMap<InodeId, u32>,
 }
 
 impl Names {
-    pub(super) const EMPTY: Names = Names { directories: BTreeMap::new(), paths: Vec::new() };
+    pub(super) const EMPTY: Names =
+        Names { directories: BTreeMap::new(), paths: Vec::new(), counts: BTreeMap::new() };
 
     /// The file at `directory` followed by `path`.
     #[inline]
@@ -60,6 +63,10 @@ impl Names {
 
     pub(super) fn lookup(&self, directory: InodeId, name: &str) -> Option<InodeId> {
         self.directories.get(&directory)?.entries.get(name).copied()
+    }
+
+    pub(super) fn count(&self, inode: InodeId) -> u32 {
+        self.counts.get(&inode).copied().unwrap_or(0)
     }
 
     /// The entries of a directory, sorted by name.
@@ -108,6 +115,7 @@ impl Names {
     /// Gives `inode` a name. Returns the inode that had this name before, if any.
     pub(super) fn link(&mut self, entry: &EntryName, inode: InodeId) -> Option<InodeId> {
         let replaced = self.unlink(entry);
+        *self.counts.entry(inode).or_default() += 1;
         self.directory_mut(entry.directory).entries.insert(entry.name.clone(), inode);
         if let Some(path) = self.path_of_entry(entry) {
             self.add_to_index(path, inode);
@@ -118,6 +126,10 @@ impl Names {
     /// Removes a name. Returns the inode that had it, if any.
     pub(super) fn unlink(&mut self, entry: &EntryName) -> Option<InodeId> {
         let inode = self.directories.get_mut(&entry.directory)?.entries.remove(&entry.name)?;
+        match self.count(inode) {
+            1 => self.counts.remove(&inode),
+            count => self.counts.insert(inode, count - 1),
+        };
         if let Some(path) = self.path_of_entry(entry) {
             self.remove_from_index(&path, inode);
         }
@@ -130,6 +142,10 @@ impl Names {
 
     pub(super) fn drop_unreachable(&mut self) {
         self.directories.retain(|_, directory| directory.prefix.is_some());
+        self.counts.clear();
+        for inode in self.directories.values().flat_map(|directory| directory.entries.values()) {
+            *self.counts.entry(*inode).or_default() += 1;
+        }
     }
 
     fn directory_mut(&mut self, id: InodeId) -> &mut Directory {

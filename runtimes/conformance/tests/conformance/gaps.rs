@@ -19,7 +19,8 @@ const CHILDREN: &str = "child processes";
 pub const GAPS: &[Gap] = &[
     // Files.
     gap(Tokio, "files::open_files::a_child_copies_a_file", CHILDREN),
-    gap(Tokio, "files::open_files::a_mapping_and_the_calls_see_each_other", "shared mappings"),
+    gap(Tokio, "files::locks::a_process_waits_for_a_lock_and_sees_a_deadlock", CHILDREN),
+    gap(Tokio, "files::attributes::a_program_on_the_disk_can_run", CHILDREN),
     // Sockets.
     gap(Tokio, "sockets::traffic::a_connection_lives_until_its_last_descriptor_closes", CHILDREN),
     gap(Tokio, "sockets::traffic::processes_of_one_host_can_use_unix_sockets", "Unix sockets"),

@@ -114,7 +114,8 @@ fn untraced_calls() -> Result<FilterRules, BackendError> {
         FilterRules::from_iter(UNTRACED.iter().map(|call| (call.id().into(), Vec::new())));
     let is_anonymous = SeccompCmpOp::MaskedEq(libc::MAP_ANONYMOUS as u64);
     rules.insert(libc::SYS_mmap, only_if(3, is_anonymous, libc::MAP_ANONYMOUS)?);
-    rules.insert(libc::SYS_lseek, only_if(2, SeccompCmpOp::Le, libc::SEEK_END)?);
+    let is_writable = SeccompCmpOp::MaskedEq(libc::PROT_WRITE as u64);
+    rules.insert(libc::SYS_mprotect, only_if(2, is_writable, 0)?);
     Ok(rules)
 }
 

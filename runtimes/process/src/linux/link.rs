@@ -78,6 +78,10 @@ impl SupervisorLink {
         loop {
             match report.map_err(|error| format!("has lost its supervisor: {error}"))? {
                 Report::Done(output) => return Ok(output),
+                Report::Disk(request, now) => {
+                    let reply = self.disk.volume.answer(request, now);
+                    report = self.ask(&reply);
+                }
                 Report::Query(query) => {
                     let response = self.answer(query, sockets.as_deref_mut());
                     report = self.ask(&response);
@@ -92,9 +96,6 @@ impl SupervisorLink {
         match query {
             Query::NewSocket { is_udp } => self.network.open(sockets(), is_udp),
             Query::Socket(handle, query) => self.network.answer(sockets(), handle, query),
-            Query::File(handle, query) => self.disk.answer_for_file(handle, query),
-            Query::Path(path, query) => self.disk.answer_for_path(&path, query),
-            Query::SyncAll => self.disk.sync_all(),
         }
     }
 
@@ -107,7 +108,7 @@ impl SupervisorLink {
     }
 
     pub(crate) fn take_disk_trouble(&mut self) -> Option<DiskTrouble> {
-        self.disk.trouble.take()
+        self.disk.volume.take_trouble()
     }
 
     fn ask<T: serde::de::DeserializeOwned>(

@@ -8,12 +8,15 @@ use std::net::SocketAddrV4;
 use std::os::unix::net::UnixStream;
 
 use nix::errno::Errno;
+use seedbed_linux::files::{DiskReply, DiskRequest};
 use seedbed_sim::codec;
+use seedbed_sim::disk::FileTime;
 use serde::{Deserialize, Serialize};
 
+use super::native::kernel;
 use crate::wire::{self, StepInput, StepOutput};
 
-/// The number of a socket, or of an open file or folder. The node chooses it.
+/// The number of a socket. The node chooses it.
 pub(super) type Handle = u64;
 
 /// The node's message that starts a step.
@@ -34,8 +37,8 @@ pub(super) struct SocketState {
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct FinishedSync {
-    /// The id of the thread that waits.
-    pub(super) thread: i32,
+    /// The value of [`DiskReply::sync`].
+    pub(super) number: u64,
     pub(super) has_failed: bool,
 }
 
@@ -43,6 +46,8 @@ pub(super) struct FinishedSync {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Report {
     Query(Query),
+    /// A request with its time. The node answers with a [`DiskReply`].
+    Disk(DiskRequest, FileTime),
     Done(StepOutput),
 }
 
@@ -53,10 +58,6 @@ pub(super) enum Query {
         is_udp: bool,
     },
     Socket(Handle, SocketQuery),
-    File(Handle, FileQuery),
-    /// The path starts at the root of the disk.
-    Path(String, PathQuery),
-    SyncAll,
 }
 
 /// One call of [`seedbed_sim::sockets::Sockets`].
@@ -91,42 +92,6 @@ pub(super) enum SocketQuery {
     },
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) enum FileQuery {
-    Read {
-        offset: u64,
-        length: u64,
-    },
-    Write {
-        offset: u64,
-        #[serde(with = "codec::bytes")]
-        bytes: Vec<u8>,
-    },
-    SetLength(u64),
-    Allocate(u64),
-    /// A later step brings the [`FinishedSync`].
-    StartSync {
-        thread: i32,
-    },
-    Close,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) enum PathQuery {
-    /// Returns the handle of an existing file or folder.
-    Open,
-    /// Has the effects that `open` has with these flags.
-    Prepare {
-        flags: i32,
-    },
-    CreateFolder,
-    RemoveFile,
-    RemoveFolder,
-    Rename {
-        to: String,
-    },
-}
-
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Response {
     /// The error number, or 0.
@@ -136,8 +101,6 @@ pub(super) struct Response {
     #[serde(with = "codec::bytes")]
     pub(super) bytes: Vec<u8>,
     pub(super) address: Option<SocketAddrV4>,
-    /// The length of the file after the query, even if that has failed.
-    pub(super) length: u64,
     /// The state of the socket after the query, and that of a socket which it has created.
     pub(super) sockets: Vec<SocketState>,
 }
@@ -153,6 +116,12 @@ impl Response {
 pub(super) struct NodeChannel(pub(super) BufReader<UnixStream>);
 
 impl NodeChannel {
+    pub(super) fn ask_disk(&mut self, request: DiskRequest, now: FileTime) -> DiskReply {
+        let sent = wire::send(self.0.get_mut(), &Report::Disk(request, now));
+        // If seedbed has gone, the run is over. All programs end with their supervisor.
+        sent.and_then(|()| wire::receive(&mut self.0)).unwrap_or_else(|_| kernel::exit(0))
+    }
+
     pub(super) fn ask(&mut self, query: Query) -> Response {
         let sent = wire::send(self.0.get_mut(), &Report::Query(query));
         // If seedbed has gone, the next step fails too, and that ends the supervisor.

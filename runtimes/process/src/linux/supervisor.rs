@@ -116,8 +116,7 @@ impl Supervisor {
         let clock = Clock::new().map_err(cannot("create the clock"))?;
         let (streams, [stdin, stdout, stderr]) =
             StandardStreams::new().map_err(cannot("create pipes"))?;
-        let data =
-            DataFiles::new(launch.disk.as_deref()).map_err(cannot("fill the data folder"))?;
+        let data = DataFiles::new(launch.has_disk).map_err(cannot("inspect the data folder"))?;
         let first = image::spawn(&launch, [&stdin, &stdout, &stderr])?;
         kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
         let output = StepOutput {
@@ -165,6 +164,7 @@ impl Supervisor {
         let StepStart { input, sockets, syncs } = start;
         self.clock.synchronize(input.monotonic_ns, input.wall_ns);
         let started_ns = self.clock.now();
+        self.fill_mirror();
         self.streams.add_input(&input.stdin);
         self.on_socket_events(&sockets);
         self.on_finished_syncs(&syncs);

@@ -176,11 +176,3 @@ fn a_mapped_write_to_a_failing_disk_makes_the_run_unknown() {
     let message = &run.sim.obstacle().unwrap().message;
     assert!(message.contains("`mmap` of `table` while its disk refuses writes"), "{message}");
 }
-
-#[test]
-#[ignore = "needs user namespaces: see `seedbed doctor`"]
-fn a_link_makes_the_run_unknown() {
-    let cluster = guest(|| std::os::unix::fs::symlink("/etc", "link").unwrap());
-    let run = cluster.run(0);
-    assert!(run.sim.obstacle().unwrap().message.contains("creates the link /seedbed/data/link"));
-}

@@ -122,8 +122,8 @@ pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event:
             process.io.borrow_mut().sockets.on_connection(ctx, connection, event);
         }
         Event::Synced(token, result) => {
-            process.io.borrow_mut().finished_syncs.insert(token, result);
-            process.wake_all(Wait::Sync(token));
+            process.io.borrow_mut().finished_syncs.insert(token.number(), result);
+            process.wake_all(Wait::Sync(token.number()));
         }
         Event::Request(id, op) => {
             if P::DEDUPLICATES || process.run.started_operations.borrow_mut().insert(id) {
@@ -160,7 +160,7 @@ impl<P: Program> Instance<P> {
 
     fn finish_step(&self, state: &mut P, ctx: &mut Context<'_, P>) {
         let ending = self.run_threads(state, ctx);
-        if let Some(trouble) = self.process.disk_trouble.take() {
+        if let Some(trouble) = self.process.take_disk_trouble() {
             self.excuses.borrow_mut().note_disk_trouble(trouble, ctx.monotonic_clock());
         }
         let sequel = ending.map(|ending| self.judge(ctx, ending));

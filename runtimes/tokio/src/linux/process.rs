@@ -6,7 +6,6 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
-use seedbed_linux::exits::DiskTrouble;
 use seedbed_linux::machine::{SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
 use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls, ThreadStall};
 use seedbed_sim::{Context, LogLine, Node, NodeId, OpId, Rng};
@@ -63,7 +62,6 @@ pub(super) struct Process {
     pub(super) stalls: RefCell<Stalls>,
     /// The stall that has just suspended a thread. The node takes it for the trace.
     pub(super) new_stall: Cell<Option<ThreadStall>>,
-    pub(super) disk_trouble: Cell<Option<DiskTrouble>>,
     /// Both clocks stand still during a step.
     monotonic_ns: Cell<u64>,
     wall_ns: Cell<i64>,
@@ -96,7 +94,6 @@ impl Process {
             signal_statics: SignalStatics::initial().map(RefCell::new),
             stalls: RefCell::new(Stalls::new(ctx.rng().fork(), STALL_MAX.0)),
             new_stall: Cell::new(None),
-            disk_trouble: Cell::new(None),
             monotonic_ns: Cell::new(0),
             wall_ns: Cell::new(0),
             threads: RefCell::default(),
@@ -206,6 +203,7 @@ impl Process {
             self.threads.borrow_mut().retain(|other| other.number != thread.number);
             self.wake_all(Wait::Join);
         }
+        self.flush_mappings();
         true
     }
 
@@ -236,10 +234,6 @@ impl Process {
 
     pub(super) fn random_below(&self, bound: u64) -> u64 {
         self.rng.borrow_mut().below(bound)
-    }
-
-    pub(super) fn shuffle<T>(&self, items: &mut [T]) {
-        self.rng.borrow_mut().shuffle(items);
     }
 
     pub(super) fn fill_random(&self, buffer: &mut [u8]) {

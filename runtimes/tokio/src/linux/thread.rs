@@ -5,7 +5,6 @@ use std::cell::{Cell, RefCell};
 use seedbed_linux::exits::ExitReason;
 use seedbed_linux::scheduling::ThreadSettings;
 use seedbed_linux::stalls::{StallPoint, ThreadStall};
-use seedbed_sim::SyncToken;
 use syscalls::Sysno;
 
 use super::calls::signals;
@@ -40,8 +39,8 @@ pub(super) enum Wait {
     Io,
     /// A `FUTEX_WAKE`.
     Futex,
-    /// The end of a sync.
-    Sync(SyncToken),
+    /// The end of the sync with this number.
+    Sync(u64),
     /// The end of any other thread.
     Join,
     /// A request of a client.

@@ -113,7 +113,7 @@ impl File {
             if !self.flags.allow_writes() {
                 return Err(DiskErrorKind::WrongMode);
             }
-            contents.allocate_open(self.inode, len)
+            contents.allocate_open(self.inode, 0..len)
         })
     }
 

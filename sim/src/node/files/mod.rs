@@ -1,6 +1,7 @@
 //! Owned handles of a host's disk, for code that has no [`Context`].
 
 mod file;
+mod inodes;
 pub(crate) mod mount;
 
 use std::fmt;
@@ -9,6 +10,7 @@ use std::path::Path;
 use serde::{Serialize, Serializer};
 
 pub use self::file::File;
+pub use self::inodes::Inodes;
 use self::mount::Mount;
 use crate::disk::{
     CallResult, Contents, DirEntry, DiskError, DiskErrorKind, DiskOperation, DiskResult, InodeId,
@@ -26,6 +28,13 @@ pub struct SyncToken {
     /// The directory of the protocol that started the sync.
     #[serde(skip)]
     pub(super) root: InodeId,
+}
+
+impl SyncToken {
+    /// The number of the sync, for a caller in another process.
+    pub fn number(self) -> u64 {
+        self.number
+    }
 }
 
 /// An owned handle of a host's disk, with the standard library's file calls and Linux's errors.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::disk::{
     CallResult, Contents, Disk, DiskError, DiskErrorKind, DiskOperation, DiskResult, InodeId,
-    SyncCaller, SyncRequest,
+    SyncCaller, SyncPart, SyncRequest,
 };
 use crate::node::effects::{RawEffect, StartedSync};
 use crate::node::files::{File, SyncToken};
@@ -91,11 +91,21 @@ impl Mount {
     pub(super) fn start_sync(&self, file: Option<&File>, root: InodeId) -> DiskResult<SyncToken> {
         let mut state = self.lock();
         let (request, result) = state.request_sync(file, SyncCaller::IsNotified)?;
-        state.syncs_started += 1;
-        let token = SyncToken { number: state.syncs_started, root };
-        state.mark();
-        state.push(HandleEffect::Notify(StartedSync { request, token, result }));
-        Ok(token)
+        Ok(state.notify(request, result, root))
+    }
+
+    /// See [`Inodes::start_sync`](super::Inodes::start_sync).
+    pub(super) fn start_sync_of_part(
+        &self,
+        inode: InodeId,
+        part: SyncPart,
+        root: InodeId,
+        must_report: impl FnOnce(u32) -> bool,
+    ) -> DiskResult<SyncToken> {
+        let mut state = self.lock();
+        let (request, result) =
+            state.request_sync_of(Some((inode, part)), "", SyncCaller::IsNotified, must_report)?;
+        Ok(state.notify(request, result, root))
     }
 
     /// Marks the current place among the step's effects, and returns the number of that mark.
@@ -130,6 +140,14 @@ impl Mount {
 }
 
 impl MountState {
+    fn notify(&mut self, request: SyncRequest, result: DiskResult, root: InodeId) -> SyncToken {
+        self.syncs_started += 1;
+        let token = SyncToken { number: self.syncs_started, root };
+        self.mark();
+        self.push(HandleEffect::Notify(StartedSync { request, token, result }));
+        token
+    }
+
     /// Returns the request, and the result that the sync will have. Fails only outside a step.
     fn request_sync(
         &mut self,
@@ -137,14 +155,27 @@ impl MountState {
         caller: SyncCaller,
     ) -> DiskResult<(SyncRequest, DiskResult)> {
         let path = file.map_or("/", |file| &file.path);
+        let target = file.map(|file| (file.inode, SyncPart::Everything));
+        self.request_sync_of(target, path, caller, |failures| {
+            let swap = |file: &File| file.reported_failures.swap(failures, Ordering::Relaxed);
+            file.map(swap).is_some_and(|reported| reported < failures)
+        })
+    }
+
+    fn request_sync_of(
+        &mut self,
+        target: Option<(InodeId, SyncPart)>,
+        path: &str,
+        caller: SyncCaller,
+        must_report: impl FnOnce(u32) -> bool,
+    ) -> DiskResult<(SyncRequest, DiskResult)> {
         let error = |kind| DiskError::new(DiskOperation::Sync, path, kind);
         let disk = self.disk.as_mut().ok_or_else(|| error(DiskErrorKind::OutsideStep))?;
-        let (request, result) = disk.request_sync_with_result(file.map(|file| file.inode), caller);
-        let Some(file) = file else { return Ok((request, result)) };
+        let (request, result) = disk.request_sync_with_result(target, caller);
+        let Some((inode, _)) = target else { return Ok((request, result)) };
         // The file's data may have been lost in the sync of another handle.
-        let failures = disk.contents_mut().report_sync_failures(file.inode);
-        let has_new_failure = file.reported_failures.swap(failures, Ordering::Relaxed) < failures;
-        if has_new_failure || result.is_err() {
+        let failures = disk.contents_mut().report_sync_failures(inode);
+        if must_report(failures) || result.is_err() {
             return Ok((request, Err(error(DiskErrorKind::Io))));
         }
         Ok((request, Ok(())))

@@ -1,7 +1,7 @@
 //! Paths, folders and the status of files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, TryLockError};
+use std::fs;
 use std::io;
 use std::mem::offset_of;
 use std::os::unix::ffi::OsStrExt;
@@ -10,48 +10,12 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::libc;
+use seedbed_sim::disk::{FileTime, FileTimes};
 use syscalls::Sysno;
 
-use super::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::clock::WALL_CLOCK_AT_START_S;
+use super::{Call, CallResult, Outcome};
 use crate::linux::sandbox::PRIVATE_MOUNTS;
 use crate::linux::supervisor::Supervisor;
-
-/// The calls that the real kernel answers in the same way in every run.
-const REPEATABLE: [Sysno; 32] = [
-    Sysno::chdir,
-    Sysno::chmod,
-    Sysno::chown,
-    Sysno::fallocate,
-    Sysno::fchdir,
-    Sysno::fchmod,
-    Sysno::fchmodat,
-    Sysno::fchown,
-    Sysno::fchownat,
-    Sysno::fdatasync,
-    Sysno::fsync,
-    Sysno::ftruncate,
-    Sysno::getdents64,
-    Sysno::link,
-    Sysno::linkat,
-    Sysno::lseek,
-    Sysno::memfd_create,
-    Sysno::mkdir,
-    Sysno::mkdirat,
-    Sysno::mmap,
-    Sysno::msync,
-    Sysno::rename,
-    Sysno::renameat,
-    Sysno::renameat2,
-    Sysno::rmdir,
-    Sysno::symlink,
-    Sysno::symlinkat,
-    Sysno::truncate,
-    Sysno::unlink,
-    Sysno::unlinkat,
-    Sysno::utimensat,
-    Sysno::utimes,
-];
 
 /// The supervisor's knowledge about the files that a program has seen.
 #[derive(Debug)]
@@ -78,7 +42,7 @@ impl FileTable {
         })
     }
 
-    /// The inode number that the program sees in place of a real one.
+    /// The inode number that the program sees for a file outside the simulated disk.
     pub(super) fn visible_inode(&mut self, device: u64, inode: u64) -> u64 {
         let unused = self.inodes.len() as u64 + 1;
         *self.inodes.entry([device, inode]).or_insert(unused)
@@ -110,55 +74,25 @@ impl Supervisor {
     pub(super) fn file_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, ..] = call.arguments;
         Some(match call.name {
-            Sysno::open => self.open(call, libc::AT_FDCWD, first, second as i32),
-            Sysno::creat => self.open(call, libc::AT_FDCWD, first, libc::O_CREAT | libc::O_TRUNC),
-            Sysno::openat => self.open(call, first as i32, second, third as i32),
+            Sysno::open | Sysno::creat => self.open(call, libc::AT_FDCWD, first),
+            Sysno::openat => self.open(call, first as i32, second),
             Sysno::fstat => self.stat(call, second),
             Sysno::stat | Sysno::lstat => self.stat_path(call, libc::AT_FDCWD, first, second),
             Sysno::newfstatat => self.stat_path(call, first as i32, second, third),
             Sysno::access | Sysno::faccessat | Sysno::faccessat2 => Ok(Outcome::Pass),
             Sysno::readlink | Sysno::readlinkat => Ok(Outcome::Pass),
-            Sysno::flock => self.lock(call),
-            Sysno::statfs | Sysno::fstatfs => {
-                let (kind, block, count) = (libc::EXT4_SUPER_MAGIC as u64, 4096, 1 << 20);
-                let fields = [kind, block, count, count, count, count, count, 0, 255, block, 0];
-                call.thread.write_words(second, fields).and(SUCCESS)
-            }
-            Sysno::getxattr | Sysno::lgetxattr | Sysno::fgetxattr => Err(Errno::EOPNOTSUPP),
-            // These hints make nothing durable, on Linux as here.
-            Sysno::fadvise64 | Sysno::readahead | Sysno::sync_file_range => SUCCESS,
-            // The program has no simulated disk.
-            Sysno::sync | Sysno::syncfs => SUCCESS,
-            name if REPEATABLE.contains(&name) => Ok(Outcome::Pass),
+            Sysno::chdir | Sysno::fchdir | Sysno::memfd_create => Ok(Outcome::Pass),
             _ => return None,
         })
     }
 
-    fn open(&mut self, call: &Call, folder: i32, path: u64, flags: i32) -> CallResult {
+    /// Handles an `open` outside the writable mounts.
+    fn open(&mut self, call: &Call, folder: i32, path: u64) -> CallResult {
         let path = call.thread.read_path(path)?;
         self.record_argument(path.as_os_str().as_bytes());
         let path = absolute(call, folder, path)?;
-        if let Some(result) = self.open_data(call, &path, flags) {
-            return result;
-        }
         self.record_file(&path);
         Ok(Outcome::Pass)
-    }
-
-    /// Handles `flock`. A lock belongs to the open file, so the supervisor can take it.
-    fn lock(&mut self, call: &Call) -> CallResult {
-        let file = File::from(self.borrow(call, call.arguments[0])?);
-        let attempt = match call.arguments[1] as i32 {
-            libc::LOCK_EX => file.try_lock(),
-            libc::LOCK_SH => file.try_lock_shared(),
-            // The other operations do not wait.
-            _ => return self.pass_with_change(),
-        };
-        match attempt {
-            Err(TryLockError::WouldBlock) => Ok(Outcome::Block(self.any_change())),
-            // The real call now succeeds at once, or reports the same error.
-            Ok(()) | Err(TryLockError::Error(_)) => self.pass_with_change(),
-        }
     }
 
     /// Adds a file or folder to the run's footprint, if it belongs to the real machine.
@@ -204,20 +138,34 @@ impl Supervisor {
         }
         let mut words: [u64; WORDS] = call.thread.read_words(address)?;
         let kind = words[MODE] as u32 & libc::S_IFMT;
-        // Python compares the time of a real file with that in its cache of compiled modules.
-        let keeps_time =
-            kind == libc::S_IFREG && words[LINKS] > 0 && !self.files.is_private(words[DEVICE]);
-        let seconds = if keeps_time { words[MODIFIED] } else { WALL_CLOCK_AT_START_S };
-        for time in [ACCESSED, MODIFIED, CHANGED] {
-            words[time] = seconds;
-            words[time + 1] = 0;
+        let real = [words[DEVICE], words[INODE]];
+        let mut times = self.times_in_memory(real);
+        if let Some(status) = self.status_on_disk(real) {
+            times = status.times;
+            // The other half of this word is the owner.
+            words[MODE] = words[MODE] >> 32 << 32 | u64::from(status.mode);
+            words[INODE] = status.inode;
+            words[LINKS] = status.links.into();
+            words[SIZE] = status.length;
+            words[BLOCKS] = status.blocks;
+        } else {
+            // Python compares the time of a real file with that in its cache of compiled modules.
+            if kind == libc::S_IFREG && words[LINKS] > 0 && !self.files.is_private(words[DEVICE]) {
+                let time = FileTime { seconds: words[MODIFIED] as i64, nanos: 0 };
+                times = FileTimes { accessed: time, modified: time, changed: time };
+            }
+            if kind == libc::S_IFDIR {
+                words[LINKS] = 1;
+                words[SIZE] = 4096;
+            }
+            words[BLOCKS] = words[SIZE].div_ceil(512);
+            words[INODE] = self.files.visible_inode(words[DEVICE], words[INODE]);
         }
-        if kind == libc::S_IFDIR {
-            words[LINKS] = 1;
-            words[SIZE] = 4096;
+        let FileTimes { accessed, modified, changed } = times;
+        for (field, time) in [(ACCESSED, accessed), (MODIFIED, modified), (CHANGED, changed)] {
+            words[field] = time.seconds as u64;
+            words[field + 1] = time.nanos.into();
         }
-        words[BLOCKS] = words[SIZE].div_ceil(512);
-        words[INODE] = self.files.visible_inode(words[DEVICE], words[INODE]);
         // MariaDB takes a file on the device of `/dev/shm` for persistent memory, and skips syncs.
         let unused = self.files.devices.len() as u64 + 1;
         words[DEVICE] = *self.files.devices.entry(words[DEVICE]).or_insert(unused);

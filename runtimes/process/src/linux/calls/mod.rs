@@ -55,11 +55,10 @@ use super::tracee::{Registers, Tracee};
 const DETAIL_CHARS_MAX: usize = 1_000;
 
 /// The calls that never stop. They do not block, and their results depend only on the program.
-/// The filter also passes most calls of `mmap` and `lseek`.
+/// The filter also passes an anonymous `mmap`, and an `mprotect` without `PROT_WRITE`.
 pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::arch_prctl,
     Sysno::brk,
-    Sysno::fcntl,
     Sysno::getegid,
     Sysno::geteuid,
     Sysno::getgid,
@@ -68,7 +67,6 @@ pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::gettid,
     Sysno::getuid,
     Sysno::madvise,
-    Sysno::mprotect,
     Sysno::mremap,
     Sysno::munmap,
     Sysno::rt_sigprocmask,

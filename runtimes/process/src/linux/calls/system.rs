@@ -33,8 +33,6 @@ impl Supervisor {
                 .write_words(first, machine::system_info(uptime_ns, self.launch.memory_bytes))
                 .and(SUCCESS),
             name if OWN_SETTINGS.contains(&name) => Ok(Outcome::Pass),
-            // Some file systems answer the same, so callers fall back on `read` and `write`.
-            Sysno::copy_file_range => Err(Errno::EOPNOTSUPP),
             _ => return None,
         })
     }

@@ -9,6 +9,7 @@ use nix::libc;
 use nix::poll::PollFlags;
 use nix::sys::stat::{FileStat, fstat, makedev};
 use nix::unistd::write;
+use seedbed_linux::files::TimeChange;
 use syscalls::Sysno;
 
 use super::network::{SocketRef, destination_of};
@@ -37,7 +38,12 @@ pub(super) struct Buffer {
 pub(super) fn buffers_of(call: &Call) -> nix::Result<Vec<Buffer>> {
     let [_, address, length, ..] = call.arguments;
     let [vector, count] = match call.name {
-        Sysno::readv | Sysno::writev | Sysno::preadv | Sysno::pwritev => [address, length],
+        Sysno::readv
+        | Sysno::writev
+        | Sysno::preadv
+        | Sysno::pwritev
+        | Sysno::preadv2
+        | Sysno::pwritev2 => [address, length],
         // The third and fourth field of a `msghdr` describe its vector.
         Sysno::sendmsg | Sysno::recvmsg => call.thread.read_words(address + 16)?,
         _ => return Ok(vec![Buffer { address, length: length.min(TRANSFER_BYTES_MAX) }]),
@@ -124,7 +130,7 @@ impl Supervisor {
         })
     }
 
-    fn read(&mut self, call: &Call) -> CallResult {
+    pub(super) fn read(&mut self, call: &Call) -> CallResult {
         let descriptor = self.borrow(call, call.arguments[0])?;
         let file = fstat(&descriptor)?;
         if self.sockets.has(&file) {
@@ -142,7 +148,7 @@ impl Supervisor {
             return Ok(Outcome::Return(total as i64));
         }
         if !is_stream(&file) {
-            return Ok(Outcome::Pass);
+            return self.execute_and_touch(call, &file, TimeChange::Read);
         }
         if !readiness(&descriptor, PollFlags::POLLIN).is_empty() {
             self.thread(call.thread).count_transfer();
@@ -162,7 +168,7 @@ impl Supervisor {
         Ok(Outcome::Block(self.any_change()))
     }
 
-    fn write(&mut self, call: &Call) -> CallResult {
+    pub(super) fn write(&mut self, call: &Call) -> CallResult {
         let descriptor = self.borrow(call, call.arguments[0])?;
         let file = fstat(&descriptor)?;
         self.thread(call.thread).count_transfer();
@@ -189,7 +195,9 @@ impl Supervisor {
                 self.has_sent = true;
             }
             Some(_) => self.output.stderr.extend(&bytes),
-            None if !is_stream(&file) => return Ok(Outcome::Pass),
+            None if !is_stream(&file) => {
+                return self.execute_and_touch(call, &file, TimeChange::Content);
+            }
             None => return self.write_to_stream(call, &descriptor, &bytes),
         }
         Ok(Outcome::Return(bytes.len() as i64))

@@ -3,5 +3,6 @@
 pub(super) mod clock_page;
 pub(super) mod cpu;
 pub(super) mod entry;
+pub(super) mod file_tag;
 pub(super) mod kernel;
 pub(super) mod signals;

@@ -4,7 +4,7 @@ use seedbed_sim::{LogLevel, LogLine};
 
 use super::io::{DescriptionId, Io, Object};
 use super::pipes::{self, PipeEnd};
-use super::{CallResult, Errno, files, locks, not_simulated};
+use super::{CallResult, Errno, not_simulated};
 use crate::linux::native::memory::{IoVector, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
@@ -25,9 +25,6 @@ pub(super) fn dispatch(
         libc::SYS_writev => gather(second, third.size()).and_then(|all| write(thread, fd, &all)),
         libc::SYS_close => process.find(fd).and_then(|_| process.io.borrow_mut().close(fd)),
         libc::SYS_dup => duplicate(process, fd),
-        libc::SYS_fcntl if (libc::F_OFD_GETLK..=libc::F_OFD_SETLKW).contains(&second.int()) => {
-            locks::lock_range(thread, fd, second.int(), third)
-        }
         libc::SYS_fcntl => control(process, fd, second.int(), third),
         libc::SYS_ioctl => control_device(process, fd, second.size() as u32, third),
         libc::SYS_pipe2 => pipes::open_pipe(process, all[0], second.int()),
@@ -101,23 +98,23 @@ pub(super) fn read(thread: &Thread, fd: i32, buffer: &mut [u8]) -> CallResult {
     let id = thread.process.find(fd)?;
     blocking(thread, id, Some(Direction::Receive), |io| match io.object(id)? {
         &mut Object::Socket(socket, _) => Ok(io.sockets.read(socket, buffer)?),
-        Object::File(file) => file.read(buffer),
         Object::Pipe(_) => io.read_pipe(id, buffer),
         Object::Counter(_) | Object::Timer => io.read_count(id, buffer),
         Object::Null => Ok(0),
+        Object::Zero => {
+            buffer.fill(0);
+            Ok(buffer.len())
+        }
         Object::Random => {
             thread.process.fill_random(buffer);
             Ok(buffer.len())
         }
-        Object::Epoll | Object::Console(_) => Err(Errno(libc::EINVAL)),
+        Object::File(_) | Object::Epoll | Object::Console(_) => Err(Errno(libc::EINVAL)),
     })
 }
 
 pub(super) fn write(thread: &Thread, fd: i32, bytes: &[u8]) -> CallResult {
     let id = thread.process.find(fd)?;
-    if matches!(thread.process.io.borrow_mut().object(id)?, Object::File(_)) {
-        return files::write(thread, fd, bytes, None);
-    }
     write_fully(thread, id, Some(Direction::Send), bytes, |io, bytes| match io.object(id)? {
         &mut Object::Socket(socket, _) => Ok(io.sockets.write(socket, bytes)?),
         Object::Pipe(_) => io.write_pipe(id, bytes),
@@ -126,7 +123,7 @@ pub(super) fn write(thread: &Thread, fd: i32, bytes: &[u8]) -> CallResult {
             print(thread.process, pending, bytes);
             Ok(bytes.len())
         }
-        Object::Null | Object::Random => Ok(bytes.len()),
+        Object::Null | Object::Zero | Object::Random => Ok(bytes.len()),
         Object::File(_) | Object::Epoll | Object::Timer => Err(Errno(libc::EINVAL)),
     })
 }
@@ -196,18 +193,19 @@ fn control(process: &'static Process, fd: i32, command: i32, argument: Word) -> 
         libc::F_GETFD => return Ok(libc::FD_CLOEXEC as usize),
         libc::F_GETFL => {
             let mode = match &description.object {
-                Object::File(file) => file.flags,
+                Object::File(file) => file.status_flags(),
                 _ => libc::O_RDWR,
             };
             let nonblocking = if description.is_nonblocking { libc::O_NONBLOCK } else { 0 };
             return Ok((mode & !libc::O_NONBLOCK | nonblocking) as usize);
         }
-        libc::F_SETFL => description.is_nonblocking = argument.int() & libc::O_NONBLOCK != 0,
-        // Record locks only exclude other processes, and a host runs one process.
-        libc::F_SETFD | libc::F_SETLK | libc::F_SETLKW => {}
-        libc::F_GETLK => {
-            argument.write(libc::flock { l_type: libc::F_UNLCK as i16, ..argument.read()? })?;
+        libc::F_SETFL => {
+            if let Object::File(file) = &mut description.object {
+                file.set_status_flags(argument.int())?;
+            }
+            description.is_nonblocking = argument.int() & libc::O_NONBLOCK != 0;
         }
+        libc::F_SETFD => {}
         _ => not_simulated(&format!("the command {command} of `fcntl`")),
     }
     Ok(0)

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use seedbed_sim::sockets::{SocketId, Sockets};
-use seedbed_sim::{Context, DiskResult, FileSystem, Node, SyncToken};
+use seedbed_sim::{Context, DiskResult, Node};
 
+use super::disk::DiskState;
 use super::files::OpenFile;
 use super::pipes::PipeEnd;
 use super::polling::{Epoll, EventCounter, Timer};
@@ -40,6 +41,7 @@ pub(super) enum Object {
     /// Standard output or error, with the start of an incomplete line.
     Console(Vec<u8>),
     Null,
+    Zero,
     Random,
 }
 
@@ -47,9 +49,8 @@ pub(super) enum Object {
 pub(crate) struct Io {
     pub(crate) sockets: Sockets,
     /// The results that no thread has taken yet.
-    pub(crate) finished_syncs: BTreeMap<SyncToken, DiskResult>,
-    pub(super) disk: FileSystem,
-    pub(super) working_directory: String,
+    pub(crate) finished_syncs: BTreeMap<u64, DiskResult>,
+    pub(super) disk: DiskState,
     pub(super) epolls: BTreeMap<DescriptionId, Epoll>,
     pub(super) timers: BTreeMap<DescriptionId, Timer>,
     pub(super) descriptions: BTreeMap<DescriptionId, Description>,
@@ -61,16 +62,10 @@ pub(crate) struct Io {
 
 impl Io {
     pub(crate) fn new<N: Node>(ctx: &mut Context<'_, N>) -> Io {
-        let disk = ctx.file_system();
-        for folder in ["data", "tmp"] {
-            // This fails only if the program has put a file in the folder's place.
-            let _ = disk.install_dir(folder);
-        }
         let mut io = Io {
             sockets: Sockets::new(ctx),
             finished_syncs: BTreeMap::new(),
-            disk,
-            working_directory: "/".to_owned(),
+            disk: DiskState::new(ctx.file_system()),
             epolls: BTreeMap::new(),
             timers: BTreeMap::new(),
             descriptions: BTreeMap::new(),
@@ -128,7 +123,9 @@ impl Io {
         let id = self.descriptors.remove(&fd).ok_or(Errno(libc::EBADF))?;
         let description = self.get(id)?;
         description.references -= 1;
-        if description.references > 0 {
+        let is_last = description.references == 0;
+        self.release_locks(id, is_last);
+        if !is_last {
             return Ok(0);
         }
         self.epolls.remove(&id);
@@ -146,8 +143,6 @@ impl Io {
                 }
             }
             Some(Object::Pipe(end)) => self.close_pipe(&end),
-            // A thread may be waiting for a lock on the file.
-            Some(Object::File(_)) => self.has_changed = true,
             _ => {}
         }
         Ok(0)

@@ -1,122 +1,118 @@
-//! File locks. A host runs one process, so only locks that belong to an open file can conflict:
-//! those of `flock`, and the `F_OFD_` commands of `fcntl`.
+//! File locks. A host runs one process, so each conflict involves a lock of an open file.
 
-use std::ops::Range;
+use std::collections::BTreeMap;
 
-use super::descriptors::{Direction, blocking};
-use super::io::{DescriptionId, Io, Object};
-use super::{CallResult, Errno, not_simulated};
+use libc::{F_GETLK, F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_SETLK, F_SETLKW};
+use seedbed_linux::files::{FileDescription, LockKind, RangeLock};
+
+use super::files::description_of;
+use super::io::{DescriptionId, Io};
+use super::status::status_of;
+use super::{CallResult, Errno, not_simulated, signals};
 use crate::linux::native::memory::Word;
-use crate::linux::thread::Thread;
+use crate::linux::thread::{Thread, Wait};
 
-/// The locks of the two calls are independent of each other.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum LockFamily {
-    Flock,
-    Fcntl,
+/// The commands of `fcntl` that concern locks.
+pub(super) const COMMANDS: [i32; 6] =
+    [F_GETLK, F_SETLK, F_SETLKW, F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW];
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LockOwner {
+    /// `F_SETLK`.
+    Process,
+    /// `F_OFD_SETLK`.
+    OpenFile(DescriptionId),
+    /// The locks of `flock` are independent of the others.
+    Flock(DescriptionId),
 }
 
-#[derive(Clone)]
-pub(super) struct Lock {
-    family: LockFamily,
-    bytes: Range<u64>,
-    is_exclusive: bool,
-}
+/// The locks of one file.
+#[derive(Default)]
+pub(super) struct LockTable(BTreeMap<LockOwner, Vec<RangeLock>>);
 
-impl Lock {
-    fn overlaps(&self, other: &Lock) -> bool {
-        let (own, others) = (&self.bytes, &other.bytes);
-        self.family == other.family && own.start < others.end && others.start < own.end
+impl LockTable {
+    fn conflict(&self, owner: LockOwner, wanted: &RangeLock) -> Option<(LockOwner, RangeLock)> {
+        let is_flock = |owner| matches!(owner, LockOwner::Flock(_));
+        let is_rival = |other| other != owner && is_flock(other) == is_flock(owner);
+        self.0.iter().filter(|(other, _)| is_rival(**other)).find_map(|(other, locks)| {
+            Some((*other, locks.iter().find(|held| held.excludes(wanted))?.clone()))
+        })
+    }
+
+    /// A process loses its locks when it closes any descriptor of the file.
+    pub(super) fn on_close(&mut self, id: DescriptionId, is_last_descriptor: bool) {
+        self.0.remove(&LockOwner::Process);
+        if is_last_descriptor {
+            self.0.remove(&LockOwner::OpenFile(id));
+            self.0.remove(&LockOwner::Flock(id));
+        }
     }
 }
 
 impl Io {
-    /// A lock that another description holds on the same file, and that excludes `wanted`.
-    fn conflict(&mut self, id: DescriptionId, wanted: &Lock) -> CallResult<Option<Lock>> {
-        let inode = self.file(id)?.metadata()?.inode;
-        let excludes =
-            |held: &&Lock| held.overlaps(wanted) && (held.is_exclusive || wanted.is_exclusive);
-        for (_, other) in self.descriptions.iter().filter(|(other, _)| **other != id) {
-            if let Object::File(other) = &other.object
-                && let Some(held) = other.locks.iter().find(excludes)
-                && other.metadata()?.inode == inode
-            {
-                return Ok(Some(held.clone()));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Removes the bytes of `released` from the description's locks.
-    fn release(&mut self, id: DescriptionId, released: &Lock) -> CallResult {
-        let locks = &mut self.file(id)?.locks;
-        for held in std::mem::take(locks) {
-            if !held.overlaps(released) {
-                locks.push(held);
-                continue;
-            }
-            let rest = [held.bytes.start..released.bytes.start, released.bytes.end..held.bytes.end];
-            for bytes in rest.into_iter().filter(|bytes| !bytes.is_empty()) {
-                locks.push(Lock { bytes, ..held });
-            }
-        }
-        self.signal(id);
-        Ok(0)
+    fn locks_of(&mut self, id: DescriptionId) -> CallResult<&mut LockTable> {
+        let target = self.file(id)?.target.clone();
+        Ok(self.disk.locks.entry(target).or_default())
     }
 }
 
-fn acquire(thread: &Thread, id: DescriptionId, wanted: &Lock, may_wait: bool) -> CallResult {
-    blocking(thread, id, may_wait.then_some(Direction::Receive), |io| {
-        if io.conflict(id, wanted)?.is_some() {
+fn lockable(thread: &Thread, fd: i32) -> CallResult<FileDescription> {
+    let file = description_of(thread.process, fd)?;
+    let file = file.unwrap_or_else(|| not_simulated("a lock on a pipe, a socket or a device"));
+    Ok(file.require_open().map(|()| file)?)
+}
+
+/// `O_NONBLOCK` does not affect the wait.
+fn acquire(
+    thread: &Thread,
+    id: DescriptionId,
+    owner: LockOwner,
+    wanted: RangeLock,
+    may_wait: bool,
+) -> CallResult {
+    let io = &thread.process.io;
+    while io.borrow_mut().locks_of(id)?.conflict(owner, &wanted).is_some() {
+        if !may_wait {
+            thread.count_poll();
             return Err(Errno(libc::EAGAIN));
         }
-        io.release(id, wanted)?;
-        io.file(id)?.locks.push(wanted.clone());
-        Ok(0)
-    })
+        signals::check_restartable(thread)?;
+        thread.wait_for(Wait::Io, None);
+    }
+    let mut io = io.borrow_mut();
+    wanted.apply(io.locks_of(id)?.0.entry(owner).or_default());
+    io.signal(id);
+    Ok(0)
 }
 
 pub(super) fn flock(thread: &Thread, fd: i32, operation: i32) -> CallResult {
+    let kind = match operation & !libc::LOCK_NB {
+        libc::LOCK_SH => LockKind::Shared,
+        libc::LOCK_EX => LockKind::Exclusive,
+        libc::LOCK_UN => LockKind::Unlocked,
+        _ => return Err(Errno(libc::EINVAL)),
+    };
+    lockable(thread, fd)?;
     let id = thread.process.find(fd)?;
-    let is_exclusive = operation & libc::LOCK_EX != 0;
-    let lock = Lock { family: LockFamily::Flock, bytes: 0..u64::MAX, is_exclusive };
-    if operation & libc::LOCK_UN != 0 {
-        return thread.process.io.borrow_mut().release(id, &lock);
-    }
-    acquire(thread, id, &lock, operation & libc::LOCK_NB == 0)
+    let (owner, whole) = (LockOwner::Flock(id), |kind| RangeLock { kind, bytes: 0..u64::MAX });
+    // A conversion first gives up the old lock, even if it then fails; see flock(2).
+    acquire(thread, id, owner, whole(LockKind::Unlocked), false)?;
+    acquire(thread, id, owner, whole(kind), operation & libc::LOCK_NB == 0)
 }
 
-/// Executes `F_OFD_GETLK`, `F_OFD_SETLK` or `F_OFD_SETLKW`.
+/// Executes one of the [`COMMANDS`].
 pub(super) fn lock_range(thread: &Thread, fd: i32, command: i32, argument: Word) -> CallResult {
-    let (id, request) = (thread.process.find(fd)?, argument.read::<libc::flock>()?);
-    if i32::from(request.l_whence) != libc::SEEK_SET || request.l_start < 0 || request.l_len < 0 {
-        not_simulated("a lock on a relative range of a file");
+    let (process, file) = (thread.process, lockable(thread, fd)?);
+    let (id, request) = (process.find(fd)?, argument.read::<libc::flock>()?);
+    let wanted = RangeLock::decode(command, &request, &file, status_of(process, fd)?.length)?;
+    let owner = if command < F_OFD_GETLK { LockOwner::Process } else { LockOwner::OpenFile(id) };
+    if !matches!(command, F_GETLK | F_OFD_GETLK) {
+        return acquire(thread, id, owner, wanted, matches!(command, F_SETLKW | F_OFD_SETLKW));
     }
-    let (start, len) = (request.l_start as u64, request.l_len as u64);
-    let lock = Lock {
-        family: LockFamily::Fcntl,
-        bytes: start..if len == 0 { u64::MAX } else { start + len },
-        is_exclusive: i32::from(request.l_type) == libc::F_WRLCK,
+    let answer = match process.io.borrow_mut().locks_of(id)?.conflict(owner, &wanted) {
+        Some((LockOwner::Process, held)) => held.encode(process.id()),
+        Some((_, held)) => held.encode(-1),
+        None => libc::flock { l_type: libc::F_UNLCK as i16, ..request },
     };
-    if command == libc::F_OFD_GETLK {
-        let conflict = thread.process.io.borrow_mut().conflict(id, &lock)?;
-        return argument.write(describe_conflict(conflict, request)).map(|()| 0);
-    }
-    if i32::from(request.l_type) == libc::F_UNLCK {
-        return thread.process.io.borrow_mut().release(id, &lock);
-    }
-    acquire(thread, id, &lock, command == libc::F_OFD_SETLKW)
-}
-
-fn describe_conflict(conflict: Option<Lock>, request: libc::flock) -> libc::flock {
-    let Some(Lock { bytes, is_exclusive, .. }) = conflict else {
-        return libc::flock { l_type: libc::F_UNLCK as i16, ..request };
-    };
-    libc::flock {
-        l_type: if is_exclusive { libc::F_WRLCK } else { libc::F_RDLCK } as i16,
-        l_start: bytes.start as i64,
-        l_len: if bytes.end == u64::MAX { 0 } else { (bytes.end - bytes.start) as i64 },
-        l_pid: -1,
-        ..request
-    }
+    argument.write(answer).map(|()| 0)
 }

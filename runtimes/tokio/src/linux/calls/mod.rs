@@ -5,11 +5,14 @@
 //! it with the real system in `runtimes/conformance`.
 
 mod descriptors;
+mod disk;
 mod files;
 mod io;
 #[cfg(target_arch = "x86_64")]
 mod legacy;
+mod locate;
 mod locks;
+mod mappings;
 mod paths;
 mod pipes;
 mod polling;
@@ -17,12 +20,12 @@ mod scheduling;
 pub(super) mod signals;
 mod socket_options;
 mod sockets;
+mod status;
 mod system;
 mod waiting;
 
 use seedbed_linux::catalog;
 use seedbed_linux::errno::CallError;
-use seedbed_linux::exits::DiskTrouble;
 use seedbed_linux::stalls::StallPoint;
 use syscalls::Sysno;
 
@@ -71,9 +74,6 @@ pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
             thread.maybe_switch(number, StallPoint::Before);
         }
         let result = dispatch(thread, number, arguments);
-        if let Err(Errno(libc::EIO | libc::ENOSPC)) = result {
-            thread.process.disk_trouble.set(Some(DiskTrouble::FailedCall));
-        }
         signals::deliver(thread);
         if may_switch {
             thread.maybe_switch(number, StallPoint::After);
@@ -107,8 +107,8 @@ fn dispatch(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> Call
     let result = waiting::dispatch(thread, number, arguments)
         .or_else(|| sockets::dispatch(thread, number, arguments))
         .or_else(|| polling::dispatch(thread, number, arguments))
-        .or_else(|| descriptors::dispatch(thread, number, arguments))
         .or_else(|| files::dispatch(thread, number, arguments))
+        .or_else(|| descriptors::dispatch(thread, number, arguments))
         .or_else(|| paths::dispatch(thread, number, arguments))
         .or_else(|| scheduling::dispatch(thread, number, arguments))
         .or_else(|| signals::dispatch(thread, number, arguments))

@@ -1,31 +1,20 @@
 //! The calls that name a file by its path.
-//!
-//! Every path lies on the host's simulated disk, with these exceptions:
-//!
-//! | path | content |
-//! |---|---|
-//! | [`SYSTEM_FOLDERS`] | the real files, read-only |
-//! | `/dev/null`, `/dev/random`, `/dev/urandom` | simulated devices |
-//!
-//! `/proc` and `/sys` do not exist, because they describe the real machine.
 
-use std::path::Path;
+use std::os::unix::ffi::OsStringExt;
 
-use libc::{AT_FDCWD, EEXIST, EINVAL, ENOTDIR};
-use seedbed_sim::{DirEntry, FileSystem, Metadata, OpenFlags};
+use libc::{AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW, EINVAL, ENOENT, ENOTDIR, S_IFDIR};
+use seedbed_linux::files::{Action, DiskReply, DiskRequest, FileDescription, LastLink};
+use seedbed_linux::files::{PathArgument, PathCall, PathRequest, Place};
+use syscalls::Sysno;
 
-use super::files::{BLOCK_BYTES, Backing, FileStatus, OpenFile, status_of};
+use super::files::{OpenFile, description_of};
 use super::io::Object;
+use super::locate::{Location, Target, descriptor_in, locate};
+use super::status::{self, status_at};
 use super::{CallResult, Errno, not_simulated};
-use crate::linux::native::memory::{Plain, Word};
+use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::Thread;
-
-/// Programs read certificates, time zones and settings from these.
-const SYSTEM_FOLDERS: [&str; 4] = ["/etc", "/lib", "/lib64", "/usr"];
-
-/// The size that `statfs` reports, all of it free. A full disk shows only in the writes.
-const REPORTED_DISK_BYTES: u64 = 1 << 40;
 
 pub(super) fn dispatch(
     thread: &'static Thread,
@@ -33,215 +22,183 @@ pub(super) fn dispatch(
     all: &[Word; 6],
 ) -> Option<CallResult> {
     let [first, second, third, fourth, fifth, _] = *all;
-    let process = thread.process;
-    let path = || locate(process, first.int(), second);
-    let status = |flags: Word| status_at(process, first.int(), second, flags.int());
+    let (process, base) = (thread.process, first.int());
     Some(match number {
-        libc::SYS_openat => path().and_then(|path| open(process, path, third.int())),
-        libc::SYS_newfstatat => status(fourth).and_then(|status| status.write_stat(third)),
-        libc::SYS_statx => status(third).and_then(|status| status.write_statx(fifth)),
-        libc::SYS_mkdirat => path().and_then(|path| create_directory(process, &path)),
-        libc::SYS_unlinkat => path().and_then(|path| remove(process, &path, third.int())),
-        RENAMEAT | libc::SYS_renameat2 => path().and_then(|from| {
-            let flags = if number == RENAMEAT { 0 } else { fifth.int() as u32 };
-            rename(process, &from, &locate(process, third.int(), fourth)?, flags)
-        }),
-        libc::SYS_readlinkat => path().and_then(|path| read_link(process, &path)),
-        // The disk keeps no owners, permissions or times.
-        libc::SYS_utimensat if second.is_null() => Ok(0),
-        libc::SYS_faccessat
-        | libc::SYS_faccessat2
-        | libc::SYS_fchmodat
-        | libc::SYS_fchownat
-        | libc::SYS_utimensat => path().and_then(|path| require_existing(process, &path)),
-        libc::SYS_statfs | libc::SYS_fstatfs => describe_disk(second),
+        libc::SYS_newfstatat => status::stat(process, base, second, fourth.int(), third),
+        libc::SYS_statx => status::statx(process, base, second, third.int(), fifth),
+        libc::SYS_readlinkat => read_link(process, base, second, third, fourth.int()),
+        libc::SYS_faccessat => check_access(process, base, second, third.int(), 0),
+        libc::SYS_faccessat2 => check_access(process, base, second, third.int(), fourth.int()),
+        libc::SYS_statfs => status_at(process, AT_FDCWD, first, 0)
+            .and_then(|_| status::describe_disk(process, second)),
         libc::SYS_getcwd => working_directory(process, first, second.size()),
-        libc::SYS_chdir => locate(process, AT_FDCWD, first).and_then(|to| enter(process, &to)),
-        _ => return None,
+        libc::SYS_chdir => argument(AT_FDCWD, first, 0).and_then(|path| enter(process, &path)),
+        libc::SYS_fchdir => {
+            let path = PathArgument { base, ..PathArgument::new(b".", LastLink::Follow) };
+            process.find(base).and_then(|_| enter(process, &path))
+        }
+        libc::SYS_umask => {
+            let umask = &mut process.io.borrow_mut().disk.umask;
+            Ok(std::mem::replace(umask, first.int() as u32 & 0o777) as usize)
+        }
+        _ => {
+            let (name, arguments) = (Sysno::new(number as usize)?, all.map(Word::bits));
+            let call = PathCall::decode(name, arguments, &HostedMemory).transpose()?;
+            call.map_err(Errno::from).and_then(|call| execute(process, &call))
+        }
     })
 }
 
-/// The crate `libc` lacks this number on aarch64.
-const RENAMEAT: i64 = syscalls::Sysno::renameat as i64;
-
-/// The absolute form of a path that starts at the open directory `base`.
-pub(super) fn locate(process: &Process, base: i32, path: Word) -> CallResult<String> {
-    let path = path.text()?;
-    if path.is_empty() {
-        return Err(Errno(libc::ENOENT));
-    }
-    if path.starts_with('/') {
-        return Ok(path.to_owned());
-    }
-    if base == AT_FDCWD {
-        return Ok(format!("{}/{path}", process.io.borrow().working_directory));
-    }
-    let id = process.find(base)?;
-    let mut io = process.io.borrow_mut();
-    Ok(format!("{}/{path}", io.file(id).map_err(|_| Errno(ENOTDIR))?.path))
+pub(super) fn argument(base: i32, path: Word, flags: i32) -> CallResult<PathArgument> {
+    Ok(PathArgument::read(&HostedMemory, base as u64, path.bits(), flags)?)
 }
 
-fn is_system(path: &str) -> bool {
-    let path = path_clean::clean(path);
-    SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder))
-}
-
-fn device(path: &str) -> Option<Object> {
-    match path {
-        "/dev/null" => Some(Object::Null),
-        "/dev/random" | "/dev/urandom" => Some(Object::Random),
-        _ => None,
-    }
-}
-
-/// The disk, for a call that changes `path`.
-fn writable_disk(process: &Process, path: &str) -> FileSystem {
-    if is_system(path) {
-        not_simulated(&format!("the system's path `{path}` for writing"));
-    }
-    process.io.borrow().disk.clone()
-}
-
-/// Omits the inode, which differs between machines.
-pub(super) fn system_metadata(real: &std::fs::Metadata) -> Metadata {
-    Metadata { len: if real.is_dir() { 0 } else { real.len() }, is_dir: real.is_dir(), inode: 0 }
-}
-
-fn metadata(process: &Process, path: &str) -> CallResult<Metadata> {
-    if is_system(path) {
-        return Ok(system_metadata(&std::fs::metadata(path)?));
-    }
-    Ok(process.io.borrow().disk.metadata(path)?)
-}
-
-/// The entries of a directory, sorted by name.
-pub(super) fn entries_of(disk: &FileSystem, path: &str) -> CallResult<Vec<DirEntry>> {
-    if !is_system(path) {
-        return Ok(disk.read_dir(path)?);
-    }
-    let mut entries = Vec::new();
-    for entry in std::fs::read_dir(path)? {
-        let entry = entry?;
-        // This skips broken links, and names that are not UTF-8.
-        if let (Ok(name), Ok(real)) = (entry.file_name().into_string(), entry.path().metadata()) {
-            entries.push(DirEntry { name, metadata: system_metadata(&real) });
+/// The place of a path for a call that changes it.
+fn writable(location: Location) -> Place {
+    match location {
+        Location::Disk(place) => place,
+        Location::System(path) => {
+            not_simulated(&format!("the system's path `{}` for writing", path.display()))
         }
+        Location::Device(_) => not_simulated("a change in `/dev`"),
     }
-    entries.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok(entries)
 }
 
-pub(super) fn open(process: &'static Process, path: String, flags: i32) -> CallResult {
-    if let Some(device) = device(&path) {
-        return Ok(process.open(device, false).descriptor());
+fn on_disk(process: &Process, call: &PathCall) -> CallResult<DiskReply> {
+    let source =
+        call.source.as_ref().map(|path| locate(process, path).map(writable)).transpose()?;
+    let place = writable(locate(process, &call.path)?);
+    let (action, umask) = (call.action.clone(), process.io.borrow().disk.umask);
+    let request = PathRequest { action, place, source, umask };
+    Ok(process.ask_disk(DiskRequest::Path(request)).checked()?)
+}
+
+fn execute(process: &'static Process, call: &PathCall) -> CallResult {
+    if call.path.needs_open_file
+        && let Some(file) = description_of(process, call.path.base)?
+    {
+        file.require_open()?;
     }
-    // Some file systems lack this too, so callers create a named file instead.
-    if flags & libc::O_TMPFILE == libc::O_TMPFILE {
-        return Err(Errno(libc::EOPNOTSUPP));
-    }
-    let mode = open_flags(flags);
-    let backing = if mode == OpenFlags::READ && is_system(&path) {
-        Backing::System(std::fs::File::open(&path)?)
-    } else {
-        Backing::Disk(writable_disk(process, &path).open(&path, mode)?)
+    let Action::Open { flags, .. } = call.action else { return on_disk(process, call).map(|_| 0) };
+    let only_reads = flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) == 0;
+    let object = match locate(process, &call.path)? {
+        Location::Device(device) => device,
+        Location::System(path) if only_reads => {
+            let real = std::fs::File::open(&path)?;
+            if flags & libc::O_DIRECTORY != 0 && !real.metadata()?.is_dir() {
+                return Err(Errno(ENOTDIR));
+            }
+            let description = FileDescription { flags, ..FileDescription::default() };
+            Object::File(OpenFile { target: Target::System(path), description })
+        }
+        _ => {
+            let description = on_disk(process, call)?.file;
+            let kind = process.io.borrow().disk.volume.kind(description.inode);
+            if kind == libc::S_IFIFO && !description.has(libc::O_PATH) {
+                not_simulated("a named pipe");
+            }
+            Object::File(OpenFile { target: Target::Disk(description.inode), description })
+        }
     };
-    let file = OpenFile::new(backing, path, flags);
-    if flags & libc::O_DIRECTORY != 0 && !file.metadata()?.is_dir {
-        return Err(Errno(ENOTDIR));
+    Ok(process.open(object, flags & libc::O_NONBLOCK != 0).descriptor())
+}
+
+/// Creates the name of a Unix socket, and returns its inode.
+pub(super) fn create_socket(process: &Process, path: &[u8]) -> CallResult<u64> {
+    match on_disk(process, &PathCall::bind(path)) {
+        Err(Errno(libc::EEXIST)) => Err(Errno(libc::EADDRINUSE)),
+        result => Ok(result?.file.inode),
     }
-    Ok(process.open(Object::File(file), false).descriptor())
 }
 
-fn open_flags(flags: i32) -> OpenFlags {
-    let has = |flag: i32| flags & flag == flag;
-    let mut mode = match flags & libc::O_ACCMODE {
-        libc::O_RDONLY => OpenFlags::READ,
-        libc::O_WRONLY => OpenFlags::WRITE,
-        _ => OpenFlags::READ | OpenFlags::WRITE,
+/// The inode to which the address of a Unix socket leads.
+pub(super) fn find_socket(process: &Process, path: &[u8]) -> CallResult<u64> {
+    let Location::Disk(place) = locate(process, &PathArgument::new(path, LastLink::Follow))? else {
+        return Err(Errno(ENOENT));
     };
-    mode.set(OpenFlags::APPEND, has(libc::O_APPEND) && mode.contains(OpenFlags::WRITE));
-    mode.set(OpenFlags::CREATE, has(libc::O_CREAT));
-    mode.set(OpenFlags::CREATE_NEW, has(libc::O_CREAT | libc::O_EXCL));
-    mode.set(OpenFlags::TRUNCATE, has(libc::O_TRUNC));
-    mode
+    let volume = &process.io.borrow().disk.volume;
+    let inode = volume.existing(&place)?;
+    volume.require_access(inode, libc::W_OK)?;
+    Ok(inode)
 }
 
-pub(super) fn status_at(
+pub(super) fn check_access(
     process: &Process,
     base: i32,
     path: Word,
+    wanted: i32,
     flags: i32,
-) -> CallResult<FileStatus> {
-    if flags & libc::AT_EMPTY_PATH != 0 && path.text()?.is_empty() {
-        return status_of(process, base);
+) -> CallResult {
+    if wanted & !(libc::R_OK | libc::W_OK | libc::X_OK) != 0 {
+        return Err(Errno(EINVAL));
     }
-    let path = locate(process, base, path)?;
-    match device(&path) {
-        Some(_) => Ok(FileStatus::special(libc::S_IFCHR)),
-        None => Ok(FileStatus::of(process, metadata(process, &path)?)),
+    let granted = (status_at(process, base, path, flags & !libc::AT_EACCESS)?.mode >> 6) as i32;
+    if granted & wanted == wanted { Ok(0) } else { Err(Errno(libc::EACCES)) }
+}
+
+/// The system's links seem to be plain files, because their targets may lie in hidden folders.
+pub(super) fn read_link(
+    process: &Process,
+    base: i32,
+    path: Word,
+    mut out: Word,
+    room: i32,
+) -> CallResult {
+    let room = usize::try_from(room).ok().filter(|room| *room > 0).ok_or(Errno(EINVAL))?;
+    let flags = AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH;
+    let (text, status) =
+        (argument(base, path, flags)?.path, status_at(process, base, path, flags)?);
+    let target = if let Some(fd) = descriptor_in(&text) {
+        let id = process.find(fd)?;
+        let target = process.io.borrow_mut().file(id)?.target.clone();
+        path_of(process, target).unwrap_or_else(|| not_simulated("the name of a removed file"))
+    } else if status.mode & libc::S_IFMT == libc::S_IFLNK {
+        process.io.borrow().disk.volume.attributes(status.inode).target
+    } else {
+        return Err(Errno(if text.is_empty() { ENOENT } else { EINVAL }));
+    };
+    let length = target.len().min(room);
+    out.bytes_mut(length)?.copy_from_slice(&target[..length]);
+    Ok(length)
+}
+
+/// `None` after the file's removal.
+pub(super) fn path_of(process: &Process, target: Target) -> Option<Vec<u8>> {
+    let mut path = match target {
+        Target::Disk(inode) => process.io.borrow().disk.volume.path_of(inode)?,
+        Target::System(path) => path.into_os_string().into_vec(),
+    };
+    if path.len() > 1 && path.ends_with(b"/") {
+        path.pop();
     }
-}
-
-pub(super) fn require_existing(process: &Process, path: &str) -> CallResult {
-    if device(path).is_some() { Ok(0) } else { metadata(process, path).map(|_| 0) }
-}
-
-/// No file is a symbolic link. `realpath` asks about each part of a path.
-pub(super) fn read_link(process: &Process, path: &str) -> CallResult {
-    require_existing(process, path)?;
-    Err(Errno(EINVAL))
-}
-
-pub(super) fn create_directory(process: &Process, path: &str) -> CallResult {
-    writable_disk(process, path).create_dir(path)?;
-    Ok(0)
-}
-
-pub(super) fn remove(process: &Process, path: &str, flags: i32) -> CallResult {
-    let disk = writable_disk(process, path);
-    match flags & libc::AT_REMOVEDIR {
-        0 => disk.remove_file(path)?,
-        _ => disk.remove_dir(path)?,
-    }
-    Ok(0)
-}
-
-pub(super) fn rename(process: &Process, from: &str, to: &str, flags: u32) -> CallResult {
-    let disk = writable_disk(process, if is_system(from) { from } else { to });
-    match flags {
-        libc::RENAME_NOREPLACE if disk.exists(to)? => return Err(Errno(EEXIST)),
-        0 | libc::RENAME_NOREPLACE => disk.rename(from, to)?,
-        _ => return Err(Errno(EINVAL)),
-    }
-    Ok(0)
-}
-
-fn describe_disk(out: Word) -> CallResult {
-    let mut disk = libc::statfs::zeroed();
-    disk.f_type = libc::EXT4_SUPER_MAGIC;
-    disk.f_bsize = BLOCK_BYTES as i64;
-    disk.f_frsize = BLOCK_BYTES as i64;
-    disk.f_blocks = REPORTED_DISK_BYTES / BLOCK_BYTES;
-    disk.f_bfree = disk.f_blocks;
-    disk.f_bavail = disk.f_blocks;
-    disk.f_namelen = 255;
-    out.write(disk).map(|()| 0)
+    Some(path)
 }
 
 fn working_directory(process: &Process, mut out: Word, room: usize) -> CallResult {
-    let path = format!("{}\0", process.io.borrow().working_directory);
+    let folder = process.io.borrow().disk.working_directory.clone();
+    let mut path = path_of(process, folder).ok_or(Errno(ENOENT))?;
+    path.push(0);
     if path.len() > room {
         return Err(Errno(libc::ERANGE));
     }
-    out.bytes_mut(path.len())?.copy_from_slice(path.as_bytes());
+    out.bytes_mut(path.len())?.copy_from_slice(&path);
     Ok(path.len())
 }
 
-fn enter(process: &Process, path: &str) -> CallResult {
-    if !metadata(process, path)?.is_dir {
-        return Err(Errno(ENOTDIR));
-    }
-    let path = path_clean::clean(Path::new(path));
-    process.io.borrow_mut().working_directory = path.to_string_lossy().into_owned();
+fn enter(process: &Process, path: &PathArgument) -> CallResult {
+    let location = locate(process, path)?;
+    let disk = &mut process.io.borrow_mut().disk;
+    disk.working_directory = match location {
+        Location::Disk(place) => {
+            let inode = disk.volume.existing(&place)?;
+            if disk.volume.kind(inode) != S_IFDIR {
+                return Err(Errno(ENOTDIR));
+            }
+            disk.volume.require_access(inode, libc::X_OK)?;
+            Target::Disk(inode)
+        }
+        Location::System(path) if path.metadata()?.is_dir() => Target::System(path),
+        Location::System(_) | Location::Device(_) => return Err(Errno(ENOTDIR)),
+    };
     Ok(0)
 }

@@ -155,7 +155,7 @@ impl Io {
             Object::Timer => readable_if(self.timers[&id].expirations > 0),
             Object::Epoll => readable_if(!self.epolls[&id].queue.is_empty()),
             Object::Console(_) => EPOLLOUT,
-            Object::File(_) | Object::Null | Object::Random => EPOLLIN | EPOLLOUT,
+            Object::File(_) | Object::Null | Object::Zero | Object::Random => EPOLLIN | EPOLLOUT,
         }
     }
 
@@ -240,7 +240,7 @@ fn change_interest(
     let watched = Watched { id: process.find(fd)?, fd };
     let mut io = process.io.borrow_mut();
     match io.object(watched.id)? {
-        Object::File(_) | Object::Null => return Err(Errno(libc::EPERM)),
+        Object::File(_) | Object::Null | Object::Zero => return Err(Errno(libc::EPERM)),
         Object::Epoll => not_simulated("an epoll instance within another"),
         _ => {}
     }

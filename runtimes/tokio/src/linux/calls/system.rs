@@ -43,7 +43,6 @@ pub(super) fn dispatch(
         libc::SYS_setresuid | libc::SYS_setresgid => set_ids(&all[..3]),
         libc::SYS_getgroups => Ok(0),
         libc::SYS_setgroups => Err(Errno(libc::EPERM)),
-        libc::SYS_umask => Ok(0o022),
         libc::SYS_uname => describe_machine(process, first),
         libc::SYS_sysinfo => {
             first.write(machine::system_info(process.now(), MEMORY_BYTES)).map(|()| 0)

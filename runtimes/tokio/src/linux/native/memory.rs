@@ -4,7 +4,12 @@
 //! its pointers are valid for that call, so a handler may use each one as the manual describes it.
 
 use std::ffi::{CStr, c_char};
+use std::fs::File;
+use std::os::fd::AsRawFd;
 use std::slice;
+
+use seedbed_linux::errno::CallResult as RuleResult;
+use seedbed_linux::files::CallerMemory;
 
 use crate::linux::calls::{CallResult, Errno};
 
@@ -33,7 +38,7 @@ macro_rules! plain {
 
 plain!(u8, u16, i32, u32, u64, usize, IoVector, MessageHeader);
 plain!(libc::epoll_event, libc::flock, libc::itimerspec, libc::pollfd, libc::rlimit, libc::rusage);
-plain!(libc::sockaddr_in, libc::stat, libc::statfs, libc::statx, libc::timespec, libc::timeval);
+plain!(libc::sockaddr_in, libc::stat, libc::statx, libc::timespec, libc::timeval);
 
 // SAFETY: An array has only the bits of its items.
 unsafe impl<T: Plain, const N: usize> Plain for [T; N] {}
@@ -74,6 +79,10 @@ impl Word {
 
     pub(crate) fn size(self) -> usize {
         self.0
+    }
+
+    pub(crate) fn bits(self) -> u64 {
+        self.0 as u64
     }
 
     /// The argument as a position in a file.
@@ -139,6 +148,25 @@ impl Word {
     }
 }
 
+/// Lets the shared rules follow the pointers among the arguments of the call in progress.
+pub(crate) struct HostedMemory;
+
+impl CallerMemory for HostedMemory {
+    fn path_at(&self, address: u64) -> RuleResult<Vec<u8>> {
+        // SAFETY: The caller of the system call has provided a string that ends with a zero byte.
+        let path = unsafe { CStr::from_ptr(Word(address as usize).pointer::<c_char>()?) };
+        Ok(path.to_bytes().to_vec())
+    }
+
+    fn number_at(&self, address: u64) -> RuleResult<i64> {
+        Ok(Word(address as usize).read::<u64>()? as i64)
+    }
+
+    fn set_number_at(&self, address: u64, number: i64) -> RuleResult {
+        Ok(Word(address as usize).write(number as u64)?)
+    }
+}
+
 /// Reserves zeroed memory, at `address` if that is free. Pages cost nothing until they are used.
 pub(super) fn map_anonymous(address: usize, len: usize, flags: i32) -> Option<usize> {
     let flags = flags | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
@@ -149,8 +177,26 @@ pub(super) fn map_anonymous(address: usize, len: usize, flags: i32) -> Option<us
 }
 
 /// Returns new memory for a private `mmap` of a file. The hosted code unmaps it.
-pub(crate) fn map_for_file(len: usize) -> CallResult<Word> {
-    map_anonymous(0, len, 0).map(Word).ok_or(Errno(libc::ENOMEM))
+pub(crate) fn map_for_file(len: usize, content: &[u8], protection: i32) -> CallResult {
+    let len = len.max(content.len());
+    let start = map_anonymous(0, len, 0).ok_or(Errno(libc::ENOMEM))?;
+    Word(start).bytes_mut(content.len())?.copy_from_slice(content);
+    // SAFETY: No other code knows this memory yet.
+    match unsafe { libc::mprotect(start as _, len, protection) } {
+        0 => Ok(start),
+        _ => Err(Errno(libc::EINVAL)),
+    }
+}
+
+/// Executes a shared `mmap` with these arguments, but for the file's mirror.
+pub(crate) fn map_mirror(arguments: [Word; 6], mirror: &File) -> CallResult {
+    let [address, len, protection, flags, _, offset] = arguments;
+    let (flags, fd) = (flags.int() | libc::MAP_SHARED_VALIDATE, mirror.as_raw_fd());
+    // SAFETY: The caller of the system call has asked for a mapping at this place.
+    match unsafe { libc::mmap(address.0 as _, len.0, protection.int(), flags, fd, offset.0 as _) } {
+        libc::MAP_FAILED => Err(std::io::Error::last_os_error().into()),
+        start => Ok(start as usize),
+    }
 }
 
 pub(crate) fn page_bytes() -> u64 {

@@ -34,7 +34,7 @@ pub const HARMLESS_CALLS: &[i64] = &[
     libc::SYS_rt_sigreturn,
 ];
 
-/// The calls that the simulator needs: for donors, system files, backtraces and its result.
+/// The calls that the simulator needs: for donors, system files, mirrors, backtraces and its result.
 const SIMULATOR_CALLS: &[i64] = &[
     #[cfg(target_arch = "x86_64")]
     libc::SYS_arch_prctl,
@@ -43,6 +43,7 @@ const SIMULATOR_CALLS: &[i64] = &[
     libc::SYS_exit_group,
     libc::SYS_fcntl,
     libc::SYS_fstat,
+    libc::SYS_ftruncate,
     libc::SYS_futex,
     libc::SYS_getcwd,
     libc::SYS_getdents64,
@@ -50,9 +51,11 @@ const SIMULATOR_CALLS: &[i64] = &[
     libc::SYS_getrandom,
     libc::SYS_gettid,
     libc::SYS_lseek,
+    libc::SYS_memfd_create,
     libc::SYS_newfstatat,
     libc::SYS_openat,
     libc::SYS_pread64,
+    libc::SYS_pwrite64,
     libc::SYS_read,
     #[cfg(target_arch = "x86_64")]
     libc::SYS_readlink,
@@ -119,7 +122,7 @@ fn filter() -> Result<BpfProgram, BackendError> {
     for &call in SIMULATOR_CALLS {
         allowed.insert(call, vec![SeccompRule::new(vec![has_pass.clone()])?]);
     }
-    // A backtrace maps the executable.
+    // A backtrace maps the executable. `MAP_SHARED_VALIDATE`, for a mirror, has this bit too.
     let private_file = SeccompRule::new(vec![has_flag(libc::MAP_PRIVATE)?, is_real_file])?;
     let anonymous = SeccompRule::new(vec![has_flag(libc::MAP_ANONYMOUS)?])?;
     allowed.insert(libc::SYS_mmap, vec![anonymous, private_file]);

@@ -1,204 +1,136 @@
-//! Files on the simulated disk that a program maps into its memory.
-//!
-//! A write to a shared mapping makes no system call. The supervisor therefore compares the mirror
-//! with a copy, and writes the pages that differ. It does so before each query with an effect and
-//! at the end of each step, so no later effect can overtake such a write.
+//! Files on the simulated disk that a program maps or executes. [`Mappings`] has the rules.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt;
+use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::stat::{FileStat, makedev};
-use nix::unistd::{Whence, lseek};
-use procfs_core::process::{MMPermissions, MemoryMap};
+use nix::sys::stat::fstat;
+use seedbed_linux::files::{DiskReply, DiskRequest, MappedRange, Mappings, MappingsHost};
+use seedbed_linux::files::{PathArgument, file_time};
+use seedbed_sim::disk::FileTime;
+use syscalls::Sysno;
 
-use super::{DataFiles, own_path};
+use super::locate::Located;
+use super::{errno_of, kind_of, own_path};
 use crate::linux::calls::{Call, CallResult, Outcome};
-use crate::linux::native::clock_page::PAGE_BYTES;
-use crate::linux::queries::{FileQuery, Query};
-use crate::linux::supervisor::Supervisor;
+use crate::linux::queries::NodeChannel;
+use crate::linux::supervisor::{Supervisor, TracedProcess};
 use crate::linux::tracee::Tracee;
 
-/// The comparison of more data would make a run too slow.
-const WATCHED_BYTES_MAX: usize = 16 << 20;
-const TOO_LARGE: &str = "to more than 16 MiB of data";
-/// With more pages, a look at whether the file is still mapped costs less than the comparison.
-const FEW_PAGES: usize = 64;
-const LOAD_BYTES: u64 = 1 << 20;
-const HAS_ROOM: &str = "the mirror has room";
-
-/// The pages of a file by their offset, without those in holes.
-type Pages = BTreeMap<u64, Vec<u8>>;
-
-/// A file whose content is in the mirror.
-#[derive(Debug)]
-pub(super) struct Mapping {
-    mirror: File,
-    /// The content on the simulated disk, while the program can write to the mapping.
-    copy: Option<Pages>,
+/// The parts of the supervisor that [`Mappings`] needs.
+pub(super) struct DiskAccess<'a> {
+    node: &'a mut NodeChannel,
+    processes: &'a BTreeMap<Tracee, TracedProcess>,
+    now: FileTime,
 }
 
-impl Mapping {
-    /// The content of the mirror. `None` if it is too large to watch.
-    fn pages(&self) -> Option<Pages> {
-        let (mut pages, mut end) = (Pages::new(), 0);
-        while let Ok(start) = lseek(&self.mirror, end, Whence::SeekData) {
-            end = lseek(&self.mirror, start, Whence::SeekHole).ok()?;
-            let length = (end - start) as usize;
-            if pages.len() * PAGE_BYTES as usize + length > WATCHED_BYTES_MAX {
-                return None;
-            }
-            let mut data = vec![0; length];
-            self.mirror.read_exact_at(&mut data, start as u64).ok()?;
-            let offsets = (start as u64..).step_by(PAGE_BYTES as usize);
-            pages.extend(offsets.zip(data.chunks(PAGE_BYTES as usize).map(<[u8]>::to_vec)));
-        }
-        Some(pages)
+impl MappingsHost for DiskAccess<'_> {
+    fn ask(&mut self, request: DiskRequest) -> DiskReply {
+        self.node.ask_disk(request, self.now)
     }
 
-    /// The pages that the program has changed. `None` if the file is too large.
-    fn take_changes(&mut self) -> Option<Pages> {
-        let pages = self.pages()?;
-        let before = self.copy.take().unwrap_or_default();
-        let has_changed = |(offset, page): &(&u64, &Vec<u8>)| match before.get(offset) {
-            Some(old) => old != *page,
-            None => page.iter().any(|byte| *byte != 0),
-        };
-        let changes =
-            pages.iter().filter(has_changed).map(|(offset, page)| (*offset, page.clone()));
-        let changes = changes.collect();
-        self.copy = Some(pages);
-        Some(changes)
+    fn mapped_ranges(&self) -> Vec<MappedRange> {
+        self.processes.keys().flat_map(|process| ranges_of(*process)).collect()
     }
 }
 
-impl DataFiles {
-    /// The inode of a mapped file, if that is on the simulated disk.
-    pub(super) fn inode_of(&self, map: &MemoryMap) -> Option<u64> {
-        let device = makedev(map.dev.0 as u64, map.dev.1 as u64);
-        (self.device == Some(device)).then_some(map.inode)
-    }
+fn ranges_of(thread: Tracee) -> Vec<MappedRange> {
+    MappedRange::parse_all(&fs::read(thread.proc_file("maps")).expect("the tracee has memory"))
+}
 
-    fn can_write_through_mapping(&self, process: Tracee, inode: u64) -> bool {
-        let writable = MMPermissions::WRITE | MMPermissions::SHARED;
-        let maps = process.memory_maps();
-        maps.iter().any(|map| self.inode_of(map) == Some(inode) && map.perms.contains(writable))
+/// Returns `None` if a process executes the file. Its content is then loaded, and cannot change.
+fn open_mirror(path: &Path) -> nix::Result<Option<File>> {
+    match File::options().read(true).write(true).open(path).map_err(errno_of) {
+        Err(Errno::ETXTBSY) => Ok(None),
+        result => result.map(Some),
     }
 }
 
 impl Supervisor {
-    pub(super) fn map(&mut self, call: &Call, descriptor: &OwnedFd, file: &FileStat) -> CallResult {
-        let [_, _, protection, flags, ..] = call.arguments.map(|argument| argument as i32);
-        if !self.data.mappings.contains_key(&file.st_ino) {
-            let mapping = self.load(descriptor, file)?;
-            self.data.mappings.insert(file.st_ino, mapping);
+    pub(super) fn with_mappings<T>(
+        &mut self,
+        action: impl FnOnce(&mut Mappings, &mut DiskAccess<'_>) -> T,
+    ) -> T {
+        let now = file_time(self.clock.read(libc::CLOCK_REALTIME));
+        let mut access = DiskAccess { node: &mut self.node, processes: &self.processes, now };
+        action(&mut self.data.mappings, &mut access)
+    }
+
+    pub(super) fn ask_disk(&mut self, request: DiskRequest) -> DiskReply {
+        self.with_mappings(|mappings, host| mappings.ask(request, host))
+    }
+
+    /// Passes the program's stores on to the simulated disk.
+    pub(in crate::linux) fn flush_mappings(&mut self) {
+        let result = self.with_mappings(|mappings, host| mappings.flush(host));
+        // An error has ended the run.
+        let _ = self.file_result(result);
+    }
+
+    pub(super) fn map(&mut self, call: &Call) -> CallResult {
+        let [_, _, protection, flags, number, _] = call.arguments;
+        let Ok(descriptor) = self.borrow(call, number) else { return Ok(Outcome::Pass) };
+        let file = fstat(&descriptor)?;
+        if !self.data.has(&file) || kind_of(&file) != libc::S_IFREG {
+            return Ok(Outcome::Pass);
         }
-        if protection & libc::PROT_WRITE != 0 && flags & libc::MAP_SHARED != 0 {
-            let mapping = self.data.mappings.get_mut(&file.st_ino).expect("it was just loaded");
-            if mapping.copy.is_none() {
-                mapping.copy = mapping.pages();
-            }
-            if mapping.copy.is_none() {
-                self.give_up_on_mapping(file.st_ino, TOO_LARGE);
-            }
+        let description = self.data_file(&descriptor, &file)?.description;
+        let (inode, path) = (description.inode, own_path(&descriptor));
+        if self.data.mappings.mirror(inode).is_none()
+            && let Some(mirror) = open_mirror(&path)?
+        {
+            let path = fs::read_link(path).unwrap_or_default();
+            let name = path.file_name().unwrap_or_default().display().to_string();
+            let added = self.with_mappings(|all, host| all.add(inode, mirror, name, host));
+            self.file_result(added)?;
+        }
+        if flags as i32 & libc::MAP_SHARED != 0 {
+            self.data.mappings.share(description, protection as i32 & libc::PROT_WRITE != 0);
         }
         Ok(Outcome::Pass)
     }
 
-    /// Copies a file from the simulated disk to the mirror.
-    fn load(&mut self, descriptor: &OwnedFd, file: &FileStat) -> nix::Result<Mapping> {
-        let handle = self.handle_of(descriptor, file)?;
-        let mirror = File::options().read(true).write(true).open(own_path(descriptor));
-        let mirror = mirror.map_err(|_| Errno::ENODEV)?;
-        for offset in (0..file.st_size as u64).step_by(LOAD_BYTES as usize) {
-            let query = FileQuery::Read { offset, length: LOAD_BYTES };
-            let bytes = self.ask(Query::File(handle, query)).checked()?.bytes;
-            if bytes.iter().any(|byte| *byte != 0) {
-                mirror.write_all_at(&bytes, offset).expect(HAS_ROOM);
-            }
-        }
-        Ok(Mapping { mirror, copy: None })
+    /// Handles `mprotect`. The filter stops it only if it has `PROT_WRITE`.
+    pub(super) fn make_writable(&mut self, call: &Call) -> CallResult {
+        let [address, length, ..] = call.arguments;
+        let addresses = address..address.saturating_add(length);
+        self.data.mappings.allow_stores(addresses, || ranges_of(call.thread));
+        Ok(Outcome::Pass)
     }
 
-    /// Shows a finished write in the mappings of a file.
-    pub(super) fn mirror_content(&mut self, inode: u64, offset: u64, bytes: &[u8]) {
-        let Some(mapping) = self.data.mappings.get(&inode) else { return };
-        mapping.mirror.write_all_at(bytes, offset).expect(HAS_ROOM);
-        self.accept_mirror(inode);
+    /// Handles `msync`.
+    pub(super) fn sync_mappings(&mut self, call: &Call) -> CallResult {
+        let ranges = ranges_of(call.thread);
+        let syncs = self.with_mappings(|all, host| all.sync(call.arguments, &ranges, host));
+        let syncs = self.file_result(syncs)?;
+        self.return_after_syncs(call, 0, &syncs)
     }
 
-    /// Notes that a system call has changed both the simulated disk and the mirror.
-    pub(super) fn accept_mirror(&mut self, inode: u64) {
-        if let Some(mapping) =
-            self.data.mappings.get_mut(&inode).filter(|mapping| mapping.copy.is_some())
-        {
-            // The next flush handles a file that is too large.
-            mapping.take_changes();
-        }
-    }
-
-    /// Passes the program's writes to its mappings on to the simulated disk.
-    pub(in crate::linux) fn flush_mappings(&mut self) {
-        let watched = self.data.mappings.iter().filter(|(_, mapping)| mapping.copy.is_some());
-        for inode in Vec::from_iter(watched.map(|(inode, _)| *inode)) {
-            self.flush_mapping(inode);
-        }
-    }
-
-    fn flush_mapping(&mut self, inode: u64) {
-        let mapping = self.data.mappings.get_mut(&inode).expect("a mapped file");
-        let changes = mapping.take_changes();
-        let is_too_large = changes.is_none();
-        let is_large =
-            is_too_large || mapping.copy.as_ref().is_some_and(|pages| pages.len() > FEW_PAGES);
-        for (offset, bytes) in changes.unwrap_or_default() {
-            let length = bytes.len() as u64;
-            let write = Query::File(self.data.handles[&inode], FileQuery::Write { offset, bytes });
-            if self.node.ask(write).value != length {
-                return self.give_up_on_mapping(inode, "while its disk refuses writes");
-            }
-        }
-        let can_write = |process: &Tracee| self.data.can_write_through_mapping(*process, inode);
-        if is_large && !self.processes.keys().any(can_write) {
-            self.data.mappings.get_mut(&inode).expect("a mapped file").copy = None;
-        } else if is_too_large {
-            self.give_up_on_mapping(inode, TOO_LARGE);
-        }
-    }
-
-    fn give_up_on_mapping(&mut self, inode: u64, circumstance: &str) {
-        let mirror = &self.data.mappings[&inode].mirror;
-        let path = fs::read_link(own_path(mirror)).unwrap_or_default();
-        let name = path.file_name().unwrap_or_default().display();
-        self.give_up(format!(
-            "writes through a shared `mmap` of `{name}` {circumstance}, which is not simulated"
-        ));
-    }
-
-    /// Ends the run if the caller may have written to a mapping that is not watched.
-    pub(super) fn require_watched(&mut self, call: &Call, inode: u64) {
-        let is_unwatched =
-            self.data.mappings.get(&inode).is_some_and(|mapping| mapping.copy.is_none());
-        if is_unwatched && self.data.can_write_through_mapping(call.process, inode) {
-            self.give_up_on_mapping(inode, "that `mprotect` has made writable");
-        }
-    }
-
-    /// Handles `msync`. It syncs the whole file.
-    pub(super) fn sync_mapping(&mut self, call: &Call) -> CallResult {
-        let [address, _, flags, ..] = call.arguments;
-        let mut maps = call.process.memory_maps().into_iter();
-        let map = maps.find(|map| (map.address.0..map.address.1).contains(&address));
-        let Some(inode) = map.and_then(|map| self.data.inode_of(&map)) else {
-            return Ok(Outcome::Pass);
+    /// Prepares for `execve`, in which the real kernel reads the program from the mirror.
+    pub(super) fn load_program(&mut self, call: &Call) -> nix::Result<()> {
+        let [first, second, _, _, flags, _] = call.arguments;
+        let path = match call.name {
+            Sysno::execve => PathArgument::read(&call.thread, libc::AT_FDCWD as u64, first, 0),
+            _ => PathArgument::read(&call.thread, first, second, flags as i32),
         };
-        self.require_watched(call, inode);
-        if flags as i32 & libc::MS_SYNC == 0 {
-            return Ok(Outcome::Pass);
+        if let Ok(found) = Located::find(call, &self.file_result(path)?)
+            && let Some(file) = found.file.filter(|file| kind_of(file) == libc::S_IFREG)
+            && self.data.has(&file)
+            && let Some(mirror) = open_mirror(&found.path())?
+        {
+            let inode = self.inode_on_disk(&file)?;
+            let loaded = self.with_mappings(|mappings, host| {
+                mappings.close_unmapped(host)?;
+                Mappings::load(inode, &mirror, host)
+            });
+            self.file_result(loaded)?;
+            // The supervisor's own descriptor would make the call fail with `ETXTBSY`.
+            if self.data.mappings.mirror(inode).is_some() {
+                return Err(self.lack("`execve` for a file that is also mapped"));
+            }
         }
-        self.sync(call, self.data.handles[&inode])
+        Ok(())
     }
 }

@@ -1,205 +1,171 @@
-//! The calls that create, rename and remove names on the simulated disk.
+//! The calls that open a file, or change a name or an attribute.
 
 use std::fs;
-use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use nix::libc::{self, AT_FDCWD};
-use procfs_core::process::MemoryMap;
-use syscalls::Sysno;
+use nix::fcntl::OFlag;
+use nix::libc;
+use nix::sys::stat::FileStat;
+use seedbed_linux::files::{Action, DiskRequest, PathCall, PathRequest, Place, TimeChange};
 
-use super::non_negative;
-use crate::linux::calls::files::absolute;
+use super::locate::Located;
+use super::{errno_of, kind_of};
+use crate::linux::calls::transfer::flags_of;
 use crate::linux::calls::{Call, CallResult, Outcome};
-use crate::linux::queries::{FileQuery, PathQuery, Query, Response};
+use crate::linux::native::file_tag;
 use crate::linux::supervisor::Supervisor;
-use crate::linux::tracee::Tracee;
-use crate::wire::DATA_FOLDER;
 
-/// A path on the simulated disk, for a path without links below the data folder.
-fn on_disk(path: &Path) -> nix::Result<String> {
-    let inside = path.strip_prefix(DATA_FOLDER).ok().and_then(Path::to_str);
-    Ok(format!("/{}", inside.ok_or(Errno::EINVAL)?))
+/// A [`PathCall`] whose paths the real kernel has resolved.
+struct LocatedCall {
+    action: Action,
+    target: Located,
+    source: Option<Located>,
 }
 
-/// Resolves the links in all but the last name. `None` unless the result is in the data folder.
-fn in_data_folder(path: &Path) -> Option<PathBuf> {
-    let folder = fs::canonicalize(path.parent()?).ok()?;
-    folder.starts_with(DATA_FOLDER).then_some(folder.join(path.file_name()?))
+impl LocatedCall {
+    fn new(call: &Call, decoded: &PathCall) -> nix::Result<LocatedCall> {
+        let source = decoded.source.as_ref().map(|path| Located::find(call, path)).transpose()?;
+        let target = Located::find(call, &decoded.path)?;
+        Ok(LocatedCall { action: decoded.action.clone(), target, source })
+    }
+
+    /// Whether the call crosses a mount point, so that the real kernel fails it.
+    fn crosses_mounts(&self) -> bool {
+        let device = self.target.device();
+        let is_entry = self.target.is_entry_of(device);
+        match (&self.action, &self.source) {
+            (Action::Link, Some(source)) => source.device() != device,
+            (_, Some(source)) => !is_entry || !source.is_entry_of(device),
+            (Action::RemoveFile | Action::RemoveFolder, _) => !is_entry,
+            _ => false,
+        }
+    }
+
+    /// `number` gives the inode of a file on the call's device.
+    fn request(
+        &self,
+        mut number: impl FnMut(&FileStat) -> nix::Result<u64>,
+    ) -> nix::Result<PathRequest> {
+        let mut place = |found: &Located| -> nix::Result<Place> {
+            let folder = found.folder.filter(|folder| folder.st_dev == found.device());
+            Ok(Place {
+                folder: folder.as_ref().map_or(Ok(0), &mut number)?,
+                name: found.name.clone(),
+                inode: found.file.as_ref().map(&mut number).transpose()?,
+                has_trailing_slash: found.has_trailing_slash,
+            })
+        };
+        let source = self.source.as_ref().map(&mut place).transpose()?;
+        let (action, place) = (self.action.clone(), place(&self.target)?);
+        Ok(PathRequest { action, place, source, umask: 0 })
+    }
 }
 
-/// The path argument of a call, if it names an entry of the data folder.
-fn argument(call: &Call, folder: u64, pointer: u64) -> Option<PathBuf> {
-    let path = absolute(call, folder as i32, call.thread.read_path(pointer).ok()?).ok()?;
-    in_data_folder(&seen_from_outside(call, &path))
-}
-
-/// Replaces the parts of a path that mean the caller's own process.
-fn seen_from_outside(call: &Call, path: &Path) -> PathBuf {
-    let links =
-        [("/proc/self", "."), ("/dev/fd", "fd"), ("/dev/stdout", "fd/1"), ("/dev/stderr", "fd/2")];
-    let follow = |(link, target): (&str, &str)| {
-        let mut followed = call.thread.proc_file(target);
-        followed.extend(path.strip_prefix(link).ok()?);
-        Some(followed)
-    };
-    links.into_iter().find_map(follow).unwrap_or_else(|| path.to_owned())
-}
-
-/// Only the mirror has the names of Unix sockets.
-fn is_socket(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|file| file.file_type().is_socket())
+fn umask_of(call: &Call) -> nix::Result<u32> {
+    let status = fs::read(call.thread.proc_file("status")).map_err(errno_of)?;
+    let status = String::from_utf8_lossy(&status);
+    let digits = status.lines().find_map(|line| line.strip_prefix("Umask:\t"));
+    Ok(digits.and_then(|digits| u32::from_str_radix(digits, 8).ok()).expect("Linux 4.7 has it"))
 }
 
 impl Supervisor {
-    /// Returns `None` for a call that does not concern the simulated disk.
-    pub(super) fn name_call(&mut self, call: &Call) -> Option<CallResult> {
-        let [first, second, third, fourth, fifth, _] = call.arguments;
-        let plain = |pointer| argument(call, AT_FDCWD as u64, pointer);
-        let at = |folder, pointer| argument(call, folder, pointer);
-        let removes_folder = third as i32 & libc::AT_REMOVEDIR != 0;
-        Some(match call.name {
-            Sysno::mkdir => self.change_name(call, &plain(first)?, PathQuery::CreateFolder),
-            Sysno::mkdirat => self.change_name(call, &at(first, second)?, PathQuery::CreateFolder),
-            Sysno::rmdir => self.remove(call, &plain(first)?, PathQuery::RemoveFolder),
-            Sysno::unlink => self.remove(call, &plain(first)?, PathQuery::RemoveFile),
-            Sysno::unlinkat if removes_folder => {
-                self.remove(call, &at(first, second)?, PathQuery::RemoveFolder)
-            }
-            Sysno::unlinkat => self.remove(call, &at(first, second)?, PathQuery::RemoveFile),
-            Sysno::rename => self.rename(call, &plain(first)?, &plain(second)?, 0),
-            Sysno::renameat => self.rename(call, &at(first, second)?, &at(third, fourth)?, 0),
-            Sysno::renameat2 => {
-                self.rename(call, &at(first, second)?, &at(third, fourth)?, fifth as u32)
-            }
-            Sysno::truncate => self.truncate(call, &plain(first)?, second),
-            Sysno::link | Sysno::symlink => self.give_up_on(&plain(second)?, "creates the link"),
-            Sysno::linkat => self.give_up_on(&at(third, fourth)?, "creates the link"),
-            Sysno::symlinkat => self.give_up_on(&at(second, third)?, "creates the link"),
-            Sysno::execve => {
-                self.give_up_on(&plain(first).filter(|path| path.exists())?, "executes")
-            }
-            _ => return None,
-        })
-    }
-
-    /// Handles an `open` that may create or empty a file on the simulated disk.
-    pub(in crate::linux::calls) fn open_data(
-        &mut self,
-        call: &Call,
-        path: &Path,
-        flags: i32,
-    ) -> Option<CallResult> {
-        self.data.device?;
-        let is_temporary = flags & libc::O_TMPFILE == libc::O_TMPFILE;
-        if flags & (libc::O_CREAT | libc::O_TRUNC) == 0 && !is_temporary {
-            return None;
+    /// Returns `None` for a call without a path, and for an `open` outside the writable mounts.
+    pub(super) fn path_call(&mut self, call: &Call) -> nix::Result<Option<Outcome>> {
+        let decoded = PathCall::decode(call.name, call.arguments, &call.thread);
+        match self.file_result(decoded)? {
+            Some(decoded) => self.use_paths(call, &decoded),
+            None => Ok(None),
         }
-        let path = &seen_from_outside(call, path);
-        let existing = fs::canonicalize(path).ok();
-        if is_temporary {
-            return existing?.starts_with(DATA_FOLDER).then_some(Err(Errno::EOPNOTSUPP));
+    }
+
+    /// Handles `bind` for a Unix socket. Its name outlasts the process, like that of a file.
+    pub(in crate::linux::calls) fn bind_to_path(&mut self, call: &Call, path: &[u8]) -> CallResult {
+        match self.use_paths(call, &PathCall::bind(path)) {
+            Err(Errno::EEXIST) => Err(Errno::EADDRINUSE),
+            result => Ok(result?.unwrap_or(Outcome::Pass)),
         }
-        let path = in_data_folder(existing.as_deref().unwrap_or(path))?;
-        let result = self.change_name(call, &path, PathQuery::Prepare { flags });
-        if let Ok(file) = fs::metadata(&path) {
-            self.accept_mirror(file.ino());
+    }
+
+    fn use_paths(&mut self, call: &Call, decoded: &PathCall) -> nix::Result<Option<Outcome>> {
+        if decoded.path.needs_open_file
+            && flags_of(&self.borrow(call, decoded.path.base as u64)?)?.contains(OFlag::O_PATH)
+        {
+            return Err(Errno::EBADF);
         }
-        Some(result)
+        let is_writable = |located: &LocatedCall| {
+            self.data.writable_devices.contains(&located.target.device())
+                && !located.crosses_mounts()
+        };
+        let Some(located) = LocatedCall::new(call, decoded).ok().filter(is_writable) else {
+            let opens = matches!(decoded.action, Action::Open { .. });
+            return Ok(if opens { None } else { Some(Outcome::Pass) });
+        };
+        self.record_argument(&decoded.path.path);
+        let result = match (&located.action, located.target.file) {
+            (&Action::Open { flags, .. }, Some(file)) if kind_of(&file) == libc::S_IFIFO => {
+                self.open_named_pipe(&file, flags)
+            }
+            // The real kernel would fail with `EINVAL`, because the namespace has only one user.
+            (Action::SetOwner { gives_away: true }, Some(_)) => Err(Errno::EPERM),
+            _ if self.data.device == Some(located.target.device()) => self.on_disk(call, &located),
+            _ => self.in_memory(call, &located),
+        };
+        result.map(Some)
     }
 
-    pub(super) fn ask_path(&mut self, path: &Path, query: PathQuery) -> nix::Result<Response> {
-        self.ask(Query::Path(on_disk(path)?, query)).checked()
+    fn open_named_pipe(&mut self, pipe: &FileStat, flags: i32) -> CallResult {
+        let never_waits = libc::O_NONBLOCK | libc::O_RDWR | libc::O_PATH | libc::O_DIRECTORY;
+        if flags & (never_waits | libc::O_EXCL) == 0 && !self.is_open_anywhere(pipe) {
+            return Err(self.lack("an `open` that waits for the other end of a named pipe"));
+        }
+        self.pass_with_change()
     }
 
-    fn change_name(&mut self, call: &Call, path: &Path, query: PathQuery) -> CallResult {
-        self.ask_path(path, query)?;
-        self.execute_on_mirror(call, path)
-    }
-
-    /// Executes a call that the simulated disk has accepted.
-    fn execute_on_mirror(&mut self, call: &Call, path: &Path) -> CallResult {
+    fn in_memory(&mut self, call: &Call, located: &LocatedCall) -> CallResult {
+        let request = located.request(|file| Ok(file.st_ino))?;
         let result = self.execute(call, None);
-        if result < 0 {
-            let error = Errno::from_raw(-result as i32);
-            return self.give_up_on(path, &format!("gets {error:?} in `{}` for", call.name));
+        if result >= 0 {
+            let mut changes = request.time_changes();
+            if request.creates() {
+                changes.push((located.target.look_up()?.st_ino, TimeChange::Creation));
+            } else if let Action::Open { flags, .. } = request.action
+                && flags & libc::O_TMPFILE == libc::O_TMPFILE
+            {
+                let file = nix::sys::stat::fstat(self.borrow(call, result as u64)?)?;
+                changes.push((file.st_ino, TimeChange::Creation));
+            }
+            for (inode, change) in changes {
+                self.touch_inode([located.target.device(), inode], change);
+            }
         }
         Ok(Outcome::Executed(result))
     }
 
-    fn give_up_on(&mut self, path: &Path, action: &str) -> CallResult {
-        self.give_up(format!(
-            "{action} {}, which the simulated disk does not model",
-            path.display()
-        ));
-        Err(Errno::ENOSYS)
-    }
-
-    fn remove(&mut self, call: &Call, path: &Path, query: PathQuery) -> CallResult {
-        if is_socket(path) {
-            return Ok(Outcome::Pass);
+    fn on_disk(&mut self, call: &Call, located: &LocatedCall) -> CallResult {
+        let mut request = located.request(|file| self.inode_on_disk(file))?;
+        let (creates, changes) = (request.creates(), !request.time_changes().is_empty());
+        if creates {
+            request.umask = umask_of(call)?;
         }
-        let removed = self.keep_open(path)?;
-        let outcome = self.change_name(call, path, query)?;
-        self.note_removal(removed);
-        Ok(outcome)
-    }
+        let reply = self.ask_disk(DiskRequest::Path(request)).checked();
+        let reply = self.file_result(reply)?;
 
-    fn rename(&mut self, call: &Call, from: &Path, to: &Path, flags: u32) -> CallResult {
-        match flags {
-            _ if is_socket(from) && !to.is_file() => return Ok(Outcome::Pass),
-            libc::RENAME_NOREPLACE if from.exists() && to.exists() => return Err(Errno::EEXIST),
-            0 | libc::RENAME_NOREPLACE => {}
-            // As on a file system without the other flags.
-            _ => return Err(Errno::EINVAL),
-        }
-        let replaced = if from == to { None } else { self.keep_open(to)? };
-        let outcome = self.change_name(call, from, PathQuery::Rename { to: on_disk(to)? })?;
-        self.note_removal(replaced);
-        Ok(outcome)
-    }
-
-    fn truncate(&mut self, call: &Call, path: &Path, length: u64) -> CallResult {
-        let inode = self.keep_open(path)?.ok_or(Errno::ENOENT)?;
-        if path.is_dir() {
-            return Err(Errno::EISDIR);
-        }
-        let query = FileQuery::SetLength(non_negative(length)?);
-        self.ask(Query::File(self.data.handles[&inode], query)).checked()?;
-        let result = self.execute_on_mirror(call, path);
-        self.accept_mirror(inode);
-        result
-    }
-
-    /// Gets a handle while the file still has its name. Returns the inode, if the file exists.
-    fn keep_open(&mut self, path: &Path) -> nix::Result<Option<u64>> {
-        let Ok(file) = fs::metadata(path) else { return Ok(None) };
-        self.handle_at(path, file.ino())?;
-        Ok(Some(file.ino()))
-    }
-
-    fn note_removal(&mut self, inode: Option<u64>) {
-        self.data.removed.extend(inode);
-        self.close_removed_files();
-    }
-
-    /// Frees the space of the removed files that no process uses any longer.
-    pub(in crate::linux) fn close_removed_files(&mut self) {
-        for inode in std::mem::take(&mut self.data.removed) {
-            if self.processes.keys().any(|process| self.uses_file(*process, inode)) {
-                self.data.removed.push(inode);
-            } else if let Some(handle) = self.data.handles.remove(&inode) {
-                self.data.mappings.remove(&inode);
-                self.ask(Query::File(handle, FileQuery::Close));
+        let result = self.execute(call, None);
+        if result < 0 {
+            // The mirror rejects `O_DIRECT` before Linux 6.6.
+            let error = Errno::from_raw(-result as i32);
+            if changes || error == Errno::EINVAL {
+                let (name, file) = (call.name, located.target.name.escape_ascii());
+                self.lack(&format!("`{name}` for `{file}` with the result {error:?}"));
             }
+        } else if creates {
+            self.data.inodes.insert(located.target.look_up()?.st_ino, reply.file.inode);
+        } else if reply.orphan.is_some() {
+            self.data.removed.extend(located.target.file);
+            self.close_removed_files();
+        } else if reply.file.reported_failures != 0 {
+            file_tag::set(&self.borrow(call, result as u64)?, reply.file.reported_failures)?;
         }
-    }
-
-    fn uses_file(&self, process: Tracee, inode: u64) -> bool {
-        let is_this_file = |map: &MemoryMap| self.data.inode_of(map) == Some(inode);
-        let is_mapped = self.data.mappings.contains_key(&inode)
-            && process.memory_maps().iter().any(is_this_file);
-        is_mapped || self.data.device.is_some_and(|device| process.has_open(device, inode))
+        Ok(Outcome::Executed(result))
     }
 }

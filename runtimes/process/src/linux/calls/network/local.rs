@@ -28,6 +28,14 @@ impl Supervisor {
             // The C library looks for daemons of the real machine, such as `nscd`.
             Sysno::connect if !self.names_own_socket(call)? => Err(Errno::ENOENT),
             Sysno::connect | Sysno::shutdown => self.pass_with_change(),
+            Sysno::bind => {
+                let size = (call.arguments[2] as u32 as usize).min(size_of::<libc::sockaddr_un>());
+                let address = call.thread.read(call.arguments[1], size)?;
+                match address.get(2..).unwrap_or_default().split(|byte| *byte == 0).next() {
+                    Some(path) if !path.is_empty() => self.bind_to_path(call, path),
+                    _ => Ok(Outcome::Pass),
+                }
+            }
             _ => Ok(Outcome::Pass),
         }
     }

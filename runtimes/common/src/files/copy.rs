@@ -1,0 +1,93 @@
+//! `copy_file_range`, and `sendfile` between two files. Each is a read and a write.
+
+use libc::{EBADF, EINVAL};
+use syscalls::Sysno;
+
+use super::file_calls::FileDescription;
+use super::{CallerMemory, non_negative, require};
+use crate::errno::CallResult;
+
+/// A longer copy is short, which both calls allow.
+const COPY_BYTES_MAX: u64 = 64 << 20;
+
+/// One of the two files, on any file system.
+#[derive(Clone, Copy, Debug)]
+pub struct CopiedFile {
+    /// The open file.
+    pub description: FileDescription,
+    /// Identifies the file system.
+    pub device: u64,
+    /// A constant such as `S_IFREG`.
+    pub kind: u32,
+    /// The length in bytes.
+    pub length: u64,
+}
+
+/// The descriptors of the thread that makes the call.
+pub trait CopyCaller {
+    /// Looks a descriptor up.
+    fn describe(&mut self, descriptor: i32) -> CallResult<CopiedFile>;
+    /// Acts like `pread`.
+    fn read_at(&mut self, descriptor: i32, offset: u64, length: u64) -> CallResult<Vec<u8>>;
+    /// Acts like `pwrite`.
+    fn write_at(&mut self, descriptor: i32, offset: u64, bytes: Vec<u8>) -> CallResult<u64>;
+    /// Acts like `lseek`.
+    fn set_position(&mut self, descriptor: i32, position: u64) -> CallResult;
+}
+
+struct CopyEnd {
+    descriptor: i32,
+    /// The address of the offset, or 0 if the call uses the position.
+    pointer: u64,
+    offset: u64,
+    file: CopiedFile,
+}
+
+/// Executes one of the two calls, and returns the number of bytes copied.
+pub fn copy(
+    name: Sysno,
+    [first, second, third, fourth, fifth, flags]: [u64; 6],
+    caller: &mut impl CopyCaller,
+    memory: &impl CallerMemory,
+) -> CallResult<u64> {
+    let mut end = |descriptor: u64, pointer: u64| -> CallResult<CopyEnd> {
+        let file = caller.describe(descriptor as i32)?;
+        file.description.require_open()?;
+        let offset = match pointer {
+            0 => file.description.position,
+            _ => non_negative(memory.number_at(pointer)? as u64)?,
+        };
+        Ok(CopyEnd { descriptor: descriptor as i32, pointer, offset, file })
+    };
+    let (source, target, wanted) = match name {
+        Sysno::sendfile => (end(second, third)?, end(first, 0)?, non_negative(fourth)?),
+        _ => (end(first, second)?, end(third, fourth)?, fifth),
+    };
+    let length = wanted.min(source.file.length.saturating_sub(source.offset));
+
+    let [input, output] = [source.file.description, target.file.description];
+    let kinds = [source.file.kind, target.file.kind];
+    let (has_modes, appends) = (input.can_read() && output.can_write(), output.has(libc::O_APPEND));
+    if name == Sysno::sendfile {
+        require(has_modes, EBADF)?;
+        require(kinds == [libc::S_IFREG; 2] && !appends, EINVAL)?;
+    } else {
+        require(flags as u32 == 0, EINVAL)?;
+        require(!kinds.contains(&libc::S_IFDIR), libc::EISDIR)?;
+        require(kinds == [libc::S_IFREG; 2], EINVAL)?;
+        require(has_modes && !appends, EBADF)?;
+        require(source.file.device == target.file.device, libc::EXDEV)?;
+        let overlaps = source.offset.abs_diff(target.offset) < length;
+        require(input.inode != output.inode || !overlaps, EINVAL)?;
+    }
+
+    let bytes = caller.read_at(source.descriptor, source.offset, length.min(COPY_BYTES_MAX))?;
+    let count = caller.write_at(target.descriptor, target.offset, bytes)?;
+    for CopyEnd { descriptor, pointer, offset, .. } in [target, source] {
+        match pointer {
+            0 => caller.set_position(descriptor, offset + count)?,
+            _ => memory.set_number_at(pointer, (offset + count) as i64)?,
+        }
+    }
+    Ok(count)
+}

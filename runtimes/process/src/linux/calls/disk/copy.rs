@@ -1,0 +1,94 @@
+//! Copies between two files, of which each may be on the simulated disk.
+
+use std::os::fd::OwnedFd;
+
+use nix::sys::stat::{FileStat, fstat};
+use nix::sys::uio::{pread, pwrite};
+use nix::unistd::{Whence, lseek};
+use seedbed_linux::errno::CallResult as RuleResult;
+use seedbed_linux::files::{CopiedFile, CopyCaller, Operation, TimeChange, Transfer, copy};
+
+use super::data::real_description;
+use super::{as_rule, kind_of};
+use crate::linux::calls::{Call, CallResult};
+use crate::linux::supervisor::Supervisor;
+
+struct Copier<'a> {
+    supervisor: &'a mut Supervisor,
+    call: &'a Call,
+    /// The sync of a target with `O_DSYNC`.
+    sync: Option<u64>,
+}
+
+impl Copier<'_> {
+    fn with_file<T>(
+        &mut self,
+        number: i32,
+        action: impl FnOnce(&mut Self, &OwnedFd, &FileStat) -> nix::Result<T>,
+    ) -> RuleResult<T> {
+        let descriptor = self.supervisor.borrow(self.call, number as u64).map_err(as_rule)?;
+        fstat(&descriptor).and_then(|file| action(self, &descriptor, &file)).map_err(as_rule)
+    }
+}
+
+impl CopyCaller for Copier<'_> {
+    fn describe(&mut self, number: i32) -> RuleResult<CopiedFile> {
+        self.with_file(number, |_, descriptor, file| {
+            let (description, length) = (real_description(descriptor, file)?, file.st_size as u64);
+            Ok(CopiedFile { description, device: file.st_dev, kind: kind_of(file), length })
+        })
+    }
+
+    fn read_at(&mut self, number: i32, offset: u64, length: u64) -> RuleResult<Vec<u8>> {
+        self.with_file(number, |copier, descriptor, file| {
+            copier.supervisor.read_file_at(descriptor, file, offset, length)
+        })
+    }
+
+    fn write_at(&mut self, number: i32, offset: u64, bytes: Vec<u8>) -> RuleResult<u64> {
+        self.with_file(number, |Copier { supervisor, sync, .. }, descriptor, file| {
+            if !supervisor.data.has(file) {
+                supervisor.touch_inode([file.st_dev, file.st_ino], TimeChange::Content);
+                return Ok(pwrite(descriptor, &bytes, offset as i64)? as u64);
+            }
+            let file = supervisor.data_file(descriptor, file)?;
+            let reply = supervisor.operate(&file, Operation::Write(Transfer::at(offset), bytes))?;
+            *sync = reply.sync;
+            Ok(reply.value)
+        })
+    }
+
+    fn set_position(&mut self, number: i32, position: u64) -> RuleResult {
+        self.with_file(number, |_, descriptor, _| {
+            lseek(descriptor, position as i64, Whence::SeekSet).map(drop)
+        })
+    }
+}
+
+impl Supervisor {
+    pub(super) fn copy_between_files(&mut self, call: &Call) -> CallResult {
+        let mut copier = Copier { supervisor: self, call, sync: None };
+        let result = copy(call.name, call.arguments, &mut copier, &call.thread);
+        let sync = copier.sync;
+        let count = self.file_result(result)?;
+        self.return_after_syncs(call, count, sync.as_slice())
+    }
+
+    /// Acts like `pread`, for a regular file on any mount.
+    pub(in crate::linux::calls) fn read_file_at(
+        &mut self,
+        descriptor: &OwnedFd,
+        file: &FileStat,
+        offset: u64,
+        length: u64,
+    ) -> nix::Result<Vec<u8>> {
+        if self.data.has(file) {
+            let file = self.data_file(descriptor, file)?;
+            return Ok(self.operate(&file, Operation::Read(Transfer::at(offset), length))?.bytes);
+        }
+        let mut bytes = vec![0; length.min(file.st_size as u64) as usize];
+        let count = pread(descriptor, &mut bytes, offset as i64)?;
+        bytes.truncate(count);
+        Ok(bytes)
+    }
+}

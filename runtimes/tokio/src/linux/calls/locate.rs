@@ -1,0 +1,132 @@
+//! Finds the file that a path means; see path_resolution(7).
+//!
+//! Every path lies on the host's simulated disk, with these exceptions:
+//!
+//! | path | content |
+//! |---|---|
+//! | [`SYSTEM_FOLDERS`] | the real files, read-only |
+//! | `/dev/null`, `/dev/zero`, `/dev/random`, `/dev/urandom` | simulated devices |
+//! | `/proc/self/fd/N`, `/dev/fd/N` | the open files |
+
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use seedbed_linux::files::{PathArgument, Place, SYMBOLIC_LINKS_MAX, Volume};
+
+use super::io::Object;
+use super::{CallResult, Errno, not_simulated};
+use crate::linux::process::Process;
+
+/// Programs read certificates, time zones and settings from these.
+const SYSTEM_FOLDERS: [&str; 4] = ["/etc", "/lib", "/lib64", "/usr"];
+
+/// A file or folder that exists.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Target {
+    Disk(u64),
+    System(PathBuf),
+}
+
+/// The end of a path.
+pub(super) enum Location {
+    Disk(Place),
+    System(PathBuf),
+    Device(Object),
+}
+
+impl From<Target> for Location {
+    fn from(target: Target) -> Location {
+        match target {
+            Target::Disk(inode) => Location::Disk(Place { inode: Some(inode), ..Place::default() }),
+            Target::System(path) => Location::System(path),
+        }
+    }
+}
+
+fn as_path(bytes: &[u8]) -> &Path {
+    Path::new(OsStr::from_bytes(bytes))
+}
+
+/// The number in a path such as `/proc/self/fd/3`.
+pub(super) fn descriptor_in(path: &[u8]) -> Option<i32> {
+    let number = path.strip_prefix(b"/proc/self/fd/").or(path.strip_prefix(b"/dev/fd/"))?;
+    str::from_utf8(number).ok()?.parse().ok()
+}
+
+/// `None` if the descriptor is open, but is not a file.
+fn target_of(process: &Process, fd: i32) -> CallResult<Option<Target>> {
+    let id = process.find(fd)?;
+    Ok(process.io.borrow_mut().file(id).ok().map(|file| file.target.clone()))
+}
+
+pub(super) fn locate(process: &Process, argument: &PathArgument) -> CallResult<Location> {
+    let PathArgument { base, path, .. } = argument;
+    let root = process.io.borrow().disk.volume.root();
+    let as_file = |target: Option<Target>| {
+        target.map_or_else(|| not_simulated("a pipe or a socket as a path"), Location::from)
+    };
+    if let Some(fd) = descriptor_in(path) {
+        return Ok(as_file(target_of(process, fd).map_err(|_| Errno(libc::ENOENT))?));
+    }
+    let start = match *base {
+        _ if path.starts_with(b"/") => Some(Target::Disk(root)),
+        libc::AT_FDCWD => Some(process.io.borrow().disk.working_directory.clone()),
+        fd => target_of(process, fd)?,
+    };
+    if path.is_empty() {
+        return Ok(as_file(start));
+    }
+    let (io, follows) = (process.io.borrow(), argument.follows_last_link());
+    match start.ok_or(Errno(libc::ENOTDIR))? {
+        Target::Disk(folder) => walk(&io.disk.volume, folder, path, follows),
+        Target::System(folder) => {
+            let path = path_clean::clean(folder.join(as_path(path)));
+            walk(&io.disk.volume, root, path.as_os_str().as_bytes(), follows)
+        }
+    }
+}
+
+/// The place of a path from the root, unless it is on the disk.
+fn outside_disk(path: &[u8]) -> Option<Location> {
+    let path = path_clean::clean(Path::new("/").join(as_path(path)));
+    Some(match path.as_os_str().as_bytes() {
+        b"/dev/null" => Location::Device(Object::Null),
+        b"/dev/zero" => Location::Device(Object::Zero),
+        b"/dev/random" | b"/dev/urandom" => Location::Device(Object::Random),
+        _ if SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder)) => Location::System(path),
+        _ => return None,
+    })
+}
+
+fn walk(volume: &Volume, mut folder: u64, path: &[u8], follows: bool) -> CallResult<Location> {
+    let mut rest = path.to_vec();
+    let mut links_left = SYMBOLIC_LINKS_MAX;
+    loop {
+        if folder == volume.root()
+            && let Some(location) = outside_disk(&rest)
+        {
+            return Ok(location);
+        }
+        let start = rest.iter().take_while(|byte| **byte == b'/').count();
+        let length = rest[start..].iter().take_while(|byte| **byte != b'/').count();
+        let (name, after) = rest[start..].split_at(length);
+        let is_last = after.iter().all(|byte| *byte == b'/');
+        let inode = volume.lookup(folder, name)?;
+
+        let link = inode.filter(|inode| volume.kind(*inode) == libc::S_IFLNK);
+        if let Some(link) = link.filter(|_| follows || !is_last) {
+            links_left = links_left.checked_sub(1).ok_or(Errno(libc::ELOOP))?;
+            rest = [&volume.attributes(link).target, after].concat();
+            if rest.starts_with(b"/") {
+                folder = volume.root();
+            }
+        } else if is_last {
+            let (name, has_trailing_slash) = (name.to_vec(), !after.is_empty());
+            return Ok(Location::Disk(Place { folder, name, inode, has_trailing_slash }));
+        } else {
+            folder = inode.ok_or(Errno(libc::ENOENT))?;
+            rest = after.to_vec();
+        }
+    }
+}

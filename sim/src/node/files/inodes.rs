@@ -1,0 +1,188 @@
+//! A disk by inode numbers, for the runtimes that simulate Linux.
+
+use std::ops::Range;
+
+use crate::disk::{
+    Attributes, Contents, DiskOperation, DiskResult, FileTimes, InodeId, Metadata, SyncPart,
+};
+use crate::node::files::{FileSystem, SyncToken};
+
+/// The layer below the system calls of a hosted program. Protocols use [`FileSystem`] instead.
+///
+/// It knows no permissions and follows no links. An inode is a number as in [`Metadata::inode`].
+///
+/// # Panics
+/// The calls that cannot fail panic outside a handler of the host.
+#[derive(Clone, Debug)]
+pub struct Inodes(FileSystem);
+
+impl Inodes {
+    /// From now on, the disk stores whole sectors, and a length can survive without its data.
+    pub fn new(files: FileSystem) -> Inodes {
+        let inodes = Inodes(files);
+        inodes.inspect(Contents::use_pages);
+        inodes
+    }
+
+    /// Runs a call that adds no operation to the journal, and so needs no crash point.
+    fn inspect<T>(&self, call: impl FnOnce(&mut Contents) -> T) -> T {
+        call(self.0.mount.lock().disk.as_mut().expect("a handler is running").contents_mut())
+    }
+
+    /// The same disk, by paths.
+    pub fn files(&self) -> &FileSystem {
+        &self.0
+    }
+
+    /// The directory at which paths start.
+    pub fn root(&self) -> u64 {
+        self.0.root.0
+    }
+
+    /// The inode that has this name.
+    pub fn lookup(&self, directory: u64, name: &str) -> Option<u64> {
+        self.inspect(|contents| contents.lookup(InodeId(directory), name)).map(|inode| inode.0)
+    }
+
+    /// The names in a directory with their inodes, sorted by name.
+    pub fn entries(&self, directory: u64) -> Vec<(String, u64)> {
+        let own = |(name, inode): (&str, InodeId)| (name.to_owned(), inode.0);
+        self.inspect(|contents| contents.entries(InodeId(directory)).map(own).collect())
+    }
+
+    /// One absolute path of an inode. That of a directory ends with a slash.
+    pub fn path_of(&self, inode: u64) -> Option<String> {
+        self.inspect(|contents| {
+            let root = contents.path_of(self.0.root)?;
+            Some(format!("/{}", contents.path_of(InodeId(inode))?.strip_prefix(root)?))
+        })
+    }
+
+    /// The length and the kind.
+    pub fn metadata(&self, inode: u64) -> Metadata {
+        self.inspect(|contents| contents.metadata(InodeId(inode)))
+    }
+
+    /// The number of hard links. As on Linux, a directory has 2, and 1 for each subdirectory.
+    pub fn links(&self, inode: u64) -> u32 {
+        let inode = InodeId(inode);
+        self.inspect(|contents| {
+            if !inode.is_directory() || contents.path_of(inode).is_none() {
+                return contents.name_count(inode);
+            }
+            2 + contents.entries(inode).filter(|(_, child)| child.is_directory()).count() as u32
+        })
+    }
+
+    /// The ranges of a file that take no space, in order.
+    pub fn holes(&self, file: u64) -> Vec<Range<u64>> {
+        self.inspect(|contents| contents.holes(InodeId(file)))
+    }
+
+    /// The space that all files take.
+    pub fn used_bytes(&self) -> u64 {
+        self.inspect(|contents| contents.used_bytes())
+    }
+
+    /// The limit that the host's settings or a fault put on that space.
+    pub fn capacity(&self) -> Option<u64> {
+        self.inspect(|contents| contents.capacity_now())
+    }
+
+    /// `None` before [`Inodes::initialize_attributes`].
+    pub fn attributes(&self, inode: u64) -> Option<Attributes> {
+        self.inspect(|contents| contents.attributes(InodeId(inode)).cloned())
+    }
+
+    /// Sets the first attributes. They are durable as soon as the inode has a durable name.
+    pub fn initialize_attributes(&self, inode: u64, attributes: Attributes) {
+        self.inspect(|contents| contents.initialize_attributes(InodeId(inode), attributes));
+    }
+
+    /// Sets the times as a side effect of another call. No fault applies.
+    pub fn touch(&self, inode: u64, times: FileTimes) {
+        self.inspect(|contents| contents.touch(InodeId(inode), times));
+    }
+
+    /// Sets the mode and the times. They are durable after a sync of [`SyncPart::Everything`].
+    pub fn change_attributes(&self, inode: u64, attributes: Attributes) -> DiskResult {
+        self.0.mount.call(DiskOperation::Write, "", |contents| {
+            contents.change_attributes(InodeId(inode), attributes)
+        })
+    }
+
+    /// Keeps an inode usable after the removal of its last name, until [`Inodes::release`].
+    pub fn hold(&self, inode: u64) {
+        self.inspect(|contents| contents.add_handle(InodeId(inode)));
+    }
+
+    /// Undoes one [`Inodes::hold`].
+    pub fn release(&self, inode: u64) {
+        self.inspect(|contents| contents.close(InodeId(inode)));
+    }
+
+    /// Creates an empty file or directory, and returns its inode.
+    pub fn create(&self, directory: u64, name: &str, is_directory: bool) -> DiskResult<u64> {
+        self.0.mount.call(DiskOperation::Open, name, |contents| {
+            Ok(contents.create_in(InodeId(directory), name, is_directory)?.0)
+        })
+    }
+
+    /// Gives a file another name.
+    pub fn link(&self, directory: u64, name: &str, file: u64) -> DiskResult {
+        self.0.mount.call(DiskOperation::Open, name, |contents| {
+            contents.link_in(InodeId(directory), name, InodeId(file))
+        })
+    }
+
+    /// Like [`File::read_at`](crate::File::read_at).
+    pub fn read(&self, file: u64, offset: u64, len: u64) -> DiskResult<Vec<u8>> {
+        let result = self.0.mount.call(DiskOperation::Read, "", |contents| {
+            Ok(contents.read_open(InodeId(file), offset, len)?.into_owned())
+        });
+        self.0.mount.lock().reads.add(result.as_ref().map_or(0, Vec::len));
+        result
+    }
+
+    /// Like [`File::write_at`](crate::File::write_at).
+    pub fn write(&self, file: u64, offset: u64, bytes: &[u8]) -> DiskResult<usize> {
+        self.0.mount.call(DiskOperation::Write, "", |contents| {
+            contents.write_open(InodeId(file), offset, bytes)
+        })
+    }
+
+    /// Like [`File::set_len`](crate::File::set_len).
+    pub fn set_len(&self, file: u64, len: u64) -> DiskResult {
+        let mount = &self.0.mount;
+        mount.call(DiskOperation::Truncate, "", |contents| contents.set_len(InodeId(file), len))
+    }
+
+    /// Reserves space for a range. A shorter file grows.
+    pub fn allocate(&self, file: u64, range: Range<u64>) -> DiskResult {
+        self.0.mount.call(DiskOperation::Allocate, "", |contents| {
+            contents.allocate_open(InodeId(file), range)
+        })
+    }
+
+    /// The number of a file's failed syncs that a newly opened file need not report.
+    pub fn reported_sync_failures(&self, file: u64) -> u32 {
+        self.inspect(|contents| contents.reported_sync_failures(InodeId(file)))
+    }
+
+    /// Starts a sync, whose result goes to [`Node::on_synced`](crate::Node::on_synced).
+    /// `must_report` gets the number of the file's failed syncs. If it returns true, this sync
+    /// fails too.
+    pub fn start_sync(
+        &self,
+        inode: u64,
+        part: SyncPart,
+        must_report: impl FnOnce(u32) -> bool,
+    ) -> DiskResult<SyncToken> {
+        self.0.mount.start_sync_of_part(InodeId(inode), part, self.0.root, must_report)
+    }
+
+    /// Starts a sync of the whole disk.
+    pub fn start_sync_all(&self) -> DiskResult<SyncToken> {
+        self.0.mount.start_sync(None, self.0.root)
+    }
+}
