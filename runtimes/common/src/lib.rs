@@ -16,9 +16,15 @@ pub mod exits;
 ))]
 pub mod files;
 pub mod machine;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod memory;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod polling;
 pub mod proc_files;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod scheduling;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod signals;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod sockets;
 pub mod stalls;

@@ -5,7 +5,7 @@ mod http2;
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
-use seedbed_sim::sockets::{Payload, SocketKind};
+use seedbed_sim::sockets::{DatagramRole, Payload, SocketKind};
 
 use self::http2::Http2Decoder;
 
@@ -50,6 +50,9 @@ impl Decoders {
         payload: &Payload,
         custom: fn(&Payload) -> Option<Box<dyn Decoder>>,
     ) -> String {
+        if payload.header.role == DatagramRole::Refusal {
+            return format!("ICMP: port {} is unreachable", payload.source.port());
+        }
         let new_decoder = || custom(payload).unwrap_or_else(|| detect(&payload.bytes));
         let described = match kind {
             SocketKind::Udp => new_decoder().describe(&payload.bytes),

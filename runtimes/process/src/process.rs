@@ -187,11 +187,14 @@ impl Process {
     pub fn step<N: Node>(
         &mut self,
         ctx: &mut Context<'_, N>,
-        sockets: Option<&mut Sockets>,
+        mut sockets: Option<&mut Sockets>,
         timer: N::Timer,
     ) -> Progress {
         if self.has_exited {
             return Progress::default();
+        }
+        if let Some(sockets) = &mut sockets {
+            sockets.begin_step(ctx);
         }
         let input = StepInput {
             monotonic_ns: ctx.monotonic_clock().as_nanos() as u64,

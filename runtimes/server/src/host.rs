@@ -322,6 +322,7 @@ impl Node for ServerHost {
     }
 
     fn on_message(&mut self, ctx: &mut HostContext<'_>, _: NodeId, packet: Packet) {
+        self.sockets.begin_step(ctx);
         self.sockets.on_datagram(packet.payload);
         self.finish_step(ctx);
     }

@@ -146,7 +146,7 @@ link_struct! {
         /// Clients always use one connection per attempt.
         pub transport: Option<Transport>,
         /// The time after which a stream or connection fails if its peer does not answer. Defaults
-        /// to 10s.
+        /// to 10s, and for the sockets of programs to the timeouts of Linux.
         pub dead_link: Option<Nanos>,
         /// The retransmission timeout of streams and connections, which doubles with each retry.
         /// Defaults to 200ms.

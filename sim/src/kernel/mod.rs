@@ -487,6 +487,7 @@ impl Kernel {
         // Buggify injects faults, so it ends with them. Otherwise it could prevent all progress.
         self.core.shared.buggify = Buggify::OFF;
         self.core.healed_at = Some(self.core.now);
+        self.end_socket_backoffs();
         let now_up = self.core.up;
         // Count restarting hosts as up, so that cluster-wide milestones wait for them. Hosts that
         // have left do not count.

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use slab::Slab;
 
 use crate::disk::SyncId;
-use crate::network::CLIENT_REPLY_KIND;
 use crate::network::links::LinkId;
+use crate::network::{CLIENT_REPLY_KIND, SocketTimer};
 use crate::util::id::NodeId;
 use crate::util::rng::mix;
 use crate::util::time::SimTime;
@@ -36,7 +36,7 @@ pub enum ConnectionError {
     Refused,
     /// The peer has aborted the connection, or no longer knows it.
     Reset,
-    /// The peer did not answer within `dead_link`.
+    /// The peer did not answer within `dead_link`, or within the timeout of its socket.
     TimedOut,
     /// An output of this connection waited for a sync that failed.
     Aborted,
@@ -192,6 +192,8 @@ pub(crate) struct End {
     pub(crate) is_timing_out: bool,
     /// Incremented when that timeout starts, to detect stale events.
     pub(crate) timeout_turn: u32,
+    /// `Some` if the connection belongs to sockets.
+    pub(crate) socket_timer: Option<Box<SocketTimer>>,
     pub(crate) gated: Option<GatedOutputs>,
     pub(crate) sender: Sender,
     pub(crate) receiver: Receiver,
@@ -212,6 +214,7 @@ impl End {
             has_keepalive: is_stream,
             is_timing_out: false,
             timeout_turn: 0,
+            socket_timer: None,
             gated: None,
             sender: Sender::default(),
             receiver: Receiver::default(),
@@ -229,10 +232,17 @@ impl End {
 
     /// Whether TCP would retransmit or send probes now, and so notice an unreachable peer.
     pub(crate) fn expects_answer(&self) -> bool {
+        (self.has_unacknowledged() || self.has_keepalive) && !self.is_finished()
+    }
+
+    pub(crate) fn is_socket(&self) -> bool {
+        self.socket_timer.is_some()
+    }
+
+    pub(crate) fn has_unacknowledged(&self) -> bool {
         let last = self.sender.segments.back();
         let has_data = last.is_some_and(|segment| segment.content != Content::Ack);
-        let waits = has_data || self.sender.lacks_ack || self.is_window_full();
-        (waits || self.has_keepalive) && !self.is_finished()
+        has_data || self.sender.lacks_ack || self.is_window_full()
     }
 
     fn is_unused(&self) -> bool {
@@ -280,6 +290,10 @@ pub(crate) struct EndIndex(BTreeSet<(LinkId, EndId)>);
 impl EndIndex {
     fn starting_at(&self, link: LinkId) -> impl Iterator<Item = &(LinkId, EndId)> {
         self.0.range((link, EndId { serial: 0, index: 0 })..)
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = EndId> {
+        self.0.iter().map(|(_, id)| *id)
     }
 
     /// The ends that send on `link`.

@@ -12,9 +12,11 @@ mod config;
 mod connection;
 mod link_index;
 mod links;
+mod port_claims;
 mod ports;
 mod shaping;
 mod tampering;
+mod tcp_timers;
 mod transport;
 mod zones;
 
@@ -35,6 +37,10 @@ pub use self::connection::{CONNECTION_WINDOW, ConnectionError, ConnectionId};
 pub(crate) use self::connection::{
     Connections, Content, EndId, FinState, GatedOutputs, Inbound, LossStreak, Phase, Segment,
 };
+pub use self::port_claims::{IPV6_LOOPBACK, IpVersions};
+pub(crate) use self::port_claims::{PortClaim, TimeWait, wildcard_for};
+pub use self::tcp_timers::TcpTimers;
+pub(crate) use self::tcp_timers::{Awaited, SocketTimer};
 pub use self::transport::{ConnectionTimeouts, Transport, TransportNeeds};
 
 use crate::util::distribution::Distribution;

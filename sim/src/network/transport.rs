@@ -37,6 +37,8 @@ bitflags::bitflags! {
 pub struct ConnectionTimeouts {
     /// A connection times out after it has waited this long for an answer from its peer.
     pub dead_link: Duration,
+    /// Whether `dead_link` also replaces Linux's defaults for [sockets](crate::sockets).
+    pub limits_sockets: bool,
     /// The initial retransmission timeout. It doubles after each loss (RFC 6298). Later messages
     /// wait behind the lost one.
     pub retransmit: Duration,
@@ -47,6 +49,6 @@ impl Default for ConnectionTimeouts {
     /// minimum on Linux.
     fn default() -> Self {
         let (dead_link, retransmit) = (Duration::from_secs(10), Duration::from_millis(200));
-        ConnectionTimeouts { dead_link, retransmit }
+        ConnectionTimeouts { dead_link, limits_sockets: false, retransmit }
     }
 }

@@ -16,6 +16,7 @@ use crate::node::logs::{self, LogCapture};
 use crate::node::shared::{Buggify, Shared};
 use crate::util::id::NodeId;
 use crate::util::rng::{Purpose, Rng, Streams};
+use crate::util::time::SimTime;
 
 /// A host's disk, clocks and random streams. They live outside the node, so that a handler can
 /// borrow the machine and the node mutably at once.
@@ -232,9 +233,9 @@ impl Machine {
         &mut self.rare.get_or_insert_default().startup
     }
 
-    pub(crate) fn clear_connections(&mut self) {
+    pub(crate) fn clear_connections(&mut self, has_power: bool, now: SimTime) {
         if let Some(rare) = &mut self.rare {
-            rare.connections.clear();
+            rare.connections.clear(has_power, now);
         }
     }
 

@@ -283,7 +283,7 @@ impl<N: Node> NodeHarness<N> {
     /// Crashes the host. `model` decides which unsynced writes survive.
     pub fn crash(&mut self, model: CrashModel) -> CrashLoss {
         self.node = None;
-        self.machine.clear_connections();
+        self.machine.clear_connections(model == CrashModel::Process, self.now);
         self.sync = None;
         let loss = self.machine.crash_disk(&self.shared.streams, self.me, model, None);
         self.machine.end_process();

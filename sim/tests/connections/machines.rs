@@ -49,8 +49,9 @@ impl Node for Process {
         self.flush(ctx);
     }
 
-    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, message: Bytes) {
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, _: NodeId, message: Bytes) {
         self.sockets.borrow_mut().on_datagram(message.0);
+        self.flush(ctx);
     }
 
     fn on_connection(
@@ -103,6 +104,7 @@ impl Machines {
     pub fn listen(&mut self, host: NodeId, local: &str, backlog: usize) -> SocketId {
         self.on(host, |sockets| {
             let listener = sockets.open(SocketKind::Tcp);
+            sockets.configure(listener, |settings| settings.reuses_address = true);
             sockets.bind(listener, address(local)).unwrap();
             sockets.listen(listener, backlog).unwrap();
             listener

@@ -3,6 +3,7 @@
 
 mod basics;
 mod crashes;
+mod datagrams;
 mod declarations;
 mod faults;
 #[cfg(target_os = "linux")]
@@ -10,6 +11,7 @@ mod loopback;
 mod machines;
 mod programs;
 mod random;
+mod socket_timers;
 mod sockets;
 mod stale_read;
 mod syncs;

@@ -136,7 +136,11 @@ impl Run<'_> {
             _ if has_failed => Sockets::close,
             0 => Sockets::close,
             1 => Sockets::abort,
-            2 => return self.machines.on(host, |sockets| sockets.set_keepalive(id, true)),
+            2 => {
+                return self.machines.on(host, |sockets| {
+                    sockets.configure(id, |settings| settings.has_keepalive = true)
+                });
+            }
             3 => {
                 let _ = self.machines.on(host, |sockets| sockets.shutdown(id, Shutdown::Write));
                 return;
@@ -218,6 +222,7 @@ fn bytes_arrive_as_a_prefix_and_nothing_leaks() {
         config.network.everywhere.latency = Distribution::Uniform { min: 100_000, max: 20_000_000 };
         config.network.everywhere.loss = Probability::from_ratio(1, 50);
         config.network.timeouts.dead_link = ms(700);
+        config.network.timeouts.limits_sockets = true;
         config.network.timeouts.retransmit = ms(30);
         let mut run = Run {
             machines: Machines::with(config, true),

@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use seedbed_sim::sockets::{Readiness, SocketError, SocketKind};
+use seedbed_sim::sockets::{DatagramHeader, Payload, Readiness, SocketError, SocketKind};
 use seedbed_sim::{CONNECTION_WINDOW, CrashModel, Fault};
 
 use crate::machines::{Machines, address};
@@ -75,7 +75,7 @@ fn a_full_backlog_delays_connections() {
         machines.connect(N1, "10.0.0.2:80")
     });
     let connected = |machines: &mut Machines| {
-        machines.wait(1_000);
+        machines.wait(2_000);
         machines.on(N1, |sockets| clients.map(|client| sockets.peer_address(client).is_ok()))
     };
     assert_eq!(connected(&mut machines), [true, true, false]);
@@ -89,7 +89,7 @@ fn listeners_that_share_a_port_fill_all_their_backlogs() {
     let listeners = machines.on(N2, |sockets| {
         [(); 2].map(|()| {
             let listener = sockets.open(SocketKind::Tcp);
-            sockets.set_port_sharing(listener, true);
+            sockets.configure(listener, |settings| settings.shares_port = true);
             sockets.bind(listener, address("0.0.0.0:80")).unwrap();
             sockets.listen(listener, 0).unwrap();
             listener
@@ -156,21 +156,6 @@ fn a_killed_process_resets_a_socket_only_if_it_has_unread_bytes() {
 }
 
 #[test]
-fn a_socket_with_keepalive_notices_a_power_failure() {
-    let mut machines = Machines::new();
-    let [client, _] = machines.pair();
-    machines.sim.inject(Fault::Crash(N2, None));
-    machines.wait(60_000);
-    machines.on(N1, |sockets| {
-        assert_eq!(sockets.read(client, &mut [0]), Err(SocketError::WouldBlock));
-        sockets.set_keepalive(client, true);
-    });
-    machines.wait(10_000);
-    let read = machines.on(N1, |sockets| sockets.read(client, &mut [0]));
-    assert_eq!(read, Err(SocketError::TimedOut));
-}
-
-#[test]
 fn a_datagram_reaches_only_its_port_and_keeps_its_bounds() {
     let mut machines = Machines::new();
     let [receiver, connected] = machines.on(N2, |sockets| {
@@ -214,8 +199,8 @@ fn a_full_receive_buffer_drops_datagrams() {
         sockets.bind(socket, local).unwrap();
         for _ in 0..10 {
             let bytes = vec![0; 60_000];
-            let (source, destination) = (local, local);
-            sockets.on_datagram(seedbed_sim::sockets::Payload { source, destination, bytes });
+            let (source, destination, header) = (local, local, DatagramHeader::default());
+            sockets.on_datagram(Payload { source, destination, header, bytes });
         }
         assert_eq!((0..10).filter(|_| sockets.read(socket, &mut [0]).is_ok()).count(), 4);
     });

@@ -1,4 +1,4 @@
-//! `copy_file_range`, and `sendfile` between two files. Each is a read and a write.
+//! `copy_file_range` and `sendfile`. Each is a read and a write.
 
 use libc::{EBADF, EINVAL};
 use syscalls::Sysno;
@@ -43,14 +43,13 @@ struct CopyEnd {
     file: CopiedFile,
 }
 
-/// Executes one of the two calls, and returns the number of bytes copied.
-pub fn copy(
-    name: Sysno,
-    [first, second, third, fourth, fifth, flags]: [u64; 6],
-    caller: &mut impl CopyCaller,
-    memory: &impl CallerMemory,
-) -> CallResult<u64> {
-    let mut end = |descriptor: u64, pointer: u64| -> CallResult<CopyEnd> {
+impl CopyEnd {
+    fn find(
+        descriptor: u64,
+        pointer: u64,
+        caller: &mut impl CopyCaller,
+        memory: &impl CallerMemory,
+    ) -> CallResult<CopyEnd> {
         let file = caller.describe(descriptor as i32)?;
         file.description.require_open()?;
         let offset = match pointer {
@@ -58,7 +57,68 @@ pub fn copy(
             _ => non_negative(memory.number_at(pointer)? as u64)?,
         };
         Ok(CopyEnd { descriptor: descriptor as i32, pointer, offset, file })
-    };
+    }
+
+    fn advance(
+        &self,
+        count: u64,
+        caller: &mut impl CopyCaller,
+        memory: &impl CallerMemory,
+    ) -> CallResult {
+        match self.pointer {
+            0 => caller.set_position(self.descriptor, self.offset + count),
+            pointer => memory.set_number_at(pointer, (self.offset + count) as i64),
+        }
+    }
+}
+
+/// The next bytes that `sendfile` sends to a socket. The offset advances with each part, so a call
+/// that has blocked goes on from there.
+pub struct SentPart {
+    /// Never empty.
+    pub bytes: Vec<u8>,
+    source: CopyEnd,
+}
+
+impl SentPart {
+    /// Reads the part after the first `done` bytes of a call. `None` ends the call.
+    pub fn read(
+        [_, input, pointer, count, ..]: [u64; 6],
+        done: usize,
+        caller: &mut impl CopyCaller,
+        memory: &impl CallerMemory,
+    ) -> CallResult<Option<SentPart>> {
+        const PART_BYTES: u64 = 64 << 10;
+        let source = CopyEnd::find(input, pointer, caller, memory)?;
+        require(source.file.description.can_read(), EBADF)?;
+        require(source.file.kind == libc::S_IFREG, EINVAL)?;
+        let length = (non_negative(count)? - done as u64).min(PART_BYTES);
+        match caller.read_at(source.descriptor, source.offset, length) {
+            Ok(bytes) if !bytes.is_empty() => Ok(Some(SentPart { bytes, source })),
+            Err(error) if done == 0 => Err(error),
+            _ => Ok(None),
+        }
+    }
+
+    /// Moves the offset past the bytes that the socket has taken.
+    pub fn finish(
+        &self,
+        sent: usize,
+        caller: &mut impl CopyCaller,
+        memory: &impl CallerMemory,
+    ) -> CallResult {
+        self.source.advance(sent as u64, caller, memory)
+    }
+}
+
+/// Executes one of the two calls between files, and returns the number of bytes copied.
+pub fn copy(
+    name: Sysno,
+    [first, second, third, fourth, fifth, flags]: [u64; 6],
+    caller: &mut impl CopyCaller,
+    memory: &impl CallerMemory,
+) -> CallResult<u64> {
+    let mut end = |descriptor, pointer| CopyEnd::find(descriptor, pointer, caller, memory);
     let (source, target, wanted) = match name {
         Sysno::sendfile => (end(second, third)?, end(first, 0)?, non_negative(fourth)?),
         _ => (end(first, second)?, end(third, fourth)?, fifth),
@@ -83,11 +143,7 @@ pub fn copy(
 
     let bytes = caller.read_at(source.descriptor, source.offset, length.min(COPY_BYTES_MAX))?;
     let count = caller.write_at(target.descriptor, target.offset, bytes)?;
-    for CopyEnd { descriptor, pointer, offset, .. } in [target, source] {
-        match pointer {
-            0 => caller.set_position(descriptor, offset + count)?,
-            _ => memory.set_number_at(pointer, (offset + count) as i64)?,
-        }
-    }
+    target.advance(count, caller, memory)?;
+    source.advance(count, caller, memory)?;
     Ok(count)
 }

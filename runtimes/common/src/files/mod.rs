@@ -16,7 +16,7 @@ mod requests;
 mod times;
 mod volume;
 
-pub use copy::{CopiedFile, CopyCaller, copy};
+pub use copy::{CopiedFile, CopyCaller, SentPart, copy};
 pub use file_calls::{FileDescription, Operation, Transfer, answer_without_support};
 pub use listing::{ListedName, Listing};
 pub use locks::{LockKind, RangeLock};
@@ -27,6 +27,7 @@ pub use times::{INSTALLED, NewTime, TimeChange, file_time};
 pub use volume::Volume;
 
 use crate::errno::{CallError, CallResult};
+pub use crate::memory::CallerMemory;
 
 /// The unit in which Linux caches a file and writes it back.
 pub const PAGE_BYTES: u64 = 4096;
@@ -47,16 +48,6 @@ pub const HARMLESS: &[(&str, &str)] = &[
     ("`AT_NO_AUTOMOUNT` and the `AT_STATX_` flags", "The disk is local, and always mounted."),
     ("`AT_EACCESS` of `faccessat2`", "The real and the effective user are the same."),
 ];
-
-/// The memory of the thread that makes a call on files.
-pub trait CallerMemory {
-    /// Reads a string that ends with a zero byte.
-    fn path_at(&self, address: u64) -> CallResult<Vec<u8>>;
-    /// Reads a number of 64 bits.
-    fn number_at(&self, address: u64) -> CallResult<i64>;
-    /// Writes a number of 64 bits.
-    fn set_number_at(&self, address: u64, number: i64) -> CallResult;
-}
 
 fn fail<T>(code: i32) -> CallResult<T> {
     Err(CallError::Errno(code))

@@ -22,8 +22,11 @@ pub const GAPS: &[Gap] = &[
     gap(Tokio, "files::locks::a_process_waits_for_a_lock_and_sees_a_deadlock", CHILDREN),
     gap(Tokio, "files::attributes::a_program_on_the_disk_can_run", CHILDREN),
     // Sockets.
+    gap(Process, "sockets::messages::urgent_data", "urgent data of TCP"),
+    gap(Tokio, "sockets::messages::urgent_data", "urgent data of TCP"),
+    gap(Process, "sockets::options::a_low_water_mark", "rare socket options"),
+    gap(Tokio, "sockets::options::a_low_water_mark", "rare socket options"),
     gap(Tokio, "sockets::traffic::a_connection_lives_until_its_last_descriptor_closes", CHILDREN),
-    gap(Tokio, "sockets::traffic::processes_of_one_host_can_use_unix_sockets", "Unix sockets"),
     // Threads and processes.
     gap(Tokio, "examples::a_child_reports_its_exit_code", CHILDREN),
     gap(Tokio, "threads::exits::a_child_that_crashes_fails", CHILDREN),

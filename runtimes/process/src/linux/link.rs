@@ -16,7 +16,7 @@ use super::cannot;
 use super::cores::CoreLease;
 use super::devices::{DiskDevice, NetworkDevice};
 use super::native::entry::role_variable;
-use super::queries::{Query, Report, Response, StepStart};
+use super::queries::{Report, StepStart};
 use super::serve::SUPERVISOR;
 use crate::wire::{self, Launch, StepInput, StepOutput};
 
@@ -82,20 +82,12 @@ impl SupervisorLink {
                     let reply = self.disk.volume.answer(request, now);
                     report = self.ask(&reply);
                 }
-                Report::Query(query) => {
-                    let response = self.answer(query, sockets.as_deref_mut());
+                Report::Network(query) => {
+                    let sockets = sockets.as_deref_mut().expect("each step has the sockets");
+                    let response = self.network.answer(sockets, query);
                     report = self.ask(&response);
                 }
             }
-        }
-    }
-
-    fn answer(&mut self, query: Query, sockets: Option<&mut Sockets>) -> Response {
-        let sockets =
-            || sockets.expect("a program that starts with sockets gets them in each step");
-        match query {
-            Query::NewSocket { is_udp } => self.network.open(sockets(), is_udp),
-            Query::Socket(handle, query) => self.network.answer(sockets(), handle, query),
         }
     }
 

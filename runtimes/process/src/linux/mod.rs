@@ -15,7 +15,6 @@
 //!   serve.rs       its main function
 //!   layout.rs      the fixed paths of the program and its project
 //!   sandbox.rs     namespaces and mounts
-//!   interface.rs   the network interface that a program can list
 //!   supervisor.rs  the state of a host, and the step that runs its threads one at a time
 //!   thread.rs      the state of a thread
 //!   stops.rs       the reaction to each stop of a thread
@@ -34,7 +33,6 @@ mod clock;
 mod cores;
 mod devices;
 mod image;
-mod interface;
 mod layout;
 mod link;
 #[allow(unsafe_code, reason = "`fork`, signal handlers and shared memory have no safe interface")]

@@ -14,7 +14,7 @@ use super::native::{cpu, kernel};
 use super::probes::FEATURES;
 use super::queries::{NodeChannel, Report};
 use super::supervisor::Supervisor;
-use super::{cannot, interface, sandbox};
+use super::{cannot, sandbox};
 use crate::wire::{self, Launch};
 
 /// The role of a supervisor. Any other role is the name of a feature to test.
@@ -60,9 +60,6 @@ fn start(mut launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
 
     let advise = |problem: String| format!("{problem}. `seedbed doctor` says what to change");
     sandbox::enter_namespaces().map_err(advise)?;
-    if let Some((_, address)) = launch.hosts.iter().find(|(name, _)| *name == launch.host_name) {
-        interface::configure(*address).map_err(cannot("set the host's address")).map_err(advise)?;
-    }
     sandbox::build_root(&layout, launch.cpus, &launch.hosts).map_err(advise)?;
     cpu::trap_in_supervisor().map_err(cannot("trap RDTSC")).map_err(advise)?;
     Supervisor::new(launch, layout, node).map_err(advise)

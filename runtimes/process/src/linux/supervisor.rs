@@ -15,7 +15,7 @@ use seedbed_sim::rng::{Purpose, Streams};
 use syscalls::Sysno;
 
 use super::calls::{
-    DataFiles, FileTable, IpcTimes, SocketTable, StandIns, StandardStreams, Timers,
+    DataFiles, FileTable, IpcTimes, SocketMirrors, StandIns, StandardStreams, Timers,
 };
 use super::clock::Clock;
 use super::layout::Layout;
@@ -83,7 +83,7 @@ pub(super) struct Supervisor {
     pub(super) streams: StandardStreams,
     pub(super) files: FileTable,
     pub(super) data: DataFiles,
-    pub(super) sockets: SocketTable,
+    pub(super) sockets: SocketMirrors,
     pub(super) timers: Timers,
     pub(super) stand_ins: StandIns,
     pub(super) ipc_times: IpcTimes,
@@ -141,7 +141,7 @@ impl Supervisor {
             streams,
             files: FileTable::new().map_err(cannot("inspect the mounts"))?,
             data,
-            sockets: SocketTable::new().map_err(cannot("prepare the sockets"))?,
+            sockets: SocketMirrors::new().map_err(cannot("prepare the sockets"))?,
             timers: Timers::default(),
             stand_ins: StandIns::default(),
             ipc_times: IpcTimes::default(),
@@ -174,6 +174,9 @@ impl Supervisor {
         }
         let mut previous = None;
         for _ in 0..TURNS_PER_STEP {
+            if self.sockets.delivery_delay_ns(self.clock.now()) > 0 {
+                break;
+            }
             if self.streams.feed_stdin() {
                 self.epoch += 1;
             }
@@ -236,11 +239,12 @@ impl Supervisor {
         if self.streams.feed_stdin() {
             self.epoch += 1;
         }
+        let delivery_ns = self.sockets.delivery_delay_ns(self.clock.now());
         let threads = self.threads.values();
         let delays =
             threads.filter_map(|thread| thread.delay_ns(&self.clock, self.epoch, self.turn));
         let delay_ns = delays.chain(self.timers.delay_ns(&self.clock)).min()?;
-        Some(delay_ns.min(DELAY_MAX_NS))
+        Some(delay_ns.clamp(delivery_ns, DELAY_MAX_NS))
     }
 
     fn choose_thread(&mut self, previous: Option<Tracee>) -> Option<Tracee> {

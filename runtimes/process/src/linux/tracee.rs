@@ -134,6 +134,19 @@ impl Waiter {
         result as i64
     }
 
+    /// Returns a thread from the exit of a system call to its entry, where it had these registers.
+    pub(super) fn reenter(&mut self, thread: Tracee, entry: Registers) {
+        // The thread executes its instruction again, and no signal handler may run before that.
+        let mask = kernel::swap_signal_mask(thread.0, u64::MAX).expect(IS_STOPPED);
+        let rip = entry.rip - SYSCALL_INSTRUCTION.len() as u64;
+        thread.set_registers(Registers { rip, rax: entry.orig_rax, ..entry });
+        thread.resume(0);
+        while self.wait(thread) != Stop::Call {
+            thread.resume(0);
+        }
+        kernel::swap_signal_mask(thread.0, mask).expect(IS_STOPPED);
+    }
+
     /// Makes a thread that is outside any system call execute an extra one.
     pub(super) fn inject(&mut self, thread: Tracee, call: Sysno, arguments: [u64; 6]) -> i64 {
         let saved = thread.registers();

@@ -119,6 +119,8 @@ impl MappedClient {
             reject_options(ctx, &format!("the request `{kind}`: {problem}"))
         });
         let socket = sockets.open(SocketKind::Tcp);
+        // The client's closed connections must not keep the server from one of its ports.
+        sockets.configure(socket, |settings| settings.reuses_address = true);
         if let Err(error) = sockets.connect(socket, self.address) {
             reject_options(ctx, &format!("cannot connect to `{}`: {error}", self.authority));
         }

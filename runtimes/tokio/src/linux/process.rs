@@ -111,6 +111,7 @@ impl Process {
         self.polls.set(0);
         self.monotonic_ns.set(UPTIME_AT_START_NS + ctx.monotonic_clock().as_nanos() as u64);
         self.wall_ns.set(WALL_CLOCK_AT_START_NS.saturating_add(ctx.wall_clock().nanos()));
+        self.io.borrow_mut().sockets.begin_step(ctx);
         self.io.borrow_mut().fire_timers(self.now());
     }
 

@@ -27,9 +27,6 @@ cases![
     shared_mmap,
     real_address,
     real_name,
-    ipv6,
-    unix_socket,
-    partly_shared_port,
     real_files,
     static_thread,
     static_socket,
@@ -52,7 +49,7 @@ fn assert_ends(trial: Trial, verdict: Verdict, property: &str, parts: &[&str]) {
 
 #[test]
 fn panics_and_faults_fail_the_run() {
-    let expected: [(&str, &[&str]); 5] = [
+    let expected: [(&str, &[&str]); 2] = [
         (
             "panic_in_task",
             &["n1 panicked: in a task", "\nat runtimes/tokio/tests/tokio/endings.rs"],
@@ -162,9 +159,6 @@ fn a_call_that_is_not_simulated_is_unknown() {
         ("real_address", &["the address 192.0.2.1:80"]),
         ("real_name", &["the host name `example.com`"]),
         ("system_file", &["`/etc/seedbed-tokio` for writing"]),
-        ("ipv6", &["an IPv6 socket"]),
-        ("unix_socket", &["a Unix socket"]),
-        ("partly_shared_port", &["`SO_REUSEPORT`"]),
     ];
     for (case, parts) in expected {
         assert_ends(Trial::of(case), Verdict::Unknown, "not-simulated", parts);
@@ -197,25 +191,6 @@ async fn real_name(_: Host<Probe>) -> Result<String> {
 
 async fn system_file(_: Host<Probe>) -> Result<String> {
     Ok(format!("{:?}", std::fs::write("/etc/seedbed-tokio", "")))
-}
-
-async fn ipv6(_: Host<Probe>) -> Result<String> {
-    Ok(format!("{:?}", std::net::TcpListener::bind("[::1]:80")))
-}
-
-async fn unix_socket(_: Host<Probe>) -> Result<String> {
-    Ok(format!("{:?}", std::os::unix::net::UnixStream::connect("/run/docker.sock")))
-}
-
-async fn partly_shared_port(_: Host<Probe>) -> Result<String> {
-    let mut listeners = Vec::new();
-    for address in ["0.0.0.0:80", "127.0.0.1:80"] {
-        let socket = tokio::net::TcpSocket::new_v4()?;
-        socket.set_reuseport(true)?;
-        socket.bind(address.parse()?)?;
-        listeners.push(socket.listen(1)?);
-    }
-    Ok(format!("{listeners:?}"))
 }
 
 const PATH_IN_TMP: &str = "/tmp/seedbed-tokio-must-not-create-this";

@@ -72,6 +72,7 @@ fn timeouts(network: &NetworkSettings) -> ConnectionTimeouts {
     let usual = ConnectionTimeouts::default();
     ConnectionTimeouts {
         dead_link: network.dead_link.map_or(usual.dead_link, duration),
+        limits_sockets: network.dead_link.is_some(),
         retransmit: network.retransmit.map_or(usual.retransmit, duration),
     }
 }

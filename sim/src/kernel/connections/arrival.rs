@@ -23,6 +23,7 @@ impl Kernel {
             sender.segments.pop_front();
             sender.in_flight -= 1;
             sender.ignored = 0;
+            self.core.note_socket_arrival(from);
             self.receive(to, content);
             self.resume_if_ignored(to);
         }

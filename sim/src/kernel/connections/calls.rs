@@ -57,6 +57,7 @@ impl Kernel {
             | NetworkCall::Close(connection)
             | NetworkCall::Abort(connection)
             | NetworkCall::SetReading { connection, .. }
+            | NetworkCall::SetTimers { connection, .. }
             | NetworkCall::SetKeepalive { connection, .. } => connection,
         };
         // The node may use a connection in the step that reports its failure.
@@ -78,6 +79,9 @@ impl Kernel {
             NetworkCall::SetReading { is_on, .. } => {
                 end.receiver.is_paused = !is_on;
                 return self.core.wake_reader(id);
+            }
+            NetworkCall::SetTimers { timers, .. } => {
+                return self.core.set_socket_timers(id, timers);
             }
             NetworkCall::SetKeepalive { is_on, .. } => {
                 end.has_keepalive = is_on;
@@ -109,6 +113,10 @@ impl Kernel {
         let id = connections.insert((host, to), word, false);
         connections.handles.insert((host, handle), id);
         connections[id.peer()].address = peer;
+        if self.core.hosts[host.index()].machine.connections_mut().has_sockets {
+            connections[id].socket_timer = Some(Box::default());
+            connections[id.peer()].socket_timer = Some(Box::default());
+        }
         let end = &mut connections[id];
         end.address = local;
         end.handle = Some(handle);

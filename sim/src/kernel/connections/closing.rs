@@ -37,7 +37,7 @@ impl Kernel {
             }
             self.free_if_unused(id);
         }
-        self.core.hosts[host.index()].machine.clear_connections();
+        self.core.hosts[host.index()].machine.clear_connections(has_power, self.core.now);
     }
 
     /// Ends the outgoing direction, after all queued messages.
@@ -146,12 +146,9 @@ impl Kernel {
         if !end.is_timing_out || end.timeout_turn != turn {
             return;
         }
-        // A last probe gets a reset if it reaches a machine that has forgotten the connection.
-        let is_forgotten = self.core.connections[id.peer()].phase == Phase::Closed;
-        let is_reachable = self.core.hosts[end.peer.index()].has_power
-            && !self.core.is_blocked(id)
-            && !self.core.is_blocked(id.peer());
-        if end.phase == Phase::Open && is_forgotten && is_reachable {
+        if end.is_socket() {
+            self.on_socket_timer(id);
+        } else if self.core.is_probe_reset(id) {
             self.fail(id, ConnectionError::Reset);
         } else {
             self.time_out(id);
@@ -176,6 +173,16 @@ impl Kernel {
 }
 
 impl Core {
+    /// A probe gets a reset if it reaches a machine that has forgotten the connection.
+    pub(super) fn is_probe_reset(&self, id: EndId) -> bool {
+        let end = &self.connections[id];
+        let is_forgotten = self.connections[id.peer()].phase == Phase::Closed;
+        let is_reachable = self.hosts[end.peer.index()].has_power
+            && !self.is_blocked(id)
+            && !self.is_blocked(id.peer());
+        end.phase == Phase::Open && is_forgotten && is_reachable
+    }
+
     /// Starts or stops the `dead_link` timeouts of both ends, after a change of their state.
     pub(super) fn update_timeouts(&mut self, id: EndId) {
         let is_cut = self.is_cut(id) || self.is_cut(id.peer());
@@ -184,6 +191,10 @@ impl Core {
             let end = &mut self.connections[id];
             let is_unanswered = is_cut || is_peer_closed || end.sender.ignored > 0;
             end.sender.lacks_ack &= is_unanswered;
+            if end.is_socket() {
+                self.update_socket_timer(id, is_unanswered);
+                continue;
+            }
             let is_timing_out = match end.phase {
                 Phase::Idle | Phase::Closed => false,
                 Phase::Connecting | Phase::Accepting => true,

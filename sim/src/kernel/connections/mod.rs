@@ -7,6 +7,7 @@
 //! | `arrival.rs` | the handshake, and the answer to each segment |
 //! | `reading.rs` | the receive queue, and the node's handlers |
 //! | `closing.rs` | close, reset, timeouts and crashes |
+//! | `socket_timers.rs` | Linux's timeouts, for the connections of sockets |
 //! | `streams.rs` | the choice of a connection for `ctx.send` |
 //!
 //! An [`EndId`] from an event or an outbox may be stale, so each entry point checks it first. An
@@ -17,6 +18,7 @@ mod arrival;
 mod calls;
 mod closing;
 mod reading;
+mod socket_timers;
 mod streams;
 mod transmission;
 
@@ -43,9 +45,12 @@ impl Kernel {
     /// Resumes the connections of a link after its last cut or its last clog is released.
     pub(super) fn on_link_released(&mut self, from: NodeId, to: NodeId) {
         for id in self.core.ends_on_link(from, to) {
-            let sender = &mut self.core.connections[id].sender;
-            sender.losses = None;
-            sender.is_backing_off = false;
+            let end = &mut self.core.connections[id];
+            // Real TCP does not learn that the link is back, so a socket keeps its backoff.
+            if !end.is_socket() {
+                end.sender.losses = None;
+                end.sender.is_backing_off = false;
+            }
             self.core.report_reads(id);
             self.flush(id);
             self.core.update_timeouts(id);
@@ -55,13 +60,13 @@ impl Kernel {
 
     /// Retransmits immediately after a lossy fault ends. Otherwise the exponential backoff could
     /// outlast the heal. The `dead_link` deadline stays, because another fault may still drop the
-    /// segment.
+    /// segment. A socket keeps its backoff.
     pub(super) fn retransmit_now(&mut self, links: &[(NodeId, NodeId)]) {
         for &(from, to) in links {
             for id in self.core.ends_on_link(from, to) {
-                let sender = &mut self.core.connections[id].sender;
-                if sender.losses.is_some() {
-                    sender.is_backing_off = false;
+                let end = &mut self.core.connections[id];
+                if end.sender.losses.is_some() && !end.is_socket() {
+                    end.sender.is_backing_off = false;
                     self.flush(id);
                     self.free_if_unused(id);
                 }

@@ -8,6 +8,7 @@ use crate::kernel::messages::InFlight;
 use crate::kernel::trace::MessageFate;
 use crate::network::{
     CONNECTION_WINDOW, Cargo, Content, Delivery, EndId, LossStreak, Packet, Phase, Segment,
+    SocketTimer,
 };
 use crate::util::id::NodeId;
 use crate::util::time::SimTime;
@@ -72,6 +73,9 @@ impl Kernel {
                 continue;
             }
             if self.core.is_blocked(id) {
+                if self.core.connections[id].is_socket() && self.core.is_cut(id) {
+                    self.on_segment_lost(id);
+                }
                 return;
             }
             match self.core.transmit(id, segment) {
@@ -92,6 +96,11 @@ impl Kernel {
         let LossStreak { since, count } =
             sender.losses.unwrap_or(LossStreak { since: now, count: 0 });
         sender.losses = Some(LossStreak { since, count: count + 1 });
+        if self.core.connections[id].is_socket() {
+            // The socket's own timer has the deadline.
+            self.core.back_off(id, count, SimTime::MAX);
+            return self.core.update_timeouts(id);
+        }
         let deadline = since.saturating_add(self.core.network.timeouts.dead_link);
         if count > 0 && now >= deadline {
             return self.time_out(id);
@@ -236,7 +245,11 @@ impl Core {
     /// Pauses transmission. The pause doubles with each earlier failure, and ends by `deadline`.
     pub(super) fn back_off(&mut self, id: EndId, failures: u32, deadline: SimTime) {
         let factor = 1_u32.checked_shl(failures).unwrap_or(u32::MAX);
-        let pause = self.network.timeouts.retransmit.saturating_mul(factor);
+        let mut pause = self.network.timeouts.retransmit.saturating_mul(factor);
+        let end = &self.connections[id];
+        if end.is_socket() {
+            pause = SocketTimer::pause(pause, end.phase != Phase::Open);
+        }
         let at = self.now.saturating_add(pause.max(Duration::from_nanos(1))).min(deadline);
         let sender = &mut self.connections[id].sender;
         sender.is_backing_off = true;

@@ -10,7 +10,7 @@ use std::net::SocketAddrV4;
 use serde::Serialize;
 
 pub(crate) use self::table::{ConnectionTable, Listener};
-use crate::network::{ConnectionError, ConnectionId};
+use crate::network::{ConnectionError, ConnectionId, TcpTimers};
 use crate::util::id::NodeId;
 
 /// An event on a connection. See [`Context::connect`](crate::Context::connect) for an example.
@@ -90,6 +90,13 @@ pub enum NetworkCall<M> {
         /// Whether the node wants messages.
         is_on: bool,
     },
+    /// Change the timers of a socket's connection.
+    SetTimers {
+        /// The connection.
+        connection: ConnectionId,
+        /// The options of the socket.
+        timers: TcpTimers,
+    },
     /// Switch keepalive on or off.
     SetKeepalive {
         /// The connection.
@@ -102,7 +109,12 @@ pub enum NetworkCall<M> {
 impl<M> NetworkCall<M> {
     /// Whether a peer can see the call. A crash in the middle of a step counts such calls.
     pub(crate) fn is_output(&self) -> bool {
-        !matches!(self, NetworkCall::SetReading { .. } | NetworkCall::SetKeepalive { .. })
+        !matches!(
+            self,
+            NetworkCall::SetReading { .. }
+                | NetworkCall::SetTimers { .. }
+                | NetworkCall::SetKeepalive { .. }
+        )
     }
 
     pub(crate) fn message_mut(&mut self) -> Option<&mut M> {
@@ -128,6 +140,7 @@ impl<M> NetworkCall<M> {
             Call::Close(connection) => Call::Close(connection),
             Call::Abort(connection) => Call::Abort(connection),
             Call::SetReading { connection, is_on } => Call::SetReading { connection, is_on },
+            Call::SetTimers { connection, timers } => Call::SetTimers { connection, timers },
             Call::SetKeepalive { connection, is_on } => Call::SetKeepalive { connection, is_on },
         }
     }

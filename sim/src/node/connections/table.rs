@@ -2,10 +2,11 @@
 //! calls see the result of its earlier ones.
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::SocketAddrV4;
 
-use crate::network::{CONNECTION_WINDOW, ConnectionId};
+use crate::network::{CONNECTION_WINDOW, ConnectionId, PortClaim, TimeWait, wildcard_for};
 use crate::util::id::NodeId;
+use crate::util::time::SimTime;
 
 /// The listeners and connections of one process.
 #[derive(Debug, Default)]
@@ -14,6 +15,9 @@ pub(crate) struct ConnectionTable {
     pub(super) handles: BTreeMap<ConnectionId, Handle>,
     /// The number of ids so far, in all incarnations.
     pub(super) issued: u32,
+    /// Whether the host uses the socket layer. Its connections then have the timers of Linux.
+    pub(crate) has_sockets: bool,
+    pub(crate) time_wait: TimeWait,
 }
 
 #[derive(Debug)]
@@ -30,6 +34,8 @@ pub(crate) struct Handle {
     pub(crate) remote: SocketAddrV4,
     /// Whether the socket layer has data for its program, or has not passed on the connection.
     pub(crate) has_unread: bool,
+    /// The port that enters `TIME_WAIT` if the process ends now.
+    pub(crate) lasting_claim: Option<PortClaim>,
     pub(super) peer: NodeId,
     /// Like [`Listener::owner`].
     pub(super) owner: String,
@@ -41,8 +47,7 @@ pub(crate) struct Handle {
 impl ConnectionTable {
     /// The listener for connections to `address`.
     pub(crate) fn listener(&self, address: SocketAddrV4) -> Option<&Listener> {
-        let wildcard = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, address.port());
-        self.listeners.get(&address).or_else(|| self.listeners.get(&wildcard))
+        self.listeners.get(&address).or_else(|| self.listeners.get(&wildcard_for(address)))
     }
 
     pub(super) fn insert(
@@ -55,8 +60,16 @@ impl ConnectionTable {
         self.issued += 1;
         let id = ConnectionId(self.issued);
         let (has_unread, is_shut_down) = (false, false);
-        let handle =
-            Handle { local, remote, has_unread, peer, owner, window_used: 0, is_shut_down };
+        let handle = Handle {
+            local,
+            remote,
+            has_unread,
+            lasting_claim: None,
+            peer,
+            owner,
+            window_used: 0,
+            is_shut_down,
+        };
         self.handles.insert(id, handle);
         id
     }
@@ -110,7 +123,14 @@ impl ConnectionTable {
     }
 
     /// Forgets all listeners and connections when the process ends.
-    pub(crate) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self, has_power: bool, now: SimTime) {
+        if has_power {
+            for claim in self.handles.values().filter_map(|handle| handle.lasting_claim) {
+                self.time_wait.insert(claim, now);
+            }
+        } else {
+            self.time_wait = TimeWait::default();
+        }
         self.listeners.clear();
         self.handles.clear();
     }

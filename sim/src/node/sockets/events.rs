@@ -3,15 +3,15 @@
 use std::collections::VecDeque;
 use std::net::SocketAddrV4;
 
-use super::ports::select_by_sender;
 use super::tcp::{ByteStream, StreamPhase};
-use super::{Payload, Socket, SocketId, SocketKind, SocketState, Sockets};
-use crate::network::{ConnectionError, ConnectionId};
+use super::{Payload, Socket, SocketId, SocketKind, SocketSettings, SocketState, Sockets};
+use crate::network::{ConnectionError, ConnectionId, PortClaim, TcpTimers};
 use crate::node::Node;
-use crate::node::connections::ConnectionEvent;
+use crate::node::connections::{ConnectionEvent, NetworkCall};
 use crate::node::context::Context;
 use crate::node::effects::RawEffect;
 use crate::node::files::mount::Mount;
+use crate::util::id::NodeId;
 
 /// A call that waits for [`Sockets::flush`].
 #[derive(Debug)]
@@ -20,11 +20,12 @@ pub(super) enum Action {
     StopListening(SocketAddrV4),
     Connect { socket: SocketId, local: SocketAddrV4, peer: SocketAddrV4 },
     Write { socket: SocketId, payload: Payload },
-    SetKeepalive { socket: SocketId, is_on: bool },
+    SetTimers { socket: SocketId, timers: TcpTimers, has_keepalive: bool },
     Shutdown(SocketId),
     Close(SocketId),
     Abort(SocketId),
-    SendDatagram(Payload),
+    EnterTimeWait(PortClaim),
+    SendDatagram { to: NodeId, payload: Payload },
 }
 
 /// The calls since the last flush, in order.
@@ -67,6 +68,12 @@ impl ActionQueue {
 }
 
 impl Sockets {
+    /// Reads the clocks, for `TIME_WAIT` and for the arrival times of datagrams.
+    pub fn begin_step<N: Node>(&mut self, ctx: &Context<'_, N>) {
+        self.now = ctx.time;
+        self.wall_clock = ctx.wall_clock();
+    }
+
     /// Handles an event from [`Node::on_connection`]. Ignores connections that the node opened or
     /// accepted without this layer.
     pub fn on_connection<N: Node>(
@@ -91,7 +98,10 @@ impl Sockets {
                 self.actions.push(Action::Abort(id));
             }
             ConnectionEvent::Message(payload) => stream.input.extend(&payload.bytes),
-            ConnectionEvent::EndOfStream => stream.has_end = true,
+            ConnectionEvent::EndOfStream => {
+                stream.has_end = true;
+                stream.note_peer_closing();
+            }
             ConnectionEvent::Failed(error) => stream.fail(error),
         }
         self.touched.insert(id);
@@ -109,12 +119,11 @@ impl Sockets {
         stream.phase = StreamPhase::Unaccepted;
         stream.room = room;
         let state = SocketState::Stream(stream);
-        let id = self.insert(Socket::new(handle.local, state));
+        let settings = self.settings(listener).clone();
+        let id = self.insert(Socket { settings, ..Socket::new(handle.local, state) });
         self.connections.insert(id, connection);
         self.by_connection.insert(connection, id);
-        if self.socket(listener).has_keepalive {
-            self.set_keepalive(id, true);
-        }
+        self.report_timers(id, &SocketSettings::default());
         if let SocketState::Listening(backlog) = &mut self.socket_mut(listener).state {
             backlog.waiting.push_back(id);
         }
@@ -131,6 +140,7 @@ impl Sockets {
         ctx: &mut Context<'_, N>,
         mut wrap: impl FnMut(SocketKind, Payload) -> N::Message,
     ) {
+        self.now = ctx.time;
         let spare = std::mem::take(&mut self.spare_effects);
         let mut effects = std::mem::replace(&mut ctx.effects().list, spare);
         for effect in effects.drain(..) {
@@ -166,9 +176,10 @@ impl Sockets {
                 self.by_connection.insert(connection, socket);
             }
             Action::Write { socket, payload } => self.send_bytes(ctx, socket, payload, wrap),
-            Action::SetKeepalive { socket, is_on } => {
+            Action::SetTimers { socket, timers, has_keepalive } => {
                 if let Some(&connection) = self.connections.get(&socket) {
-                    ctx.set_keepalive(connection, is_on);
+                    ctx.push_call(NetworkCall::SetTimers { connection, timers });
+                    ctx.set_keepalive(connection, has_keepalive);
                 }
             }
             Action::Shutdown(socket) => ctx.shutdown(self.connections[&socket]),
@@ -181,8 +192,10 @@ impl Sockets {
                     ctx.abort(connection);
                 }
             }
-            Action::SendDatagram(payload) => {
-                let to = self.host_at(*payload.destination.ip()).expect("a checked address");
+            Action::EnterTimeWait(claim) => {
+                ctx.machine.connections_mut().time_wait.insert(claim, ctx.time);
+            }
+            Action::SendDatagram { to, payload } => {
                 ctx.send_datagram(to, wrap(SocketKind::Udp, payload));
             }
         }
@@ -217,7 +230,7 @@ impl Sockets {
     fn listener_for(&self, remote: SocketAddrV4, local: SocketAddrV4) -> Option<SocketId> {
         let listeners = self.receivers_at(SocketKind::Tcp, local);
         let with_room = listeners.clone().filter(|id| self.has_backlog_room(*id));
-        select_by_sender(with_room, remote).or_else(|| select_by_sender(listeners, remote))
+        self.select_receiver(with_room, remote).or_else(|| self.select_receiver(listeners, remote))
     }
 
     fn has_backlog_room(&self, listener: SocketId) -> bool {
@@ -230,9 +243,10 @@ impl Sockets {
         let Some(socket) = self.sockets.get_mut(&id) else { return };
         match (&mut socket.state, self.connections.get(&id)) {
             (SocketState::Listening(_), _) => {
-                let local = socket.local;
-                let mut listeners = self.receivers_at(SocketKind::Tcp, local);
-                ctx.set_accepting(local, listeners.any(|id| self.has_backlog_room(id)));
+                for address in socket.claim().addresses() {
+                    let has_room = self.listeners_on(address).any(|id| self.has_backlog_room(id));
+                    ctx.set_accepting(address, has_room);
+                }
             }
             (SocketState::Stream(stream), Some(&connection)) => {
                 // A message is larger than its payload, so the window fills a little sooner.
@@ -242,7 +256,8 @@ impl Sockets {
                     ctx.set_reading(connection, stream.is_reading);
                 }
                 if let Some(handle) = ctx.machine.connections_mut().handle_mut(connection) {
-                    handle.has_unread = stream.resets_on_close();
+                    handle.has_unread = socket.resets_on_close();
+                    handle.lasting_claim = socket.lasting_claim();
                 }
             }
             _ => {}

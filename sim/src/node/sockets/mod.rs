@@ -4,7 +4,8 @@
 //! one process. Its calls need no [`Context`], so a runtime can make them from a system call. Each
 //! step of the runtime's node has three parts:
 //!
-//! 1. Pass the event to [`Sockets::on_connection`] or [`Sockets::on_datagram`].
+//! 1. Call [`Sockets::begin_step`]. Pass the event to [`Sockets::on_connection`] or
+//!    [`Sockets::on_datagram`].
 //! 2. Wake the threads that wait for [`Sockets::take_changed`], and run the program.
 //! 3. Call [`Sockets::flush`]. Each call then takes its place among the step's other effects. A
 //!    write that precedes a blocking sync therefore leaves before the data is durable.
@@ -70,6 +71,7 @@
 
 mod events;
 mod ports;
+mod settings;
 mod tcp;
 mod types;
 mod udp;
@@ -78,15 +80,22 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use self::events::{Action, ActionQueue};
+pub use self::ports::{NETWORK_BROADCAST, is_for_many};
+pub use self::settings::{GroupMembership, SocketSettings};
 use self::tcp::{Backlog, ByteStream};
-pub use self::types::{Payload, Readiness, SocketError, SocketId, SocketKind, SocketResult};
+pub use self::types::{
+    DatagramHeader, DatagramRole, Payload, Readiness, SocketError, SocketId, SocketKind,
+    SocketResult,
+};
 use self::udp::Mailbox;
-pub use crate::network::address_of;
-use crate::network::{ConnectionId, TransportNeeds};
+pub use self::udp::{DATAGRAM_BUFFER, ReceivedDatagram};
+use crate::network::{ConnectionId, PortClaim, TimeWait, TransportNeeds};
+pub use crate::network::{IPV6_LOOPBACK, IpVersions, TcpTimers, address_of};
 use crate::node::Node;
 use crate::node::context::Context;
 use crate::node::effects::RawEffect;
 use crate::util::id::NodeId;
+use crate::util::time::{LocalTime, SimTime};
 use crate::util::vec_map::VecSet;
 
 /// The address of a socket that is not bound.
@@ -99,6 +108,10 @@ const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 pub struct Sockets {
     me: NodeId,
     hosts: usize,
+    now: SimTime,
+    wall_clock: LocalTime,
+    /// A copy of the machine's list, because `bind` has no context.
+    time_wait: TimeWait,
     sockets: BTreeMap<SocketId, Socket>,
     opened: u64,
     /// The sockets that hold each port. An accepted socket shares its listener's port instead.
@@ -122,9 +135,9 @@ pub struct Sockets {
 #[derive(Debug)]
 struct Socket {
     local: SocketAddrV4,
-    has_keepalive: bool,
-    /// Whether `SO_REUSEPORT` is set.
-    shares_port: bool,
+    /// The argument of `bind`. A disconnect releases the parts of `local` that it left open.
+    requested: SocketAddrV4,
+    settings: SocketSettings,
     state: SocketState,
 }
 
@@ -139,7 +152,31 @@ enum SocketState {
 
 impl Socket {
     fn new(local: SocketAddrV4, state: SocketState) -> Socket {
-        Socket { local, has_keepalive: false, shares_port: false, state }
+        Socket { local, requested: UNBOUND, settings: SocketSettings::default(), state }
+    }
+
+    fn claim(&self) -> PortClaim {
+        let SocketSettings { versions, reuses_address, shares_port, .. } = self.settings;
+        let reuses_address = reuses_address && !matches!(self.state, SocketState::Listening(_));
+        PortClaim { address: self.local, versions, reuses_address, shares_port }
+    }
+
+    /// A connection that has ended releases its port, unless the program has chosen that port.
+    fn holds_port(&self) -> bool {
+        let SocketState::Stream(stream) = &self.state else { return true };
+        stream.is_connected() || stream.closes_first() || self.requested.port() != 0
+    }
+
+    /// Whether a close, or the end of the process, resets the peer.
+    fn resets_on_close(&self) -> bool {
+        let SocketState::Stream(stream) = &self.state else { return false };
+        stream.has_unread() || self.settings.resets_on_close
+    }
+
+    /// The claim that enters `TIME_WAIT` if the socket closes now.
+    fn lasting_claim(&self) -> Option<PortClaim> {
+        let SocketState::Stream(stream) = &self.state else { return None };
+        (stream.closes_first() && !self.resets_on_close()).then(|| self.claim())
     }
 
     fn kind(&self) -> SocketKind {
@@ -159,8 +196,12 @@ impl Sockets {
     pub fn new<N: Node>(ctx: &mut Context<'_, N>) -> Sockets {
         /// A restarted process starts at another port, so that it gets no replies to the old one.
         const PORTS_PER_INCARNATION: u32 = 1_009;
+        ctx.machine.connections_mut().has_sockets = true;
         Sockets {
             me: ctx.me(),
+            now: ctx.time,
+            wall_clock: LocalTime::from_nanos(0),
+            time_wait: ctx.machine.connections_mut().time_wait.clone(),
             hosts: ctx.shared.roles.len(),
             sockets: BTreeMap::new(),
             opened: 0,
@@ -202,13 +243,18 @@ impl Sockets {
     /// Starts a TCP connection. The socket becomes writable when the attempt ends, and
     /// [`Sockets::take_error`] then has its result. For UDP, the call sets the only peer.
     pub fn connect(&mut self, id: SocketId, address: SocketAddrV4) -> SocketResult {
-        let peer = self.route(address)?;
         match &mut self.socket_mut(id).state {
             SocketState::Fresh | SocketState::Udp(_) => {}
             SocketState::Listening(_) => return Err(SocketError::AlreadyConnected),
             SocketState::Stream(stream) => return Err(stream.second_connect_error()),
         }
-        let local = self.source_for(id, peer)?;
+        let peer = self.route(id, address)?;
+        let local = self.source_for(id, peer, None)?;
+        let has_chosen_port = self.socket(id).requested.port() != 0;
+        let is_tcp = self.socket(id).kind() == SocketKind::Tcp;
+        if is_tcp && has_chosen_port && self.stream_between(local, peer).is_some() {
+            return Err(SocketError::AddressNotAvailable);
+        }
         let socket = self.socket_mut(id);
         socket.local = local;
         if let SocketState::Udp(mailbox) = &mut socket.state {
@@ -216,11 +262,8 @@ impl Sockets {
             return Ok(());
         }
         socket.state = SocketState::Stream(ByteStream::connecting(peer));
-        let has_keepalive = socket.has_keepalive;
         self.actions.push(Action::Connect { socket: id, local, peer });
-        if has_keepalive {
-            self.set_keepalive(id, true);
-        }
+        self.report_timers(id, &SocketSettings::default());
         Ok(())
     }
 
@@ -241,7 +284,7 @@ impl Sockets {
                 stream.consume(count);
                 self.touched.insert(id);
             }
-            SocketState::Udp(mailbox) => mailbox.consume(),
+            SocketState::Udp(mailbox) => _ = mailbox.consume(),
             SocketState::Fresh | SocketState::Listening(_) => {}
         }
         Ok((count, from))
@@ -275,11 +318,14 @@ impl Sockets {
     /// Closes a socket. A stream with unread data resets its peer, and so does each connection in
     /// the backlog of a listener.
     pub fn close(&mut self, id: SocketId) {
-        let must_reset = match &self.socket(id).state {
-            SocketState::Stream(stream) => stream.resets_on_close(),
-            _ => false,
-        };
-        self.remove(id, if must_reset { Action::Abort(id) } else { Action::Close(id) });
+        if self.socket(id).resets_on_close() {
+            return self.abort(id);
+        }
+        if let Some(claim) = self.socket(id).lasting_claim() {
+            self.time_wait.insert(claim, self.now);
+            self.actions.push(Action::EnterTimeWait(claim));
+        }
+        self.remove(id, Action::Close(id));
     }
 
     /// Closes a socket and resets its peer, like `close` with a zero `SO_LINGER`.
@@ -289,15 +335,38 @@ impl Sockets {
 
     fn remove(&mut self, id: SocketId, end_of_stream: Action) {
         self.release_port(id);
+        self.end_activity(id, end_of_stream);
         self.changed.remove(&id);
-        let socket = self.sockets.remove(&id).expect("the socket is closed");
-        match socket.state {
+        self.sockets.remove(&id);
+    }
+
+    /// Undoes `connect` or `listen`, like `connect` with `AF_UNSPEC`. A stream resets its peer.
+    pub fn disconnect(&mut self, id: SocketId) {
+        self.end_activity(id, Action::Abort(id));
+        let requested = self.socket(id).requested;
+        if requested.port() == 0 {
+            self.release_port(id);
+        }
+        self.socket_mut(id).local = requested;
+        self.changed.insert(id);
+    }
+
+    fn end_activity(&mut self, id: SocketId, end_of_stream: Action) {
+        self.announce_close(id);
+        let socket = self.socket_mut(id);
+        if let SocketState::Udp(mailbox) = &mut socket.state {
+            mailbox.peer = None;
+            return;
+        }
+        match std::mem::replace(&mut socket.state, SocketState::Fresh) {
             SocketState::Stream(_) => self.actions.push(end_of_stream),
             SocketState::Listening(backlog) => {
-                let sharer = self.receivers_at(SocketKind::Tcp, socket.local).next();
-                match sharer {
-                    Some(sharer) => _ = self.touched.insert(sharer),
-                    None => self.actions.push(Action::StopListening(socket.local)),
+                for address in socket.claim().addresses() {
+                    let sharer = self.listeners_on(address).next();
+                    match sharer {
+                        Some(sharer) => _ = self.touched.insert(sharer),
+                        None => self.actions.push(Action::StopListening(address)),
+                    }
                 }
                 for waiting in backlog.waiting {
                     self.abort(waiting);
@@ -307,24 +376,21 @@ impl Sockets {
         }
     }
 
-    /// Sets `SO_KEEPALIVE`. Accepted sockets inherit it from their listener.
-    pub fn set_keepalive(&mut self, id: SocketId, is_on: bool) {
-        self.socket_mut(id).has_keepalive = is_on;
-        self.actions.push(Action::SetKeepalive { socket: id, is_on });
-    }
-
-    /// Sets `SO_REUSEPORT`. Sockets that all have it can bind to exactly the same address. The
-    /// sender's port then selects the one that gets a connection or a datagram. A UDP socket that
-    /// is connected to the sender comes first. Unlike on Linux, a full listener is skipped.
-    pub fn set_port_sharing(&mut self, id: SocketId, is_on: bool) {
-        self.socket_mut(id).shares_port = is_on;
+    /// The unread bytes of a stream, or the length of the next datagram.
+    pub fn unread_bytes(&self, id: SocketId) -> usize {
+        match &self.socket(id).state {
+            SocketState::Stream(stream) => stream.input.len(),
+            SocketState::Udp(mailbox) => mailbox.next_length(),
+            SocketState::Fresh | SocketState::Listening(_) => 0,
+        }
     }
 
     /// Returns and clears the pending error (`SO_ERROR`).
     pub fn take_error(&mut self, id: SocketId) -> Option<SocketError> {
         match &mut self.socket_mut(id).state {
             SocketState::Stream(stream) => stream.error.take(),
-            _ => None,
+            SocketState::Udp(mailbox) => mailbox.error.take(),
+            SocketState::Fresh | SocketState::Listening(_) => None,
         }
     }
 
@@ -335,12 +401,19 @@ impl Sockets {
 
     /// The address of the connected peer.
     pub fn peer_address(&self, id: SocketId) -> SocketResult<SocketAddrV4> {
-        let peer = match &self.socket(id).state {
-            SocketState::Stream(stream) => stream.is_connected().then_some(stream.peer),
+        match &self.socket(id).state {
+            SocketState::Stream(stream) if !stream.is_connected() => Err(SocketError::NotConnected),
+            _ => self.remote_of(id).ok_or(SocketError::NotConnected),
+        }
+    }
+
+    /// The address of the peer, even before and after the connection.
+    pub fn remote_of(&self, id: SocketId) -> Option<SocketAddrV4> {
+        match &self.socket(id).state {
+            SocketState::Stream(stream) => Some(stream.peer),
             SocketState::Udp(mailbox) => mailbox.peer,
             SocketState::Fresh | SocketState::Listening(_) => None,
-        };
-        peer.ok_or(SocketError::NotConnected)
+        }
     }
 
     /// The calls that would not block now.

@@ -5,7 +5,7 @@ use std::net::{Shutdown, SocketAddrV4};
 
 use super::events::Action;
 use super::{
-    Payload, Readiness, SocketError, SocketId, SocketKind, SocketResult, SocketState, Sockets,
+    DatagramHeader, Payload, Readiness, SocketError, SocketId, SocketResult, SocketState, Sockets,
 };
 use crate::network::ConnectionError;
 
@@ -51,6 +51,8 @@ pub(super) struct ByteStream {
     /// Whether the peer has ended its stream in order.
     pub(super) has_end: bool,
     has_failed: bool,
+    /// Whether the peer has ended its stream before this end.
+    closes_second: bool,
     is_read_shut: bool,
     is_write_shut: bool,
 }
@@ -66,6 +68,7 @@ impl ByteStream {
             is_reading: true,
             has_end: false,
             has_failed: false,
+            closes_second: false,
             is_read_shut: false,
             is_write_shut: false,
         }
@@ -88,8 +91,17 @@ impl ByteStream {
         }
     }
 
-    /// Whether a close, or the end of the process, resets the peer.
-    pub(super) fn resets_on_close(&self) -> bool {
+    pub(super) fn note_peer_closing(&mut self) {
+        self.closes_second |= !self.is_write_shut;
+    }
+
+    /// Only the end that closes first enters `TIME_WAIT`.
+    pub(super) fn closes_first(&self) -> bool {
+        !self.closes_second && !self.has_failed
+    }
+
+    /// Whether the program has not yet taken some bytes, or the connection itself.
+    pub(super) fn has_unread(&self) -> bool {
         self.phase != StreamPhase::Open || !self.input.is_empty()
     }
 
@@ -119,7 +131,7 @@ impl ByteStream {
             if let Some(error) = self.error.take() {
                 return Err(error);
             }
-            if !self.is_read_shut && !buffer.is_empty() {
+            if !self.is_read_shut {
                 return Err(SocketError::WouldBlock);
             }
         }
@@ -165,19 +177,26 @@ impl Sockets {
             SocketState::Udp(_) => return Err(SocketError::Unsupported),
         }
         self.bind_if_unbound(id)?;
-        let local = self.socket(id).local;
-        if self.is_taken(id, local) {
+        let claim = self.socket(id).claim();
+        if self.is_taken(id, claim) {
             return Err(SocketError::AddressInUse);
         }
         // The kernel has one listener for all sockets that share an address.
-        if self.receivers_at(SocketKind::Tcp, local).next().is_none() {
-            self.actions.push(Action::Listen(local));
-        } else {
-            self.touched.insert(id);
+        for address in claim.addresses() {
+            if self.listeners_on(address).next().is_none() {
+                self.actions.push(Action::Listen(address));
+            }
         }
+        self.touched.insert(id);
         let backlog = Backlog { waiting: VecDeque::new(), limit: backlog };
         self.socket_mut(id).state = SocketState::Listening(backlog);
         Ok(())
+    }
+
+    /// The number of connections that wait for [`Sockets::accept`], if the socket listens.
+    pub fn backlog_length(&self, id: SocketId) -> Option<usize> {
+        let SocketState::Listening(backlog) = &self.socket(id).state else { return None };
+        Some(backlog.waiting.len())
     }
 
     /// Takes the oldest connection from a listener's backlog.
@@ -196,8 +215,25 @@ impl Sockets {
         Ok(id)
     }
 
-    /// Ends one or both directions of a stream.
+    /// Ends one or both directions. A listener has only the incoming one.
     pub fn shutdown(&mut self, id: SocketId, how: Shutdown) -> SocketResult {
+        match &mut self.socket_mut(id).state {
+            SocketState::Udp(mailbox) => {
+                let result = mailbox.shut_down(how);
+                self.changed.insert(id);
+                result
+            }
+            SocketState::Listening(_) => {
+                if how != Shutdown::Write {
+                    self.disconnect(id);
+                }
+                Ok(())
+            }
+            SocketState::Fresh | SocketState::Stream(_) => self.shut_down_stream(id, how),
+        }
+    }
+
+    fn shut_down_stream(&mut self, id: SocketId, how: Shutdown) -> SocketResult {
         let stream = self.stream_mut(id)?;
         if stream.is_connecting() {
             stream.fail(ConnectionError::Reset);
@@ -211,9 +247,38 @@ impl Sockets {
         stream.is_read_shut |= how != Shutdown::Write;
         if how != Shutdown::Read && !std::mem::replace(&mut stream.is_write_shut, true) {
             self.actions.push(Action::Shutdown(id));
+            self.announce_close(id);
         }
         self.changed.insert(id);
         Ok(())
+    }
+
+    /// Tells a peer on this host at once that it closes second. Its segment arrives only after the
+    /// step, so both ends could otherwise enter `TIME_WAIT`.
+    pub(super) fn announce_close(&mut self, id: SocketId) {
+        let socket = self.socket(id);
+        if let SocketState::Stream(own) = &socket.state
+            && own.closes_first()
+            && self.is_own(*own.peer.ip())
+            && let Some(peer) = self.stream_between(own.peer, socket.local)
+            && let Ok(stream) = self.stream_mut(peer)
+        {
+            stream.note_peer_closing();
+            self.touched.insert(peer);
+        }
+    }
+
+    pub(super) fn stream_between(
+        &self,
+        local: SocketAddrV4,
+        peer: SocketAddrV4,
+    ) -> Option<SocketId> {
+        self.sockets.iter().find_map(|(id, socket)| match &socket.state {
+            SocketState::Stream(stream) if !stream.has_failed => {
+                (socket.local == local && stream.peer == peer).then_some(*id)
+            }
+            _ => None,
+        })
     }
 
     pub(super) fn stream_mut(&mut self, id: SocketId) -> SocketResult<&mut ByteStream> {
@@ -234,9 +299,9 @@ impl Sockets {
         }
         let count = bytes.len().min(stream.room as usize);
         stream.room -= count as u64;
-        let destination = stream.peer;
+        let (destination, header) = (stream.peer, DatagramHeader::default());
         for part in bytes[..count].chunks(SEGMENT_BYTES_MAX) {
-            let payload = Payload { source, destination, bytes: part.to_vec() };
+            let payload = Payload { source, destination, header, bytes: part.to_vec() };
             self.actions.push(Action::Write { socket: id, payload });
         }
         self.touched.insert(id);

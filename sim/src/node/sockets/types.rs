@@ -30,9 +30,44 @@ pub struct Payload {
     pub source: SocketAddrV4,
     /// The address of the receiving socket.
     pub destination: SocketAddrV4,
+    /// A stream always has the default.
+    pub header: DatagramHeader,
     /// One datagram, or a part of a stream.
     #[serde(with = "codec::bytes")]
     pub bytes: Vec<u8>,
+}
+
+/// The fields of a datagram's IP header that programs can use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatagramHeader {
+    /// The type of service, with the bits of ECN.
+    pub traffic_class: u8,
+    /// The time to live. All hosts share one link, so it arrives unchanged.
+    pub hop_limit: u8,
+    /// Tells data from an error.
+    pub role: DatagramRole,
+}
+
+impl DatagramHeader {
+    /// `ip_default_ttl`
+    pub const HOP_LIMIT: u8 = 64;
+}
+
+impl Default for DatagramHeader {
+    fn default() -> Self {
+        DatagramHeader { traffic_class: 0, hop_limit: Self::HOP_LIMIT, role: DatagramRole::Plain }
+    }
+}
+
+/// The part of a datagram in the reports of closed ports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DatagramRole {
+    /// Its socket would ignore an error, so a closed port sends none.
+    Plain,
+    /// A closed port answers with a refusal.
+    Refusable,
+    /// ICMP's "port unreachable". It quotes the bytes of the refused datagram.
+    Refusal,
 }
 
 bitflags::bitflags! {
@@ -88,6 +123,8 @@ pub enum SocketError {
     DestinationRequired,
     /// `EOPNOTSUPP`
     Unsupported,
+    /// `EACCES`
+    PermissionDenied,
 }
 
 impl SocketError {
@@ -106,6 +143,7 @@ impl SocketError {
             SocketError::BrokenPipe => ErrorKind::BrokenPipe,
             SocketError::InvalidArgument => ErrorKind::InvalidInput,
             SocketError::Unsupported => ErrorKind::Unsupported,
+            SocketError::PermissionDenied => ErrorKind::PermissionDenied,
             SocketError::AlreadyConnecting
             | SocketError::AlreadyConnected
             | SocketError::MessageTooLong

@@ -1,98 +1,253 @@
-//! Datagram sockets.
+//! Datagram sockets: unicast, broadcast, multicast, and the error from a closed port.
 
 use std::collections::VecDeque;
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, Shutdown, SocketAddrV4};
 
 use super::events::Action;
-use super::ports::select_by_sender;
+use super::ports::{is_broadcast, is_for_many};
 use super::{
-    Payload, Readiness, SocketError, SocketId, SocketKind, SocketResult, SocketState, Sockets,
+    DatagramHeader, DatagramRole, GroupMembership, IPV6_LOOPBACK, Payload, Readiness, SocketError,
+    SocketId, SocketKind, SocketResult, SocketState, Sockets,
 };
+use crate::util::id::NodeId;
+use crate::util::time::LocalTime;
 
-/// The largest UDP payload over IPv4.
-const DATAGRAM_BYTES_MAX: usize = 65_507;
+/// The largest UDP payloads.
+const IPV4_BYTES_MAX: usize = 65_507;
+const IPV6_BYTES_MAX: usize = 65_527;
 
 /// The default receive buffer of Linux. A full buffer drops datagrams.
-const RECEIVE_BUFFER: usize = 208 << 10;
+pub const DATAGRAM_BUFFER: usize = 208 << 10;
 
 /// The buffer space that a datagram takes beyond its bytes.
 const DATAGRAM_OVERHEAD: usize = 768;
+
+/// Each host is a member of this multicast group.
+const ALL_HOSTS: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 1);
+
+/// A datagram in the buffer of a socket.
+#[derive(Clone, Debug)]
+pub struct ReceivedDatagram {
+    /// The bytes, their addresses and their header.
+    pub payload: Payload,
+    /// The host's wall clock at the arrival.
+    pub arrival: LocalTime,
+}
 
 /// The unread datagrams of a UDP socket.
 #[derive(Debug, Default)]
 pub(super) struct Mailbox {
     /// A connected socket receives only from this address.
     pub(super) peer: Option<SocketAddrV4>,
-    datagrams: VecDeque<Payload>,
+    pub(super) error: Option<SocketError>,
+    datagrams: VecDeque<ReceivedDatagram>,
+    /// The error queue of `IP_RECVERR`.
+    refusals: VecDeque<ReceivedDatagram>,
     buffer_used: usize,
+    is_read_shut: bool,
+    is_write_shut: bool,
 }
 
 impl Mailbox {
-    pub(super) fn peek(&self, buffer: &mut [u8]) -> SocketResult<(usize, SocketAddrV4)> {
-        let datagram = self.datagrams.front().ok_or(SocketError::WouldBlock)?;
+    /// Linux returns an error before the buffered datagrams.
+    fn next(&mut self) -> SocketResult<&ReceivedDatagram> {
+        self.error.take().map_or(self.datagrams.front().ok_or(SocketError::WouldBlock), Err)
+    }
+
+    pub(super) fn peek(&mut self, buffer: &mut [u8]) -> SocketResult<(usize, SocketAddrV4)> {
+        let datagram = &self.next()?.payload;
         let count = datagram.bytes.len().min(buffer.len());
         buffer[..count].copy_from_slice(&datagram.bytes[..count]);
         Ok((count, datagram.source))
     }
 
-    pub(super) fn consume(&mut self) {
-        if let Some(datagram) = self.datagrams.pop_front() {
-            self.buffer_used -= datagram.bytes.len() + DATAGRAM_OVERHEAD;
-        }
+    pub(super) fn consume(&mut self) -> Option<ReceivedDatagram> {
+        let datagram = self.datagrams.pop_front()?;
+        self.buffer_used -= space_of(&datagram.payload);
+        Some(datagram)
+    }
+
+    pub(super) fn next_length(&self) -> usize {
+        self.datagrams.front().map_or(0, |datagram| datagram.payload.bytes.len())
+    }
+
+    /// Without a peer the call fails, but still takes effect.
+    pub(super) fn shut_down(&mut self, how: Shutdown) -> SocketResult {
+        self.is_read_shut |= how != Shutdown::Write;
+        self.is_write_shut |= how != Shutdown::Read;
+        self.peer.map(drop).ok_or(SocketError::NotConnected)
     }
 
     pub(super) fn readiness(&self) -> Readiness {
         let mut ready = Readiness::WRITABLE;
-        ready.set(Readiness::READABLE, !self.datagrams.is_empty());
+        ready.set(Readiness::READABLE, self.is_read_shut || !self.datagrams.is_empty());
+        ready.set(Readiness::READ_CLOSED, self.is_read_shut);
+        ready.set(Readiness::HUNG_UP, self.is_read_shut && self.is_write_shut);
+        ready.set(Readiness::ERROR, self.error.is_some() || !self.refusals.is_empty());
         ready
     }
 }
 
+fn space_of(datagram: &Payload) -> usize {
+    datagram.bytes.len() + DATAGRAM_OVERHEAD
+}
+
 impl Sockets {
+    fn mailbox_mut(&mut self, id: SocketId) -> SocketResult<&mut Mailbox> {
+        match &mut self.socket_mut(id).state {
+            SocketState::Udp(mailbox) => Ok(mailbox),
+            _ => Err(SocketError::Unsupported),
+        }
+    }
+
     /// Sends one datagram. A stream ignores the address.
     pub fn send_to(&mut self, id: SocketId, bytes: &[u8], to: SocketAddrV4) -> SocketResult<usize> {
         if self.socket(id).kind() == SocketKind::Tcp {
             return self.write(id, bytes);
         }
-        if bytes.len() > DATAGRAM_BYTES_MAX {
-            return Err(SocketError::MessageTooLong);
-        }
+        self.send_datagram(id, bytes, to, None, DatagramHeader::default())?;
+        Ok(bytes.len())
+    }
+
+    /// Like [`Sockets::send_to`], with a header, and optionally from another address of this host.
+    /// The socket chooses the header's role.
+    pub fn send_datagram(
+        &mut self,
+        id: SocketId,
+        bytes: &[u8],
+        to: SocketAddrV4,
+        from: Option<Ipv4Addr>,
+        mut header: DatagramHeader,
+    ) -> SocketResult {
+        self.bind_if_unbound(id)?;
         if to.port() == 0 {
             return Err(SocketError::InvalidArgument);
         }
-        let destination = self.route(to)?;
-        let source = self.source_for(id, destination)?;
-        let payload = Payload { source, destination, bytes: bytes.to_vec() };
-        self.actions.push(Action::SendDatagram(payload));
-        Ok(bytes.len())
+        let destination = self.route(id, to)?;
+        let source = self.source_for(id, destination, from)?;
+        if bytes.len() > if *to.ip() == IPV6_LOOPBACK { IPV6_BYTES_MAX } else { IPV4_BYTES_MAX } {
+            return Err(SocketError::MessageTooLong);
+        }
+        let mailbox = self.mailbox_mut(id)?;
+        if let Some(error) = mailbox.error.take() {
+            return Err(error);
+        }
+        if mailbox.is_write_shut {
+            return Err(SocketError::BrokenPipe);
+        }
+        let wants_errors = mailbox.peer == Some(destination) || self.settings(id).queues_errors;
+        header.role = if wants_errors { DatagramRole::Refusable } else { DatagramRole::Plain };
+        let payload = Payload { source, destination, header, bytes: bytes.to_vec() };
+        if is_for_many(*destination.ip()) {
+            self.send_to_many(id, &payload);
+        } else {
+            self.send_to_one(payload);
+        }
+        Ok(())
+    }
+
+    /// A datagram to an address without a host takes the default route, and is lost.
+    fn send_to_one(&mut self, payload: Payload) {
+        if let Some(to) = self.host_at(*payload.destination.ip()) {
+            self.actions.push(Action::SendDatagram { to, payload });
+        }
+    }
+
+    /// Each host gets a message of its own, so that the faults of each link apply.
+    fn send_to_many(&mut self, id: SocketId, payload: &Payload) {
+        let Payload { source, destination, header, .. } = payload;
+        let is_on_loopback = source.ip().is_loopback() || destination.ip().is_loopback();
+        let skips_own = destination.ip().is_multicast() && self.settings(id).skips_own_host;
+        let reaches_own = is_on_loopback || !skips_own;
+        let reaches_others = !is_on_loopback && header.hop_limit > 0;
+        for to in (0..self.hosts as u32).map(NodeId::host) {
+            let is_reached = if to == self.me { reaches_own } else { reaches_others };
+            if is_reached {
+                self.actions.push(Action::SendDatagram { to, payload: payload.clone() });
+            }
+        }
+    }
+
+    /// Returns the next datagram with its header. With `peeks`, it stays in the socket.
+    pub fn receive_datagram(
+        &mut self,
+        id: SocketId,
+        peeks: bool,
+    ) -> SocketResult<ReceivedDatagram> {
+        let mailbox = self.mailbox_mut(id)?;
+        let next = mailbox.next()?;
+        if peeks { Ok(next.clone()) } else { mailbox.consume().ok_or(SocketError::WouldBlock) }
+    }
+
+    /// Takes the oldest entry of the error queue (`MSG_ERRQUEUE`).
+    pub fn take_refusal(&mut self, id: SocketId) -> Option<ReceivedDatagram> {
+        let mailbox = self.mailbox_mut(id).ok()?;
+        let refusal = mailbox.refusals.pop_front()?;
+        mailbox.buffer_used -= space_of(&refusal.payload);
+        mailbox.error = mailbox.refusals.front().map(|_| SocketError::ConnectionRefused);
+        Some(refusal)
     }
 
     /// Handles a message from [`Node::on_message`](crate::Node::on_message). The datagram is
     /// dropped if no socket wants it, or if the socket's buffer is full.
-    pub fn on_datagram(&mut self, datagram: Payload) {
-        // The network may have misdirected the datagram.
-        if self.host_at(*datagram.destination.ip()) != Some(self.me) {
+    pub fn on_datagram(&mut self, mut datagram: Payload) {
+        let Payload { source, destination, .. } = datagram;
+        let listens_to_source = |id: &SocketId| self.remote_of(*id).is_none_or(|to| to == source);
+        let receivers = self.receivers_at(SocketKind::Udp, destination).filter(listens_to_source);
+        if is_for_many(*destination.ip()) {
+            for id in Vec::from_iter(receivers.filter(|id| self.is_member(*id, &datagram))) {
+                self.deliver(id, datagram.clone());
+            }
             return;
         }
-        let Some(id) = self.receiver_of(&datagram) else { return };
-        let SocketState::Udp(mailbox) = &mut self.socket_mut(id).state else { return };
-        if mailbox.buffer_used < RECEIVE_BUFFER {
-            mailbox.buffer_used += datagram.bytes.len() + DATAGRAM_OVERHEAD;
-            mailbox.datagrams.push_back(datagram);
-            self.changed.insert(id);
+        let receiver = self.select_receiver(receivers, source);
+        // The network may have misdirected the datagram.
+        if !self.is_own(*destination.ip()) {
+            return;
+        }
+        if let Some(id) = receiver {
+            self.deliver(id, datagram);
+        } else if datagram.header.role == DatagramRole::Refusable {
+            datagram.header.role = DatagramRole::Refusal;
+            self.send_to_one(Payload { source: destination, destination: source, ..datagram });
         }
     }
 
-    /// As on Linux, a socket that is connected to the sender comes before unconnected ones.
-    fn receiver_of(&self, datagram: &Payload) -> Option<SocketId> {
-        let select_with_peer = |peer: Option<SocketAddrV4>| {
-            let has_peer = |id: &SocketId| match &self.socket(*id).state {
-                SocketState::Udp(mailbox) => mailbox.peer == peer,
-                _ => false,
-            };
-            let receivers = self.receivers_at(SocketKind::Udp, datagram.destination);
-            select_by_sender(receivers.filter(has_peer), datagram.source)
+    /// Whether a socket gets a broadcast or multicast datagram to its port.
+    fn is_member(&self, id: SocketId, datagram: &Payload) -> bool {
+        let group = *datagram.destination.ip();
+        if is_broadcast(group) {
+            return true;
+        }
+        let wanted = GroupMembership { group, is_on_loopback: datagram.source.ip().is_loopback() };
+        let has_joined = |id: &SocketId| self.settings(*id).groups.contains(&wanted);
+        if self.settings(id).wants_only_own_groups {
+            return has_joined(&id);
+        }
+        group == ALL_HOSTS || self.sockets.keys().any(has_joined)
+    }
+
+    fn deliver(&mut self, id: SocketId, payload: Payload) {
+        let arrival = self.wall_clock;
+        let socket = self.socket_mut(id);
+        let SocketState::Udp(mailbox) = &mut socket.state else { return };
+        let capacity = socket.settings.receive_buffer.unwrap_or(DATAGRAM_BUFFER);
+        let has_room = mailbox.buffer_used < capacity;
+        let queues_errors = socket.settings.queues_errors;
+        let queue = match payload.header.role {
+            DatagramRole::Refusal if queues_errors || mailbox.peer.is_some() => {
+                mailbox.error = Some(SocketError::ConnectionRefused);
+                (queues_errors && has_room).then_some(&mut mailbox.refusals)
+            }
+            DatagramRole::Plain | DatagramRole::Refusable if has_room => {
+                Some(&mut mailbox.datagrams)
+            }
+            _ => return,
         };
-        select_with_peer(Some(datagram.source)).or_else(|| select_with_peer(None))
+        if let Some(queue) = queue {
+            mailbox.buffer_used += space_of(&payload);
+            queue.push_back(ReceivedDatagram { payload, arrival });
+        }
+        self.changed.insert(id);
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use super::raw::{settle, tcp_pair};
 use crate::harness::Transcript;
 
 subjects![
@@ -23,16 +24,6 @@ subjects![
 
 const ANY_PORT: &str = "127.0.0.1:0";
 
-/// Lets the packets on the loopback interface arrive.
-fn settle() {
-    std::thread::sleep(Duration::from_millis(50));
-}
-
-fn connected_pair() -> io::Result<(TcpStream, TcpStream)> {
-    let listener = TcpListener::bind(ANY_PORT)?;
-    Ok((TcpStream::connect(listener.local_addr()?)?, listener.accept()?.0))
-}
-
 fn tcp_errors(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let listener = TcpListener::bind(ANY_PORT)?;
     let address = listener.local_addr()?;
@@ -47,7 +38,7 @@ fn tcp_errors(log: &mut Transcript, _: &Path) -> io::Result<()> {
 }
 
 fn tcp_streams(log: &mut Transcript, _: &Path) -> io::Result<()> {
-    let (mut client, mut server) = connected_pair()?;
+    let (mut client, mut server) = tcp_pair()?;
     log.value(client.local_addr()? == server.peer_addr()?);
     server.set_read_timeout(Some(Duration::from_millis(20)))?;
     log.result(server.read(&mut [0; 4]));
@@ -65,7 +56,7 @@ fn tcp_streams(log: &mut Transcript, _: &Path) -> io::Result<()> {
 }
 
 fn tcp_resets(log: &mut Transcript, _: &Path) -> io::Result<()> {
-    let (mut client, server) = connected_pair()?;
+    let (mut client, server) = tcp_pair()?;
     client.write_all(b"unread")?;
     settle();
     drop(server);
@@ -75,7 +66,7 @@ fn tcp_resets(log: &mut Transcript, _: &Path) -> io::Result<()> {
     log.result(client.write(b"x"));
     log.outcome(client.peer_addr());
 
-    let (mut client, server) = connected_pair()?;
+    let (mut client, server) = tcp_pair()?;
     drop(server);
     settle();
     log.result(client.write(b"first"));
@@ -120,7 +111,7 @@ fn udp(log: &mut Transcript, _: &Path) -> io::Result<()> {
 }
 
 fn options(log: &mut Transcript, _: &Path) -> io::Result<()> {
-    let (client, _server) = connected_pair()?;
+    let (client, _server) = tcp_pair()?;
     log.result(client.nodelay());
     log.result(client.set_nodelay(true).and_then(|()| client.nodelay()));
     log.result(client.read_timeout());

@@ -39,14 +39,13 @@ pub(super) use disk::DataFiles;
 pub(super) use files::FileTable;
 pub(super) use futex::FutexKey;
 pub(super) use ipc::IpcTimes;
-pub(super) use network::SocketTable;
+pub(super) use network::SocketMirrors;
 pub(super) use stand_ins::StandIns;
 pub(super) use streams::StandardStreams;
 pub(super) use timers::Timers;
 
 use super::clock::Timeout;
 use super::native::kernel;
-use super::queries::{Query, Response, SocketQuery};
 use super::supervisor::Supervisor;
 use super::thread::{ThreadState, Wait};
 use super::tracee::{Registers, Tracee};
@@ -173,9 +172,9 @@ impl Supervisor {
             Supervisor::proc_link_call,
             Supervisor::time_call,
             Supervisor::futex_call,
+            Supervisor::network_call,
             Supervisor::transfer_call,
             Supervisor::polling_call,
-            Supervisor::network_call,
             Supervisor::disk_call,
             Supervisor::file_call,
             Supervisor::timer_call,
@@ -251,14 +250,6 @@ impl Supervisor {
             CallError::Errno(code) => Err(Errno::from_raw(code)),
             CallError::NotSimulated(feature) => self.refuse(&feature),
         }
-    }
-
-    /// Sends a query to the node. Earlier writes to mapped files must precede its effects.
-    fn ask(&mut self, query: Query) -> Response {
-        if !matches!(query, Query::Socket(_, SocketQuery::Receive { .. } | SocketQuery::Accept)) {
-            self.flush_mappings();
-        }
-        self.node.ask(query)
     }
 
     /// Lets the real kernel execute the call now, for a handler that needs its result.

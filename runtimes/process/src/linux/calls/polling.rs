@@ -1,27 +1,27 @@
 //! Waits for several descriptors. The supervisor asks the real kernel, with a timeout of 0.
 
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::poll::{PollFlags, PollTimeout};
 use nix::sys::epoll::{Epoll, EpollEvent};
+use nix::sys::stat::fstat;
+use seedbed_linux::polling::{self, Selection};
 use syscalls::Sysno;
 
-use super::time::{Fraction, read_timeout};
+use super::time::{Fraction, read_timeout, split_time};
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::clock::Timeout;
+use crate::linux::native::kernel;
 use crate::linux::supervisor::Supervisor;
 
 /// One call of `epoll_wait` returns at most this many events.
-const EVENTS_MAX: usize = 128;
-/// A process has at most this many descriptors.
-const DESCRIPTORS_MAX: usize = 4096;
+const EVENTS_MAX: usize = 4096;
 
 /// The events among `wanted` that a descriptor has now, and its errors.
 pub(super) fn readiness(descriptor: &OwnedFd, wanted: PollFlags) -> PollFlags {
-    let mut entries = [PollFd::new(descriptor.as_fd(), wanted)];
-    while poll(&mut entries, PollTimeout::ZERO) == Err(Errno::EINTR) {}
-    entries[0].revents().unwrap_or(PollFlags::POLLERR)
+    let errors = PollFlags::POLLERR | PollFlags::POLLHUP | PollFlags::POLLNVAL;
+    PollFlags::from_bits_retain(kernel::events_of(descriptor)) & (wanted | errors)
 }
 
 fn milliseconds(argument: u64) -> Timeout {
@@ -39,10 +39,9 @@ impl Supervisor {
             Sysno::epoll_wait | Sysno::epoll_pwait => self.epoll_wait(call, milliseconds(fourth)),
             Sysno::epoll_pwait2 => nanoseconds(fourth).and_then(|time| self.epoll_wait(call, time)),
             Sysno::poll => self.poll(call, milliseconds(third)),
-            Sysno::ppoll => nanoseconds(third).and_then(|time| self.poll(call, time)),
-            Sysno::pselect6 => nanoseconds(fifth).and_then(|time| self.select(call, time)),
-            Sysno::select => read_timeout(call.thread, fifth, Fraction::Microseconds)
-                .and_then(|time| self.select(call, time)),
+            Sysno::ppoll => self.count_down(call, third, Fraction::Nanoseconds, Self::poll),
+            Sysno::pselect6 => self.count_down(call, fifth, Fraction::Nanoseconds, Self::select),
+            Sysno::select => self.count_down(call, fifth, Fraction::Microseconds, Self::select),
             Sysno::epoll_create | Sysno::epoll_create1 => Ok(Outcome::Pass),
             Sysno::epoll_ctl => self.pass_with_change(),
             _ => return None,
@@ -51,10 +50,15 @@ impl Supervisor {
 
     fn epoll_wait(&mut self, call: &Call, timeout: Timeout) -> CallResult {
         let [descriptor, address, capacity, ..] = call.arguments;
-        let mut events = vec![EpollEvent::empty(); (capacity as u32 as usize).min(EVENTS_MAX)];
-        let count = Epoll(self.borrow(call, descriptor)?).wait(&mut events, PollTimeout::ZERO)?;
+        let capacity = usize::try_from(capacity as i32).or(Err(Errno::EINVAL))?;
+        let mut events = vec![EpollEvent::empty(); capacity.min(EVENTS_MAX)];
+        let epoll = Epoll(self.borrow(call, descriptor)?);
+        let count = epoll.wait(&mut events, PollTimeout::ZERO)?;
         if count == 0 {
             return self.block(call, self.any_change(), timeout, SUCCESS);
+        }
+        if let Err(error) = self.sockets.correct(&epoll.0, &mut events[..count]) {
+            return self.fail_call(error);
         }
         let mut bytes = Vec::new();
         for event in &events[..count] {
@@ -65,64 +69,54 @@ impl Supervisor {
         Ok(Outcome::Return(count as i64))
     }
 
+    /// Runs a call that replaces its timeout by the time that is left.
+    fn count_down(
+        &mut self,
+        call: &Call,
+        address: u64,
+        unit: Fraction,
+        handler: fn(&mut Self, &Call, Timeout) -> CallResult,
+    ) -> CallResult {
+        let timeout = read_timeout(call.thread, address, unit)?;
+        let outcome = handler(self, call, timeout);
+        let thread = &self.threads[&call.thread];
+        let may_return = thread.may_have_signal || !matches!(outcome, Ok(Outcome::Block(_)));
+        if may_return
+            && let (Timeout::After(limit_ns), Some(deadline)) = (timeout, thread.call.deadline)
+        {
+            // The deadline includes the timer slack. Linux ignores a timeout in read-only memory.
+            let left_ns = self.clock.until(deadline).min(limit_ns);
+            let _ = call.thread.write_words(address, split_time(left_ns, unit));
+        }
+        outcome
+    }
+
+    fn events_of(&self, call: &Call, fd: i32) -> Option<i32> {
+        let descriptor = self.borrow(call, fd as u64).ok()?;
+        if let Some(status) = self.sockets.status_of(&fstat(&descriptor).ok()?) {
+            return Some(status.events);
+        }
+        let events = kernel::events_of(&descriptor);
+        (events != PollFlags::POLLNVAL.bits()).then_some(events.into())
+    }
+
     fn poll(&mut self, call: &Call, timeout: Timeout) -> CallResult {
         let [address, length, ..] = call.arguments;
-        if length as u32 as usize > DESCRIPTORS_MAX {
-            return Err(Errno::EINVAL);
+        match polling::poll(&call.thread, address, length as u32, |fd| self.events_of(call, fd)) {
+            Ok(count) => self.return_or_block(call, count as i64, timeout),
+            Err(error) => self.fail_call(error),
         }
-        // A `pollfd` has a descriptor of 32 bits, then wanted and found events of 16 bits each.
-        let mut entries = vec![[0; 8]; length as u32 as usize];
-        call.thread.read_into(address, entries.as_flattened_mut())?;
-        let mut count = 0;
-        for entry in &mut entries {
-            let word = u64::from_le_bytes(*entry);
-            let wanted = PollFlags::from_bits_truncate((word >> 32) as i16);
-            let found = match self.borrow(call, word) {
-                _ if (word as i32) < 0 => PollFlags::empty(),
-                Ok(descriptor) => readiness(&descriptor, wanted),
-                Err(_) => PollFlags::POLLNVAL,
-            };
-            entry[6..].copy_from_slice(&found.bits().to_le_bytes());
-            if !found.is_empty() {
-                count += 1;
-            }
-        }
-        call.thread.write(address, entries.as_flattened())?;
-        self.return_or_block(call, count, timeout)
     }
 
     fn select(&mut self, call: &Call, timeout: Timeout) -> CallResult {
-        let [limit, readers, writers, urgent, ..] = call.arguments;
-        let limit = (limit as u32 as usize).min(DESCRIPTORS_MAX);
-        let kinds = [
-            (readers, PollFlags::POLLIN | PollFlags::POLLHUP | PollFlags::POLLERR),
-            (writers, PollFlags::POLLOUT | PollFlags::POLLERR),
-            (urgent, PollFlags::POLLPRI),
-        ];
-        let mut count = 0;
-        let mut results = Vec::new();
-        for (address, wanted) in kinds.into_iter().filter(|(address, _)| *address != 0) {
-            let asked = call.thread.read(address, limit.div_ceil(8))?;
-            let mut found = vec![0; asked.len()];
-            for number in 0..limit {
-                let (byte, bit) = (number / 8, 1 << (number % 8));
-                let is_asked = asked[byte] & bit != 0;
-                if is_asked
-                    && readiness(&self.borrow(call, number as u64)?, wanted).intersects(wanted)
-                {
-                    found[byte] |= bit;
-                    count += 1;
-                }
-            }
-            results.push((address, found));
-        }
-
-        let outcome = self.return_or_block(call, count, timeout)?;
-        // A blocked call reads the sets again later.
+        let selection =
+            match Selection::new(&call.thread, call.arguments, |fd| self.events_of(call, fd)) {
+                Ok(selection) => selection,
+                Err(error) => return self.fail_call(error),
+            };
+        let outcome = self.return_or_block(call, selection.count as i64, timeout)?;
         if let Outcome::Return(_) = outcome {
-            for (address, found) in results {
-                call.thread.write(address, &found)?;
-            }
+            selection.store(&call.thread).or(Err(Errno::EFAULT))?;
         }
         Ok(outcome)
     }

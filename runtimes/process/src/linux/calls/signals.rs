@@ -244,10 +244,10 @@ impl Supervisor {
             return Some(Ok(Outcome::Executed(self.execute(call, Some(suspend)))));
         }
         Some(match progress.deadline {
+            _ if progress.transferred > 0 => Ok(Outcome::Return(progress.transferred as i64)),
             Some(deadline) => {
                 self.report_remaining_sleep(call, self.clock.until(deadline)).and(Err(Errno::EINTR))
             }
-            None if progress.transferred > 0 => Ok(Outcome::Return(progress.transferred as i64)),
             // The real call would use the near end, so it must not run.
             None if self.is_on_socket(call) => {
                 let harmless = Registers { orig_rax: Sysno::getpid.id() as u64, ..call.registers };

@@ -10,9 +10,10 @@ use nix::poll::PollFlags;
 use nix::sys::stat::{FileStat, fstat, makedev};
 use nix::unistd::write;
 use seedbed_linux::files::TimeChange;
+use seedbed_linux::sockets::flags_of_call;
 use syscalls::Sysno;
 
-use super::network::{SocketRef, destination_of};
+use super::network::is_socket;
 use super::polling::readiness;
 use super::streams::OutputStream;
 use super::{Call, CallResult, Outcome};
@@ -20,10 +21,9 @@ use crate::linux::supervisor::Supervisor;
 
 /// The supervisor copies at most this much for one call. A longer transfer is short.
 pub(super) const TRANSFER_BYTES_MAX: u64 = 64 << 20;
-pub(super) const READS: [Sysno; 6] =
-    [Sysno::read, Sysno::readv, Sysno::pread64, Sysno::preadv, Sysno::recvfrom, Sysno::recvmsg];
-pub(super) const WRITES: [Sysno; 6] =
-    [Sysno::write, Sysno::writev, Sysno::pwrite64, Sysno::pwritev, Sysno::sendto, Sysno::sendmsg];
+pub(super) const READS: [Sysno; 4] = [Sysno::read, Sysno::readv, Sysno::pread64, Sysno::preadv];
+pub(super) const WRITES: [Sysno; 4] =
+    [Sysno::write, Sysno::writev, Sysno::pwrite64, Sysno::pwritev];
 /// `/dev/random` and `/dev/urandom`.
 const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
 
@@ -44,8 +44,6 @@ pub(super) fn buffers_of(call: &Call) -> nix::Result<Vec<Buffer>> {
         | Sysno::pwritev
         | Sysno::preadv2
         | Sysno::pwritev2 => [address, length],
-        // The third and fourth field of a `msghdr` describe its vector.
-        Sysno::sendmsg | Sysno::recvmsg => call.thread.read_words(address + 16)?,
         _ => return Ok(vec![Buffer { address, length: length.min(TRANSFER_BYTES_MAX) }]),
     };
     if count > libc::UIO_MAXIOV as u64 {
@@ -70,18 +68,10 @@ pub(super) fn flags_of(descriptor: &OwnedFd) -> nix::Result<OFlag> {
     fcntl(descriptor, FcntlArg::F_GETFL).map(OFlag::from_bits_retain)
 }
 
-/// The flags of a call such as `recvfrom`, and 0 for a call without flags.
-pub(super) fn message_flags(call: &Call) -> i32 {
-    match call.name {
-        Sysno::recvfrom | Sysno::sendto => call.arguments[3] as i32,
-        Sysno::recvmsg | Sysno::sendmsg => call.arguments[2] as i32,
-        _ => 0,
-    }
-}
-
 /// Whether the call fails with `EAGAIN` where another would block.
 pub(super) fn is_nonblocking(call: &Call, descriptor: &OwnedFd) -> nix::Result<bool> {
-    let is_nonblocking_call = message_flags(call) & libc::MSG_DONTWAIT != 0;
+    let is_nonblocking_call =
+        flags_of_call(call.name.id().into(), call.arguments) & libc::MSG_DONTWAIT != 0;
     Ok(is_nonblocking_call || flags_of(descriptor)?.contains(OFlag::O_NONBLOCK))
 }
 
@@ -133,8 +123,8 @@ impl Supervisor {
     pub(super) fn read(&mut self, call: &Call) -> CallResult {
         let descriptor = self.borrow(call, call.arguments[0])?;
         let file = fstat(&descriptor)?;
-        if self.sockets.has(&file) {
-            return self.receive(call, &SocketRef::new(descriptor, &file));
+        if is_socket(&file) {
+            return self.call_on_socket(call, &descriptor, &file);
         }
         if self.data.has(&file) {
             return self.read_data(call, &descriptor, &file);
@@ -172,8 +162,8 @@ impl Supervisor {
         let descriptor = self.borrow(call, call.arguments[0])?;
         let file = fstat(&descriptor)?;
         self.thread(call.thread).count_transfer();
-        if self.sockets.has(&file) {
-            return self.send(call, &SocketRef::new(descriptor, &file));
+        if is_socket(&file) {
+            return self.call_on_socket(call, &descriptor, &file);
         }
         let bytes = gather(call, &buffers_of(call)?, 0..TRANSFER_BYTES_MAX)?;
         if !self.thread(call.thread).call.has_blocked {
@@ -182,12 +172,6 @@ impl Supervisor {
 
         if self.data.has(&file) {
             return self.write_data(call, &descriptor, &file, bytes);
-        }
-        let family_at = |pointer| call.thread.read_array(pointer).map(u16::from_le_bytes);
-        let destination = destination_of(call)?;
-        if destination != 0 && i32::from(family_at(destination)?) == libc::AF_UNIX {
-            // The address could name a socket of the real machine.
-            return self.refuse("a message to a local address");
         }
         match self.streams.output_of(&file) {
             Some(OutputStream::Stdout) if !self.launch.logs_stdout => {

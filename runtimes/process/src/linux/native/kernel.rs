@@ -58,6 +58,27 @@ pub(in crate::linux) fn send_signal(
     Errno::result(result).map(drop)
 }
 
+/// Replaces the signal mask of a stopped tracee, and returns the former one.
+pub(in crate::linux) fn swap_signal_mask(thread: Pid, mask: u64) -> nix::Result<u64> {
+    const GET_MASK: u32 = 0x420a;
+    const SET_MASK: u32 = 0x420b;
+    let (thread, mut former) = (thread.as_raw(), 0_u64);
+    // SAFETY: Each request gets the size and the address of a valid mask.
+    unsafe {
+        Errno::result(libc::ptrace(GET_MASK, thread, size_of::<u64>(), &raw mut former))?;
+        Errno::result(libc::ptrace(SET_MASK, thread, size_of::<u64>(), &raw const mask))?;
+    }
+    Ok(former)
+}
+
+/// All events of `poll` that a descriptor has now. `nix` lacks `POLLRDHUP`.
+pub(in crate::linux) fn events_of(descriptor: &OwnedFd) -> i16 {
+    let mut entry = libc::pollfd { fd: descriptor.as_raw_fd(), events: i16::MAX, revents: 0 };
+    // SAFETY: The call gets one valid entry.
+    while Errno::result(unsafe { libc::poll(&mut entry, 1, 0) }) == Err(Errno::EINTR) {}
+    entry.revents
+}
+
 /// Opens a descriptor that stands for a process.
 pub(in crate::linux) fn open_process(process: Pid) -> nix::Result<OwnedFd> {
     // SAFETY: The call takes only numbers. On success it returns a new descriptor.

@@ -3,8 +3,7 @@
 use seedbed_sim::{LogLevel, LogLine};
 
 use super::io::{DescriptionId, Io, Object};
-use super::pipes::{self, PipeEnd};
-use super::{CallResult, Errno, not_simulated};
+use super::{CallResult, Errno, not_simulated, pipes, sockets};
 use crate::linux::native::memory::{IoVector, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
@@ -28,45 +27,30 @@ pub(super) fn dispatch(
         libc::SYS_fcntl => control(process, fd, second.int(), third),
         libc::SYS_ioctl => control_device(process, fd, second.size() as u32, third),
         libc::SYS_pipe2 => pipes::open_pipe(process, all[0], second.int()),
-        libc::SYS_socketpair => pipes::open_socket_pair(process, second.int(), all[3]),
         _ => return None,
     })
-}
-
-/// The direction of a call that may block. A socket has a timeout for each.
-#[derive(Clone, Copy)]
-pub(super) enum Direction {
-    Receive,
-    Send,
 }
 
 /// Repeats `attempt` while it fails with `EAGAIN`, unless the descriptor does not block.
 pub(super) fn blocking<T>(
     thread: &Thread,
     id: DescriptionId,
-    direction: Option<Direction>,
     mut attempt: impl FnMut(&mut Io) -> CallResult<T>,
 ) -> CallResult<T> {
-    let (process, start) = (thread.process, thread.process.now());
+    let process = thread.process;
     loop {
         let mut io = process.io.borrow_mut();
         match attempt(&mut io) {
             Err(Errno(libc::EAGAIN)) => {}
             result => return result,
         }
-        let description = io.get(id)?;
-        let direction = direction.filter(|_| !description.is_nonblocking);
-        let timeout = match (&description.object, direction) {
-            (Object::Socket(_, options), Some(direction)) => options.timeout_ns(direction),
-            _ => None,
-        };
+        let may_wait = !io.get(id)?.is_nonblocking;
         drop(io);
 
-        let deadline = timeout.map(|timeout| start.saturating_add(timeout));
-        if direction.is_some() && deadline.is_none_or(|deadline| process.now() < deadline) {
+        if may_wait {
             super::signals::check_restartable(thread)?;
-            thread.wait_for(Wait::Io, deadline);
-        } else if direction.is_some() || !thread.count_poll() {
+            thread.wait_for(Wait::Io, None);
+        } else if !thread.count_poll() {
             return Err(Errno(libc::EAGAIN));
         } else {
             // An event during the sleep must not be lost on an edge-triggered reader.
@@ -79,14 +63,13 @@ pub(super) fn blocking<T>(
 pub(super) fn write_fully(
     thread: &Thread,
     id: DescriptionId,
-    direction: Option<Direction>,
     bytes: &[u8],
     mut attempt: impl FnMut(&mut Io, &[u8]) -> CallResult,
 ) -> CallResult {
-    let may_wait = direction.is_some() && !thread.process.io.borrow_mut().get(id)?.is_nonblocking;
-    let mut written = blocking(thread, id, direction, |io| attempt(io, bytes))?;
+    let may_wait = !thread.process.io.borrow_mut().get(id)?.is_nonblocking;
+    let mut written = blocking(thread, id, |io| attempt(io, bytes))?;
     while may_wait && written < bytes.len() {
-        match blocking(thread, id, direction, |io| attempt(io, &bytes[written..])) {
+        match blocking(thread, id, |io| attempt(io, &bytes[written..])) {
             Ok(count) => written += count,
             Err(_) => break,
         }
@@ -96,8 +79,8 @@ pub(super) fn write_fully(
 
 pub(super) fn read(thread: &Thread, fd: i32, buffer: &mut [u8]) -> CallResult {
     let id = thread.process.find(fd)?;
-    blocking(thread, id, Some(Direction::Receive), |io| match io.object(id)? {
-        &mut Object::Socket(socket, _) => Ok(io.sockets.read(socket, buffer)?),
+    blocking(thread, id, |io| match io.object(id)? {
+        Object::Socket(_) => not_simulated("this way to read a socket"),
         Object::Pipe(_) => io.read_pipe(id, buffer),
         Object::Counter(_) | Object::Timer => io.read_count(id, buffer),
         Object::Null => Ok(0),
@@ -115,8 +98,8 @@ pub(super) fn read(thread: &Thread, fd: i32, buffer: &mut [u8]) -> CallResult {
 
 pub(super) fn write(thread: &Thread, fd: i32, bytes: &[u8]) -> CallResult {
     let id = thread.process.find(fd)?;
-    write_fully(thread, id, Some(Direction::Send), bytes, |io, bytes| match io.object(id)? {
-        &mut Object::Socket(socket, _) => Ok(io.sockets.write(socket, bytes)?),
+    write_fully(thread, id, bytes, |io, bytes| match io.object(id)? {
+        Object::Socket(_) => not_simulated("this way to write to a socket"),
         Object::Pipe(_) => io.write_pipe(id, bytes),
         Object::Counter(_) => io.add_to_counter(id, bytes),
         Object::Console(pending) => {
@@ -175,9 +158,9 @@ fn duplicate(process: &'static Process, fd: i32) -> CallResult {
     // ever arrives, so a pipe that stays empty serves as well.
     if let Some(owner) = process.foreign_owner(fd)
         && let Ok(id) = owner.find(fd)
-        && matches!(owner.io.borrow_mut().object(id)?, Object::Pipe(end) if end.is_socket())
+        && owner.io.borrow().is_unix_socket(id)
     {
-        return Ok(process.open(Object::Pipe(PipeEnd::silent()), true).descriptor());
+        return sockets::open_silent(process);
     }
     process.duplicate(process.find(fd)?)
 }

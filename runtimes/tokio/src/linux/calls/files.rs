@@ -213,7 +213,7 @@ pub(super) fn read_at(process: &Process, fd: i32, offset: u64, length: u64) -> C
     Ok(operate(process, fd, Operation::Read(Transfer::at(offset), length))?.bytes)
 }
 
-struct Copier<'a>(&'a Thread);
+pub(super) struct Copier<'a>(pub(super) &'a Thread);
 
 impl CopyCaller for Copier<'_> {
     fn describe(&mut self, fd: i32) -> RuleResult<CopiedFile> {

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_sim::sockets::{SocketId, Sockets};
+use seedbed_linux::sockets::{SocketHandle, SocketTable};
+use seedbed_sim::sockets::Sockets;
 use seedbed_sim::{Context, DiskResult, Node};
 
 use super::disk::DiskState;
 use super::files::OpenFile;
 use super::pipes::PipeEnd;
 use super::polling::{Epoll, EventCounter, Timer};
-use super::socket_options::SocketOptions;
 use super::{CallResult, Errno};
 use crate::linux::ending::Ending;
 use crate::linux::process::Process;
@@ -30,7 +30,7 @@ pub(super) struct Description {
 }
 
 pub(super) enum Object {
-    Socket(SocketId, SocketOptions),
+    Socket(SocketHandle),
     File(OpenFile),
     Pipe(PipeEnd),
     /// Its state is in [`Io::epolls`].
@@ -48,6 +48,7 @@ pub(super) enum Object {
 /// Everything that a process has opened.
 pub(crate) struct Io {
     pub(crate) sockets: Sockets,
+    pub(super) socket_table: SocketTable,
     /// The results that no thread has taken yet.
     pub(crate) finished_syncs: BTreeMap<u64, DiskResult>,
     pub(super) disk: DiskState,
@@ -55,7 +56,7 @@ pub(crate) struct Io {
     pub(super) timers: BTreeMap<DescriptionId, Timer>,
     pub(super) descriptions: BTreeMap<DescriptionId, Description>,
     descriptors: BTreeMap<i32, DescriptionId>,
-    by_socket: BTreeMap<SocketId, DescriptionId>,
+    by_socket: BTreeMap<SocketHandle, DescriptionId>,
     /// Whether a descriptor has changed since the waiting threads were last woken.
     has_changed: bool,
 }
@@ -64,6 +65,7 @@ impl Io {
     pub(crate) fn new<N: Node>(ctx: &mut Context<'_, N>) -> Io {
         let mut io = Io {
             sockets: Sockets::new(ctx),
+            socket_table: SocketTable::default(),
             finished_syncs: BTreeMap::new(),
             disk: DiskState::new(ctx.file_system()),
             epolls: BTreeMap::new(),
@@ -81,7 +83,7 @@ impl Io {
 
     fn insert(&mut self, fd: i32, object: Object, is_nonblocking: bool) {
         let id = DescriptionId(fd);
-        if let Object::Socket(socket, _) = object {
+        if let Object::Socket(socket) = object {
             self.by_socket.insert(socket, id);
         }
         self.descriptions.insert(id, Description { object, is_nonblocking, references: 1 });
@@ -107,9 +109,18 @@ impl Io {
 
     pub(super) fn collect_socket_changes(&mut self) {
         while let Some(socket) = self.sockets.take_changed() {
-            if let Some(&id) = self.by_socket.get(&socket) {
-                self.signal(id);
+            if let Some(handle) = self.socket_table.handle_of(socket) {
+                self.signal_socket(handle);
             }
+        }
+        while let Some(handle) = self.socket_table.take_changed() {
+            self.signal_socket(handle);
+        }
+    }
+
+    fn signal_socket(&mut self, handle: SocketHandle) {
+        if let Some(&id) = self.by_socket.get(&handle) {
+            self.signal(id);
         }
     }
 
@@ -121,12 +132,22 @@ impl Io {
 
     pub(super) fn close(&mut self, fd: i32) -> CallResult {
         let id = self.descriptors.remove(&fd).ok_or(Errno(libc::EBADF))?;
-        let description = self.get(id)?;
+        self.release(id);
+        Ok(0)
+    }
+
+    /// Keeps a description open until [`Io::release`].
+    pub(super) fn retain(&mut self, id: DescriptionId) {
+        self.get(id).expect("an open description").references += 1;
+    }
+
+    pub(super) fn release(&mut self, id: DescriptionId) {
+        let description = self.get(id).expect("an open description");
         description.references -= 1;
         let is_last = description.references == 0;
         self.release_locks(id, is_last);
         if !is_last {
-            return Ok(0);
+            return;
         }
         self.epolls.remove(&id);
         self.timers.remove(&id);
@@ -134,18 +155,14 @@ impl Io {
             epoll.forget(id);
         }
         match self.descriptions.remove(&id).map(|description| description.object) {
-            Some(Object::Socket(socket, options)) => {
+            Some(Object::Socket(socket)) => {
                 self.by_socket.remove(&socket);
-                if options.resets_on_close() {
-                    self.sockets.abort(socket);
-                } else {
-                    self.sockets.close(socket);
-                }
+                self.socket_table.close(&mut self.sockets, socket);
+                self.close_lost_descriptors();
             }
             Some(Object::Pipe(end)) => self.close_pipe(&end),
             _ => {}
         }
-        Ok(0)
     }
 }
 

@@ -14,7 +14,9 @@ pub(super) fn dispatch(
     let [first, second, third, ..] = *all;
     let process = thread.process;
     Some(match number {
-        libc::SYS_epoll_wait => return polling::dispatch(thread, libc::SYS_epoll_pwait, all),
+        libc::SYS_epoll_wait => {
+            polling::wait(thread, first, second, third, polling::milliseconds(all[3]))
+        }
         libc::SYS_poll => polling::poll(thread, first, second.size(), polling::milliseconds(third)),
         libc::SYS_pipe => pipes::open_pipe(process, first, 0),
         libc::SYS_pause => system::pause(thread),

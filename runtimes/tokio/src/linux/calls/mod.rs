@@ -18,7 +18,6 @@ mod pipes;
 mod polling;
 mod scheduling;
 pub(super) mod signals;
-mod socket_options;
 mod sockets;
 mod status;
 mod system;
@@ -30,7 +29,7 @@ use seedbed_linux::stalls::StallPoint;
 use syscalls::Sysno;
 
 pub(super) use self::io::{FIRST_DESCRIPTOR, Io};
-pub(super) use self::sockets::{encode_address, resolve};
+pub(super) use self::sockets::resolve;
 use super::ending::Ending;
 use super::native::Mode;
 use super::native::memory::Word;
@@ -74,6 +73,7 @@ pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
             thread.maybe_switch(number, StallPoint::Before);
         }
         let result = dispatch(thread, number, arguments);
+        sockets::await_local_delivery(thread);
         signals::deliver(thread);
         if may_switch {
             thread.maybe_switch(number, StallPoint::After);

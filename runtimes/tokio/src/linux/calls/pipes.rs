@@ -1,10 +1,10 @@
-//! Pipes and socket pairs. Both ends belong to one process, so the simulator never sees them.
+//! Pipes. Both ends belong to one process, so the simulator never sees them.
 
 use std::collections::VecDeque;
 use std::io::Read;
-use std::net::Shutdown;
 
-use libc::{EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP};
+use libc::{EPOLLERR, EPOLLHUP};
+use seedbed_linux::polling::{READABLE, WRITABLE};
 
 use super::io::{DescriptionId, Io, Object};
 use super::{CallResult, Errno, not_simulated};
@@ -25,40 +25,17 @@ pub(super) struct PipeEnd {
     can_write: bool,
 }
 
-impl PipeEnd {
-    /// An end that never receives anything.
-    pub(super) fn silent() -> PipeEnd {
-        PipeEnd { can_read: true, ..PipeEnd::default() }
-    }
-
-    pub(super) fn is_socket(&self) -> bool {
-        self.can_read && self.can_write
-    }
-
-    fn duplex() -> PipeEnd {
-        PipeEnd { can_read: true, can_write: true, ..PipeEnd::default() }
-    }
-}
-
 pub(super) fn open_pipe(process: &'static Process, out: Word, flags: i32) -> CallResult {
-    let writer = PipeEnd { can_write: true, ..PipeEnd::default() };
-    connect(process, [PipeEnd::silent(), writer], flags & libc::O_NONBLOCK != 0, out)
-}
-
-pub(super) fn open_socket_pair(process: &'static Process, kind: i32, out: Word) -> CallResult {
-    if kind & !(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC) != libc::SOCK_STREAM {
-        not_simulated("a pair of datagram sockets");
+    match flags & !(libc::O_NONBLOCK | libc::O_CLOEXEC) {
+        0 => {}
+        libc::O_DIRECT => not_simulated("a pipe with `O_DIRECT`"),
+        _ => return Err(Errno(libc::EINVAL)),
     }
-    connect(process, [PipeEnd::duplex(), PipeEnd::duplex()], kind & libc::SOCK_NONBLOCK != 0, out)
-}
-
-fn connect(
-    process: &'static Process,
-    ends: [PipeEnd; 2],
-    is_nonblocking: bool,
-    out: Word,
-) -> CallResult {
-    let [first, second] = ends.map(|end| process.open(Object::Pipe(end), is_nonblocking));
+    let reader = PipeEnd { can_read: true, ..PipeEnd::default() };
+    let writer = PipeEnd { can_write: true, ..PipeEnd::default() };
+    let is_nonblocking = flags & libc::O_NONBLOCK != 0;
+    let [first, second] =
+        [reader, writer].map(|end| process.open(Object::Pipe(end), is_nonblocking));
     let mut io = process.io.borrow_mut();
     io.pipe_end(first)?.peer = Some(second);
     io.pipe_end(second)?.peer = Some(first);
@@ -70,7 +47,7 @@ impl Io {
     fn pipe_end(&mut self, id: DescriptionId) -> CallResult<&mut PipeEnd> {
         match self.object(id)? {
             Object::Pipe(end) => Ok(end),
-            _ => Err(Errno(libc::ENOTSOCK)),
+            _ => Err(Errno(libc::EBADF)),
         }
     }
 
@@ -98,27 +75,14 @@ impl Io {
         }
         let peer_id = end.peer.ok_or(Errno(libc::EPIPE))?;
         let peer = self.pipe_end(peer_id)?;
-        if peer.is_at_eof {
-            return Err(Errno(libc::EPIPE));
-        }
         let count = bytes.len().min(PIPE_BYTES - peer.input.len());
-        if count == 0 && !bytes.is_empty() {
+        // A short write is atomic (pipe(7)).
+        if count < bytes.len() && (count == 0 || bytes.len() <= libc::PIPE_BUF) {
             return Err(Errno(libc::EAGAIN));
         }
         peer.input.extend(&bytes[..count]);
         self.signal(peer_id);
         Ok(count)
-    }
-
-    /// Ends one or both directions of a socket pair.
-    pub(super) fn shut_down_pipe(&mut self, id: DescriptionId, how: Shutdown) -> CallResult {
-        let own = (how != Shutdown::Write).then_some(id);
-        let peer = self.pipe_end(id)?.peer.filter(|_| how != Shutdown::Read);
-        for reader in own.into_iter().chain(peer) {
-            self.pipe_end(reader)?.is_at_eof = true;
-            self.signal(reader);
-        }
-        Ok(0)
     }
 
     pub(super) fn close_pipe(&mut self, closed: &PipeEnd) {
@@ -133,16 +97,13 @@ impl Io {
 
     pub(super) fn pipe_readiness(&self, end: &PipeEnd) -> i32 {
         let peer = end.peer.and_then(|id| self.descriptions.get(&id)).map(|peer| &peer.object);
-        let is_full = matches!(peer, Some(Object::Pipe(peer)) if peer.input.len() == PIPE_BYTES);
+        let is_full = matches!(peer, Some(Object::Pipe(peer)) if peer.input.len() + libc::PIPE_BUF > PIPE_BYTES);
         let mut events = 0;
         if !end.input.is_empty() {
-            events |= EPOLLIN;
+            events |= READABLE;
         }
         if end.can_write && !is_full {
-            events |= EPOLLOUT;
-        }
-        if end.is_at_eof && end.is_socket() {
-            events |= EPOLLIN | EPOLLRDHUP;
+            events |= WRITABLE;
         }
         if end.is_at_eof && peer.is_none() {
             events |= if end.can_read { EPOLLHUP } else { EPOLLERR };

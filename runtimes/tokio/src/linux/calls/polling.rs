@@ -1,31 +1,36 @@
-//! Readiness: `epoll`, `poll`, and the counters and timers that exist to be polled.
+//! Readiness: `epoll`, `poll`, `select`, and the counters and timers that exist to be polled.
 
 use std::collections::{BTreeMap, VecDeque};
 
-use libc::{EPOLLERR, EPOLLET, EPOLLHUP, EPOLLIN, EPOLLONESHOT, EPOLLOUT, EPOLLRDHUP, epoll_event};
-use seedbed_sim::sockets::Readiness;
+use libc::{EPOLLET, EPOLLIN, EPOLLONESHOT, EPOLLOUT, epoll_event};
+use seedbed_linux::polling::{self, ALWAYS_REPORTED, Selection};
 
 use super::io::{DescriptionId, Io, Object};
 use super::waiting::{deadline_on, nanoseconds, timespec_of};
-use super::{CallResult, Errno, not_simulated, system};
-use crate::linux::native::memory::Word;
+use super::{CallResult, Errno, fail_call, not_simulated, system};
+use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
-
-/// The events that a caller gets without asking.
-const ALWAYS_REPORTED: i32 = EPOLLERR | EPOLLHUP;
 
 pub(super) fn dispatch(
     thread: &'static Thread,
     number: i64,
     all: &[Word; 6],
 ) -> Option<CallResult> {
-    let [first, second, third, fourth, ..] = *all;
+    let [first, second, third, fourth, fifth, _] = *all;
     let process = thread.process;
     Some(match number {
+        libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 if !fifth.is_null() => {
+            not_simulated("`epoll_pwait` with a signal mask")
+        }
+        libc::SYS_ppoll if !fourth.is_null() => not_simulated("`ppoll` with a signal mask"),
         libc::SYS_epoll_pwait => wait(thread, first, second, third, milliseconds(fourth)),
         libc::SYS_epoll_pwait2 => wait(thread, first, second, third, optional_timeout(fourth)),
         libc::SYS_epoll_ctl => change_interest(process, first.int(), second.int(), third, fourth),
+        libc::SYS_pselect6 => select(thread, all),
+        libc::SYS_epoll_create1 if first.int() & !libc::EPOLL_CLOEXEC != 0 => {
+            Err(Errno(libc::EINVAL))
+        }
         libc::SYS_epoll_create1 => {
             let id = process.open(Object::Epoll, false);
             process.io.borrow_mut().epolls.insert(id, Epoll::default());
@@ -135,21 +140,10 @@ pub(super) struct Timer {
 impl Io {
     /// The events of `epoll`. Those of `poll` have the same values.
     fn readiness(&self, id: DescriptionId) -> i32 {
-        const SOCKET_EVENTS: [(Readiness, i32); 5] = [
-            (Readiness::READABLE, EPOLLIN),
-            (Readiness::WRITABLE, EPOLLOUT),
-            (Readiness::READ_CLOSED, EPOLLRDHUP),
-            (Readiness::HUNG_UP, EPOLLHUP),
-            (Readiness::ERROR, EPOLLERR),
-        ];
         let readable_if = |is_readable: bool| if is_readable { EPOLLIN } else { 0 };
         let Some(description) = self.descriptions.get(&id) else { return 0 };
         match &description.object {
-            Object::Socket(socket, _) => {
-                let ready = self.sockets.readiness(*socket);
-                let set = SOCKET_EVENTS.iter().filter(|(flag, _)| ready.contains(*flag));
-                set.fold(0, |events, (_, event)| events | event)
-            }
+            Object::Socket(handle) => self.socket_status(*handle).events,
             Object::Pipe(end) => self.pipe_readiness(end),
             Object::Counter(counter) => EPOLLOUT | readable_if(counter.count > 0),
             Object::Timer => readable_if(self.timers[&id].expirations > 0),
@@ -241,6 +235,7 @@ fn change_interest(
     let mut io = process.io.borrow_mut();
     match io.object(watched.id)? {
         Object::File(_) | Object::Null | Object::Zero => return Err(Errno(libc::EPERM)),
+        Object::Epoll if watched.id == epoll => return Err(Errno(libc::EINVAL)),
         Object::Epoll => not_simulated("an epoll instance within another"),
         _ => {}
     }
@@ -249,12 +244,13 @@ fn change_interest(
         (libc::EPOLL_CTL_ADD, true) => return Err(Errno(libc::EEXIST)),
         (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, false) => return Err(Errno(libc::ENOENT)),
         (libc::EPOLL_CTL_DEL, true) => drop(interests.remove(&watched)),
-        _ => {
+        (libc::EPOLL_CTL_ADD | libc::EPOLL_CTL_MOD, _) => {
             let event: epoll_event = event.read()?;
             let events = event.events as i32 | ALWAYS_REPORTED;
             interests.insert(watched, Interest { events, token: event.u64, is_queued: false });
             io.signal(watched.id);
         }
+        _ => return Err(Errno(libc::EINVAL)),
     }
     Ok(0)
 }
@@ -279,7 +275,7 @@ fn until_ready(
 }
 
 /// An idle runtime calls this with the time until its next timer, so the simulation needs no tick.
-fn wait(
+pub(super) fn wait(
     thread: &Thread,
     epoll: Word,
     out: Word,
@@ -299,23 +295,38 @@ pub(super) fn poll(
     timeout: Option<u64>,
 ) -> CallResult {
     until_ready(thread, timeout, || {
-        let mut ready_count = 0;
-        for index in 0..count {
-            let place = entries.item::<libc::pollfd>(index);
-            let mut entry: libc::pollfd = place.read()?;
-            let wanted = i32::from(entry.events) | ALWAYS_REPORTED;
-            entry.revents = match thread.process.find(entry.fd) {
-                Ok(id) => (thread.process.io.borrow().readiness(id) & wanted) as i16,
-                Err(_) if entry.fd < 0 => 0,
-                Err(_) => libc::POLLNVAL,
-            };
-            place.write(entry)?;
-            if entry.revents != 0 {
-                ready_count += 1;
-            }
-        }
-        Ok(ready_count)
+        let events_of = |fd| events_of(thread.process, fd);
+        polling::poll(&HostedMemory, entries.size() as u64, count as u32, events_of)
+            .or_else(fail_call)
     })
+}
+
+fn events_of(process: &Process, fd: i32) -> Option<i32> {
+    let id = process.find(fd).ok()?;
+    Some(process.io.borrow().readiness(id))
+}
+
+/// Handles `pselect6`, which the C library also uses for `select`.
+fn select(thread: &Thread, all: &[Word; 6]) -> CallResult {
+    let (process, [.., time, mask]) = (thread.process, *all);
+    if mask.read_optional::<usize>().is_some_and(|pointer| pointer != 0) {
+        not_simulated("`pselect` with a signal mask");
+    }
+    let (start, timeout) = (process.now(), optional_timeout(time));
+    let arguments = all.map(|word| word.size() as u64);
+    let mut selection = Selection::default();
+    let result = until_ready(thread, timeout, || {
+        match Selection::new(&HostedMemory, arguments, |fd| events_of(process, fd)) {
+            Ok(found) => selection = found,
+            Err(error) => return fail_call(error),
+        }
+        Ok(selection.count)
+    });
+    if let Some(timeout @ 1..) = timeout {
+        time.write(timespec_of(timeout.saturating_sub(process.now() - start)))?;
+    }
+    let count = result?;
+    selection.store(&HostedMemory).and(Ok(count)).or_else(fail_call)
 }
 
 fn set_timer(process: &Process, fd: i32, flags: i32, setting: Word, old: Word) -> CallResult {

@@ -130,7 +130,7 @@ fn set_mask(thread: &Thread, how: i32, new: Word, old: Word) -> CallResult {
     Ok(0)
 }
 
-fn send(process: &Process, receiver: Option<&Thread>, signal: i32) -> CallResult {
+pub(super) fn send(process: &Process, receiver: Option<&Thread>, signal: i32) -> CallResult {
     match signal {
         0 => {}
         1..=SIGNAL_MAX => {

@@ -36,9 +36,9 @@ macro_rules! plain {
     };
 }
 
-plain!(u8, u16, i32, u32, u64, usize, IoVector, MessageHeader);
-plain!(libc::epoll_event, libc::flock, libc::itimerspec, libc::pollfd, libc::rlimit, libc::rusage);
-plain!(libc::sockaddr_in, libc::stat, libc::statx, libc::timespec, libc::timeval);
+plain!(u8, u16, i32, u32, u64, usize, IoVector);
+plain!(libc::epoll_event, libc::flock, libc::itimerspec, libc::rlimit, libc::rusage);
+plain!(libc::stat, libc::statx, libc::timespec, libc::timeval);
 
 // SAFETY: An array has only the bits of its items.
 unsafe impl<T: Plain, const N: usize> Plain for [T; N] {}
@@ -51,22 +51,7 @@ pub(crate) struct IoVector {
     pub(crate) len: usize,
 }
 
-/// `struct msghdr`.
-#[derive(Clone, Copy, Debug)]
-#[repr(C)]
-pub(crate) struct MessageHeader {
-    pub(crate) address: Word,
-    pub(crate) address_len: u32,
-    pub(crate) parts: Word,
-    pub(crate) part_count: usize,
-    control: Word,
-    pub(crate) control_len: usize,
-    pub(crate) flags: i32,
-}
-
 impl Word {
-    pub(crate) const NULL: Word = Word(0);
-
     /// # Safety
     /// The value must be an argument of the system call in progress.
     pub(super) unsafe fn new(value: usize) -> Word {
@@ -158,12 +143,13 @@ impl CallerMemory for HostedMemory {
         Ok(path.to_bytes().to_vec())
     }
 
-    fn number_at(&self, address: u64) -> RuleResult<i64> {
-        Ok(Word(address as usize).read::<u64>()? as i64)
+    fn read_bytes(&self, address: u64, length: usize) -> RuleResult<Vec<u8>> {
+        Ok(Word(address as usize).bytes(length)?.to_vec())
     }
 
-    fn set_number_at(&self, address: u64, number: i64) -> RuleResult {
-        Ok(Word(address as usize).write(number as u64)?)
+    fn write_bytes(&self, address: u64, bytes: &[u8]) -> RuleResult {
+        Word(address as usize).bytes_mut(bytes.len())?.copy_from_slice(bytes);
+        Ok(())
     }
 }
 

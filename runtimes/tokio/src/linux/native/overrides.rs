@@ -7,15 +7,16 @@
 //! - It is frequent, like `recv`, and a trap would cost several microseconds.
 
 use std::ffi::{c_char, c_int, c_void};
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
 
-use libc::{addrinfo, pthread_attr_t, pthread_key_t, pthread_t, sockaddr_in};
+use libc::{addrinfo, pthread_attr_t, pthread_key_t, pthread_t};
+use seedbed_linux::sockets::encode_address;
 use seedbed_linux::stalls::StallPoint;
 
 use super::Mode;
 use super::memory::Word;
-use crate::linux::calls::{self, encode_address};
+use crate::linux::calls;
 use crate::linux::ending::Ending;
 use crate::linux::thread::{STACK_BYTES, Thread};
 
@@ -370,7 +371,7 @@ unsafe extern "C" fn getaddrinfo(
         let kind = hints.map(|hints| hints.ai_socktype).filter(|kind| *kind != 0);
         *found = std::ptr::null_mut();
         for address in calls::resolve(thread, name).into_iter().rev() {
-            let address = SocketAddrV4::new(address, port);
+            let address = SocketAddr::new(address, port);
             *found = new_address_entry(address, kind.unwrap_or(libc::SOCK_STREAM), *found);
         }
         if (*found).is_null() { libc::EAI_NONAME } else { 0 }
@@ -378,17 +379,18 @@ unsafe extern "C" fn getaddrinfo(
 }
 
 /// Allocates one block with an entry and its address, which is what `freeaddrinfo` frees.
-fn new_address_entry(address: SocketAddrV4, kind: c_int, next: *mut addrinfo) -> *mut addrinfo {
+fn new_address_entry(address: SocketAddr, kind: c_int, next: *mut addrinfo) -> *mut addrinfo {
+    let bytes = encode_address(address);
     // SAFETY: The block has room for both structures, and zero is valid for each of their fields.
     unsafe {
-        let entry = libc::calloc(1, size_of::<addrinfo>() + size_of::<sockaddr_in>());
+        let entry = libc::calloc(1, size_of::<addrinfo>() + bytes.len());
         let entry = entry.cast::<addrinfo>();
         assert!(!entry.is_null(), "out of memory");
-        entry.add(1).cast::<sockaddr_in>().write(encode_address(address));
-        (*entry).ai_family = libc::AF_INET;
+        entry.add(1).cast::<u8>().copy_from(bytes.as_ptr(), bytes.len());
+        (*entry).ai_family = if address.is_ipv6() { libc::AF_INET6 } else { libc::AF_INET };
         (*entry).ai_socktype = kind;
         (*entry).ai_addr = entry.add(1).cast();
-        (*entry).ai_addrlen = size_of::<sockaddr_in>() as u32;
+        (*entry).ai_addrlen = bytes.len() as u32;
         (*entry).ai_next = next;
         entry
     }

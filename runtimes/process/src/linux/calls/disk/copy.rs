@@ -66,6 +66,10 @@ impl CopyCaller for Copier<'_> {
 }
 
 impl Supervisor {
+    pub(in crate::linux::calls) fn copier<'a>(&'a mut self, call: &'a Call) -> impl CopyCaller {
+        Copier { supervisor: self, call, sync: None }
+    }
+
     pub(super) fn copy_between_files(&mut self, call: &Call) -> CallResult {
         let mut copier = Copier { supervisor: self, call, sync: None };
         let result = copy(call.name, call.arguments, &mut copier, &call.thread);

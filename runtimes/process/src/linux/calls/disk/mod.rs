@@ -105,12 +105,15 @@ impl CallerMemory for Tracee {
         Ok(self.read_path(address).map_err(as_rule)?.into_os_string().into_vec())
     }
 
-    fn number_at(&self, address: u64) -> RuleResult<i64> {
-        self.read_array(address).map(i64::from_le_bytes).map_err(as_rule)
+    fn read_bytes(&self, address: u64, length: usize) -> RuleResult<Vec<u8>> {
+        self.read(address, length).map_err(as_rule)
     }
 
-    fn set_number_at(&self, address: u64, number: i64) -> RuleResult {
-        self.write(address, &number.to_le_bytes()).map_err(as_rule)
+    fn write_bytes(&self, address: u64, bytes: &[u8]) -> RuleResult {
+        if address == 0 && !bytes.is_empty() {
+            return Err(as_rule(Errno::EFAULT));
+        }
+        self.write(address, bytes).map_err(as_rule)
     }
 }
 

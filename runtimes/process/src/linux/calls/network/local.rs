@@ -1,55 +1,262 @@
 //! Unix sockets. They are real, but reach only the processes of their own host.
+//!
+//! The program itself must make each call, because descriptors and credentials travel with it.
+//! It does so with `O_NONBLOCK`. If the call would have blocked, the thread returns to its entry.
 
 use std::ffi::OsStr;
 use std::fs;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 
 use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::libc;
 use nix::poll::PollFlags;
+use nix::sys::socket::{self, SockType, UnixAddr, getsockopt, sockopt};
+use seedbed_linux::errno::{self, CallError};
+use seedbed_linux::memory::CallerMemory;
+use seedbed_linux::sockets::{MessageLayout, RawAddress, automatic_name, flags_of_call};
 use syscalls::Sysno;
 
 use crate::linux::calls::files::absolute;
 use crate::linux::calls::polling::readiness;
-use crate::linux::calls::{Call, CallResult, Outcome};
+use crate::linux::calls::real_files::resolve_links;
+use crate::linux::calls::time::{Fraction, join_time};
+use crate::linux::calls::transfer::{TRANSFER_BYTES_MAX, flags_of, is_nonblocking};
+use crate::linux::calls::{Call, CallResult, Outcome, SUCCESS};
+use crate::linux::clock::Timeout;
 use crate::linux::supervisor::Supervisor;
+use crate::linux::tracee::Registers;
+
+const WOULD_BLOCK: i64 = -(Errno::EAGAIN as i64);
+const BATCH_ENTRY_BYTES: u64 = size_of::<libc::mmsghdr>() as u64;
+/// The options that would show the real clock: `SO_TIMESTAMP` and its variants, old and new.
+const TIMESTAMPS: [i32; 6] =
+    [libc::SO_TIMESTAMP, libc::SO_TIMESTAMPNS, libc::SO_TIMESTAMPING, 63, 64, 65];
+
+fn sends(call: &Call) -> bool {
+    use Sysno::{connect, sendfile, sendmmsg, sendmsg, sendto, write, writev};
+    [connect, sendfile, sendmmsg, sendmsg, sendto, write, writev].contains(&call.name)
+}
+
+fn is_stream(socket: &OwnedFd) -> bool {
+    getsockopt(socket, sockopt::SockType) == Ok(SockType::Stream)
+}
+
+fn batch_length(call: &Call) -> u64 {
+    (call.arguments[2] as u32).min(libc::UIO_MAXIOV as u32).into()
+}
+
+fn address_of(call: &Call) -> errno::CallResult<RawAddress> {
+    RawAddress::read(&call.thread, call.arguments[1], call.arguments[2] as i32)
+}
+
+/// The call that transfers the next part after `done`, if a blocking call must go on.
+fn continuation(call: &Call, socket: &OwnedFd, done: usize) -> Option<Registers> {
+    let flags = flags_of_call(call.number(), call.arguments);
+    if matches!(call.name, Sysno::sendmmsg | Sysno::recvmmsg) {
+        let (rsi, rdx) =
+            (call.arguments[1] + done as u64 * BATCH_ENTRY_BYTES, batch_length(call) - done as u64);
+        let wants_more = rdx > 0 && flags & libc::MSG_WAITFORONE == 0;
+        return wants_more.then_some(Registers { rsi, rdx, ..call.registers });
+    }
+    let name = match flags & (libc::MSG_WAITALL | libc::MSG_PEEK) {
+        _ if sends(call) => Sysno::sendto,
+        libc::MSG_WAITALL if is_stream(socket) => Sysno::recvfrom,
+        _ => return None,
+    };
+    let layout = MessageLayout::of_call(&call.thread, call.number(), call.arguments).ok()?;
+    let piece = layout.pieces(done..layout.length()).next()?;
+    Some(Registers {
+        orig_rax: name.id() as u64,
+        rsi: piece.start,
+        rdx: piece.end - piece.start,
+        r10: (flags | libc::MSG_NOSIGNAL) as u64,
+        r8: 0,
+        r9: 0,
+        ..call.registers
+    })
+}
+
+/// Finds the waits that [`continuation`] cannot express.
+fn check_wait(call: &Call, socket: &OwnedFd) -> errno::CallResult {
+    let fills_all = flags_of_call(call.number(), call.arguments) & libc::MSG_WAITALL != 0;
+    let layout = || MessageLayout::of_header(&call.thread, call.arguments[1]);
+    let feature = match call.name {
+        Sysno::recvmmsg if call.arguments[4] != 0 => "`recvmmsg` with a timeout on a Unix socket",
+        Sysno::sendmmsg | Sysno::recvmmsg if is_stream(socket) => "a batch on a Unix stream",
+        Sysno::recvmsg if fills_all && is_stream(socket) && layout()?.control_length > 0 => {
+            "`MSG_WAITALL` with control messages"
+        }
+        _ => return Ok(()),
+    };
+    Err(CallError::NotSimulated(feature.to_owned()))
+}
 
 impl Supervisor {
-    /// Handles a socket call on a descriptor that is not a simulated socket.
-    pub(super) fn call_on_other(&mut self, call: &Call, descriptor: &OwnedFd) -> CallResult {
+    pub(super) fn call_on_local_socket(&mut self, call: &Call, socket: &OwnedFd) -> CallResult {
         match call.name {
-            Sysno::accept | Sysno::accept4
-                if readiness(descriptor, PollFlags::POLLIN).is_empty() =>
-            {
-                self.wait_for_descriptor(call, descriptor)
+            Sysno::bind => return self.bind_locally(call, socket),
+            Sysno::setsockopt => return self.set_local_option(call),
+            Sysno::listen | Sysno::shutdown => return self.pass_with_change(),
+            Sysno::getsockname | Sysno::getpeername | Sysno::getsockopt | Sysno::ioctl => {
+                return Ok(Outcome::Pass);
             }
-            // The C library looks for daemons of the real machine, such as `nscd`.
-            Sysno::connect if !self.names_own_socket(call)? => Err(Errno::ENOENT),
-            Sysno::connect | Sysno::shutdown => self.pass_with_change(),
-            Sysno::bind => {
-                let size = (call.arguments[2] as u32 as usize).min(size_of::<libc::sockaddr_un>());
-                let address = call.thread.read(call.arguments[1], size)?;
-                match address.get(2..).unwrap_or_default().split(|byte| *byte == 0).next() {
-                    Some(path) if !path.is_empty() => self.bind_to_path(call, path),
-                    _ => Ok(Outcome::Pass),
+            _ => {}
+        }
+        if self.thread(call.thread).call.has_blocked {
+            let awaited = if sends(call) { PollFlags::POLLOUT } else { PollFlags::POLLIN };
+            if readiness(socket, awaited).is_empty() {
+                return self.wait_for_local_socket(call, socket);
+            }
+        }
+        if let Err(error) = check_wait(call, socket).and_then(|()| self.inspect_output(call)) {
+            return self.fail_call(error);
+        }
+        // Linux names a socket that passes credentials, before it connects or sends a datagram.
+        if sends(call)
+            && getsockopt(socket, sockopt::PassCred)?
+            && (call.name == Sysno::connect || !is_stream(socket))
+        {
+            self.name_automatically(socket);
+        }
+        if is_nonblocking(call, socket)? {
+            return Ok(Outcome::Executed(self.execute_locally(call, None)));
+        }
+        self.execute_blocking(call, socket)
+    }
+
+    fn execute_locally(&mut self, call: &Call, changed: Option<Registers>) -> i64 {
+        let result = self.execute(call, changed);
+        if result != WOULD_BLOCK {
+            self.epoch += 1;
+            self.thread(call.thread).count_transfer();
+            // A receiver without room for descriptors closes them.
+            self.may_close |= !sends(call);
+        }
+        result
+    }
+
+    fn execute_blocking(&mut self, call: &Call, socket: &OwnedFd) -> CallResult {
+        let flags = flags_of(socket)?;
+        let mut done = self.thread(call.thread).call.transferred;
+        let mut next = if done > 0 { continuation(call, socket, done) } else { None };
+        loop {
+            fcntl(socket, FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK))?;
+            let result = self.execute_locally(call, next);
+            fcntl(socket, FcntlArg::F_SETFL(flags))?;
+            if result == WOULD_BLOCK {
+                self.waiter.reenter(call.thread, call.registers);
+                // After `shutdown`, a datagram socket returns its end only to a call that blocks.
+                if !sends(call) && done == 0 && !readiness(socket, PollFlags::POLLIN).is_empty() {
+                    return Ok(Outcome::Pass);
                 }
+                return self.wait_for_local_socket(call, socket);
             }
-            _ => Ok(Outcome::Pass),
+            let total = if done > 0 { done as i64 + result.max(0) } else { result };
+            next = if result > 0 { continuation(call, socket, total as usize) } else { None };
+            if next.is_none() {
+                call.thread.set_registers(Registers { rax: total as u64, ..call.registers });
+                return Ok(Outcome::Executed(total));
+            }
+            done = total as usize;
+            self.thread(call.thread).call.transferred = done;
+            self.waiter.reenter(call.thread, call.registers);
         }
     }
 
-    fn names_own_socket(&self, call: &Call) -> nix::Result<bool> {
-        let [_, pointer, size, ..] = call.arguments;
-        let size = (size as u32 as usize).min(size_of::<libc::sockaddr_un>());
-        let address = call.thread.read(pointer, size)?;
-        // The name follows the family, and ends with a zero.
-        let name = address.get(2..).unwrap_or_default().split(|byte| *byte == 0).next();
+    /// Blocks the call, for at most the time in `SO_SNDTIMEO` or `SO_RCVTIMEO`.
+    pub(super) fn wait_for_local_socket(&mut self, call: &Call, socket: &OwnedFd) -> CallResult {
+        let expired = match self.thread(call.thread).call.transferred {
+            0 => Err(Errno::EAGAIN),
+            done => Ok(Outcome::Return(done as i64)),
+        };
+        if is_nonblocking(call, socket)? {
+            return expired;
+        }
+        let time = if sends(call) {
+            getsockopt(socket, sockopt::SendTimeout)?
+        } else {
+            getsockopt(socket, sockopt::ReceiveTimeout)?
+        };
+        let timeout =
+            match join_time([time.tv_sec() as u64, time.tv_usec() as u64], Fraction::Microseconds)?
+            {
+                0 => Timeout::Never,
+                time_ns => Timeout::After(time_ns),
+            };
+        self.block(call, self.any_change(), timeout, expired)
+    }
+
+    /// Checks the destinations of a call, and records its data.
+    fn inspect_output(&mut self, call: &Call) -> errno::CallResult {
+        let (memory, headers) = (&call.thread, call.arguments[1]);
+        let layouts = match call.name {
+            Sysno::connect => return self.require_own_socket(call, &address_of(call)?),
+            Sysno::sendmmsg => (0..batch_length(call))
+                .map(|index| MessageLayout::of_header(memory, headers + index * BATCH_ENTRY_BYTES))
+                .collect::<errno::CallResult<_>>()?,
+            _ if sends(call) => {
+                vec![MessageLayout::of_call(memory, call.number(), call.arguments)?]
+            }
+            _ => return Ok(()),
+        };
+        for layout in layouts {
+            if let Some(address) = layout.destination(memory)? {
+                self.require_own_socket(call, &address)?;
+            }
+            if !self.thread(call.thread).call.has_blocked {
+                self.record_argument(&layout.gather(memory, 0..TRANSFER_BYTES_MAX as usize)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Hides the sockets of the real machine. The C library looks for some, such as that of `nscd`.
+    fn require_own_socket(&self, call: &Call, address: &RawAddress) -> errno::CallResult {
         // An abstract name belongs to the host's network namespace.
-        let Some(path) = name.filter(|name| !name.is_empty()) else { return Ok(true) };
-        let path = absolute(call, libc::AT_FDCWD, OsStr::from_bytes(path).into())?;
-        let is_own = |file: fs::Metadata| self.files.is_private(file.dev());
-        Ok(!path.starts_with("/proc") && fs::metadata(path).is_ok_and(is_own))
+        let Some(path) = address.path() else { return Ok(()) };
+        let path = absolute(call, libc::AT_FDCWD, OsStr::from_bytes(path).into()).ok();
+        let target = path.and_then(|path| resolve_links(call, &path, true));
+        match target.map(fs::metadata) {
+            Some(Ok(file)) if self.files.is_private(file.dev()) => Ok(()),
+            _ => Err(CallError::Errno(libc::ENOENT)),
+        }
+    }
+
+    fn bind_locally(&mut self, call: &Call, socket: &OwnedFd) -> CallResult {
+        let Ok(address) = address_of(call) else { return Ok(Outcome::Pass) };
+        if address.unix_name().is_ok_and(<[u8]>::is_empty) {
+            self.name_automatically(socket);
+            return SUCCESS;
+        }
+        match address.path() {
+            Some(path) => self.bind_to_path(call, path),
+            None => Ok(Outcome::Pass),
+        }
+    }
+
+    /// The real kernel would choose a random name. A socket that has a name keeps it.
+    fn name_automatically(&mut self, socket: &OwnedFd) {
+        for name in (0..).map(automatic_name) {
+            let address = UnixAddr::new_abstract(name.as_bytes()).expect("a short name");
+            if socket::bind(socket.as_raw_fd(), &address) != Err(Errno::EADDRINUSE) {
+                return;
+            }
+        }
+    }
+
+    fn set_local_option(&mut self, call: &Call) -> CallResult {
+        let [_, level, name, value, ..] = call.arguments;
+        let value = call.thread.read_int(value).unwrap_or(0);
+        match [level as i32, name as i32] {
+            [libc::SOL_SOCKET, libc::SO_RCVLOWAT] if value > 1 => self.refuse("`SO_RCVLOWAT`"),
+            [libc::SOL_SOCKET, name] if TIMESTAMPS.contains(&name) && value != 0 => {
+                self.refuse("timestamps on a Unix socket")
+            }
+            // A larger buffer may end the wait of a writer.
+            _ => self.pass_with_change(),
+        }
     }
 }

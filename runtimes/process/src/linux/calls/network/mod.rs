@@ -1,83 +1,145 @@
-//! TCP and UDP over IPv4, on the simulated sockets of the host.
+//! The calls on sockets. [`seedbed_linux::sockets`] has the rules of the simulated ones.
 
-mod addresses;
-mod data;
 mod local;
-mod options;
-mod table;
+mod mirrors;
+mod send_file;
+
+use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::stat::fstat;
-use seedbed_sim::sockets::Readiness;
+use nix::sys::stat::{FileStat, fstat};
+use seedbed_linux::errno::{self, CallError};
+use seedbed_linux::sockets::{
+    Attempt, DESCRIPTOR_FLAGS, DESCRIPTOR_REQUESTS, Domain, Endpoint, Reply, Request, SOCKET_CALLS,
+    SocketCall, SocketStatus, SocketType, control_interface,
+};
 use syscalls::Sysno;
 
-pub(super) use addresses::destination_of;
-pub(super) use table::SocketRef;
-pub(in crate::linux) use table::SocketTable;
-
-use self::addresses::{encode_address, read_address, write_sized};
-use super::transfer::{READS, WRITES, is_nonblocking};
+pub(in crate::linux) use self::mirrors::SocketMirrors;
+use super::transfer::is_nonblocking;
 use super::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::queries::{Query, Response, SocketQuery, SocketState};
+use crate::linux::clock::Timeout;
+use crate::linux::native::kernel;
+use crate::linux::queries::{SocketQuery, SocketResponse};
 use crate::linux::supervisor::Supervisor;
 use crate::linux::tracee::Registers;
 
-/// The calls whose first argument may be a socket, apart from reads and writes.
-const ON_SOCKETS: [Sysno; 11] = [
-    Sysno::accept,
-    Sysno::accept4,
-    Sysno::bind,
-    Sysno::connect,
-    Sysno::getpeername,
-    Sysno::getsockname,
-    Sysno::getsockopt,
-    Sysno::ioctl,
-    Sysno::listen,
-    Sysno::setsockopt,
-    Sysno::shutdown,
-];
-/// The flags of a new descriptor.
-const DESCRIPTOR_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
+/// The calls that work on sockets, and on other descriptors too.
+const GENERAL_CALLS: [Sysno; 6] =
+    [Sysno::read, Sysno::readv, Sysno::write, Sysno::writev, Sysno::ioctl, Sysno::sendfile];
+
+pub(super) fn is_socket(file: &FileStat) -> bool {
+    file.st_mode & libc::S_IFMT == libc::S_IFSOCK
+}
+
+impl Call {
+    fn number(&self) -> i64 {
+        self.name.id().into()
+    }
+
+    fn works_on_sockets(&self) -> bool {
+        GENERAL_CALLS.contains(&self.name) || SOCKET_CALLS.contains(&self.number())
+    }
+}
+
+/// A simulated socket during one attempt of a call.
+struct MirroredSocket<'a> {
+    supervisor: &'a mut Supervisor,
+    call: &'a Call,
+    near_end: &'a OwnedFd,
+    status: SocketStatus,
+    /// The result of the real call that has taken the place of `accept`.
+    executed: Option<i64>,
+}
+
+impl Endpoint for MirroredSocket<'_> {
+    fn status(&self) -> SocketStatus {
+        self.status
+    }
+
+    fn ask(&mut self, request: Request) -> errno::CallResult<Reply> {
+        let supervisor = &mut *self.supervisor;
+        let receives = matches!(request, Request::Receive(_));
+        let sent =
+            if let Request::Send(message) = &request { Some(message.bytes.clone()) } else { None };
+        if let Request::Connect(address) = &request
+            && let Ok(address) = address.inet()
+        {
+            supervisor.record_argument(address.to_string().as_bytes());
+        }
+        let response = supervisor.ask_network(SocketQuery::Use(self.status.handle, request));
+        self.status = response.status.unwrap_or(self.status);
+        if supervisor.sockets.show(self.near_end, self.status) {
+            supervisor.epoch += 1;
+        }
+        let reply = response.result?;
+        if let Some(bytes) = &sent {
+            supervisor.record_argument(&bytes[..reply.count]);
+            supervisor.has_sent = true;
+        }
+        if receives || sent.is_some() {
+            supervisor.thread(self.call.thread).count_transfer();
+        }
+        Ok(reply)
+    }
+
+    fn install(&mut self, accepted: SocketStatus, flags: i32) -> errno::CallResult<usize> {
+        let result = self.supervisor.create_near_end(self.call, accepted, flags);
+        self.executed = Some(result);
+        usize::try_from(result).map_err(|_| CallError::Errno(-result as i32))
+    }
+
+    fn signal_broken_pipe(&mut self) {
+        signal_broken_pipe(self.call);
+    }
+}
+
+fn signal_broken_pipe(call: &Call) {
+    kernel::send_signal(call.process.0, Some(call.thread.0), libc::SIGPIPE)
+        .expect("the caller exists");
+}
 
 impl Supervisor {
+    /// Handles all calls on sockets, except that `transfer.rs` finds the plain reads and writes.
     pub(super) fn network_call(&mut self, call: &Call) -> Option<CallResult> {
-        Some(match call.name {
-            Sysno::socket => self.open_socket(call),
-            Sysno::socketpair => Ok(Outcome::Pass),
-            name if ON_SOCKETS.contains(&name) => self.call_on_socket(call),
+        let on_other = match call.name {
+            Sysno::socket | Sysno::socketpair => return Some(self.open_socket(call)),
+            Sysno::ioctl => Some(Ok(Outcome::Pass)),
+            Sysno::sendfile => None,
+            _ if SOCKET_CALLS.contains(&call.number()) => Some(Err(Errno::ENOTSOCK)),
             _ => return None,
-        })
+        };
+        let Ok(descriptor) = self.borrow(call, call.arguments[0]) else {
+            return Some(Err(Errno::EBADF));
+        };
+        let file = fstat(&descriptor).ok()?;
+        if is_socket(&file) {
+            return Some(self.call_on_socket(call, &descriptor, &file));
+        }
+        on_other
     }
 
     fn open_socket(&mut self, call: &Call) -> CallResult {
         let [family, kind, protocol, ..] = call.arguments.map(|argument| argument as i32);
-        let is_udp = match (family, kind & !DESCRIPTOR_FLAGS, protocol) {
-            (libc::AF_UNIX, ..) => return Ok(Outcome::Pass),
-            _ if self.launch.hosts.is_empty() => return Err(Errno::EAFNOSUPPORT),
-            // It lists the interfaces of the host's own namespace.
-            (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => return Ok(Outcome::Pass),
-            (libc::AF_INET, libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => false,
-            (libc::AF_INET, libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => true,
-            // Most programs try IPv6, and expect a kernel that lacks it.
-            (libc::AF_INET6, ..) => {
-                return Err(Errno::EAFNOSUPPORT);
+        match SocketType::parse(family, kind, protocol) {
+            Err(error) => self.fail_call(error),
+            Ok(SocketType { domain: Domain::Unix, .. }) => Ok(Outcome::Pass),
+            Ok(_) if self.launch.hosts.is_empty() => {
+                self.output.refused_calls.push("socket".to_owned());
+                Err(Errno::EAFNOSUPPORT)
             }
-            (libc::AF_INET, _, libc::IPPROTO_MPTCP) => return Err(Errno::EPROTONOSUPPORT),
-            _ => return self.refuse("socket of another kind than TCP or UDP"),
-        };
-        let state = self.ask(Query::NewSocket { is_udp }).checked()?.sockets[0];
-        self.return_socket(call, state, is_udp, kind)
+            Ok(_) if call.name == Sysno::socketpair => Err(Errno::EOPNOTSUPP),
+            Ok(socket_type) => {
+                let status =
+                    self.ask_network(SocketQuery::Open(socket_type)).status.ok_or(Errno::EIO)?;
+                Ok(Outcome::Executed(self.create_near_end(call, status, kind)))
+            }
+        }
     }
 
     /// Makes the call return a descriptor for a new simulated socket.
-    fn return_socket(
-        &mut self,
-        call: &Call,
-        state: SocketState,
-        is_udp: bool,
-        flags: i32,
-    ) -> CallResult {
+    fn create_near_end(&mut self, call: &Call, status: SocketStatus, flags: i32) -> i64 {
         let local_socket = Registers {
             orig_rax: Sysno::socket.id() as u64,
             rdi: libc::AF_UNIX as u64,
@@ -87,130 +149,104 @@ impl Supervisor {
         };
         let result = self.execute(call, Some(local_socket));
         if result < 0 {
-            self.ask(Query::Socket(state.socket, SocketQuery::Close { resets: true }));
-        } else if let Err(error) =
-            self.sockets.add(&self.borrow(call, result as u64)?, state, is_udp)
-        {
+            self.ask_network(SocketQuery::Close(status.handle));
+            return result;
+        }
+        let near_end = self.borrow(call, result as u64).map_err(Into::into);
+        if let Err(error) = near_end.and_then(|near_end| self.sockets.add(&near_end, status)) {
             self.give_up(format!("cannot get another socket: {error}"));
-        }
-        Ok(Outcome::Executed(result))
-    }
-
-    fn call_on_socket(&mut self, call: &Call) -> CallResult {
-        let [descriptor, second, third, ..] = call.arguments;
-        let descriptor = self.borrow(call, descriptor)?;
-        let status = fstat(&descriptor)?;
-        if !self.sockets.has(&status) {
-            return self.call_on_other(call, &descriptor);
-        }
-        let socket = &SocketRef::new(descriptor, &status);
-        let query = match call.name {
-            Sysno::accept | Sysno::accept4 => return self.accept(call, socket),
-            Sysno::connect => return self.connect(call, socket),
-            Sysno::getsockopt => return self.get_option(call, socket),
-            Sysno::setsockopt => return self.set_option(call, socket),
-            Sysno::ioctl => return self.control_socket(call, socket),
-            Sysno::bind | Sysno::listen => return self.claim_port(call, socket),
-            Sysno::shutdown => SocketQuery::Shutdown(second as i32),
-            Sysno::getsockname => SocketQuery::LocalAddress,
-            _ => SocketQuery::PeerAddress,
-        };
-        if let address @ Some(_) = self.ask_socket(socket, query)?.address {
-            write_sized(call.thread, second, third, &encode_address(address))?;
-        }
-        SUCCESS
-    }
-
-    /// Sends a query, and shows the socket's new readiness.
-    fn ask_socket(&mut self, socket: &SocketRef, query: SocketQuery) -> nix::Result<Response> {
-        let handle = self.sockets.pair(socket).handle;
-        let response = self.ask(Query::Socket(handle, query));
-        if let Some(state) = response.sockets.iter().find(|state| state.socket == handle) {
-            let readiness = Readiness::from_bits_retain(state.readiness);
-            if self.sockets.pair(socket).show(&socket.near_end, readiness) {
-                self.epoch += 1;
-            }
-        }
-        response.checked()
-    }
-
-    /// Handles `bind` and `listen`.
-    fn claim_port(&mut self, call: &Call, socket: &SocketRef) -> CallResult {
-        let query = match call.name {
-            Sysno::bind => SocketQuery::Bind(read_address(call.thread, call.arguments[1])?),
-            _ => SocketQuery::Listen { backlog: call.arguments[1] as u32 },
-        };
-        let result = self.ask_socket(socket, query).and(SUCCESS);
-        let options = &mut self.sockets.pair(socket).options;
-        if result.is_ok() && call.name == Sysno::listen {
-            options.insert([libc::SOL_SOCKET, libc::SO_ACCEPTCONN], 1_i32.to_le_bytes().into());
-        }
-        if result == Err(Errno::EADDRINUSE)
-            && options.contains_key(&[libc::SOL_SOCKET, libc::SO_REUSEPORT])
-        {
-            // Linux may allow this, for example if only one of the addresses is a wildcard.
-            self.give_up(
-                "sets `SO_REUSEPORT` on a port that is in use. The simulator shares a port only \
-                 between sockets that all have this option and the same address"
-                    .to_owned(),
-            );
         }
         result
     }
 
-    fn accept(&mut self, call: &Call, listener: &SocketRef) -> CallResult {
-        let [_, address, size, flags, ..] = call.arguments;
-        let response = match self.ask_socket(listener, SocketQuery::Accept) {
-            Err(Errno::EAGAIN) => return self.wait_for_socket(call, listener, libc::SO_RCVTIMEO),
-            result => result?,
-        };
-        write_sized(call.thread, address, size, &encode_address(response.address))?;
-        let flags = if call.name == Sysno::accept4 { flags as i32 } else { 0 };
-        self.return_socket(call, response.sockets[0], false, flags)
-    }
-
-    fn connect(&mut self, call: &Call, socket: &SocketRef) -> CallResult {
-        if !self.thread(call.thread).call.has_blocked {
-            let address = read_address(call.thread, call.arguments[1])?;
-            self.record_argument(address.to_string().as_bytes());
-            match self.ask_socket(socket, SocketQuery::Connect(address)) {
-                // A blocking call that a signal has restarted waits for the first attempt.
-                Err(Errno::EALREADY) if !is_nonblocking(call, &socket.near_end)? => {}
-                Err(Errno::ECONNABORTED) if !is_nonblocking(call, &socket.near_end)? => {
-                    self.give_up(
-                        "reuses a socket after a failed `connect`, which is not simulated"
-                            .to_owned(),
-                    );
-                }
-                result => _ = result?,
+    pub(super) fn call_on_socket(
+        &mut self,
+        call: &Call,
+        socket: &OwnedFd,
+        file: &FileStat,
+    ) -> CallResult {
+        match call.name {
+            Sysno::sendfile => return self.send_file(call, socket, file),
+            Sysno::preadv2 | Sysno::pwritev2 => {
+                return self.refuse("`preadv2` or `pwritev2` on a socket");
             }
+            _ if !call.works_on_sockets() => return Err(Errno::ESPIPE),
+            _ => {}
         }
-        if self.sockets.pair(socket).shown.contains(Readiness::WRITABLE) {
-            return self.ask_socket(socket, SocketQuery::TakeError).and(SUCCESS);
+        if let Some(result) = self.control_any_socket(call) {
+            return result;
         }
-        let in_progress = |error| if error == Errno::EAGAIN { Errno::EINPROGRESS } else { error };
-        self.wait_for_socket(call, socket, libc::SO_SNDTIMEO).map_err(in_progress)
+        let Some(status) = self.sockets.status_of(file) else {
+            return self.call_on_local_socket(call, socket);
+        };
+        self.attempt(call, socket, status, |attempt| attempt.attempt(call.number(), call.arguments))
     }
 
-    /// Blocks the call, for at most the time in the socket's option `limit`.
-    fn wait_for_socket(&mut self, call: &Call, socket: &SocketRef, limit: i32) -> CallResult {
-        if is_nonblocking(call, &socket.near_end)? {
-            return Err(Errno::EAGAIN);
+    /// Handles the requests of `ioctl` that do not depend on the kind of socket.
+    fn control_any_socket(&mut self, call: &Call) -> Option<CallResult> {
+        if call.name != Sysno::ioctl {
+            return None;
         }
-        let timeout = self.sockets.pair(socket).timeout(limit);
-        self.block(call, self.any_change(), timeout, Err(Errno::EAGAIN))
+        if DESCRIPTOR_REQUESTS.contains(&u64::from(call.arguments[1] as u32)) {
+            return Some(Ok(Outcome::Pass));
+        }
+        let (_, own) = self.launch.hosts.iter().find(|(name, _)| *name == self.launch.host_name)?;
+        let result = control_interface(&call.thread, *own, call.arguments)?;
+        Some(result.map_or_else(|error| self.fail_call(error), |()| SUCCESS))
     }
 
-    /// Whether the call's first argument is a simulated socket.
+    /// Runs one attempt of a call on a simulated socket, and blocks the call if that must wait.
+    fn attempt(
+        &mut self,
+        call: &Call,
+        near_end: &OwnedFd,
+        status: SocketStatus,
+        run: impl FnOnce(&mut SocketCall<'_>) -> errno::CallResult<Attempt>,
+    ) -> CallResult {
+        let is_nonblocking = is_nonblocking(call, near_end)?;
+        let done = self.thread(call.thread).call.transferred;
+        let mut socket =
+            MirroredSocket { supervisor: self, call, near_end, status, executed: None };
+        let mut attempt =
+            SocketCall { memory: &call.thread, socket: &mut socket, is_nonblocking, done };
+        let result = run(&mut attempt);
+        let done = attempt.done;
+        if let Some(result) = socket.executed {
+            return Ok(Outcome::Executed(result));
+        }
+        self.thread(call.thread).call.transferred = done;
+        match result {
+            Ok(Attempt::Done(value)) => Ok(Outcome::Return(value as i64)),
+            Ok(Attempt::Waits { timeout_ns, expired }) => {
+                let expired = expired.map(|value| Outcome::Return(value as i64));
+                let expired = expired.or_else(|error| self.fail_call(error));
+                let timeout = timeout_ns.map_or(Timeout::Never, Timeout::After);
+                self.block(call, self.any_change(), timeout, expired)
+            }
+            Err(error) => self.fail_call(error),
+        }
+    }
+
+    /// Sends a query to the node. Earlier writes to mapped files must precede its effects.
+    fn ask_network(&mut self, query: SocketQuery) -> SocketResponse {
+        if !matches!(query, SocketQuery::Use(_, Request::Receive(_) | Request::Accept)) {
+            self.flush_mappings();
+        }
+        let response = self.node.ask_network(query);
+        self.sockets.has_local_output |= response.has_local_output;
+        response
+    }
+
+    /// Whether the call works on a simulated socket, or sends a file. The real call must not run.
     pub(super) fn is_on_socket(&self, call: &Call) -> bool {
-        let status = self.borrow(call, call.arguments[0]).and_then(fstat);
-        let has_descriptor = [&ON_SOCKETS[..], &READS, &WRITES].concat().contains(&call.name);
-        has_descriptor && status.is_ok_and(|status| self.sockets.has(&status))
+        let file = self.borrow(call, call.arguments[0]).and_then(fstat);
+        let is_simulated = file.is_ok_and(|file| self.sockets.status_of(&file).is_some());
+        call.name == Sysno::sendfile || (call.works_on_sockets() && is_simulated)
     }
 
-    pub(in crate::linux) fn on_socket_events(&mut self, states: &[SocketState]) {
-        for state in states {
-            self.sockets.on_event(*state);
+    pub(in crate::linux) fn on_socket_events(&mut self, changed: &[SocketStatus]) {
+        for status in changed {
+            self.sockets.on_event(*status);
             self.epoch += 1;
         }
     }
@@ -219,9 +255,8 @@ impl Supervisor {
         let processes = &self.processes;
         let is_open =
             |device, inode| processes.keys().any(|process| process.has_open(device, inode));
-        for pair in self.sockets.take_closed(is_open) {
-            let resets = pair.resets_on_close();
-            self.ask(Query::Socket(pair.handle, SocketQuery::Close { resets }));
+        for handle in self.sockets.take_closed(is_open) {
+            self.ask_network(SocketQuery::Close(handle));
         }
     }
 }

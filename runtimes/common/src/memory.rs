@@ -1,0 +1,49 @@
+//! The memory of the program that makes a call.
+
+use crate::errno::{CallError, CallResult};
+
+/// Access to the structures that a call's arguments point to. A bad address gives `EFAULT`.
+pub trait CallerMemory {
+    /// Copies bytes from the program.
+    fn read_bytes(&self, address: u64, length: usize) -> CallResult<Vec<u8>>;
+
+    /// Copies bytes to the program.
+    fn write_bytes(&self, address: u64, bytes: &[u8]) -> CallResult;
+
+    /// Reads a string that ends with a zero byte.
+    fn path_at(&self, address: u64) -> CallResult<Vec<u8>>;
+
+    /// Reads a number of 64 bits.
+    fn number_at(&self, address: u64) -> CallResult<i64> {
+        field_at(&self.read_bytes(address, size_of::<i64>())?, 0).map(i64::from_ne_bytes)
+    }
+
+    /// Writes a number of 64 bits.
+    fn set_number_at(&self, address: u64, number: i64) -> CallResult {
+        self.write_bytes(address, &number.to_ne_bytes())
+    }
+
+    /// Reads an `int`.
+    fn read_int(&self, address: u64) -> CallResult<i32> {
+        int_at(&self.read_bytes(address, size_of::<i32>())?, 0)
+    }
+}
+
+/// A field of a structure. A structure that is too short gives `EINVAL`.
+pub(crate) fn field_at<const N: usize>(bytes: &[u8], offset: usize) -> CallResult<[u8; N]> {
+    let field = bytes.get(offset..).and_then(<[u8]>::first_chunk);
+    field.copied().ok_or(CallError::Errno(libc::EINVAL))
+}
+
+pub(crate) fn int_at(bytes: &[u8], offset: usize) -> CallResult<i32> {
+    field_at(bytes, offset).map(i32::from_ne_bytes)
+}
+
+pub(crate) fn word_at(bytes: &[u8], offset: usize) -> CallResult<u64> {
+    field_at(bytes, offset).map(u64::from_ne_bytes)
+}
+
+/// A length that a program has passed as an `int`.
+pub(crate) fn length_of(value: i32) -> CallResult<usize> {
+    usize::try_from(value).map_err(|_| CallError::Errno(libc::EINVAL))
+}

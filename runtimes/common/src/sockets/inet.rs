@@ -1,0 +1,298 @@
+//! TCP and UDP sockets. The simulator knows only IPv4, so this file translates the addresses of
+//! IPv6: `::`, `::1` and `::ffff:a.b.c.d`.
+
+use std::collections::VecDeque;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
+
+use libc::{EINVAL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
+use seedbed_sim::sockets::{
+    IPV6_LOOPBACK, IpVersions, Readiness, SocketError, SocketId, SocketKind, Sockets,
+};
+
+use super::interfaces::Interface;
+use super::option_rules::has_level;
+use super::options::Options;
+use super::table::{NO_CREDENTIALS, parse_shutdown};
+use super::{
+    Domain, Incoming, Outgoing, RawAddress, Reply, Request, SocketType, encode_address, errno_of,
+    fail, not_simulated,
+};
+use crate::errno::CallResult;
+
+#[derive(Debug)]
+pub(super) struct InetSocket {
+    pub(super) id: SocketId,
+    pub(super) options: Options,
+    /// Whether the current request has sent a packet to this host.
+    pub(super) has_local_output: bool,
+    /// Whether `connect` has started a handshake, and has not yet returned its result.
+    is_connecting: bool,
+    /// The former options of a listener, for the oldest connections in its backlog.
+    inherited: VecDeque<Options>,
+}
+
+impl InetSocket {
+    fn new(id: SocketId, options: Options) -> InetSocket {
+        let inherited = VecDeque::new();
+        InetSocket { id, options, has_local_output: false, is_connecting: false, inherited }
+    }
+
+    pub(super) fn open(sockets: &mut Sockets, socket_type: SocketType) -> InetSocket {
+        let id = sockets.open(if socket_type.is_tcp() { SocketKind::Tcp } else { SocketKind::Udp });
+        let socket = InetSocket::new(id, Options::new(socket_type));
+        socket.apply_options(sockets);
+        socket
+    }
+
+    pub(super) fn is_ipv6(&self) -> bool {
+        self.options.socket_type.domain == Domain::Ipv6
+    }
+
+    fn is_ipv6_only(&self) -> bool {
+        self.options.is_on(IPPROTO_IPV6, libc::IPV6_V6ONLY)
+    }
+
+    fn is_tcp(&self) -> bool {
+        self.options.socket_type.is_tcp()
+    }
+
+    fn is_bound(&self, sockets: &Sockets) -> bool {
+        sockets.local_address(self.id).port() != 0
+    }
+
+    /// Whether the socket may have a connection to its own host.
+    pub(super) fn has_local_peer(&self, sockets: &Sockets) -> bool {
+        let is_local = sockets.remote_of(self.id).is_some_and(|peer| sockets.is_own(*peer.ip()));
+        (self.is_tcp() && is_local) || sockets.backlog_length(self.id) > Some(0)
+    }
+
+    pub(super) fn answer(&mut self, sockets: &mut Sockets, request: Request) -> CallResult<Reply> {
+        let (id, mut reply) = (self.id, Reply::default());
+        match request {
+            Request::Accept => unreachable!("the table creates sockets"),
+            Request::Bind(address) => self.bind(sockets, &address)?,
+            Request::Connect(address) => self.connect(sockets, &address)?,
+            Request::Listen(backlog) => sockets.listen(id, backlog)?,
+            Request::Shutdown(how) => {
+                self.has_local_output = self.has_local_peer(sockets);
+                sockets.shutdown(id, parse_shutdown(how)?)?;
+            }
+            Request::LocalAddress => reply.address = self.encode(sockets.local_address(id)),
+            Request::PeerAddress => reply.address = self.encode(sockets.peer_address(id)?),
+            Request::SetOption(key, value) => self.set_option(sockets, key, &value)?,
+            Request::GetOption(key) => reply.bytes = self.get_option(sockets, key)?,
+            Request::Send(part) if self.is_tcp() => reply.count = self.write(sockets, &part)?,
+            Request::Send(message) => reply.count = self.send_datagram(sockets, &message)?,
+            Request::Receive(room) if self.is_tcp() => reply.bytes = self.read(sockets, room)?,
+            Request::Receive(incoming) => return self.receive_datagram(sockets, incoming),
+            Request::CountUnread if sockets.backlog_length(id).is_some() => return fail(EINVAL),
+            Request::CountUnread => reply.count = sockets.unread_bytes(id),
+        }
+        Ok(reply)
+    }
+
+    /// The address as the program sees it.
+    pub(super) fn encode(&self, address: SocketAddrV4) -> Vec<u8> {
+        let ip = *address.ip();
+        let shown = if self.is_ipv6() { IpAddr::V6(to_ipv6(ip)) } else { IpAddr::V4(ip) };
+        encode_address(SocketAddr::new(shown, address.port()))
+    }
+
+    /// Checks the family of an address, and unwraps a mapped IPv4 address.
+    fn decode(&self, raw: &RawAddress, allows_ipv4: bool) -> CallResult<SocketAddr> {
+        let address = raw.inet()?;
+        match address.ip().to_canonical() {
+            _ if address.is_ipv6() && !self.is_ipv6() => fail(libc::EAFNOSUPPORT),
+            _ if address.is_ipv4() && self.is_ipv6() && !allows_ipv4 => fail(EINVAL),
+            IpAddr::V4(IPV6_LOOPBACK) => not_simulated(format!("the address {IPV6_LOOPBACK}")),
+            IpAddr::V6(ip) if ip.is_multicast() => not_simulated("multicast over IPv6"),
+            ip => Ok(SocketAddr::new(ip, address.port())),
+        }
+    }
+
+    pub(super) fn destination(&self, raw: &RawAddress) -> CallResult<SocketAddrV4> {
+        match self.decode(raw, !self.is_tcp())? {
+            SocketAddr::V4(address) if !self.is_ipv6_only() => Ok(address),
+            SocketAddr::V6(to) if to.ip().is_loopback() || to.ip().is_unspecified() => {
+                Ok(SocketAddrV4::new(IPV6_LOOPBACK, to.port()))
+            }
+            _ => fail(libc::ENETUNREACH),
+        }
+    }
+
+    fn bind(&mut self, sockets: &mut Sockets, raw: &RawAddress) -> CallResult {
+        let address = self.decode(raw, false)?;
+        let ip = match address.ip() {
+            IpAddr::V4(_) if self.is_ipv6_only() => return fail(EINVAL),
+            IpAddr::V4(ip) => ip,
+            IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv4Addr::UNSPECIFIED,
+            IpAddr::V6(Ipv6Addr::LOCALHOST) => IPV6_LOOPBACK,
+            IpAddr::V6(_) => return fail(libc::EADDRNOTAVAIL),
+        };
+        if address.is_ipv4() && !self.is_bound(sockets) {
+            sockets.configure(self.id, |settings| settings.versions = IpVersions::V4);
+        }
+        let result = sockets.bind(self.id, SocketAddrV4::new(ip, address.port()));
+        // This restores the versions if the socket is still unbound.
+        self.apply_options(sockets);
+        result?;
+        if ip == IPV6_LOOPBACK {
+            self.options.set([IPPROTO_IPV6, libc::IPV6_V6ONLY], &1_i32.to_ne_bytes())?;
+        }
+        Ok(())
+    }
+
+    fn connect(&mut self, sockets: &mut Sockets, address: &RawAddress) -> CallResult {
+        if address.family()? == libc::AF_UNSPEC {
+            self.has_local_output = self.has_local_peer(sockets);
+            self.is_connecting = false;
+            sockets.disconnect(self.id);
+            return Ok(());
+        }
+        // A program that needs a real machine would fail for a reason that is not its own.
+        if let Some(outside) = address.outside().filter(|_| self.is_tcp()) {
+            return not_simulated(format!("the address {outside}"));
+        }
+        if !self.is_connecting {
+            sockets.connect(self.id, self.destination(address)?)?;
+            self.has_local_output = self.has_local_peer(sockets);
+            self.is_connecting = self.is_tcp();
+            return if self.is_connecting { fail(libc::EINPROGRESS) } else { Ok(()) };
+        }
+        let is_connected = sockets.peer_address(self.id).is_ok();
+        if !is_connected && sockets.readiness(self.id).is_empty() {
+            return fail(libc::EALREADY);
+        }
+        self.is_connecting = false;
+        if is_connected {
+            return Ok(());
+        }
+        // Once `connect` has reported the failure, the program may use the socket again.
+        let error = sockets.take_error(self.id).unwrap_or(SocketError::ConnectionAborted);
+        sockets.disconnect(self.id);
+        Err(error.into())
+    }
+
+    /// Returns the new socket, and the address of its peer.
+    pub(super) fn accept(&mut self, sockets: &mut Sockets) -> CallResult<(InetSocket, Vec<u8>)> {
+        let id = sockets.accept(self.id)?;
+        let options = self.inherited.pop_front().unwrap_or_else(|| self.options.clone());
+        let peer = sockets.remote_of(id).expect("an accepted socket has a peer");
+        Ok((InetSocket::new(id, options), self.encode(peer)))
+    }
+
+    fn write(&mut self, sockets: &mut Sockets, part: &Outgoing) -> CallResult<usize> {
+        for control in &part.controls {
+            check_foreign_control(control.key)?;
+        }
+        let count = sockets.write(self.id, &part.bytes)?;
+        self.has_local_output = self.has_local_peer(sockets);
+        Ok(count)
+    }
+
+    fn read(&mut self, sockets: &mut Sockets, incoming: Incoming) -> CallResult<Vec<u8>> {
+        if incoming.reads_errors {
+            return fail(libc::EAGAIN);
+        }
+        let mut bytes = vec![0; incoming.room.min(sockets.unread_bytes(self.id))];
+        let receive = if incoming.peeks { Sockets::peek_from } else { Sockets::receive_from };
+        receive(sockets, self.id, &mut bytes)?;
+        Ok(bytes)
+    }
+
+    fn set_option(&mut self, sockets: &mut Sockets, key: [i32; 2], value: &[u8]) -> CallResult {
+        match key {
+            [IPPROTO_IP, libc::IP_MULTICAST_IF | libc::IP_MULTICAST_TTL] if self.is_tcp() => {
+                return fail(EINVAL);
+            }
+            [IPPROTO_IP, libc::IP_MULTICAST_IF] => return self.choose_interface(sockets, value),
+            [IPPROTO_IP, name @ (libc::IP_ADD_MEMBERSHIP | libc::IP_DROP_MEMBERSHIP)]
+            | [IPPROTO_IP, name @ (libc::MCAST_JOIN_GROUP | libc::MCAST_LEAVE_GROUP)] => {
+                return self.change_membership(sockets, name, value);
+            }
+            [IPPROTO_IPV6, libc::IPV6_V6ONLY] if self.is_ipv6() && self.is_bound(sockets) => {
+                return fail(EINVAL);
+            }
+            _ => {}
+        }
+        // A connection inherits the options at its handshake, and not at `accept`.
+        let waiting = sockets.backlog_length(self.id).unwrap_or(0);
+        self.inherited.resize_with(waiting, || self.options.clone());
+        self.options.set(key, value)?;
+        self.apply_options(sockets);
+        Ok(())
+    }
+
+    fn apply_options(&self, sockets: &mut Sockets) {
+        let chooses_versions = self.is_ipv6() && !self.is_bound(sockets);
+        let versions = if self.is_ipv6_only() { IpVersions::V6 } else { IpVersions::DualStack };
+        sockets.configure(self.id, |settings| {
+            self.options.apply(settings);
+            if chooses_versions {
+                settings.versions = versions;
+            }
+        });
+    }
+
+    fn get_option(&self, sockets: &mut Sockets, key: [i32; 2]) -> CallResult<Vec<u8>> {
+        /// The headers of IPv4 and TCP, with timestamps.
+        const SEGMENT_HEADERS: i32 = 52;
+        let peer = sockets.peer_address(self.id);
+        let mtu = peer.map(|peer| Interface::towards(sockets, *peer.ip()).mtu());
+        let number = match key {
+            [level, _] if !has_level(self.options.socket_type, level) => {
+                return self.options.get(key);
+            }
+            [SOL_SOCKET, libc::SO_ERROR] => sockets.take_error(self.id).map_or(0, errno_of),
+            [SOL_SOCKET, libc::SO_ACCEPTCONN] => sockets.backlog_length(self.id).is_some().into(),
+            [SOL_SOCKET, libc::SO_PEERCRED] => {
+                return Ok(NO_CREDENTIALS.map(u32::to_ne_bytes).concat());
+            }
+            [IPPROTO_IP, libc::IP_MTU] => mtu?.min(u16::MAX.into()),
+            [IPPROTO_IPV6, libc::IPV6_MTU] => mtu?,
+            [IPPROTO_IP, libc::IP_MULTICAST_IF] => {
+                let source = sockets.settings(self.id).multicast_source;
+                i32::from_ne_bytes(source.unwrap_or(Ipv4Addr::UNSPECIFIED).octets())
+            }
+            [IPPROTO_TCP, libc::TCP_MAXSEG] if mtu.is_ok() => mtu? - SEGMENT_HEADERS,
+            [IPPROTO_TCP, libc::TCP_INFO] => return Ok(self.tcp_info(sockets)),
+            _ => return self.options.get(key),
+        };
+        Ok(number.to_ne_bytes().to_vec())
+    }
+
+    fn tcp_info(&self, sockets: &Sockets) -> Vec<u8> {
+        const BYTES: usize = 104;
+        const ESTABLISHED: u8 = 1;
+        const SYN_SENT: u8 = 2;
+        const CLOSE: u8 = 7;
+        const CLOSE_WAIT: u8 = 8;
+        const LISTEN: u8 = 10;
+        let mut info = vec![0; BYTES];
+        info[0] = match sockets.readiness(self.id) {
+            _ if sockets.backlog_length(self.id).is_some() => LISTEN,
+            ready if ready.contains(Readiness::HUNG_UP) => CLOSE,
+            ready if ready.contains(Readiness::READ_CLOSED) => CLOSE_WAIT,
+            _ if sockets.peer_address(self.id).is_err() => SYN_SENT,
+            _ => ESTABLISHED,
+        };
+        info
+    }
+}
+
+pub(super) fn to_ipv6(ip: Ipv4Addr) -> Ipv6Addr {
+    match ip {
+        Ipv4Addr::UNSPECIFIED => Ipv6Addr::UNSPECIFIED,
+        IPV6_LOOPBACK => Ipv6Addr::LOCALHOST,
+        _ => ip.to_ipv6_mapped(),
+    }
+}
+
+/// Linux skips the control messages of other protocols, and those of Unix sockets.
+pub(super) fn check_foreign_control(key: [i32; 2]) -> CallResult {
+    match key {
+        [SOL_SOCKET, libc::SCM_RIGHTS | libc::SCM_CREDENTIALS] => Ok(()),
+        [SOL_SOCKET, kind] => not_simulated(format!("the control message {kind} of `SOL_SOCKET`")),
+        _ => Ok(()),
+    }
+}

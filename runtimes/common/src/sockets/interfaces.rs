@@ -1,0 +1,163 @@
+//! The two network interfaces of a host, and the requests of netdevice(7).
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use libc::IFNAMSIZ;
+use seedbed_sim::sockets::{NETWORK_BROADCAST, Sockets};
+
+use super::{encode_address, fail, not_simulated};
+use crate::errno::CallResult;
+use crate::memory::{CallerMemory, int_at, length_of, word_at};
+
+/// Both networks have this prefix: 127.0.0.0/8 and 10.0.0.0/8.
+pub(super) const PREFIX_BITS: u8 = 8;
+pub(super) const NETMASK: Ipv4Addr = Ipv4Addr::from_bits(!(u32::MAX >> PREFIX_BITS));
+const REQUEST_BYTES: usize = size_of::<libc::ifreq>();
+
+/// An interface. Its value is its index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interface {
+    Loopback = 1,
+    Ethernet = 2,
+}
+
+impl Interface {
+    pub(super) const ALL: [Interface; 2] = [Interface::Loopback, Interface::Ethernet];
+
+    fn find(is_wanted: impl Fn(&Interface) -> bool) -> CallResult<Interface> {
+        Interface::ALL.into_iter().find(is_wanted).map_or(fail(libc::ENODEV), Ok)
+    }
+
+    pub(super) fn with_index(index: i32) -> CallResult<Interface> {
+        Interface::find(|interface| *interface as i32 == index)
+    }
+
+    pub(super) fn with_address(address: Ipv4Addr) -> Interface {
+        if address.is_loopback() { Interface::Loopback } else { Interface::Ethernet }
+    }
+
+    /// The interface that carries packets to an address.
+    pub(super) fn towards(sockets: &Sockets, to: Ipv4Addr) -> Interface {
+        if sockets.is_own(to) || to.is_unspecified() {
+            Interface::Loopback
+        } else {
+            Interface::Ethernet
+        }
+    }
+
+    /// The name, with its final zero.
+    pub(super) fn name(self) -> &'static [u8] {
+        match self {
+            Interface::Loopback => b"lo\0",
+            Interface::Ethernet => b"eth0\0",
+        }
+    }
+
+    pub(super) fn address(self, own: Ipv4Addr) -> Ipv4Addr {
+        match self {
+            Interface::Loopback => Ipv4Addr::LOCALHOST,
+            Interface::Ethernet => own,
+        }
+    }
+
+    pub(super) fn broadcast(self) -> Option<Ipv4Addr> {
+        (self == Interface::Ethernet).then_some(NETWORK_BROADCAST)
+    }
+
+    pub(super) fn mtu(self) -> i32 {
+        match self {
+            Interface::Loopback => 65_536,
+            Interface::Ethernet => 1_500,
+        }
+    }
+
+    pub(super) fn flags(self) -> i32 {
+        let running = libc::IFF_UP | libc::IFF_RUNNING | libc::IFF_LOWER_UP;
+        match self {
+            Interface::Loopback => running | libc::IFF_LOOPBACK,
+            Interface::Ethernet => running | libc::IFF_BROADCAST | libc::IFF_MULTICAST,
+        }
+    }
+
+    pub(super) fn hardware_type(self) -> u16 {
+        match self {
+            Interface::Loopback => libc::ARPHRD_LOOPBACK,
+            Interface::Ethernet => libc::ARPHRD_ETHER,
+        }
+    }
+
+    /// Programs derive ids from this address, so each host has its own.
+    pub(super) fn hardware_address(self, own: Ipv4Addr) -> Vec<u8> {
+        const LOCALLY_ADMINISTERED: [u8; 2] = [2, 0];
+        match self {
+            Interface::Loopback => vec![0; 6],
+            Interface::Ethernet => [&LOCALLY_ADMINISTERED[..], &own.octets()].concat(),
+        }
+    }
+}
+
+fn socket_address(ip: Ipv4Addr) -> Vec<u8> {
+    encode_address(SocketAddr::new(ip.into(), 0))
+}
+
+/// Handles an `ioctl` about interfaces, which works on any socket. `own` is the host's address.
+/// Returns `None` for another request.
+pub fn control_interface(
+    memory: &dyn CallerMemory,
+    own: Ipv4Addr,
+    [_, request, pointer, ..]: [u64; 6],
+) -> Option<CallResult> {
+    match u64::from(request as u32) {
+        libc::SIOCGIFCONF => Some(list_addresses(memory, own, pointer)),
+        request @ libc::SIOCGIFNAME..=libc::SIOCETHTOOL => {
+            Some(describe(memory, own, request, pointer))
+        }
+        _ => None,
+    }
+}
+
+fn describe(memory: &dyn CallerMemory, own: Ipv4Addr, request: u64, pointer: u64) -> CallResult {
+    let fields = memory.read_bytes(pointer, REQUEST_BYTES)?;
+    if request == libc::SIOCGIFNAME {
+        return memory
+            .write_bytes(pointer, Interface::with_index(int_at(&fields, IFNAMSIZ)?)?.name());
+    }
+    let interface = Interface::find(|interface| fields.starts_with(interface.name()))?;
+    let value = match request {
+        libc::SIOCGIFINDEX => (interface as i32).to_ne_bytes().to_vec(),
+        libc::SIOCGIFFLAGS => (interface.flags() as u16).to_ne_bytes().to_vec(),
+        libc::SIOCGIFMTU => interface.mtu().to_ne_bytes().to_vec(),
+        libc::SIOCGIFADDR | libc::SIOCGIFDSTADDR => socket_address(interface.address(own)),
+        libc::SIOCGIFNETMASK => socket_address(NETMASK),
+        libc::SIOCGIFBRDADDR => {
+            socket_address(interface.broadcast().unwrap_or(Ipv4Addr::UNSPECIFIED))
+        }
+        libc::SIOCGIFHWADDR => {
+            [&interface.hardware_type().to_ne_bytes()[..], &interface.hardware_address(own)]
+                .concat()
+        }
+        // Many virtual devices lack these requests too.
+        libc::SIOCETHTOOL => return fail(libc::EOPNOTSUPP),
+        _ => return not_simulated(format!("the request {request:#x} of `ioctl` on an interface")),
+    };
+    memory.write_bytes(pointer + IFNAMSIZ as u64, &value)
+}
+
+/// Fills an `ifconf`. Without a buffer, the program asks only for the size.
+fn list_addresses(memory: &dyn CallerMemory, own: Ipv4Addr, pointer: u64) -> CallResult {
+    let fields = memory.read_bytes(pointer, size_of::<libc::ifconf>())?;
+    let mut entries = Vec::new();
+    for interface in Interface::ALL {
+        let mut entry = interface.name().to_vec();
+        entry.resize(IFNAMSIZ, 0);
+        entry.extend(socket_address(interface.address(own)));
+        entry.resize(REQUEST_BYTES, 0);
+        entries.extend(entry);
+    }
+    let buffer = word_at(&fields, 8)?;
+    if buffer != 0 {
+        entries.truncate(length_of(int_at(&fields, 0)?)? / REQUEST_BYTES * REQUEST_BYTES);
+        memory.write_bytes(buffer, &entries)?;
+    }
+    memory.write_bytes(pointer, &(entries.len() as i32).to_ne_bytes())
+}

@@ -1,0 +1,81 @@
+//! The calls on sockets.
+//!
+//! A call has two halves, because the process runtime keeps a program and its sockets in different
+//! processes. [`SocketCall`] reads the arguments, and turns them into [`Request`]s.
+//! [`SocketTable`] answers those from the simulated sockets. Neither half blocks: the runtime
+//! repeats a call that [waits](Attempt::Waits).
+//!
+//! | file | subject |
+//! |---|---|
+//! | `calls.rs`, `messages.rs` | arguments, flags and batches |
+//! | `requests.rs`, `table.rs` | the messages between the halves, and the sockets of a program |
+//! | `options.rs`, `option_rules.rs` | options: values, defaults and checks |
+//! | `inet.rs`, `datagrams.rs` | TCP and UDP, over IPv4 and IPv6 |
+//! | `unix.rs` | Unix sockets within one process |
+//! | `interfaces.rs`, `netlink.rs` | `lo`, `eth0` and the routes |
+//! | `addresses.rs`, `control.rs` | the bytes of addresses and control messages |
+
+mod addresses;
+mod calls;
+mod control;
+mod datagrams;
+mod inet;
+mod interfaces;
+mod messages;
+mod netlink;
+mod option_rules;
+mod options;
+mod requests;
+mod table;
+mod unix;
+
+use seedbed_sim::sockets::SocketError;
+
+pub use self::addresses::{RawAddress, automatic_name, encode_address};
+pub use self::calls::{Attempt, DESCRIPTOR_REQUESTS, Endpoint, SOCKET_CALLS, SocketCall};
+pub use self::control::ControlMessage;
+pub use self::interfaces::control_interface;
+pub use self::messages::{MessageLayout, flags_of_call};
+pub use self::option_rules::HARMLESS;
+pub use self::requests::{
+    DESCRIPTOR_FLAGS, Domain, Incoming, Outgoing, Reply, Request, SocketHandle, SocketStatus,
+    SocketType,
+};
+pub use self::table::SocketTable;
+use crate::errno::{CallError, CallResult};
+
+fn fail<T>(code: i32) -> CallResult<T> {
+    Err(CallError::Errno(code))
+}
+
+fn not_simulated<T>(feature: impl Into<String>) -> CallResult<T> {
+    Err(CallError::NotSimulated(feature.into()))
+}
+
+impl From<SocketError> for CallError {
+    fn from(error: SocketError) -> CallError {
+        CallError::Errno(errno_of(error))
+    }
+}
+
+fn errno_of(error: SocketError) -> i32 {
+    match error {
+        SocketError::WouldBlock => libc::EAGAIN,
+        SocketError::AddressInUse => libc::EADDRINUSE,
+        SocketError::AddressNotAvailable => libc::EADDRNOTAVAIL,
+        SocketError::NetworkUnreachable => libc::ENETUNREACH,
+        SocketError::AlreadyConnecting => libc::EALREADY,
+        SocketError::AlreadyConnected => libc::EISCONN,
+        SocketError::NotConnected => libc::ENOTCONN,
+        SocketError::ConnectionRefused => libc::ECONNREFUSED,
+        SocketError::ConnectionReset => libc::ECONNRESET,
+        SocketError::ConnectionAborted => libc::ECONNABORTED,
+        SocketError::TimedOut => libc::ETIMEDOUT,
+        SocketError::BrokenPipe => libc::EPIPE,
+        SocketError::InvalidArgument => libc::EINVAL,
+        SocketError::MessageTooLong => libc::EMSGSIZE,
+        SocketError::DestinationRequired => libc::EDESTADDRREQ,
+        SocketError::Unsupported => libc::EOPNOTSUPP,
+        SocketError::PermissionDenied => libc::EACCES,
+    }
+}
