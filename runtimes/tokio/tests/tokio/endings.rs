@@ -49,7 +49,7 @@ fn assert_ends(trial: Trial, verdict: Verdict, property: &str, parts: &[&str]) {
 
 #[test]
 fn panics_and_faults_fail_the_run() {
-    let expected: [(&str, &[&str]); 2] = [
+    let expected: [(&str, &[&str]); 5] = [
         (
             "panic_in_task",
             &["n1 panicked: in a task", "\nat runtimes/tokio/tests/tokio/endings.rs"],
@@ -152,7 +152,7 @@ async fn exit_twice(host: Host<Probe>) -> Result<String> {
 
 #[test]
 fn a_call_that_is_not_simulated_is_unknown() {
-    let expected: [(&str, &[&str]); 9] = [
+    let expected: [(&str, &[&str]); 6] = [
         ("io_uring", &["n1 uses the system call `io_uring_setup`", "  in tokio::endings::"]),
         ("child_process", &["a child process"]),
         ("shared_mmap", &["a shared `mmap`"]),
