@@ -59,7 +59,8 @@ def scenario_of(module, methods):
         },
         "nodes": 1,
         "end": {"when": "marked", "at_most": "24h"},
-        "checks": ["keeps-running"],
+        # Some tests let a child crash on purpose.
+        "checks": ["keeps-running", {"without": ["no-child-crashes"]}],
     }
 
 

@@ -61,8 +61,8 @@ pub trait Program: Node<Message = Packet<Self>, Timer = HostTimer> + Default {
     const DEDUPLICATES: bool = false;
 
     /// Runs at every boot. If it returns, the process exits. That violates `keeps-running`, except
-    /// in a graceful stop. A panic in any task or thread violates `node-panicked`. Soon after an
-    /// error of the disk, the host restarts the program instead.
+    /// in a graceful stop. A panic in any task or thread violates `node-panicked`. If an error of
+    /// the disk explains the end, the host restarts the program instead.
     fn main(host: Host<Self>) -> impl Future<Output = Result>;
 
     /// The runtime for [`Program::main`]. The default has one thread. All drivers get enabled.

@@ -71,6 +71,13 @@ impl Ending {
     }
 }
 
+/// Whether a failure is a panic that quotes no error of the disk. An `unwrap` of such an error is a
+/// deliberate exit, but a failed assertion in the code that handles it is a bug.
+pub(super) fn is_unrelated_panic(reason: &ExitReason, text: &str) -> bool {
+    const DISK_ERRORS: [&str; 2] = ["Input/output error", "No space left on device"];
+    *reason == ExitReason::Code(PANIC_CODE) && !DISK_ERRORS.iter().any(|error| text.contains(error))
+}
+
 /// The functions of the running thread, innermost first and one on each line. It omits the frames
 /// of this crate, and names a recursive function once.
 fn backtrace() -> String {

@@ -16,7 +16,7 @@ use seedbed_sim::{ConnectionEvent, Context, Obstacle, Op, OpId};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
 use super::calls::signals;
-use super::ending::Ending;
+use super::ending::{Ending, is_unrelated_panic};
 use super::native::Mode;
 use super::process::{Process, Run};
 use super::thread::{STACK_BYTES, Thread, Wait};
@@ -163,6 +163,9 @@ impl<P: Program> Instance<P> {
         if let Some(trouble) = self.process.take_disk_trouble() {
             self.excuses.borrow_mut().note_disk_trouble(trouble, ctx.monotonic_clock());
         }
+        for path in self.process.hidden_files.take() {
+            self.excuses.borrow_mut().note_refusal(ctx, path);
+        }
         let sequel = ending.map(|ending| self.judge(ctx, ending));
 
         let mut decoders = self.process.is_traced().then(|| self.decoders.borrow_mut());
@@ -200,7 +203,7 @@ impl<P: Program> Instance<P> {
                 ctx.give_up(Obstacle { property, message: format!("{} {message}", ctx.me()) })
             }
             Ending::Failure(reason, text) => {
-                if !is_excused(ctx, &reason, &text) {
+                if !is_excused(ctx, &reason, &text) || is_unrelated_panic(&reason, &text) {
                     // This skips the panic hook, so the message keeps the location in the program.
                     std::panic::resume_unwind(Box::new(text));
                 }

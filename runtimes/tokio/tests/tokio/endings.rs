@@ -205,7 +205,7 @@ fn a_program_reads_system_files_but_writes_no_real_file() {
 
 async fn real_files(_: Host<Probe>) -> Result<String> {
     std::fs::write(PATH_IN_TMP, "simulated")?;
-    let status = std::fs::read("/proc/self/status").unwrap_err().kind();
+    let status = std::fs::read("/proc/self/environ").unwrap_err().kind();
     Ok(format!("{} bytes, {status:?}", std::fs::read("/etc/passwd")?.len()))
 }
 

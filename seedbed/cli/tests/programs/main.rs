@@ -8,6 +8,7 @@ mod crash_points;
 mod field_reports;
 mod labs;
 mod misbehaviour;
+mod races;
 mod replay;
 mod safety;
 mod servers;

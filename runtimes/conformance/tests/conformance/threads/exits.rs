@@ -75,6 +75,12 @@ fn an_option_reboots_the_machine_after_a_failed_sync() {
     assert_eq!(trial.run(0).texts(), ["old"]);
 }
 
+#[test]
+fn a_disk_error_excuses_no_other_panic_of_hosted_code() {
+    let trial = with_failing_sync(Runtime::Tokio, |_, _| overwrite().map_err(|_| unreachable!()));
+    assert_ends(&trial, Verdict::Fail, "node-panicked");
+}
+
 fn a_disk_error_excuses_no_late_exit_and_no_invalid_access(runtime: Runtime) {
     let late = with_failing_sync(runtime, |_, _| {
         overwrite().unwrap_err();

@@ -1,7 +1,6 @@
 //! The calls on open files and directories.
 
-use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::io::{Cursor, Read, Seek, SeekFrom};
 
 use libc::{EBADF, EINVAL, ESPIPE};
 use seedbed_linux::errno::CallResult as RuleResult;
@@ -13,6 +12,7 @@ use super::descriptors::{self, gather, scatter};
 use super::disk::wait_for_syncs;
 use super::io::{DescriptionId, Io, Object};
 use super::locate::Target;
+use super::proc_files::ProcFile;
 use super::status::{self, status_of};
 use super::{CallResult, Errno, locks, mappings, not_simulated};
 use crate::linux::native::memory::{HostedMemory, Word};
@@ -126,7 +126,14 @@ fn operate(process: &Process, fd: i32, operation: Operation) -> CallResult<DiskR
     };
     let reply = match file.target {
         Target::Disk(_) => process.ask_disk(DiskRequest::File(file.description, operation)),
-        Target::System(path) => use_system_file(&path, file.description, operation)?,
+        // Each call opens the real file again, because a crash would leave a real descriptor open.
+        Target::System(path) => {
+            let real = std::fs::File::open(path)?;
+            use_read_only(&real, real.metadata()?.len(), file.description, operation)?
+        }
+        Target::Proc(ProcFile { text, .. }) => {
+            use_read_only(Cursor::new(&*text), text.len() as u64, file.description, operation)?
+        }
     };
     process.io.borrow_mut().file(id)?.description = reply.file;
     Ok(reply.checked()?)
@@ -138,20 +145,19 @@ fn operate_and_wait(thread: &Thread, fd: i32, operation: Operation) -> CallResul
     Ok(reply.value as usize)
 }
 
-/// Each call opens the real file again, because a crash would leave a real descriptor open.
-fn use_system_file(
-    path: &Path,
+fn use_read_only(
+    mut content: impl Read + Seek,
+    length: u64,
     file: FileDescription,
     operation: Operation,
 ) -> CallResult<DiskReply> {
     file.require_open()?;
-    let real = std::fs::File::open(path)?;
-    let length = real.metadata()?.len();
     let mut reply = DiskReply { file, ..DiskReply::default() };
     match operation {
         Operation::Read(Transfer { offset, .. }, wanted) => {
             reply.bytes = vec![0; wanted.min(length) as usize];
-            let count = real.read_at(&mut reply.bytes, offset.unwrap_or(file.position))?;
+            content.seek(SeekFrom::Start(offset.unwrap_or(file.position)))?;
+            let count = content.read(&mut reply.bytes)?;
             reply.bytes.truncate(count);
             if offset.is_none() {
                 reply.file.position += count as u64;

@@ -7,14 +7,16 @@
 //! | [`SYSTEM_FOLDERS`] | the real files, read-only |
 //! | `/dev/null`, `/dev/zero`, `/dev/random`, `/dev/urandom` | simulated devices |
 //! | `/proc/self/fd/N`, `/dev/fd/N` | the open files |
+//! | the rest of `/proc` | generated texts |
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use seedbed_linux::files::{PathArgument, Place, SYMBOLIC_LINKS_MAX, Volume};
+use seedbed_linux::files::{PathArgument, Place, SYMBOLIC_LINKS_MAX};
 
 use super::io::Object;
+use super::proc_files::{self, ProcFile};
 use super::{CallResult, Errno, not_simulated};
 use crate::linux::process::Process;
 
@@ -26,12 +28,14 @@ const SYSTEM_FOLDERS: [&str; 4] = ["/etc", "/lib", "/lib64", "/usr"];
 pub(super) enum Target {
     Disk(u64),
     System(PathBuf),
+    Proc(ProcFile),
 }
 
 /// The end of a path.
 pub(super) enum Location {
     Disk(Place),
     System(PathBuf),
+    Proc(ProcFile),
     Device(Object),
 }
 
@@ -39,6 +43,7 @@ impl From<Target> for Location {
     fn from(target: Target) -> Location {
         match target {
             Target::Disk(inode) => Location::Disk(Place { inode: Some(inode), ..Place::default() }),
+            Target::Proc(file) => Location::Proc(file),
             Target::System(path) => Location::System(path),
         }
     }
@@ -77,36 +82,41 @@ pub(super) fn locate(process: &Process, argument: &PathArgument) -> CallResult<L
     if path.is_empty() {
         return Ok(as_file(start));
     }
-    let (io, follows) = (process.io.borrow(), argument.follows_last_link());
+    let follows = argument.follows_last_link();
     match start.ok_or(Errno(libc::ENOTDIR))? {
-        Target::Disk(folder) => walk(&io.disk.volume, folder, path, follows),
+        Target::Disk(folder) => walk(process, folder, path, follows),
+        Target::Proc(_) => Err(Errno(libc::ENOTDIR)),
         Target::System(folder) => {
             let path = path_clean::clean(folder.join(as_path(path)));
-            walk(&io.disk.volume, root, path.as_os_str().as_bytes(), follows)
+            walk(process, root, path.as_os_str().as_bytes(), follows)
         }
     }
 }
 
 /// The place of a path from the root, unless it is on the disk.
-fn outside_disk(path: &[u8]) -> Option<Location> {
+fn outside_disk(process: &Process, path: &[u8]) -> Option<CallResult<Location>> {
     let path = path_clean::clean(Path::new("/").join(as_path(path)));
-    Some(match path.as_os_str().as_bytes() {
+    if let Ok(name) = path.strip_prefix("/proc") {
+        return Some(proc_files::find(process, &name.to_string_lossy()).map(Location::Proc));
+    }
+    Some(Ok(match path.as_os_str().as_bytes() {
         b"/dev/null" => Location::Device(Object::Null),
         b"/dev/zero" => Location::Device(Object::Zero),
         b"/dev/random" | b"/dev/urandom" => Location::Device(Object::Random),
         _ if SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder)) => Location::System(path),
         _ => return None,
-    })
+    }))
 }
 
-fn walk(volume: &Volume, mut folder: u64, path: &[u8], follows: bool) -> CallResult<Location> {
+fn walk(process: &Process, mut folder: u64, path: &[u8], follows: bool) -> CallResult<Location> {
+    let volume = &process.io.borrow().disk.volume;
     let mut rest = path.to_vec();
     let mut links_left = SYMBOLIC_LINKS_MAX;
     loop {
         if folder == volume.root()
-            && let Some(location) = outside_disk(&rest)
+            && let Some(location) = outside_disk(process, &rest)
         {
-            return Ok(location);
+            return location;
         }
         let start = rest.iter().take_while(|byte| **byte == b'/').count();
         let length = rest[start..].iter().take_while(|byte| **byte != b'/').count();

@@ -16,6 +16,7 @@ mod mappings;
 mod paths;
 mod pipes;
 mod polling;
+mod proc_files;
 mod scheduling;
 pub(super) mod signals;
 mod sockets;

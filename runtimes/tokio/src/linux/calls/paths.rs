@@ -11,7 +11,7 @@ use super::files::{OpenFile, description_of};
 use super::io::Object;
 use super::locate::{Location, Target, descriptor_in, locate};
 use super::status::{self, status_at};
-use super::{CallResult, Errno, not_simulated};
+use super::{CallResult, Errno, not_simulated, proc_files};
 use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::Thread;
@@ -60,6 +60,7 @@ fn writable(location: Location) -> Place {
         Location::System(path) => {
             not_simulated(&format!("the system's path `{}` for writing", path.display()))
         }
+        Location::Proc(_) => not_simulated("a change in `/proc`"),
         Location::Device(_) => not_simulated("a change in `/dev`"),
     }
 }
@@ -83,6 +84,10 @@ fn execute(process: &'static Process, call: &PathCall) -> CallResult {
     let only_reads = flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) == 0;
     let object = match locate(process, &call.path)? {
         Location::Device(device) => device,
+        Location::Proc(file) if only_reads => {
+            let description = FileDescription { flags, ..FileDescription::default() };
+            Object::File(OpenFile { target: Target::Proc(file), description })
+        }
         Location::System(path) if only_reads => {
             let real = std::fs::File::open(&path)?;
             if flags & libc::O_DIRECTORY != 0 && !real.metadata()?.is_dir() {
@@ -146,26 +151,41 @@ pub(super) fn read_link(
 ) -> CallResult {
     let room = usize::try_from(room).ok().filter(|room| *room > 0).ok_or(Errno(EINVAL))?;
     let flags = AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH;
-    let (text, status) =
-        (argument(base, path, flags)?.path, status_at(process, base, path, flags)?);
-    let target = if let Some(fd) = descriptor_in(&text) {
-        let id = process.find(fd)?;
-        let target = process.io.borrow_mut().file(id)?.target.clone();
-        path_of(process, target).unwrap_or_else(|| not_simulated("the name of a removed file"))
-    } else if status.mode & libc::S_IFMT == libc::S_IFLNK {
-        process.io.borrow().disk.volume.attributes(status.inode).target
+    let text = argument(base, path, flags)?.path;
+    let target = if let Some(target) = proc_files::link_target(process, &text) {
+        target.into_bytes()
+    } else if let Some(fd) = descriptor_in(&text) {
+        name_of_descriptor(process, fd)?
     } else {
-        return Err(Errno(if text.is_empty() { ENOENT } else { EINVAL }));
+        let status = status_at(process, base, path, flags)?;
+        if status.mode & libc::S_IFMT != libc::S_IFLNK {
+            return Err(Errno(if text.is_empty() { ENOENT } else { EINVAL }));
+        }
+        process.io.borrow().disk.volume.attributes(status.inode).target
     };
     let length = target.len().min(room);
     out.bytes_mut(length)?.copy_from_slice(&target[..length]);
     Ok(length)
 }
 
+fn name_of_descriptor(process: &Process, fd: i32) -> CallResult<Vec<u8>> {
+    let status = status::status_of(process, fd).map_err(|_| Errno(ENOENT))?;
+    let id = process.find(fd)?;
+    let target = process.io.borrow_mut().file(id).map(|file| file.target.clone());
+    let name = match (target, status.mode & libc::S_IFMT) {
+        (Ok(target), _) => path_of(process, target),
+        (_, libc::S_IFSOCK) => Some(format!("socket:[{}]", status.inode).into()),
+        (_, libc::S_IFIFO) => Some(format!("pipe:[{}]", status.inode).into()),
+        _ => None,
+    };
+    Ok(name.unwrap_or_else(|| not_simulated("the name of a removed or special file")))
+}
+
 /// `None` after the file's removal.
 pub(super) fn path_of(process: &Process, target: Target) -> Option<Vec<u8>> {
     let mut path = match target {
         Target::Disk(inode) => process.io.borrow().disk.volume.path_of(inode)?,
+        Target::Proc(file) => format!("/proc/{}", file.name).into(),
         Target::System(path) => path.into_os_string().into_vec(),
     };
     if path.len() > 1 && path.ends_with(b"/") {
@@ -198,7 +218,9 @@ fn enter(process: &Process, path: &PathArgument) -> CallResult {
             Target::Disk(inode)
         }
         Location::System(path) if path.metadata()?.is_dir() => Target::System(path),
-        Location::System(_) | Location::Device(_) => return Err(Errno(ENOTDIR)),
+        Location::System(_) | Location::Proc(_) | Location::Device(_) => {
+            return Err(Errno(ENOTDIR));
+        }
     };
     Ok(0)
 }

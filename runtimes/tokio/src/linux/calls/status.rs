@@ -39,6 +39,11 @@ fn status_of_location(process: &Process, location: Location) -> CallResult<FileS
             Ok(reply.status.expect("the disk answers the request"))
         }
         Location::System(path) => system_status(&path),
+        Location::Proc(file) => Ok(FileStatus {
+            inode: hash_name(&file.name),
+            mode: libc::S_IFREG | 0o444,
+            ..special(0)
+        }),
         Location::Device(_) => Ok(special(libc::S_IFCHR)),
     }
 }
@@ -147,6 +152,7 @@ pub(super) fn list(process: &Process, fd: i32, mut out: Word, room: usize) -> Ca
     let salt = *io.disk.listing_salt.get_or_insert_with(|| process.random_below(u64::MAX));
     let listing = Listing::read(file.description.position, room, salt, || match &file.target {
         Target::Disk(inode) => io.disk.volume.list(*inode),
+        Target::Proc(_) => Err(Errno(libc::ENOTDIR).into()),
         Target::System(path) => Ok(system_names(path)?),
     })?;
     out.bytes_mut(listing.records.len())?.copy_from_slice(&listing.records);

@@ -93,19 +93,21 @@ fn sleep(thread: &Thread, clock: i32, flags: i32, time: Word, left: Word) -> Cal
         not_simulated("a sleep on a clock of CPU time");
     }
     let (process, time) = (thread.process, nanoseconds(time));
-    let deadline = match flags & libc::TIMER_ABSTIME {
-        0 => process.now().saturating_add(time),
+    let start = process.now();
+    // A step of the wall clock moves an absolute deadline.
+    let deadline = || match flags & libc::TIMER_ABSTIME {
+        0 => start.saturating_add(time),
         _ => deadline_on(process, clock, time),
     };
     thread.count_poll();
     while signals::check(thread).is_ok() {
-        thread.wait_for(Wait::Signal, Some(deadline));
-        if process.now() >= deadline {
+        thread.wait_for(Wait::Signal, Some(deadline()));
+        if process.now() >= deadline() {
             return Ok(0);
         }
     }
     if flags & libc::TIMER_ABSTIME == 0 {
-        left.write_optional(timespec_of(deadline.saturating_sub(process.now())));
+        left.write_optional(timespec_of(deadline().saturating_sub(process.now())));
     }
     Err(Errno(libc::EINTR))
 }
