@@ -12,8 +12,11 @@ use super::probe::{Treatment, probe_all};
 use crate::gaps::GAPS;
 use crate::harness::Runtime;
 
-const HARMLESS: &[&[(&str, &str)]] =
-    &[seedbed_linux::scheduling::HARMLESS, seedbed_linux::sockets::HARMLESS];
+const HARMLESS: &[&[(&str, &str)]] = &[
+    seedbed_linux::scheduling::HARMLESS,
+    seedbed_linux::signals::HARMLESS,
+    seedbed_linux::sockets::HARMLESS,
+];
 
 const INTRODUCTION: &str = "\
 # System calls
