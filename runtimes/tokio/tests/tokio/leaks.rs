@@ -70,7 +70,7 @@ fn can_fix_addresses() -> bool {
 
 #[test]
 fn a_host_has_a_machine_of_its_own() {
-    assert_eq!(Trial::of("machine").result(), "2 CPUs, 8 GiB, process 1000, name n1");
+    assert_eq!(Trial::of("machine").result(), "2 CPUs, 4 GiB, process 1000, name n1");
 }
 
 /// Records the order in which numbered pieces of work run.
