@@ -14,6 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
+from page import count_passes, render
+
 MODULES = """test_os test_posix test_fcntl test_mmap test_shutil test_select test_poll test_epoll
     test_socket test_signal test_threading""".split()
 PYTHON = "/usr/bin/python3.11"
@@ -116,10 +118,6 @@ def compare(options, module):
     return results
 
 
-def count_passes(results):
-    return sum(result.outcome == "pass" for result in results.values())
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("seedbed", type=Path, help="the program to test")
@@ -127,10 +125,13 @@ def main():
     parser.add_argument("--controls", type=Path, required=True, help="a folder that caches the native results")
     parser.add_argument("--only", default="", help="a regular expression that selects methods")
     parser.add_argument("--jobs", type=int, default=1)
+    parser.add_argument("--page", type=Path, help="the page to write")
     options = parser.parse_args()
     options.controls.mkdir(parents=True, exist_ok=True)
     with ThreadPoolExecutor(options.jobs) as pool:
         results = dict(zip(options.modules, pool.map(lambda name: compare(options, name), options.modules)))
+    if options.page:
+        options.page.write_text(render(results, PERCENT_MIN))
     passes = sum(map(count_passes, results.values()))
     total = sum(map(len, results.values()))
     print(f"{passes} of {total} methods pass")

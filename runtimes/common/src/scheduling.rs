@@ -6,6 +6,7 @@
 use libc::{EACCES, EINVAL, EPERM};
 
 use crate::errno::{CallError, CallResult};
+use crate::memory::CallerMemory;
 
 /// The settings that have no effect, each with the reason.
 pub const HARMLESS: &[(&str, &str)] = &[
@@ -38,10 +39,8 @@ pub struct ThreadSettings {
 pub trait SchedulingCall {
     /// The values of the arguments.
     fn arguments(&self) -> [u64; 6];
-    /// Reads the memory to which an argument points.
-    fn read(&self, argument: usize, length: usize) -> CallResult<Vec<u8>>;
-    /// Writes the memory to which an argument points.
-    fn write(&self, argument: usize, bytes: &[u8]) -> CallResult;
+    /// The memory of the caller.
+    fn memory(&self) -> &dyn CallerMemory;
     /// The settings of a thread, or `None` if it does not exist. The id 0 means the caller.
     fn settings(&self, thread: i32) -> Option<&std::cell::Cell<ThreadSettings>>;
     /// The number of CPUs of the host, from 1 to 64.
@@ -80,12 +79,15 @@ pub fn answer(number: i64, call: &dyn SchedulingCall) -> Option<CallResult<i32>>
         libc::SYS_sched_setscheduler => {
             with_thread(call, first, |thread| thread.set_policy(second, read_priority(call, 2)?))
         }
-        libc::SYS_sched_getparam => with_thread(call, first, |_| call.write(1, &[0; 4]).and(Ok(0))),
+        libc::SYS_sched_getparam => {
+            with_thread(call, first, |_| write_result(call, 1, &[0; 4]).and(Ok(0)))
+        }
         libc::SYS_sched_setparam => {
             with_thread(call, first, |_| require(read_priority(call, 1)? == 0, EINVAL))
         }
         libc::SYS_sched_rr_get_interval => with_thread(call, first, |_| {
-            call.write(1, [0, TIME_SLICE_NS].map(u64::to_ne_bytes).as_flattened()).and(Ok(0))
+            write_result(call, 1, [0, TIME_SLICE_NS].map(u64::to_ne_bytes).as_flattened())
+                .and(Ok(0))
         }),
         libc::SYS_sched_get_priority_min => priorities_of(first).map(|range| *range.start()),
         libc::SYS_sched_get_priority_max => priorities_of(first).map(|range| *range.end()),
@@ -127,9 +129,13 @@ fn with_thread(
     Ok(result)
 }
 
+fn write_result(call: &dyn SchedulingCall, argument: usize, bytes: &[u8]) -> CallResult {
+    call.memory().write_bytes(call.arguments()[argument], bytes)
+}
+
 fn read_priority(call: &dyn SchedulingCall, argument: usize) -> CallResult<i32> {
     require(call.arguments()[argument] != 0, EINVAL)?;
-    Ok(i32::from_ne_bytes(call.read(argument, 4)?.try_into().expect("four bytes")))
+    call.memory().read_int(call.arguments()[argument])
 }
 
 fn priorities_of(policy: i32) -> CallResult<std::ops::RangeInclusive<i32>> {
@@ -164,7 +170,7 @@ impl ThreadSettings {
         let numa_node = 0;
         for (argument, value) in [self.cpu(), numa_node].into_iter().enumerate() {
             if call.arguments()[argument] != 0 {
-                call.write(argument, &value.to_ne_bytes())?;
+                write_result(call, argument, &value.to_ne_bytes())?;
             }
         }
         Ok(0)
@@ -206,14 +212,14 @@ impl ThreadSettings {
         let mask = (all_cpus(call) & !self.excluded_cpus).to_le_bytes();
         let room = call.arguments()[1] as u32 as usize;
         require(room > 0 && room.is_multiple_of(mask.len()), EINVAL)?;
-        call.write(2, &mask)?;
+        write_result(call, 2, &mask)?;
         Ok(mask.len() as i32)
     }
 
     fn set_affinity(&mut self, call: &dyn SchedulingCall) -> CallResult<i32> {
         let mut mask = [0; 8];
         let length = mask.len().min(call.arguments()[1] as u32 as usize);
-        mask[..length].copy_from_slice(&call.read(2, length)?);
+        mask[..length].copy_from_slice(&call.memory().read_bytes(call.arguments()[2], length)?);
         let allowed = u64::from_le_bytes(mask) & all_cpus(call);
         require(allowed != 0, EINVAL)?;
         self.excluded_cpus = !allowed;

@@ -176,6 +176,18 @@ impl Operation {
     }
 }
 
+/// Linux fails such a call with `EINVAL` before it looks at the descriptor or the path.
+pub fn has_negative_offset(number: i64, arguments: [u64; 6]) -> bool {
+    let offset = match number {
+        libc::SYS_truncate | libc::SYS_ftruncate => arguments[1],
+        libc::SYS_pread64 | libc::SYS_pwrite64 | libc::SYS_preadv | libc::SYS_pwritev => {
+            arguments[3]
+        }
+        _ => return false,
+    };
+    non_negative(offset).is_err()
+}
+
 /// A sync of a range stores whole pages.
 pub(super) fn pages_of(bytes: Range<u64>, has_attributes: bool) -> SyncPart {
     let Range { start, end } = round_to_pages(bytes);

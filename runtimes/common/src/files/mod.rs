@@ -17,7 +17,9 @@ mod times;
 mod volume;
 
 pub use copy::{CopiedFile, CopyCaller, SentPart, copy};
-pub use file_calls::{FileDescription, Operation, Transfer, answer_without_support};
+pub use file_calls::{
+    FileDescription, Operation, Transfer, answer_without_support, has_negative_offset,
+};
 pub use listing::{ListedName, Listing};
 pub use locks::{LockKind, RangeLock};
 pub use mappings::{MappedRange, Mappings, MappingsHost};

@@ -133,6 +133,10 @@ impl SocketCall<'_> {
         }
         let reply = match self.socket.ask(Request::Accept) {
             Err(CallError::Errno(EAGAIN)) => {
+                // A Unix listener reports its shutdown only to a call that would block.
+                if !self.is_nonblocking && self.socket.status().events & libc::EPOLLRDHUP != 0 {
+                    return fail(libc::EINVAL);
+                }
                 return self.wait(self.socket.status().receive_timeout_ns, fail(EAGAIN));
             }
             reply => reply?,

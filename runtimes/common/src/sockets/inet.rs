@@ -2,7 +2,7 @@
 //! IPv6: `::`, `::1` and `::ffff:a.b.c.d`.
 
 use std::collections::VecDeque;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, SocketAddrV4};
 
 use libc::{EINVAL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
 use seedbed_sim::sockets::{
@@ -27,6 +27,9 @@ pub(super) struct InetSocket {
     pub(super) has_local_output: bool,
     /// Whether `connect` has started a handshake, and has not yet returned its result.
     is_connecting: bool,
+    /// A `shutdown` of a TCP socket without a connection. It fails, but Linux remembers it.
+    early_shutdown: Option<Shutdown>,
+    has_listened: bool,
     /// The former options of a listener, for the oldest connections in its backlog.
     inherited: VecDeque<Options>,
 }
@@ -34,7 +37,15 @@ pub(super) struct InetSocket {
 impl InetSocket {
     fn new(id: SocketId, options: Options) -> InetSocket {
         let inherited = VecDeque::new();
-        InetSocket { id, options, has_local_output: false, is_connecting: false, inherited }
+        InetSocket {
+            id,
+            options,
+            has_local_output: false,
+            is_connecting: false,
+            early_shutdown: None,
+            has_listened: false,
+            inherited,
+        }
     }
 
     pub(super) fn open(sockets: &mut Sockets, socket_type: SocketType) -> InetSocket {
@@ -70,13 +81,22 @@ impl InetSocket {
         let (id, mut reply) = (self.id, Reply::default());
         match request {
             Request::Accept => unreachable!("the table creates sockets"),
+            Request::Connect(_) | Request::Listen(_) if self.early_shutdown.is_some() => {
+                return not_simulated("a TCP socket again after `shutdown` without a connection");
+            }
+            Request::Connect(_) if self.has_listened && sockets.backlog_length(id).is_none() => {
+                return not_simulated("`connect` for a former listener");
+            }
+            Request::Bind(_) if self.has_ended(sockets) => {
+                return not_simulated("`bind` for a socket whose connection has ended");
+            }
             Request::Bind(address) => self.bind(sockets, &address)?,
             Request::Connect(address) => self.connect(sockets, &address)?,
-            Request::Listen(backlog) => sockets.listen(id, backlog)?,
-            Request::Shutdown(how) => {
-                self.has_local_output = self.has_local_peer(sockets);
-                sockets.shutdown(id, parse_shutdown(how)?)?;
+            Request::Listen(backlog) => {
+                sockets.listen(id, backlog)?;
+                self.has_listened = true;
             }
+            Request::Shutdown(how) => self.shut_down(sockets, parse_shutdown(how)?)?,
             Request::LocalAddress => reply.address = self.encode(sockets.local_address(id)),
             Request::PeerAddress => reply.address = self.encode(sockets.peer_address(id)?),
             Request::SetOption(key, value) => self.set_option(sockets, key, &value)?,
@@ -89,6 +109,35 @@ impl InetSocket {
             Request::CountUnread => reply.count = sockets.unread_bytes(id),
         }
         Ok(reply)
+    }
+
+    fn has_ended(&self, sockets: &Sockets) -> bool {
+        let has_stream = self.is_tcp() && sockets.remote_of(self.id).is_some();
+        has_stream && sockets.readiness(self.id).contains(Readiness::HUNG_UP)
+    }
+
+    fn is_read_shut_early(&self) -> bool {
+        matches!(self.early_shutdown, Some(Shutdown::Read | Shutdown::Both))
+    }
+
+    pub(super) fn readiness(&self, sockets: &Sockets) -> Readiness {
+        let mut ready = sockets.readiness(self.id);
+        if self.is_read_shut_early() {
+            ready |= Readiness::READABLE | Readiness::READ_CLOSED;
+        }
+        ready
+    }
+
+    fn shut_down(&mut self, sockets: &mut Sockets, how: Shutdown) -> CallResult {
+        let is_active =
+            sockets.peer_address(self.id).is_ok() || sockets.backlog_length(self.id).is_some();
+        if self.is_tcp() && !is_active && !self.is_read_shut_early() {
+            self.early_shutdown = Some(how);
+        }
+        // A later `connect` no longer reports the result of the handshake.
+        self.is_connecting = false;
+        self.has_local_output = self.has_local_peer(sockets);
+        Ok(sockets.shutdown(self.id, how)?)
     }
 
     /// The address as the program sees it.
@@ -154,7 +203,11 @@ impl InetSocket {
             return not_simulated(format!("the address {outside}"));
         }
         if !self.is_connecting {
-            sockets.connect(self.id, self.destination(address)?)?;
+            let (own, destination) = (sockets.local_address(self.id), self.destination(address)?);
+            sockets.connect(self.id, destination)?;
+            if self.is_tcp() && own.port() != 0 && own == destination {
+                return not_simulated("a TCP socket that connects to itself");
+            }
             self.has_local_output = self.has_local_peer(sockets);
             self.is_connecting = self.is_tcp();
             return if self.is_connecting { fail(libc::EINPROGRESS) } else { Ok(()) };
@@ -196,8 +249,11 @@ impl InetSocket {
         }
         let mut bytes = vec![0; incoming.room.min(sockets.unread_bytes(self.id))];
         let receive = if incoming.peeks { Sockets::peek_from } else { Sockets::receive_from };
-        receive(sockets, self.id, &mut bytes)?;
-        Ok(bytes)
+        match receive(sockets, self.id, &mut bytes) {
+            Err(SocketError::NotConnected) if self.is_read_shut_early() => Ok(Vec::new()),
+            Err(error) => Err(error.into()),
+            Ok(_) => Ok(bytes),
+        }
     }
 
     fn set_option(&mut self, sockets: &mut Sockets, key: [i32; 2], value: &[u8]) -> CallResult {

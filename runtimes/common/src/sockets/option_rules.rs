@@ -35,6 +35,10 @@ pub const HARMLESS: &[(&str, &str)] = &[
         "IPv6 has only the loopback address.",
     ),
     ("`SO_OOBINLINE`", "A program that sends urgent data ends the run as unknown."),
+    (
+        "`MSG_CMSG_CLOEXEC` in the tokio runtime",
+        "It always applies. Hosted code cannot call `execve`.",
+    ),
     ("`MSG_ZEROCOPY`", "Linux also ignores it without `SO_ZEROCOPY`."),
     (
         "the statistics of `TCP_INFO` and `SIOCOUTQ`",

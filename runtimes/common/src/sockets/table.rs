@@ -119,7 +119,7 @@ impl SocketTable {
     /// The readiness and the timeouts of a socket.
     pub fn status(&self, sockets: &Sockets, handle: SocketHandle) -> SocketStatus {
         let (options, readiness) = if let Some(socket) = self.inet.get(&handle) {
-            (&socket.options, sockets.readiness(socket.id))
+            (&socket.options, socket.readiness(sockets))
         } else if let Some(socket) = self.netlink.get(&handle) {
             (&socket.options, socket.readiness())
         } else {

@@ -88,6 +88,14 @@ impl UnixSocket {
         self.buffer_used() <= DATAGRAM_BUFFER / 4
     }
 
+    /// Unlike a stream, a datagram socket reports a pending error before it does anything else.
+    fn report_datagram_error(&mut self) -> CallResult {
+        if !self.has_connections() && std::mem::take(&mut self.is_reset) {
+            return fail(libc::ECONNRESET);
+        }
+        Ok(())
+    }
+
     fn unread_bytes(&self) -> CallResult<usize> {
         let messages = if self.has_connections() { self.input.len() } else { 1 };
         match self.backlog {
@@ -260,6 +268,23 @@ impl UnixSockets {
         if is_welcome { Ok(()) } else { fail(libc::EPERM) }
     }
 
+    /// A datagram socket that leaves its peer discards its input. A peer that is connected to it
+    /// learns of the loss.
+    fn leave_peer(&mut self, handle: SocketHandle) {
+        let socket = self.get(handle);
+        let Some(peer) = socket.peer.take() else { return };
+        let input = std::mem::take(&mut socket.input);
+        if let Some(other) = self.sockets.get_mut(&peer.handle)
+            && other.peer_handle() == Some(handle)
+            && !input.is_empty()
+        {
+            other.is_reset = true;
+            self.changed.insert(peer.handle);
+        }
+        self.lost_descriptors.extend(input.into_iter().flat_map(|message| message.rights));
+        self.wake_senders(handle);
+    }
+
     /// `server_end` is an unused handle, for the socket that `accept` will return.
     pub(super) fn connect(
         &mut self,
@@ -269,7 +294,7 @@ impl UnixSockets {
     ) -> CallResult {
         let socket = self.get(handle);
         if !socket.has_connections() && address.family()? == libc::AF_UNSPEC {
-            socket.peer = None;
+            self.leave_peer(handle);
             return Ok(());
         }
         let (is_connected, listens) = (socket.peer.is_some(), socket.backlog.is_some());
@@ -277,6 +302,9 @@ impl UnixSockets {
         let listener = self.get(target);
         if !listener.has_connections() {
             self.check_sender(handle, target)?;
+            if self.get(handle).peer_handle() != Some(target) {
+                self.leave_peer(handle);
+            }
             self.set_peer(handle, target);
             return Ok(());
         }
@@ -303,7 +331,7 @@ impl UnixSockets {
         let socket = self.get(handle);
         let accepted = match socket.backlog.as_mut().map(|backlog| backlog.waiting.pop_front()) {
             Some(Some(accepted)) => accepted,
-            Some(None) if !socket.is_read_shut => return fail(EAGAIN),
+            Some(None) => return fail(EAGAIN),
             _ => return fail(if socket.has_connections() { EINVAL } else { EOPNOTSUPP }),
         };
         self.wake_senders(handle);
@@ -325,10 +353,12 @@ impl UnixSockets {
         };
         match self.sockets.get(&receiver) {
             _ if socket.is_write_shut => fail(libc::EPIPE),
-            Some(other) if other.is_read_shut => fail(libc::EPIPE),
+            Some(other) if other.is_read_shut => {
+                self.check_sender(handle, receiver).and(fail(libc::EPIPE))
+            }
             Some(_) => self.check_sender(handle, receiver).and(Ok(receiver)),
             None => {
-                self.get(handle).peer = None;
+                self.leave_peer(handle);
                 fail(ECONNREFUSED)
             }
         }
@@ -336,6 +366,7 @@ impl UnixSockets {
 
     fn send(&mut self, handle: SocketHandle, message: Outgoing) -> CallResult<usize> {
         let rights = rights_of(&message.controls)?;
+        self.get(handle).report_datagram_error()?;
         let target = self.receiver_of(handle, message.to.as_ref())?;
         let (socket, length) = (self.get(handle), message.bytes.len());
         let is_stream = socket.options.socket_type.is_stream();
@@ -362,6 +393,7 @@ impl UnixSockets {
         if socket.has_connections() && socket.peer.is_none() {
             return fail(if socket.options.socket_type.is_stream() { EINVAL } else { ENOTCONN });
         }
+        socket.report_datagram_error()?;
         if socket.input.is_empty() {
             if std::mem::take(&mut socket.is_reset) {
                 return fail(libc::ECONNRESET);

@@ -174,11 +174,23 @@ impl Volume {
         if place.inode == Some(inode) {
             return Ok(None);
         }
+        // Linux looks for a cycle before it checks permissions.
+        require(!self.encloses(source, place), EINVAL)?;
+        require(!self.encloses(place, source), libc::ENOTEMPTY)?;
         let (from, to) = (self.writable_path(source)?, self.writable_path(place)?);
         // The move changes the folder's entry `..`.
         if is_folder && source.folder != place.folder {
             self.require_access(inode, W_OK)?;
         }
         self.unlink(place, || self.inodes.files().rename(from, to))
+    }
+
+    /// Whether `inner` lies anywhere below the folder at `outer`.
+    fn encloses(&self, outer: &Place, inner: &Place) -> bool {
+        let folder = outer.inode.filter(|inode| self.kind(*inode) == S_IFDIR);
+        let Some(prefix) = folder.and_then(|inode| self.inodes.path_of(inode)) else {
+            return false;
+        };
+        self.inodes.path_of(inner.folder).is_some_and(|path| path.starts_with(&prefix))
     }
 }

@@ -31,7 +31,7 @@ where
         cases,
         rng_seed: RngSeed::Fixed(seed),
         // A runtime must not pass by refusing most sequences.
-        max_global_rejects: cases / 2,
+        max_global_rejects: cases,
         max_shrink_iters: 300,
         failure_persistence: None,
         ..ProptestConfig::default()

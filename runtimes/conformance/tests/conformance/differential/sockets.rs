@@ -103,14 +103,15 @@ fn check(runtime: Runtime, kind: SocketKind) {
 fn interpret(log: &mut Transcript, _: &Path) -> io::Result<()> {
     use SocketCall::*;
     let (kind, calls): (SocketKind, Vec<(usize, SocketCall)>) = serde_json::from_str(&log.input)?;
-    let mut sockets = SocketSlots { kind, slots: [-1; SLOTS], paths_used: 0 };
+    let mut sockets =
+        SocketSlots { kind, slots: [-1; SLOTS], paths_used: 0, is_write_shut: [false; SLOTS] };
     for slot in 0..SLOTS {
         sockets.execute(slot, Renew)?;
     }
     // Random calls alone would rarely establish a connection.
     let opening = [(0, Bind), (0, Listen), (1, Connect { to: 0 }), (0, Accept { into: 2 })];
     for (slot, call) in opening.into_iter().chain(calls) {
-        log.text(format!("{slot}: {call:?} = {:?}", sockets.execute(slot, call)));
+        log.text(format!("{slot}: {call:?} = {:?}", sockets.portable_result(slot, call)));
         thread::sleep(PAUSE);
     }
     Ok(())
@@ -120,6 +121,7 @@ struct SocketSlots {
     kind: SocketKind,
     slots: [i32; SLOTS],
     paths_used: u32,
+    is_write_shut: [bool; SLOTS],
 }
 
 impl SocketSlots {
@@ -149,6 +151,22 @@ impl SocketSlots {
             safe::setsockopt(&unsafe { BorrowedFd::borrow_raw(fd) }, sockopt::TcpNoDelay, &true)?;
         }
         Ok(fd)
+    }
+
+    /// A Unix datagram can fail both for its address and for a shutdown. Linux specifies no order
+    /// of these errors.
+    fn portable_result(&mut self, slot: usize, call: SocketCall) -> nix::Result<String> {
+        let result = self.execute(slot, call);
+        match call {
+            _ if (self.kind.domain, self.kind.style) != (AF_UNIX, SOCK_DGRAM) => {}
+            SocketCall::Renew => self.is_write_shut[slot] = false,
+            SocketCall::Shutdown { how } => self.is_write_shut[slot] |= how != SHUT_RD,
+            SocketCall::Send { .. } if self.is_write_shut[slot] => {
+                return result.or(Err(Errno::EPIPE));
+            }
+            _ => {}
+        }
+        result
     }
 
     fn execute(&mut self, slot: usize, call: SocketCall) -> nix::Result<String> {

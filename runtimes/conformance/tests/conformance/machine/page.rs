@@ -13,8 +13,13 @@ use crate::gaps::GAPS;
 use crate::harness::Runtime;
 
 const HARMLESS: &[&[(&str, &str)]] = &[
+<<<<<<< Updated upstream
     seedbed_linux::scheduling::HARMLESS,
     seedbed_linux::signals::HARMLESS,
+=======
+    seedbed_linux::files::HARMLESS,
+    seedbed_linux::scheduling::HARMLESS,
+>>>>>>> Stashed changes
     seedbed_linux::sockets::HARMLESS,
 ];
 
@@ -32,6 +37,7 @@ A test in `runtimes/conformance` makes every call under both runtimes, and gener
 | simulated | seedbed answers or supervises the call. It may still refuse a rare flag. |
 | passed through | The real kernel executes the call unchanged. |
 | `ENOSYS`, `EPERM` | The call [always fails](#calls-that-always-fail), as on many real machines. |
+| `EOPNOTSUPP`, `EINVAL` | The call always fails, as on a file system without the feature. |
 | refused | The run ends at once as unknown, with the reason `not-simulated`. |
 ";
 
@@ -81,7 +87,7 @@ fn write_calls(page: &mut String, process: &Treatments, tokio: &Treatments) -> f
         writeln!(page, "| {fails} | {} | {} |", group.reason, names.join(", "))?;
     }
     writeln!(page, "\n## All calls\n\n| call | process runtime | tokio runtime |\n|---|---|---|")?;
-    let mut calls = Vec::from_iter(Sysno::iter());
+    let mut calls = Vec::from_iter(process.keys().copied());
     calls.sort_by_key(Sysno::name);
     for call in calls {
         writeln!(page, "| `{call}` | {} | {} |", process[&call], tokio[&call])?;

@@ -1,6 +1,7 @@
 //! Makes every system call under a runtime, and observes how the runtime treats it.
 
 use std::collections::BTreeMap;
+use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::time::Duration;
 use std::{io, process, thread};
@@ -12,8 +13,15 @@ use syscalls::Sysno;
 
 use crate::harness::{Runtime, Transcript, Trial, TrialRun};
 
-/// The process runtime passes the probe of these calls, but simulates them for other arguments.
-const SIMULATED_OTHERWISE: &[Sysno] = &[];
+/// The probe passes a file of the simulated disk to these calls.
+const FILE_CALLS: &[Sysno] = &[Sysno::fadvise64, Sysno::fallocate, Sysno::fchmod, Sysno::fchown, Sysno::fdatasync, Sysno::ftruncate, Sysno::futimesat, Sysno::lseek, Sysno::pwritev, Sysno::readahead, Sysno::sync_file_range, Sysno::utimensat];
+
+/// The process runtime passes the probe of these calls, but supervises them for other arguments,
+/// or tracks their effect.
+const SIMULATED_OTHERWISE: &[Sysno] = &[Sysno::access, Sysno::clone, Sysno::epoll_ctl, Sysno::faccessat, Sysno::faccessat2, Sysno::fcntl, Sysno::flock, Sysno::fork, Sysno::getdents64, Sysno::kill, Sysno::mmap, Sysno::mprotect, Sysno::readlink, Sysno::readlinkat, Sysno::semctl, Sysno::shmctl, Sysno::tgkill, Sysno::tkill];
+
+/// These calls work only in code that the kernel has set up, and no filter stops them there.
+const KERNEL_RETURNS: [Sysno; 3] = [Sysno::rt_sigreturn, Sysno::uprobe, Sysno::uretprobe];
 
 /// A runtime may refuse the probe of these calls, because 0 is an unusual command.
 const REFUSED_PROBES: &[Sysno] = &[Sysno::ioctl, Sysno::prctl];
@@ -26,15 +34,17 @@ pub enum Treatment {
     Refused,
 }
 
-/// Makes the calls of its input, with all arguments 0. It never runs natively.
+/// Makes the calls of its input, with a file or 0 as their arguments. It never runs natively.
 fn make_calls(log: &mut Transcript, _: &Path) -> io::Result<()> {
+let file = std::fs::File::create("file")?;
     let own_id = process::id();
     for name in log.input.split(' ') {
         log.text(format!("probing {name}"));
         // The sleep ends the step, so the trace has this entry even if the call ends the run.
         thread::sleep(Duration::from_millis(1));
-        let number = name.parse::<Sysno>().unwrap().id() as usize;
-        let result = unsafe { syscalls::raw::syscall6(number, 0, 0, 0, 0, 0, 0) } as isize;
+        let call = name.parse::<Sysno>().unwrap();
+let first = if FILE_CALLS.contains(&call) { file.as_raw_fd() as usize } else { 0 };
+        let result = unsafe { syscalls::raw::syscall6(call.id() as usize, first, 0, 0, 0, 0, 0) } as isize;
         if process::id() != own_id {
             unsafe { libc::_exit(0) };
         }
@@ -43,11 +53,15 @@ fn make_calls(log: &mut Transcript, _: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// `Sysno::iter` omits the last call.
+fn all_calls() -> impl Iterator<Item = Sysno> {
+    (0..=Sysno::last().id() as usize).filter_map(Sysno::new)
+}
+
 pub fn probe_all(runtime: Runtime) -> BTreeMap<Sysno, Treatment> {
-    // Only a signal handler can make this call, and both filters allow it.
-    let mut treatments = BTreeMap::from([(Sysno::rt_sigreturn, Treatment::PassedThrough)]);
+let mut treatments = BTreeMap::from(KERNEL_RETURNS.map(|call| (call, Treatment::PassedThrough)));
     loop {
-        let rest = Vec::from_iter(Sysno::iter().filter(|call| !treatments.contains_key(call)));
+        let rest = Vec::from_iter(all_calls().filter(|call| !treatments.contains_key(call)));
         if rest.is_empty() {
             return treatments;
         }
@@ -65,7 +79,8 @@ pub fn probe_all(runtime: Runtime) -> BTreeMap<Sysno, Treatment> {
 fn classify(runtime: Runtime, call: Sysno, run: &TrialRun) -> Treatment {
     let prefix = format!("{call} returns ");
     let result = run.entries.iter().find_map(|entry| entry.text.strip_prefix(&prefix));
-    match (answer_unhandled(Some(call.name())), result) {
+    let fixed_answer = match seedbed_linux::files::answer_without_support(call) { Some(code) => CallError::Errno(code), None => answer_unhandled(Some(call.name())) };
+match (fixed_answer, result) {
         (CallError::Errno(code), Some(result)) if result == (-code).to_string() => {
             Treatment::Fails(Errno::from_raw(code))
         }

@@ -166,6 +166,9 @@ impl Supervisor {
     }
 
     fn dispatch(&mut self, call: &Call) -> CallResult {
+        if seedbed_linux::files::has_negative_offset(call.number(), call.arguments) {
+            return Err(Errno::EINVAL);
+        }
         let subjects = [
             Supervisor::stand_in_call,
             Supervisor::real_file_call,

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use nix::libc;
-use seedbed_linux::errno::{self, CallError};
+use seedbed_linux::memory::CallerMemory;
 use seedbed_linux::scheduling::{self, SchedulingCall, ThreadSettings};
 use syscalls::Sysno;
 
@@ -40,15 +40,8 @@ impl SchedulingCall for TracedCall<'_> {
         self.call.arguments
     }
 
-    fn read(&self, argument: usize, length: usize) -> errno::CallResult<Vec<u8>> {
-        let bytes = self.call.thread.read(self.call.arguments[argument], length);
-        bytes.or(Err(CallError::Errno(libc::EFAULT)))
-    }
-
-    fn write(&self, argument: usize, bytes: &[u8]) -> errno::CallResult {
-        let address = self.call.arguments[argument];
-        let is_written = address != 0 && self.call.thread.write(address, bytes).is_ok();
-        if is_written { Ok(()) } else { Err(CallError::Errno(libc::EFAULT)) }
+    fn memory(&self) -> &dyn CallerMemory {
+        &self.call.thread
     }
 
     fn settings(&self, thread: i32) -> Option<&Cell<ThreadSettings>> {

@@ -11,8 +11,15 @@ use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::supervisor::Supervisor;
 
 /// The calls that concern only the caller's own settings.
-const OWN_SETTINGS: [Sysno; 5] =
-    [Sysno::capget, Sysno::getresgid, Sysno::getresuid, Sysno::personality, Sysno::prctl];
+const OWN_SETTINGS: &[Sysno] = &[
+    Sysno::get_robust_list,
+    Sysno::capset,
+    Sysno::capget,
+    Sysno::getresgid,
+    Sysno::getresuid,
+    Sysno::personality,
+    Sysno::prctl,
+];
 
 impl Supervisor {
     pub(super) fn system_call(&mut self, call: &Call) -> Option<CallResult> {

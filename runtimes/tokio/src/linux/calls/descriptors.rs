@@ -173,7 +173,9 @@ fn control(process: &'static Process, fd: i32, command: i32, argument: Word) -> 
     let mut io = process.io.borrow_mut();
     let description = io.get(id)?;
     match command {
-        libc::F_GETFD => return Ok(libc::FD_CLOEXEC as usize),
+        libc::F_GETFD => {
+            return Ok(if io.inheritable.contains(&fd) { 0 } else { libc::FD_CLOEXEC as usize });
+        }
         libc::F_GETFL => {
             let mode = match &description.object {
                 Object::File(file) => file.status_flags(),
@@ -188,6 +190,7 @@ fn control(process: &'static Process, fd: i32, command: i32, argument: Word) -> 
             }
             description.is_nonblocking = argument.int() & libc::O_NONBLOCK != 0;
         }
+        // `exec_flags` records the change.
         libc::F_SETFD => {}
         _ => not_simulated(&format!("the command {command} of `fcntl`")),
     }

@@ -1,6 +1,6 @@
 //! The descriptors of one process, and the objects that they refer to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_linux::sockets::{SocketHandle, SocketTable};
 use seedbed_sim::sockets::Sockets;
@@ -56,6 +56,8 @@ pub(crate) struct Io {
     pub(super) timers: BTreeMap<DescriptionId, Timer>,
     pub(super) descriptions: BTreeMap<DescriptionId, Description>,
     descriptors: BTreeMap<i32, DescriptionId>,
+    /// The descriptors without `FD_CLOEXEC`.
+    pub(super) inheritable: BTreeSet<i32>,
     by_socket: BTreeMap<SocketHandle, DescriptionId>,
     /// Whether a descriptor has changed since the waiting threads were last woken.
     has_changed: bool,
@@ -72,6 +74,7 @@ impl Io {
             timers: BTreeMap::new(),
             descriptions: BTreeMap::new(),
             descriptors: BTreeMap::new(),
+            inheritable: [libc::STDIN_FILENO, libc::STDOUT_FILENO, libc::STDERR_FILENO].into(),
             by_socket: BTreeMap::new(),
             has_changed: false,
         };
@@ -132,6 +135,7 @@ impl Io {
 
     pub(super) fn close(&mut self, fd: i32) -> CallResult {
         let id = self.descriptors.remove(&fd).ok_or(Errno(libc::EBADF))?;
+        self.inheritable.remove(&fd);
         self.release(id);
         Ok(0)
     }

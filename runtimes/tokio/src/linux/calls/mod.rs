@@ -6,6 +6,7 @@
 
 mod descriptors;
 mod disk;
+mod exec_flags;
 mod files;
 mod io;
 #[cfg(target_arch = "x86_64")]
@@ -73,7 +74,8 @@ pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
         if may_switch {
             thread.maybe_switch(number, StallPoint::Before);
         }
-        let result = dispatch(thread, number, arguments);
+        let result = dispatch(thread, number, arguments)
+            .and_then(|result| exec_flags::record(thread.process, number, arguments, result));
         sockets::await_local_delivery(thread);
         signals::deliver(thread);
         if may_switch {
@@ -104,6 +106,9 @@ fn touches_shared_state(number: i64, arguments: &[Word; 6]) -> bool {
 }
 
 fn dispatch(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> CallResult {
+    if seedbed_linux::files::has_negative_offset(number, arguments.map(|word| word.size() as u64)) {
+        return Err(Errno(libc::EINVAL));
+    }
     // Each group returns `None` for the calls of the other groups. The frequent calls come first.
     let result = waiting::dispatch(thread, number, arguments)
         .or_else(|| sockets::dispatch(thread, number, arguments))

@@ -2,16 +2,14 @@
 
 use std::cell::Cell;
 
-use seedbed_linux::errno::{self, CallError};
 use seedbed_linux::machine::CPUS;
+use seedbed_linux::memory::CallerMemory;
 use seedbed_linux::scheduling::{self, SchedulingCall, ThreadSettings};
 
 use super::{CallResult, fail_call};
-use crate::linux::native::memory::Word;
+use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::native::overrides::donor_id;
 use crate::linux::thread::{NAME_BYTES, Thread};
-
-const BAD_ADDRESS: CallError = CallError::Errno(libc::EFAULT);
 
 pub(super) fn dispatch(
     thread: &'static Thread,
@@ -50,14 +48,8 @@ impl SchedulingCall for HostedCall {
         self.arguments.map(|word| word.size() as u64)
     }
 
-    fn read(&self, argument: usize, length: usize) -> errno::CallResult<Vec<u8>> {
-        self.arguments[argument].bytes(length).map(Vec::from).or(Err(BAD_ADDRESS))
-    }
-
-    fn write(&self, argument: usize, bytes: &[u8]) -> errno::CallResult {
-        let mut address = self.arguments[argument];
-        address.bytes_mut(bytes.len()).or(Err(BAD_ADDRESS))?.copy_from_slice(bytes);
-        Ok(())
+    fn memory(&self) -> &dyn CallerMemory {
+        &HostedMemory
     }
 
     fn settings(&self, id: i32) -> Option<&Cell<ThreadSettings>> {

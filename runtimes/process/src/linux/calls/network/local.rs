@@ -231,7 +231,10 @@ impl Supervisor {
             self.name_automatically(socket);
             return SUCCESS;
         }
+        let has_name = !socket::getsockname::<UnixAddr>(socket.as_raw_fd())?.is_unnamed();
         match address.path() {
+            // The real call fails, and leaves no file.
+            Some(_) if has_name => Ok(Outcome::Pass),
             Some(path) => self.bind_to_path(call, path),
             None => Ok(Outcome::Pass),
         }

@@ -34,7 +34,7 @@ pub(super) fn is_socket(file: &FileStat) -> bool {
 }
 
 impl Call {
-    fn number(&self) -> i64 {
+    pub(super) fn number(&self) -> i64 {
         self.name.id().into()
     }
 
