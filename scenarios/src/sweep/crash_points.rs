@@ -134,9 +134,7 @@ impl<'a> CrashPoints<'a> {
             return Err(Box::new(output.record));
         }
         let mut round = CrashRound::default();
-        for point in &output.crash_points {
-            self.add_cases(&mut round, &[], point);
-        }
+        self.add_points(&mut round, &[], &output.crash_points);
         Ok(self.shuffled(round))
     }
 
@@ -160,9 +158,8 @@ impl<'a> CrashPoints<'a> {
                     let later = output.crash_points.iter();
                     let later = later
                         .filter(|point| point.host == first.host && point.number > first.point);
-                    for point in later.take_while(|point| point.is_recovery) {
-                        self.add_cases(&mut result.recoveries, case, point);
-                    }
+                    let recovery = later.take_while(|point| point.is_recovery);
+                    self.add_points(&mut result.recoveries, case, recovery);
                 }
                 (Verdict::Pass | Verdict::Vacuous, _) => {}
             }
@@ -209,27 +206,23 @@ impl<'a> CrashPoints<'a> {
         self.runner.run(&self.unit_of(case), self.seed, &RunOptions::default())
     }
 
-    /// Adds the cases that crash a host at `point`, after the `earlier` crashes.
-    fn add_cases(&self, round: &mut CrashRound, earlier: &[PointCrash], point: &PassedPoint) {
-        if point.time.nanos() >= self.heal_ns {
-            return;
-        }
-        if !point.is_distinct {
-            round.skipped += 1;
-            return;
-        }
-        let mut add = |lose, only| {
-            let crash = PointCrash { host: point.host, point: point.number, lose, only };
-            round.cases.push([earlier, &[crash]].concat());
-        };
-        // Unsynced writes may be lost, kept in the page cache, torn or reordered.
-        add(CrashLoss::Strict, None);
-        if point.unsynced_operations > 0 {
-            add(CrashLoss::Nothing, None);
-            add(CrashLoss::Torn, None);
-        }
-        for lost in reordered_losses(point.unsynced_operations as u32) {
-            add(CrashLoss::Reorder, Some(lost));
+    /// Adds the cases that crash a host at each of the `points`, after the `earlier` crashes.
+    fn add_points<'p>(
+        &self,
+        round: &mut CrashRound,
+        earlier: &[PointCrash],
+        points: impl IntoIterator<Item = &'p PassedPoint>,
+    ) {
+        let mut previous = None;
+        for point in points.into_iter().filter(|point| point.time.nanos() < self.heal_ns) {
+            if point.is_distinct {
+                for crash in crashes_at(point, previous) {
+                    round.cases.push([earlier, &[crash]].concat());
+                }
+            } else {
+                round.skipped += 1;
+            }
+            previous = Some(point);
         }
     }
 
@@ -239,6 +232,26 @@ impl<'a> CrashPoints<'a> {
         Streams::new(self.seed).open(Purpose::Scenario, 0).shuffle(&mut round.cases);
         round
     }
+}
+
+/// The crashes that lose the unsynced writes, keep them in the page cache, tear and reorder them.
+fn crashes_at(point: &PassedPoint, previous: Option<&PassedPoint>) -> Vec<PointCrash> {
+    let crash = |lose, only| PointCrash { host: point.host, point: point.number, lose, only };
+    let mut crashes = vec![crash(CrashLoss::Strict, None)];
+    if point.unsynced_operations > 0 {
+        crashes.extend([crash(CrashLoss::Nothing, None), crash(CrashLoss::Torn, None)]);
+    }
+    let follows_operation = previous.is_some_and(|previous| {
+        previous.host == point.host && previous.unsynced_operations + 1 == point.unsynced_operations
+    });
+    for lost in reordered_losses(point.unsynced_operations as u32) {
+        // Without its latest operation, this point equals the previous one, which loses the rest.
+        let is_covered = follows_operation && matches!(lost[..], [0, _, ..]);
+        if !is_covered {
+            crashes.push(crash(CrashLoss::Reorder, Some(lost)));
+        }
+    }
+    crashes
 }
 
 /// The sets of operations that reordering loses in turn: each subset of the latest ones, and each

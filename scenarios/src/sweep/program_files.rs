@@ -63,7 +63,7 @@ pub(super) fn require_same_program(shards: &[PathBuf]) -> Result<(), StoreError>
     for folder in shards {
         if let Some(name) = hashes.add_results(folder)? {
             return Err(StoreError::Refused(format!(
-                "`{}` has runs with another version of `{name}`: repeat all shards with one version",
+                "`{}` has runs with another version of `{name}`: run all shards with one version",
                 folder.display()
             )));
         }

@@ -189,12 +189,15 @@ fn check_sqlite(seedbed: &Path, workloads: &[String]) -> Result<()> {
 
 fn crash_at_each_point(seedbed: &Path, name: &str, workload: &str, exit: Exit) -> Result<()> {
     let example = Example::prepare(seedbed, name)?;
-    let load = json!([{ workload: { "clients": 2, "rate": "20/s", "timeout": "300ms" } }]);
+    // The short timeout leaves time for a write after two crashes.
+    let load = json!([{ workload: { "clients": 2, "rate": "20/s", "timeout": "50ms" } }]);
     let run = example
         .run()
         .args(["--crash-points", "--set", "faults=[]", "--set", "end.heal_at=400ms"])
         .args(["--set", &format!("params.workload={workload}")])
         .args(["--set", &format!("workloads={load}")]);
+    // Only a pass needs all of the thousands of crashes during recovery.
+    let run = if matches!(exit, Exit::Violated) { run.args(["--for", "2m"]) } else { run };
     let output = expect_exit(run, exit)?;
     println!("{}", output.lines().last().unwrap_or_default());
     Ok(())

@@ -21,7 +21,7 @@ use crate::wire::Ending;
 
 /// The most threads of a program, over all its processes.
 pub(super) const THREADS_MAX: usize = 4096;
-/// A turn may take this much CPU time for free. Tracing is slow, and a loop that only polls is fine.
+/// A turn may take this much CPU time for free. Tracing is slow, and a polling loop is fine.
 const FREE_TIME_PER_TURN: Duration = Duration::from_micros(100);
 /// All threads together may use `cpu_limit` this many times in one simulated second.
 const CPU_LIMITS_PER_SECOND: u32 = 20;
