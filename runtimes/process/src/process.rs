@@ -15,6 +15,8 @@ use seedbed_sim::{Context, DiskResult, LogLevel, Node, NodeId, Obstacle, SyncTok
 use crate::platform::{SupervisorLink, describe_machine};
 use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput};
 
+/// The exit of a shell, of `env` and of the dynamic linker if a file is missing.
+const COMMAND_NOT_FOUND: ExitReason = ExitReason::Code(127);
 /// The number of lines that [`Process::describe_log`] shows.
 const LOG_LINES_KEPT: usize = 12;
 /// A message shows at most this many characters of one line.
@@ -247,6 +249,14 @@ impl Process {
             Ending::NotSimulated(problem) => give_up(ctx, NOT_SIMULATED, &(problem + &log)),
         };
         match self.excuses.excuse(ctx, &reason, &log) {
+            // The program may work in the user's shell, which has another `PATH`.
+            None if reason == COMMAND_NOT_FOUND && says_not_found(&log) => {
+                let problem = format!(
+                    "has a program that cannot find a command or a library. It gets no variable \
+                     of your shell: set `PATH` in `params.environment`, or with `--env PATH`{log}"
+                );
+                give_up(ctx, CANNOT_START, &problem)
+            }
             None => return Some(reason),
             Some(DiskTrouble::FailedSync) if self.reboots_after_failed_sync => ctx.reboot(),
             Some(_) => ctx.crash(),
@@ -286,6 +296,10 @@ impl Process {
     pub fn unfinished_line(&self) -> String {
         String::from_utf8_lossy(&self.stdout.partial).into_owned()
     }
+}
+
+fn says_not_found(log: &str) -> bool {
+    log.contains("not found") || log.contains("No such file")
 }
 
 /// The last line of a log that reports an error. If it ends in a colon, the next line continues it.

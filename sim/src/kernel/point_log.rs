@@ -27,8 +27,8 @@ pub struct PassedPoint {
     pub is_distinct: bool,
     /// An upper bound on the disk's unsynced operations. With 0, the crash model does not matter.
     pub unsynced_operations: u64,
-    /// Whether the step is a boot, or one of the steps right after it that change the disk. A runtime
-    /// can declare a longer recovery.
+    /// Whether the step is a boot, or one of the steps right after it that change the disk.
+    /// A runtime can declare a longer recovery.
     pub is_recovery: bool,
 }
 

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::hint::black_box;
 use std::io::{Read, Write};
 use std::os::unix::fs::symlink;
+use std::os::unix::net::{UnixDatagram, UnixListener, UnixStream};
 use std::time::Duration;
 use std::{env, fs, thread};
 
@@ -45,6 +46,24 @@ fn no_path_opens_a_real_pipe() {
         assert_unknown(&cluster, "not-simulated", "pipe or device of the real machine");
     }
     assert_eq!(reader.read(&mut [0]).unwrap(), 0);
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn no_link_leads_to_a_real_socket() {
+    let mut cluster = guest(|| {
+        // For the supervisor, the link leads to these two sockets.
+        let _decoys = (UnixListener::bind("stream"), UnixDatagram::bind("datagram"));
+        symlink("/proc/self/cwd", "/tmp/link").unwrap();
+        env::set_current_dir(env::var("FOLDER").unwrap()).unwrap();
+        say(UnixStream::connect("/tmp/link/stream").is_ok());
+        say(UnixDatagram::unbound().unwrap().send_to(b"x", "/tmp/link/datagram").is_ok());
+    });
+    let folder = tempfile::tempdir().unwrap();
+    let _listener = UnixListener::bind(folder.path().join("stream")).unwrap();
+    let _receiver = UnixDatagram::bind(folder.path().join("datagram")).unwrap();
+    cluster.spec.environment.insert("FOLDER".to_owned(), folder.path().display().to_string());
+    assert_eq!(cluster.run(0).lines(), ["false", "false"]);
 }
 
 #[test]

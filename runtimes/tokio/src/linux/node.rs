@@ -54,6 +54,8 @@ struct Instance<P: Program> {
     excuses: RefCell<Excuses>,
     /// Whether a graceful stop has begun.
     is_stopping: Cell<bool>,
+    /// Whether a request or a packet has arrived.
+    has_had_input: Cell<bool>,
 }
 
 /// The host's reaction to the end of its process.
@@ -79,11 +81,13 @@ pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P
         decoders: RefCell::default(),
         excuses: RefCell::default(),
         is_stopping: Cell::new(false),
+        has_had_input: Cell::new(false),
     });
     let crashed = INSTANCES.with_borrow_mut(|all| all.insert(ctx.me().index(), instance.clone()));
     // Dropping its channel would wake the threads of the crashed process.
     std::mem::forget(crashed);
 
+    ctx.set_recovering(true);
     process.begin_step(ctx);
     process.spawn(STACK_BYTES, move || run_main(host));
     let mut state = P::default();
@@ -108,6 +112,9 @@ pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event:
     let instance = instance.downcast::<Instance<P>>().expect("all hosts run the same program");
     let process = instance.process;
     process.begin_step(ctx);
+    if !matches!(event, Event::Timer(_) | Event::Synced(..)) {
+        instance.has_had_input.set(true);
+    }
     match event {
         Event::Timer(HostTimer::WakeUp) => instance.timer.set(None),
         Event::Timer(HostTimer::Stop) => {
@@ -181,6 +188,10 @@ impl<P: Program> Instance<P> {
         }
 
         let deadline = self.process.next_deadline();
+        // tokio sleeps in the call with which it waits for input, so a timer extends a recovery.
+        if (deadline.is_none() || self.has_had_input.get()) && self.process.is_idle() {
+            ctx.set_recovering(false);
+        }
         if self.timer.replace(deadline) != deadline {
             match deadline {
                 Some(at) => {

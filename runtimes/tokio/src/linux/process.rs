@@ -177,6 +177,13 @@ impl Process {
         self.thread_count() > 1 && self.random_below(CALLS_PER_PREEMPTION) == 0
     }
 
+    /// Whether no thread is stalled, or waits for a sync.
+    pub(super) fn is_idle(&self) -> bool {
+        let is_syncing = |thread: &&Thread| matches!(thread.wait.get(), Wait::Sync(_));
+        !self.threads.borrow().iter().any(is_syncing)
+            && self.run.stalled.borrow().iter().all(|(host, _)| *host != self.host)
+    }
+
     /// Whether a thread of another host is stalled.
     pub(super) fn has_stalled_neighbour(&self) -> bool {
         self.run.stalled.borrow().iter().any(|(host, _)| *host != self.host)

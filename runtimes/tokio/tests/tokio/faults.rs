@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::probe::{Probe, Trial, cases};
 
-cases![echo, count_datagrams, reread, write_and_sync, sync_beside_timer, clocks];
+cases![echo, count_datagrams, reread, recover_slowly, write_and_sync, sync_beside_timer, clocks];
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -93,6 +93,28 @@ fn only_a_power_failure_loses_unsynced_files() {
     };
     assert_eq!(after("nothing"), "kept cached");
     assert_eq!(after("strict"), "kept missing");
+}
+
+/// Writes after a sleep, and again after its first input.
+async fn recover_slowly(host: Host<Probe>) -> Result<String> {
+    let socket = UdpSocket::bind("0.0.0.0:9").await?;
+    sleep(SECOND).await;
+    std::fs::write("/data/repaired", "x")?;
+    socket.send_to(b"x", if host.me().index() == 0 { "n2:9" } else { "n1:9" }).await?;
+    sleep(2 * SECOND).await;
+    std::fs::write("/data/later", "x")?;
+    Ok(String::new())
+}
+
+#[test]
+fn a_recovery_lasts_until_the_program_waits_after_input() {
+    let never = json!({ "crash": { "at": "0s", "select": "n1", "point": 1_000_000 } });
+    let output = Trial::of("recover_slowly").with("nodes", json!(2)).fault(never).output();
+    let is_recovery_at = |second: u64| {
+        let mut points = output.crash_points.iter();
+        points.find(|point| point.time.nanos() / 1_000_000_000 == second).unwrap().is_recovery
+    };
+    assert!(is_recovery_at(1) && !is_recovery_at(3));
 }
 
 async fn write_and_sync(_: Host<Probe>) -> Result<String> {

@@ -150,3 +150,11 @@ fn a_machine_without_user_namespaces_gets_one_clear_error() {
     let line = format!("unshare -Ur sh -c '{forbid} && \"$SEEDBED\" sweep {OPTIONS}'");
     assert_says(&shell(&project("1"), "one/app", &line), 1, &["needs user namespaces"]);
 }
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
+fn a_command_outside_the_fixed_path_is_not_the_programs_bug() {
+    let folder = ready_folder();
+    folder.write("scenario.json", script_scenario(json!(["sh", "-c", "own-tool"])).to_string());
+    assert_says(&folder.run("run scenario.json --allow-run sh"), 5, &["set `PATH`"]);
+}
