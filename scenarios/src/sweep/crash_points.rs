@@ -255,12 +255,11 @@ fn crashes_at(point: &PassedPoint, previous: Option<&PassedPoint>) -> Vec<PointC
 }
 
 /// The sets of operations that reordering loses in turn: each subset of the latest ones, and each
-/// older one alone. Other crash models lose none and all.
+/// older one alone. Even the loss of all differs from `strict`: a file may keep its new length.
 fn reordered_losses(unsynced: u32) -> Vec<Vec<u32>> {
     let latest = unsynced.min(SUBSET_OPERATIONS);
     let subset = |mask: u32| Vec::from_iter((0..latest).filter(|bit| mask & (1 << bit) != 0));
-    let losses = (1..1 << latest).map(subset).chain((latest..unsynced).map(|older| vec![older]));
-    losses.filter(|lost| lost.len() < unsynced as usize).collect()
+    (1..1 << latest).map(subset).chain((latest..unsynced).map(|older| vec![older])).collect()
 }
 
 fn order_of(case: &[PointCrash]) -> Vec<(u64, NodeId, u8, Option<Vec<u32>>)> {
