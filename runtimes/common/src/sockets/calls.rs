@@ -170,8 +170,9 @@ impl SocketCall<'_> {
         const SIOCATMARK: u64 = 0x8905;
         let count = match request {
             libc::FIONREAD => self.socket.ask(Request::CountUnread)?.count,
-            // No urgent data exists, and the simulator has no acknowledgements to count.
-            SIOCATMARK | libc::TIOCOUTQ => 0,
+            // No urgent data exists, and a datagram leaves at once.
+            SIOCATMARK => 0,
+            libc::TIOCOUTQ if self.socket.status().socket_type.is_udp() => 0,
             libc::TCGETS | libc::TCGETS2 | libc::TIOCGWINSZ | libc::TIOCGPGRP => {
                 return fail(libc::ENOTTY);
             }

@@ -11,7 +11,7 @@ use crate::errno::CallResult;
 /// The options and flags that are accepted without an effect, each with the reason.
 pub const HARMLESS: &[(&str, &str)] = &[
     (
-        "`TCP_NODELAY`, `TCP_CORK`, `TCP_QUICKACK`, `TCP_MAXSEG`; `MSG_MORE` and `MSG_EOR` on a stream",
+        "`TCP_NODELAY`, `TCP_CORK`, `TCP_QUICKACK`, `TCP_MAXSEG`, `MSG_MORE`, `MSG_EOR`",
         "They change only the size and the timing of segments. Each write leaves at once.",
     ),
     (
@@ -41,7 +41,7 @@ pub const HARMLESS: &[(&str, &str)] = &[
     ),
     ("`MSG_ZEROCOPY`", "Linux also ignores it without `SO_ZEROCOPY`."),
     (
-        "the statistics of `TCP_INFO` and `SIOCOUTQ`",
+        "the statistics of `TCP_INFO`",
         "They read 0, apart from the state. The simulator has no acknowledgements to count.",
     ),
 ];

@@ -104,7 +104,7 @@ impl UnixSocket {
         }
     }
 
-    /// Takes one message, or a part of the stream. A part ends with the first write that has rights.
+    /// Takes one message, or a part of the stream. A write with rights ends the part.
     fn take_input(&mut self, incoming: Incoming) -> CallResult<UnixMessage> {
         let is_stream = self.options.socket_type.is_stream();
         let sender_name = self.input[0].sender_name.clone();

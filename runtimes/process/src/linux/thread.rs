@@ -1,5 +1,7 @@
 //! The state of a traced thread between its turns.
 
+use std::os::fd::OwnedFd;
+
 use std::cell::Cell;
 
 use seedbed_linux::scheduling::ThreadSettings;
@@ -70,6 +72,8 @@ pub(super) struct Thread {
     /// The registers at the entry of its latest system call.
     pub(super) registers: Registers,
     pub(super) call: CallProgress,
+    /// The socket on which its call waits. As on Linux, another thread's `close` ends neither.
+    pub(super) awaited_socket: Option<OwnedFd>,
     /// The futex that the kernel clears when the thread ends, or 0.
     pub(super) exit_futex: u64,
     /// Whether a signal has been sent to it or its process since it last ran.
@@ -100,6 +104,7 @@ impl Thread {
             state: ThreadState::Ready { signal: 0 },
             registers: id.registers(),
             call: CallProgress::default(),
+            awaited_socket: None,
             exit_futex: 0,
             may_have_signal: false,
             may_have_pending: true,

@@ -5,6 +5,7 @@ use std::net::{TcpListener, TcpStream, ToSocketAddrs as _};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use nix::sys::socket::{setsockopt, sockopt};
 use nix::sys::utsname::uname;
 use seedbed_sim::{CrashModel, Fault, NodeId};
 
@@ -88,4 +89,34 @@ fn only_the_names_of_hosts_resolve() {
         }
     });
     assert_eq!(cluster.run(0).lines(), ["Some([10.0.0.1:1])", "Some([127.0.0.1:1])", "None"]);
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn only_its_options_save_a_socket_from_hanging_for_15_minutes() {
+    let mut cluster = guest(|| {
+        let _listener = TcpListener::bind("0.0.0.0:7").unwrap();
+        thread::sleep(MOMENT);
+        let [limited, idle, plain] = [(); 3].map(|()| TcpStream::connect("n2:7").unwrap());
+        let start = Instant::now();
+        setsockopt(&limited, sockopt::TcpUserTimeout, &3_000).unwrap();
+        setsockopt(&idle, sockopt::KeepAlive, &true).unwrap();
+        setsockopt(&idle, sockopt::TcpKeepIdle, &10).unwrap();
+        setsockopt(&idle, sockopt::TcpKeepInterval, &2).unwrap();
+        setsockopt(&idle, sockopt::TcpKeepCount, &3).unwrap();
+        thread::sleep(Duration::from_secs(2));
+        for mut stream in [&limited, &plain] {
+            stream.write_all(b"x").unwrap();
+        }
+        for mut stream in [limited, idle, plain] {
+            let error = stream.read(&mut [0]).unwrap_err().kind();
+            say(format!("{error} at {:.0}", start.elapsed().as_secs_f64()));
+        }
+    });
+    cluster.hosts = 2;
+    let mut run = cluster.start(0);
+    run.until_ms(1_000);
+    run.sim.inject(Fault::Crash(OTHER, Some(CrashModel::Strict)));
+    run.until_ms(1_000_000);
+    assert_eq!(run.lines(), ["timed out at 5", "timed out at 16", "timed out at 927"]);
 }

@@ -1,7 +1,7 @@
 //! A program cannot change the real machine by mistake.
 
 use std::net::{TcpListener, TcpStream};
-use std::os::unix::net::{UnixListener, UnixStream};
+use std::os::unix::net::{UnixDatagram, UnixListener, UnixStream};
 use std::{env, fs};
 
 use nix::unistd::AccessFlags;
@@ -64,6 +64,8 @@ fn no_connection_reaches_the_real_machine() {
     let mut cluster = guest(|| {
         say(TcpStream::connect(env::var("PORT").unwrap()).unwrap_err().kind());
         say(UnixStream::connect(env::var("SOCKET").unwrap()).unwrap_err().kind());
+        let through_link = format!("/proc/self/root{}", env::var("SOCKET").unwrap());
+        say(UnixDatagram::unbound().unwrap().send_to(b"x", through_link).unwrap_err().kind());
     });
     // The program sees this folder, unlike one in `/tmp`.
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
@@ -72,7 +74,10 @@ fn no_connection_reaches_the_real_machine() {
         (TcpListener::bind("127.0.0.1:0").unwrap(), UnixListener::bind(&path).unwrap());
     let port = tcp.local_addr().unwrap().to_string();
     cluster.spec.environment = [("PORT".to_owned(), port), ("SOCKET".to_owned(), path)].into();
-    assert_eq!(cluster.run(0).lines(), ["connection refused", "entity not found"]);
+    assert_eq!(
+        cluster.run(0).lines(),
+        ["connection refused", "entity not found", "entity not found"]
+    );
 }
 
 #[test]

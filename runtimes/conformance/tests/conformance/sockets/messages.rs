@@ -3,15 +3,15 @@
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, Write};
 use std::net::UdpSocket;
-use std::os::fd::{AsRawFd, OwnedFd};
-use std::os::unix::net::{UnixDatagram, UnixStream};
+use std::os::fd::AsRawFd;
+use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::ptr::null_mut;
 use std::thread;
 
 use libc::{IPPROTO_IP, IPPROTO_IPV6, MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 
-use super::raw::{self, events, receive, send, set, settle, tcp_pair, udp_pair};
+use super::raw::{self, events, receive, send, set, settle, streams, tcp_pair, udp_pair};
 use crate::harness::Transcript;
 
 subjects![
@@ -23,13 +23,6 @@ subjects![
     a_file_is_sent,
     urgent_data
 ];
-
-/// The two ends of a TCP connection, and those of a Unix stream.
-fn streams() -> io::Result<[[File; 2]; 2]> {
-    let (tcp, unix) = (tcp_pair()?, UnixStream::pair()?);
-    let pairs: [[OwnedFd; 2]; 2] = [[tcp.0.into(), tcp.1.into()], [unix.0.into(), unix.1.into()]];
-    Ok(pairs.map(|pair| pair.map(File::from)))
-}
 
 fn flags_of_streams(log: &mut Transcript, _: &Path) -> io::Result<()> {
     for [mut writer, mut reader] in streams()? {

@@ -1,8 +1,10 @@
 //! Thin wrappers of the C functions, for arguments that `std` and `nix` do not allow.
 
+use std::fs::File;
 use std::io;
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -58,6 +60,13 @@ pub fn get(socket: &impl AsRawFd, level: i32, name: i32) -> nix::Result<Vec<i32>
 pub fn tcp_pair() -> io::Result<(TcpStream, TcpStream)> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     Ok((TcpStream::connect(listener.local_addr()?)?, listener.accept()?.0))
+}
+
+/// The two ends of a TCP connection, and those of a Unix stream.
+pub fn streams() -> io::Result<[[File; 2]; 2]> {
+    let (tcp, unix) = (tcp_pair()?, UnixStream::pair()?);
+    let pairs: [[OwnedFd; 2]; 2] = [[tcp.0.into(), tcp.1.into()], [unix.0.into(), unix.1.into()]];
+    Ok(pairs.map(|pair| pair.map(File::from)))
 }
 
 /// A sender that is connected to a receiver.

@@ -12,10 +12,12 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::select::{FdSet, select};
 use nix::sys::time::TimeVal;
 
-use super::raw::{bind, connect, events, get, listen, open, settle, tcp_pair, udp_pair};
+use super::raw::{
+    MOMENT, bind, connect, events, get, listen, open, settle, streams, tcp_pair, udp_pair,
+};
 use crate::harness::Transcript;
 
-subjects![events_of_each_state, select_counts_down];
+subjects![events_of_each_state, select_counts_down, close_does_not_wake_a_reader];
 
 #[track_caller]
 fn report(log: &Transcript, socket: &impl AsFd) -> io::Result<()> {
@@ -83,5 +85,21 @@ fn select_counts_down(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let (mut readers, mut time) = (FdSet::new(), TimeVal::new(99, 0));
     readers.insert(server.as_fd());
     log.value((select(None, &mut readers, None, None, &mut time), time.tv_sec() / 10));
+    Ok(())
+}
+
+/// A program that closes a socket to stop its reading thread hangs on Linux.
+fn close_does_not_wake_a_reader(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    for [peer, own] in streams()? {
+        let fd = own.as_raw_fd();
+        let reader =
+            std::thread::spawn(move || unsafe { libc::read(fd, [0_u8].as_mut_ptr().cast(), 1) });
+        std::thread::sleep(10 * MOMENT);
+        drop(own);
+        settle();
+        log.value((reader.is_finished(), events(&peer)));
+        drop(peer);
+        log.value(reader.join().unwrap());
+    }
     Ok(())
 }

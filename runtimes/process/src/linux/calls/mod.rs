@@ -170,6 +170,7 @@ impl Supervisor {
             return Err(Errno::EINVAL);
         }
         let subjects = [
+            Supervisor::resume_socket_call,
             Supervisor::stand_in_call,
             Supervisor::real_file_call,
             Supervisor::proc_link_call,
@@ -195,6 +196,7 @@ impl Supervisor {
 
     /// Passes the result to the thread, and records the call.
     fn finish_call(&mut self, call: &Call, outcome: Outcome) {
+        self.may_close |= self.thread(call.thread).awaited_socket.take().is_some();
         let result = match outcome {
             Outcome::Return(value) => {
                 skip_call(call.thread, call.registers, value);

@@ -124,7 +124,7 @@ impl Supervisor {
         let descriptor = self.borrow(call, call.arguments[0])?;
         let file = fstat(&descriptor)?;
         if is_socket(&file) {
-            return self.call_on_socket(call, &descriptor, &file);
+            return self.call_on_socket(call, descriptor, &file);
         }
         if self.data.has(&file) {
             return self.read_data(call, &descriptor, &file);
@@ -163,7 +163,7 @@ impl Supervisor {
         let file = fstat(&descriptor)?;
         self.thread(call.thread).count_transfer();
         if is_socket(&file) {
-            return self.call_on_socket(call, &descriptor, &file);
+            return self.call_on_socket(call, descriptor, &file);
         }
         let bytes = gather(call, &buffers_of(call)?, 0..TRANSFER_BYTES_MAX)?;
         if !self.thread(call.thread).call.has_blocked {

@@ -97,7 +97,10 @@ impl Io {
 
     pub(super) fn pipe_readiness(&self, end: &PipeEnd) -> i32 {
         let peer = end.peer.and_then(|id| self.descriptions.get(&id)).map(|peer| &peer.object);
-        let is_full = matches!(peer, Some(Object::Pipe(peer)) if peer.input.len() + libc::PIPE_BUF > PIPE_BYTES);
+        let is_full = match peer {
+            Some(Object::Pipe(peer)) => peer.input.len() + libc::PIPE_BUF > PIPE_BYTES,
+            _ => false,
+        };
         let mut events = 0;
         if !end.input.is_empty() {
             events |= READABLE;

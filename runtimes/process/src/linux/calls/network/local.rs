@@ -14,6 +14,7 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::libc;
 use nix::poll::PollFlags;
 use nix::sys::socket::{self, SockType, UnixAddr, getsockopt, sockopt};
+use nix::sys::stat::fstat;
 use seedbed_linux::errno::{self, CallError};
 use seedbed_linux::memory::CallerMemory;
 use seedbed_linux::sockets::{MessageLayout, RawAddress, automatic_name, flags_of_call};
@@ -110,6 +111,10 @@ impl Supervisor {
             if readiness(socket, awaited).is_empty() {
                 return self.wait_for_local_socket(call, socket);
             }
+            let named = self.borrow(call, call.arguments[0]).and_then(fstat);
+            if named.map(|file| file.st_ino) != Ok(fstat(socket)?.st_ino) {
+                return self.finish_without_descriptor(call, socket);
+            }
         }
         if let Err(error) = check_wait(call, socket).and_then(|()| self.inspect_output(call)) {
             return self.fail_call(error);
@@ -125,6 +130,25 @@ impl Supervisor {
             return Ok(Outcome::Executed(self.execute_locally(call, None)));
         }
         self.execute_blocking(call, socket)
+    }
+
+    /// Ends a blocked call whose descriptor another thread has closed, usually after `shutdown`.
+    /// The program can no longer make the call itself.
+    fn finish_without_descriptor(&mut self, call: &Call, socket: &OwnedFd) -> CallResult {
+        let peek = socket::MsgFlags::MSG_PEEK | socket::MsgFlags::MSG_DONTWAIT;
+        let is_shut_down = readiness(socket, PollFlags::empty()) == PollFlags::POLLHUP;
+        let is_plain_read = matches!(call.name, Sysno::read | Sysno::readv)
+            || (call.name == Sysno::recvfrom && call.arguments[4] == 0);
+        if is_plain_read
+            && is_stream(socket)
+            && socket::recv(socket.as_raw_fd(), &mut [0], peek)? == 0
+        {
+            return Ok(Outcome::Return(self.thread(call.thread).call.transferred as i64));
+        }
+        if matches!(call.name, Sysno::accept | Sysno::accept4) && is_shut_down {
+            return Err(Errno::EINVAL);
+        }
+        self.refuse("a call on a Unix socket that another thread has closed meanwhile")
     }
 
     fn execute_locally(&mut self, call: &Call, changed: Option<Registers>) -> i64 {

@@ -115,7 +115,7 @@ impl Supervisor {
         };
         let file = fstat(&descriptor).ok()?;
         if is_socket(&file) {
-            return Some(self.call_on_socket(call, &descriptor, &file));
+            return Some(self.call_on_socket(call, descriptor, &file));
         }
         on_other
     }
@@ -159,12 +159,28 @@ impl Supervisor {
         result
     }
 
+    /// Continues a blocked call, whose descriptor another thread may have closed or replaced.
+    pub(super) fn resume_socket_call(&mut self, call: &Call) -> Option<CallResult> {
+        let socket = self.thread(call.thread).awaited_socket.take()?;
+        let result = fstat(&socket).and_then(|file| self.use_socket(call, &socket, &file));
+        self.thread(call.thread).awaited_socket = Some(socket);
+        Some(result)
+    }
+
     pub(super) fn call_on_socket(
         &mut self,
         call: &Call,
-        socket: &OwnedFd,
+        socket: OwnedFd,
         file: &FileStat,
     ) -> CallResult {
+        let result = self.use_socket(call, &socket, file);
+        if let Ok(Outcome::Block(_)) = result {
+            self.thread(call.thread).awaited_socket = Some(socket);
+        }
+        result
+    }
+
+    fn use_socket(&mut self, call: &Call, socket: &OwnedFd, file: &FileStat) -> CallResult {
         match call.name {
             Sysno::sendfile => return self.send_file(call, socket, file),
             Sysno::preadv2 | Sysno::pwritev2 => {
@@ -237,11 +253,9 @@ impl Supervisor {
         response
     }
 
-    /// Whether the call works on a simulated socket, or sends a file. The real call must not run.
+    /// Whether the call waits on a socket.
     pub(super) fn is_on_socket(&self, call: &Call) -> bool {
-        let file = self.borrow(call, call.arguments[0]).and_then(fstat);
-        let is_simulated = file.is_ok_and(|file| self.sockets.status_of(&file).is_some());
-        call.name == Sysno::sendfile || (call.works_on_sockets() && is_simulated)
+        self.threads[&call.thread].awaited_socket.is_some()
     }
 
     pub(in crate::linux) fn on_socket_events(&mut self, changed: &[SocketStatus]) {
@@ -253,8 +267,11 @@ impl Supervisor {
 
     pub(in crate::linux) fn close_unused_sockets(&mut self) {
         let processes = &self.processes;
-        let is_open =
-            |device, inode| processes.keys().any(|process| process.has_open(device, inode));
+        let awaited = self.threads.values().filter_map(|thread| thread.awaited_socket.as_ref());
+        let is_open = |device, inode| {
+            awaited.clone().any(|socket| fstat(socket).is_ok_and(|file| file.st_ino == inode))
+                || processes.keys().any(|process| process.has_open(device, inode))
+        };
         for handle in self.sockets.take_closed(is_open) {
             self.ask_network(SocketQuery::Close(handle));
         }
