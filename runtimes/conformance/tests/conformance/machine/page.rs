@@ -13,13 +13,9 @@ use crate::gaps::GAPS;
 use crate::harness::Runtime;
 
 const HARMLESS: &[&[(&str, &str)]] = &[
-<<<<<<< Updated upstream
-    seedbed_linux::scheduling::HARMLESS,
-    seedbed_linux::signals::HARMLESS,
-=======
     seedbed_linux::files::HARMLESS,
     seedbed_linux::scheduling::HARMLESS,
->>>>>>> Stashed changes
+    seedbed_linux::signals::HARMLESS,
     seedbed_linux::sockets::HARMLESS,
 ];
 
