@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant, SystemTime};
 use std::{fs, thread};
 
+use seedbed_common::units::Nanos;
 use seedbed_sim::{ClockFault, Cpu, Fault};
 
 use crate::guest::guest;
@@ -63,13 +64,15 @@ fn a_fast_clock_shortens_sleeps() {
 #[test]
 #[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_slow_host_needs_longer_for_its_calls() {
-    let cluster = guest(|| {
+    let mut cluster = guest(|| {
         let start = Instant::now();
         for _ in 0..2_000 {
             fs::metadata("/").unwrap();
         }
         say(start.elapsed().as_micros());
     });
+    // Only the cost of the calls should count.
+    cluster.spec.options.stall_max = Nanos(0);
     let mut slow = cluster.start(0);
     slow.sim.inject(Fault::Slow(HOST, Cpu { speed_ppm: 10_000, ..Cpu::PLAIN }));
     slow.until_ms(10_000);

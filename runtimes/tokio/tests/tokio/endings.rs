@@ -1,7 +1,6 @@
 //! Programs that panic, crash, hang, or try to leave the simulation.
 
 use std::hint::black_box;
-use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, OnceLock, mpsc};
 use std::time::Instant;
@@ -22,9 +21,8 @@ cases![
     endless_loop,
     busy_waits,
     exit_twice,
-    io_uring,
+    message_queue,
     child_process,
-    shared_mmap,
     real_address,
     real_name,
     real_files,
@@ -152,10 +150,9 @@ async fn exit_twice(host: Host<Probe>) -> Result<String> {
 
 #[test]
 fn a_call_that_is_not_simulated_is_unknown() {
-    let expected: [(&str, &[&str]); 6] = [
-        ("io_uring", &["n1 uses the system call `io_uring_setup`", "  in tokio::endings::"]),
+    let expected: [(&str, &[&str]); 5] = [
+        ("message_queue", &["n1 uses the system call `msgget`", "  in tokio::endings::"]),
         ("child_process", &["a child process"]),
-        ("shared_mmap", &["a shared `mmap`"]),
         ("real_address", &["the address 192.0.2.1:80"]),
         ("real_name", &["the host name `example.com`"]),
         ("system_file", &["`/etc/seedbed-tokio` for writing"]),
@@ -166,19 +163,12 @@ fn a_call_that_is_not_simulated_is_unknown() {
 }
 
 /// Makes the call without the C library, as `rustix` does.
-async fn io_uring(_: Host<Probe>) -> Result<String> {
-    Ok(unsafe { syscalls::raw::syscall2(libc::SYS_io_uring_setup as usize, 8, 0) }.to_string())
+async fn message_queue(_: Host<Probe>) -> Result<String> {
+    Ok(unsafe { syscalls::raw::syscall2(libc::SYS_msgget as usize, 8, 0) }.to_string())
 }
 
 async fn child_process(_: Host<Probe>) -> Result<String> {
     Ok(std::process::Command::new("true").status()?.to_string())
-}
-
-async fn shared_mmap(_: Host<Probe>) -> Result<String> {
-    std::fs::write("/data/file", "bytes")?;
-    let file = std::fs::File::open("/data/file")?;
-    let (start, fd) = (std::ptr::null_mut(), file.as_raw_fd());
-    Ok(format!("{:?}", unsafe { libc::mmap(start, 5, libc::PROT_READ, libc::MAP_SHARED, fd, 0) }))
 }
 
 async fn real_address(_: Host<Probe>) -> Result<String> {
