@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::{Whence, lseek};
+use seedbed_linux::files::{ListedName, Listing};
 use seedbed_sim::rng::{hash_name, mix};
 use syscalls::Sysno;
 
@@ -113,24 +114,14 @@ fn inode_of(path: &Path) -> u64 {
     mix(hash_name(&path.to_string_lossy()), 0) >> 11 | 1
 }
 
-/// A `linux_dirent64`. `next` is the position of the entry after it.
-fn encode_entry(folder: &Path, name: &OsString, next: u64) -> Vec<u8> {
-    const HEADER_BYTES: usize = 19;
-    const MODE_TO_TYPE_SHIFT: u32 = 12;
-
+fn describe_entry(folder: &Path, name: &OsString) -> ListedName {
     let path = match name.as_bytes() {
         b"." => folder.to_owned(),
         b".." => folder.parent().unwrap_or(folder).to_owned(),
         _ => folder.join(name),
     };
     let mode = path.symlink_metadata().map_or(0, |metadata| metadata.mode());
-    let length = (HEADER_BYTES + name.len() + 1).next_multiple_of(8);
-    let mut bytes = [inode_of(&path), next].map(u64::to_le_bytes).concat();
-    bytes.extend((length as u16).to_le_bytes());
-    bytes.push((mode >> MODE_TO_TYPE_SHIFT) as u8);
-    bytes.extend(name.as_bytes());
-    bytes.resize(length, 0);
-    bytes
+    ListedName { name: name.as_bytes().to_vec(), inode: inode_of(&path), mode }
 }
 
 impl Supervisor {
@@ -196,35 +187,24 @@ impl Supervisor {
         Ok(Outcome::Executed(0))
     }
 
-    /// Handles `getdents64`. The descriptor's offset counts the entries, in the seed's order.
+    /// Handles `getdents64`.
     fn list_in_project(&mut self, call: &Call, folder: &Path) -> CallResult {
         let [number, address, room, ..] = call.arguments;
         let descriptor = self.borrow(call, number)?;
-        let position = lseek(&descriptor, 0, Whence::SeekCur)? as usize;
+        let position = lseek(&descriptor, 0, Whence::SeekCur)? as u64;
         let entries = fs::read_dir(folder).map_err(|_| Errno::ENOTDIR)?.flatten();
         let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
         names.retain(|name| !is_compiled_python(Path::new(name)));
-        names.sort_by_cached_key(|name| mix(self.launch.seed, hash_name(&name.to_string_lossy())));
-        names.splice(..0, [".".into(), "..".into()]);
-
-        let mut bytes = Vec::new();
-        let mut next = position;
-        for name in names.iter().skip(position) {
-            let entry = encode_entry(folder, name, next as u64 + 1);
-            if bytes.len() + entry.len() > room as u32 as usize {
-                break;
-            }
-            bytes.extend(entry);
-            next += 1;
-        }
-        if bytes.is_empty() && position < names.len() {
-            return Err(Errno::EINVAL);
-        }
-        call.thread.write(address, &bytes)?;
-        lseek(&descriptor, next as i64, Whence::SeekSet)?;
+        names.extend([".".into(), "..".into()]);
+        let listing = Listing::read(position, room as u32 as usize, self.launch.seed, || {
+            Ok(names.iter().map(|name| describe_entry(folder, name)).collect())
+        });
+        let Listing { records, position } = self.file_result(listing)?;
+        call.thread.write(address, &records)?;
+        lseek(&descriptor, position as i64, Whence::SeekSet)?;
         // The result stays out of the digest. Python lists the folder of its script, and an
         // unrelated new file there must not change the run.
-        skip_call(call.thread, call.registers, bytes.len() as i64);
+        skip_call(call.thread, call.registers, records.len() as i64);
         Ok(Outcome::Pass)
     }
 }

@@ -170,7 +170,7 @@ impl Supervisor {
     }
 
     /// Takes the result of a shared rule. The run ends if the rule needs a missing feature.
-    fn file_result<T>(&mut self, result: RuleResult<T>) -> nix::Result<T> {
+    pub(super) fn file_result<T>(&mut self, result: RuleResult<T>) -> nix::Result<T> {
         result.map_err(|error| self.fail_call(error).expect_err("the call fails"))
     }
 
