@@ -124,9 +124,9 @@ pub struct DiskSpace {
 }
 
 impl Default for DiskSpace {
-    /// An empty disk without a configured capacity.
+    /// A disk without a configured capacity. The file system itself takes some space.
     fn default() -> DiskSpace {
-        DiskSpace { total_bytes: 1 << 40, used_bytes: 0 }
+        DiskSpace { total_bytes: 1 << 40, used_bytes: 1 << 30 }
     }
 }
 

@@ -186,8 +186,9 @@ impl Volume {
 
     /// The answer to `statfs`. A fault that fills the disk lowers its capacity.
     pub fn space(&self) -> DiskSpace {
-        let total_bytes = self.inodes.capacity().unwrap_or(DiskSpace::default().total_bytes);
-        DiskSpace { total_bytes, used_bytes: self.inodes.used_bytes() }
+        let limited = |total_bytes| DiskSpace { total_bytes, used_bytes: 0 };
+        let empty = self.inodes.capacity().map_or_else(DiskSpace::default, limited);
+        DiskSpace { used_bytes: empty.used_bytes + self.inodes.used_bytes(), ..empty }
     }
 
     /// The names in a folder, including `.` and `..`.

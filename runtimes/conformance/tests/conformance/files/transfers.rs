@@ -7,6 +7,8 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::ptr::null_mut;
 
+use serde_json::json;
+
 use super::support::{PAGE, READ_WRITE, file_with, load, map, open, store, write_with_flags};
 use crate::harness::{Runtime, Transcript, Trial};
 
@@ -18,7 +20,7 @@ subjects![
     mappings_follow_the_length,
     a_large_mapping_reaches_the_file,
 ];
-verdict_subjects![direct_io_needs_alignment];
+verdict_subjects![direct_io_needs_alignment, a_removed_file_takes_space_until_it_is_closed];
 
 fn flags_of_one_write(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let mut file = file_with("file", b"abcdef")?;
@@ -146,4 +148,18 @@ fn a_large_mapping_reaches_the_file(log: &mut Transcript, _: &Path) -> io::Resul
         log.value(fs::read("file")?.last());
     }
     Ok(())
+}
+
+fn a_removed_file_takes_space_until_it_is_closed(runtime: Runtime) {
+    let trial = Trial::new(runtime, |log, _| {
+        let free_pages = || nix::sys::statvfs::statvfs(".").map(|disk| disk.blocks_available());
+        let file = file_with("file", &[1; 3 * PAGE])?;
+        fs::remove_file("file")?;
+        log.value(free_pages()?);
+        drop(file);
+        log.value(free_pages()?);
+        Ok(())
+    });
+    let hosts = json!([{ "select": "all", "disk": { "capacity": "40KiB" } }]);
+    assert_eq!(trial.with("hosts", hosts).run(0).texts(), ["7", "10"]);
 }

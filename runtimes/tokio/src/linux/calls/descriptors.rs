@@ -184,6 +184,7 @@ fn control(process: &'static Process, fd: i32, command: i32, argument: Word) -> 
             let nonblocking = if description.is_nonblocking { libc::O_NONBLOCK } else { 0 };
             return Ok((mode & !libc::O_NONBLOCK | nonblocking) as usize);
         }
+        libc::F_SETFL if argument.int() & libc::O_ASYNC != 0 => not_simulated("`O_ASYNC`"),
         libc::F_SETFL => {
             if let Object::File(file) = &mut description.object {
                 file.set_status_flags(argument.int())?;

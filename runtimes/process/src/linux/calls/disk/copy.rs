@@ -7,6 +7,7 @@ use nix::sys::uio::{pread, pwrite};
 use nix::unistd::{Whence, lseek};
 use seedbed_linux::errno::CallResult as RuleResult;
 use seedbed_linux::files::{CopiedFile, CopyCaller, Operation, TimeChange, Transfer, copy};
+use syscalls::Sysno;
 
 use super::data::real_description;
 use super::{as_rule, kind_of};
@@ -71,6 +72,13 @@ impl Supervisor {
     }
 
     pub(super) fn copy_between_files(&mut self, call: &Call) -> CallResult {
+        // The call fails with `EINVAL`. Linux allows it, so a program without a fallback is not to
+        // blame.
+        if call.name == Sysno::sendfile
+            && kind_of(&fstat(self.borrow(call, call.arguments[0])?)?) != nix::libc::S_IFREG
+        {
+            self.output.refused_calls.push("sendfile to a pipe or a device".to_owned());
+        }
         let mut copier = Copier { supervisor: self, call, sync: None };
         let result = copy(call.name, call.arguments, &mut copier, &call.thread);
         let sync = copier.sync;

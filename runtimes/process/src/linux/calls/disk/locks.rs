@@ -6,13 +6,14 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::MetadataExt;
 
 use nix::errno::Errno;
-use nix::fcntl::{FcntlArg, fcntl};
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::libc;
 use nix::sys::stat::{FileStat, fstat};
 use seedbed_linux::files::{LockKind, RangeLock};
 use syscalls::Sysno;
 
 use super::data::real_description;
+use crate::linux::calls::transfer::flags_of;
 use crate::linux::calls::{Call, CallResult, Outcome};
 use crate::linux::native::{file_tag, kernel};
 use crate::linux::supervisor::Supervisor;
@@ -87,6 +88,13 @@ impl Supervisor {
         match command as i32 {
             libc::F_SETLKW | libc::F_OFD_SETLKW => self.wait_for_lock(call),
             libc::F_SETLK | libc::F_OFD_SETLK | libc::F_SETPIPE_SZ => self.pass_with_change(),
+            // The signal would end no simulated wait.
+            libc::F_SETFL
+                if argument as i32 & libc::O_ASYNC != 0
+                    && !flags_of(&self.borrow(call, number)?)?.contains(OFlag::O_ASYNC) =>
+            {
+                Err(self.lack("`O_ASYNC`"))
+            }
             libc::F_SETLEASE => Err(self.lack("`F_SETLEASE`")),
             libc::F_NOTIFY if argument as u32 & !DN_MULTISHOT != 0 => Err(self.lack("`F_NOTIFY`")),
             file_tag::F_SETSIG | file_tag::F_GETSIG

@@ -135,6 +135,10 @@ impl Supervisor {
             return Some(self.use_descriptor(call, operation));
         }
         if let Some(code) = answer_without_support(call.name) {
+            // Most real files allow this call, so a program without a fallback is not to blame.
+            if call.name == Sysno::splice {
+                self.output.refused_calls.push("splice".to_owned());
+            }
             return Some(Err(Errno::from_raw(code)));
         }
         Some(match call.name {
