@@ -323,7 +323,7 @@ impl Contents {
             loss.bytes += (written.len() - survivors.len()) as u64;
         }
         if has_zeros {
-            loss.description += "; a file keeps its new length, with zeros";
+            loss.description += "; a new length survives with zeros";
         }
         // Do this only after all operations: a later one may make a directory reachable.
         durable.drop_unreachable();

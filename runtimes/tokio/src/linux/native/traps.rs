@@ -34,7 +34,7 @@ pub const HARMLESS_CALLS: &[i64] = &[
     libc::SYS_rt_sigreturn,
 ];
 
-/// The calls that the simulator needs: for donors, system files, mirrors, backtraces and its result.
+/// The simulator's own calls: for donors, system files, mirrors, backtraces and its result.
 const SIMULATOR_CALLS: &[i64] = &[
     #[cfg(target_arch = "x86_64")]
     libc::SYS_arch_prctl,
