@@ -156,19 +156,20 @@ fn list(path: &str) -> io::Result<String> {
 }
 
 impl PathCall {
-/// A call with two paths can have two errors at once, and Linux specifies no order for them.
-fn portable_result(&self, path: &str, slots: &mut [i32; SLOTS]) -> nix::Result<String> {
-let result = self.execute(path, slots);
-let (PathCall::Rename { to, .. } | PathCall::Link { to }) = self else { return result };
-let folder_of_target = Path::new(to).parent().map(|folder| folder.join("."));
-let has_bad_target = to.ends_with('.') || !folder_of_target.is_some_and(|folder| folder.exists());
-let has_slash = path.ends_with('/') || to.ends_with('/');
-match result {
-Err(_) if has_bad_target && fs::symlink_metadata(path).is_err() => Err(Errno::ENOENT),
-Err(Errno::ENOTEMPTY | Errno::EINVAL) if has_slash => Err(Errno::ENOTDIR),
-result => result,
-}
-}
+    /// A call with two paths can have two errors at once, and Linux specifies no order for them.
+    fn portable_result(&self, path: &str, slots: &mut [i32; SLOTS]) -> nix::Result<String> {
+        let result = self.execute(path, slots);
+        let (PathCall::Rename { to, .. } | PathCall::Link { to }) = self else { return result };
+        let folder_of_target = Path::new(to).parent().map(|folder| folder.join("."));
+        let has_bad_target =
+            to.ends_with('.') || !folder_of_target.is_some_and(|folder| folder.exists());
+        let has_slash = path.ends_with('/') || to.ends_with('/');
+        match result {
+            Err(_) if has_bad_target && fs::symlink_metadata(path).is_err() => Err(Errno::ENOENT),
+            Err(Errno::ENOTEMPTY | Errno::EINVAL) if has_slash => Err(Errno::ENOTDIR),
+            result => result,
+        }
+    }
 
     fn execute(&self, text: &str, slots: &mut [i32; SLOTS]) -> nix::Result<String> {
         use PathCall::*;

@@ -14,11 +14,43 @@ use syscalls::Sysno;
 use crate::harness::{Runtime, Transcript, Trial, TrialRun};
 
 /// The probe passes a file of the simulated disk to these calls.
-const FILE_CALLS: &[Sysno] = &[Sysno::fadvise64, Sysno::fallocate, Sysno::fchmod, Sysno::fchown, Sysno::fdatasync, Sysno::ftruncate, Sysno::futimesat, Sysno::lseek, Sysno::pwritev, Sysno::readahead, Sysno::sync_file_range, Sysno::utimensat];
+const FILE_CALLS: &[Sysno] = &[
+    Sysno::fadvise64,
+    Sysno::fallocate,
+    Sysno::fchmod,
+    Sysno::fchown,
+    Sysno::fdatasync,
+    Sysno::ftruncate,
+    Sysno::futimesat,
+    Sysno::pwritev,
+    Sysno::readahead,
+    Sysno::sync_file_range,
+    Sysno::utimensat,
+];
 
 /// The process runtime passes the probe of these calls, but supervises them for other arguments,
 /// or tracks their effect.
-const SIMULATED_OTHERWISE: &[Sysno] = &[Sysno::access, Sysno::clone, Sysno::epoll_ctl, Sysno::faccessat, Sysno::faccessat2, Sysno::fcntl, Sysno::flock, Sysno::fork, Sysno::getdents64, Sysno::kill, Sysno::mmap, Sysno::mprotect, Sysno::readlink, Sysno::readlinkat, Sysno::semctl, Sysno::shmctl, Sysno::tgkill, Sysno::tkill];
+const SIMULATED_OTHERWISE: &[Sysno] = &[
+    Sysno::access,
+    Sysno::clone,
+    Sysno::faccessat,
+    Sysno::faccessat2,
+    Sysno::fcntl,
+    Sysno::flock,
+    Sysno::fork,
+    Sysno::getdents64,
+    Sysno::kill,
+    Sysno::lseek,
+    Sysno::mmap,
+    Sysno::mprotect,
+    Sysno::readlink,
+    Sysno::readlinkat,
+    Sysno::semctl,
+    Sysno::shmctl,
+    Sysno::tgkill,
+    Sysno::tkill,
+    Sysno::vfork,
+];
 
 /// These calls work only in code that the kernel has set up, and no filter stops them there.
 const KERNEL_RETURNS: [Sysno; 3] = [Sysno::rt_sigreturn, Sysno::uprobe, Sysno::uretprobe];
@@ -36,15 +68,16 @@ pub enum Treatment {
 
 /// Makes the calls of its input, with a file or 0 as their arguments. It never runs natively.
 fn make_calls(log: &mut Transcript, _: &Path) -> io::Result<()> {
-let file = std::fs::File::create("file")?;
+    let file = std::fs::File::create("file")?;
     let own_id = process::id();
     for name in log.input.split(' ') {
         log.text(format!("probing {name}"));
         // The sleep ends the step, so the trace has this entry even if the call ends the run.
         thread::sleep(Duration::from_millis(1));
         let call = name.parse::<Sysno>().unwrap();
-let first = if FILE_CALLS.contains(&call) { file.as_raw_fd() as usize } else { 0 };
-        let result = unsafe { syscalls::raw::syscall6(call.id() as usize, first, 0, 0, 0, 0, 0) } as isize;
+        let first = if FILE_CALLS.contains(&call) { file.as_raw_fd() as usize } else { 0 };
+        let result =
+            unsafe { syscalls::raw::syscall6(call.id() as usize, first, 0, 0, 0, 0, 0) } as isize;
         if process::id() != own_id {
             unsafe { libc::_exit(0) };
         }
@@ -59,12 +92,15 @@ fn all_calls() -> impl Iterator<Item = Sysno> {
 }
 
 pub fn probe_all(runtime: Runtime) -> BTreeMap<Sysno, Treatment> {
-let mut treatments = BTreeMap::from(KERNEL_RETURNS.map(|call| (call, Treatment::PassedThrough)));
+    let mut treatments =
+        BTreeMap::from(KERNEL_RETURNS.map(|call| (call, Treatment::PassedThrough)));
     loop {
-        let rest = Vec::from_iter(all_calls().filter(|call| !treatments.contains_key(call)));
+        let mut rest = Vec::from_iter(all_calls().filter(|call| !treatments.contains_key(call)));
         if rest.is_empty() {
             return treatments;
         }
+        // The child of `vfork` overwrites the stack of its parent, so no probe may follow it.
+        rest.sort_by_key(|call| *call == Sysno::vfork);
         // A call may block for ever or end the run. The next run then continues after it.
         let names = Vec::from_iter(rest.iter().map(Sysno::name)).join(" ");
         let run = Trial::new(runtime, make_calls).input(names).tracing_calls().run(0);
@@ -79,8 +115,11 @@ let mut treatments = BTreeMap::from(KERNEL_RETURNS.map(|call| (call, Treatment::
 fn classify(runtime: Runtime, call: Sysno, run: &TrialRun) -> Treatment {
     let prefix = format!("{call} returns ");
     let result = run.entries.iter().find_map(|entry| entry.text.strip_prefix(&prefix));
-    let fixed_answer = match seedbed_linux::files::answer_without_support(call) { Some(code) => CallError::Errno(code), None => answer_unhandled(Some(call.name())) };
-match (fixed_answer, result) {
+    let fixed_answer = match seedbed_linux::files::answer_without_support(call) {
+        Some(code) => CallError::Errno(code),
+        None => answer_unhandled(Some(call.name())),
+    };
+    match (fixed_answer, result) {
         (CallError::Errno(code), Some(result)) if result == (-code).to_string() => {
             Treatment::Fails(Errno::from_raw(code))
         }
