@@ -148,11 +148,12 @@ pub use node::connections::ConnectionEvent;
 pub use node::context::Context;
 pub use node::disk_handle::DiskHandle;
 pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
-pub use node::files::{File, FileSystem, SyncToken};
+pub use node::files::{File, FileSystem, Inodes, SyncToken};
 pub use node::footprint::Footprint;
 pub use node::foreign::Foreign;
 #[doc(hidden)]
 pub use node::foreign::listed_kinds;
+pub use node::hosted::{RECOVERS, Startup};
 pub use node::isolation::{IsolatedJob, Isolation, IsolationError, Obstacle};
 pub use node::logs::{LogLevel, LogLine};
 pub use node::shared::Buggify;

@@ -6,6 +6,7 @@ use seedbed_common::generate::{Declaration, Json, json};
 use seedbed_common::{Protocol, Schema, Status, TestableService, Tolerance, options};
 use seedbed_labs::raft::Report;
 use seedbed_labs::raft::service::{RaftEvent, generated_servers};
+use seedbed_process::exits::CHILD_INVARIANT;
 use seedbed_process::{Process, ProcessOptions, ProcessSpec, quote_line};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, Op, OpId, SyncToken};
 use serde::Serialize;
@@ -133,6 +134,8 @@ impl<A: LabAdapter> Node for LabProgram<A> {
     type Timer = WakeUp;
     type Params = ProgramParams;
 
+    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[CHILD_INVARIANT];
+
     fn boot(ctx: &mut HostContext<'_, A>, params: &ProgramParams) -> Self {
         let spec = ProcessSpec {
             command: params.command.clone(),
@@ -201,6 +204,8 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
     }
 
     fn generated_fields(params: &ProgramParams) -> Declaration {
-        generated_servers().params(json!({ "process": { "cpu_limit": params.process.cpu_limit } }))
+        let ProcessOptions { cpu_limit, memory, .. } = params.process;
+        let limits = json!({ "cpu_limit": cpu_limit, "memory": memory });
+        generated_servers().params(json!({ "process": limits }))
     }
 }

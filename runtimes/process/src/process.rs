@@ -1,21 +1,22 @@
 //! [`Process`], a node's handle for its program.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::env;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use seedbed_common::options;
-use seedbed_common::units::Nanos;
+use seedbed_common::units::{Nanos, Size};
+use seedbed_linux::exits::{DiskTrouble, Excuses, ExitReason, NO_CHILD_CRASHES, NOT_SIMULATED};
+use seedbed_linux::machine;
+use seedbed_linux::stalls::STALL_MAX;
 use seedbed_sim::sockets::{SocketId, Sockets};
-use seedbed_sim::{Context, DiskResult, FileSystem, LogLevel, Node, NodeId, Obstacle, SyncToken};
+use seedbed_sim::{Context, DiskResult, LogLevel, Node, NodeId, Obstacle, SyncToken};
 
-use crate::excuses::{DiskTrouble, Excuse, Excuses};
 use crate::platform::{SupervisorLink, describe_machine};
-use crate::wire::{DiskEntry, Ending, ExitReason, Launch, StepInput, StepOutput};
+use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput};
 
-/// The variables that a program inherits, so that it finds the same interpreter as in a shell.
-const INHERITED: [&str; 2] = ["PATH", "HOME"];
+/// The exit of a shell, of `env` and of the dynamic linker if a file is missing.
+const COMMAND_NOT_FOUND: ExitReason = ExitReason::Code(127);
 /// The number of lines that [`Process::describe_log`] shows.
 const LOG_LINES_KEPT: usize = 12;
 /// A message shows at most this many characters of one line.
@@ -28,21 +29,31 @@ const ERROR_WORDS: [&str; 7] =
 
 // The properties of runs that end as unknown.
 const CANNOT_START: &str = "cannot-start";
+const OUT_OF_MEMORY: &str = "out-of-memory";
 const BUSY_LOOP: &str = "busy-loop";
-const NOT_SIMULATED: &str = "not-simulated";
 
 options! {
     /// The simulated machine of a program.
     pub struct ProcessOptions {
         /// The number of cores that the program sees. Its threads still take turns.
         #[range("1..64", usual = "1..4")]
-        pub cpus: u32 = 2,
+        pub cpus: u32 = machine::CPUS,
+        /// The memory that the program sees. If its processes use more, the run is unknown.
+        #[range("16MiB..1024GiB", usual = "4GiB..8GiB")]
+        pub memory: Size = Size(machine::MEMORY_BYTES),
+        /// A thread may stall for this long at a system call, which reveals races. Stalls take at
+        /// most about 5 % of the time. With 0, no thread stalls.
+        #[range("0s..1min", usual = "0s..1s")]
+        pub stall_max: Nanos = STALL_MAX,
+        /// Whether the machine reboots if its program exits after a failed sync. Otherwise only the
+        /// program restarts, and the page cache still shows the data that the sync has lost.
+        pub reboots_after_failed_sync: bool = false,
         /// A sleep or a timeout ends up to this much later than requested. A larger value makes
         /// programs with short sleeps faster to simulate.
         #[range("1ns..1s", usual = "50us..5ms")]
         pub timer_slack: Nanos = Nanos(500_000),
-        /// If a thread computes for this long without a system call, the run is unknown. This is
-        /// real CPU time.
+        /// If a thread computes for this long without waiting, the run is unknown. This is real CPU
+        /// time. All threads together get 20 times as much in each simulated second.
         #[range("100ms..24h", usual = "1s..10min")]
         pub cpu_limit: Nanos = Nanos::from_secs(5),
     }
@@ -53,7 +64,7 @@ options! {
 pub struct ProcessSpec {
     /// The program and its arguments. The program is a path, or a name in `PATH`.
     pub command: Vec<String>,
-    /// The environment variables in addition to `PATH` and `HOME`, by name.
+    /// The environment variables by name. `PATH`, `HOME`, `LANG` and `TZ` have fixed defaults.
     pub environment: BTreeMap<String, String>,
     /// The simulated machine.
     pub options: ProcessOptions,
@@ -73,10 +84,12 @@ pub struct Process {
     /// The input that the next step delivers.
     stdin: Vec<u8>,
     terminates: bool,
+    has_disk: bool,
     stdout: LineBuffer,
     stderr: LineBuffer,
     last_log_lines: VecDeque<String>,
     excuses: Excuses,
+    reboots_after_failed_sync: bool,
     has_exited: bool,
 }
 
@@ -104,22 +117,23 @@ impl Process {
         sockets: Option<&Sockets>,
         timer: N::Timer,
     ) -> Process {
-        let inherit = |name: &&str| Some(((*name).to_owned(), env::var(name).ok()?));
-        let mut environment: BTreeMap<_, _> = INHERITED.iter().filter_map(inherit).collect();
-        ctx.footprint().settings.extend(environment.clone());
         describe_machine(ctx.footprint());
-        environment.extend(spec.environment.clone());
+        if spec.has_disk {
+            ctx.set_recovering(true);
+        }
 
         let files = ctx.file_system();
         let launch = Launch {
             command: spec.command.clone(),
-            environment: environment.into_iter().collect(),
+            environment: spec.environment.clone().into_iter().collect(),
             host_name: ctx.me().to_string(),
             hosts: sockets.map_or_else(Vec::new, list_hosts),
-            disk: spec.has_disk.then(|| list_folder(&files, "")),
+            has_disk: spec.has_disk,
             logs_stdout: spec.logs_stdout,
             seed: ctx.rng().next(),
             cpus: spec.options.cpus,
+            memory_bytes: spec.options.memory.0,
+            stall_max_ns: spec.options.stall_max.0,
             timer_slack_ns: spec.options.timer_slack.0,
             cpu_limit: spec.options.cpu_limit.duration(),
             traces_calls: ctx.traces_calls(),
@@ -134,10 +148,12 @@ impl Process {
             link,
             stdin: Vec::new(),
             terminates: false,
+            has_disk: spec.has_disk,
             stdout: LineBuffer::default(),
             stderr: LineBuffer::default(),
             last_log_lines: VecDeque::new(),
             excuses: Excuses::default(),
+            reboots_after_failed_sync: spec.options.reboots_after_failed_sync,
             has_exited: false,
         }
     }
@@ -173,11 +189,14 @@ impl Process {
     pub fn step<N: Node>(
         &mut self,
         ctx: &mut Context<'_, N>,
-        sockets: Option<&mut Sockets>,
+        mut sockets: Option<&mut Sockets>,
         timer: N::Timer,
     ) -> Progress {
         if self.has_exited {
             return Progress::default();
+        }
+        if let Some(sockets) = &mut sockets {
+            sockets.begin_step(ctx);
         }
         let input = StepInput {
             monotonic_ns: ctx.monotonic_clock().as_nanos() as u64,
@@ -190,10 +209,8 @@ impl Process {
             Err(problem) => give_up(ctx, NOT_SIMULATED, &problem),
         };
         let now = ctx.monotonic_clock();
-        // Only the first refusal of a call can explain an exit. The host survived earlier ones.
-        let known = &ctx.footprint().refused_calls;
-        for call in output.refused_calls.iter().filter(|call| !known.contains(*call)) {
-            self.excuses.note_refused_call(call, now);
+        for call in output.refused_calls.drain(..) {
+            self.excuses.note_refusal(ctx, call);
         }
         if let Some(trouble) = self.link.take_disk_trouble() {
             self.excuses.note_disk_trouble(trouble, now);
@@ -208,9 +225,15 @@ impl Process {
             }
             self.last_log_lines.push_back(line.clone());
         }
+        if self.has_disk && output.awaits_input {
+            ctx.set_recovering(false);
+        }
         match output.idle_ns {
             Some(idle_ns) => ctx.set_timer(timer, Duration::from_nanos(idle_ns)),
             None => ctx.cancel_timer(timer),
+        }
+        for crash in &output.crashes {
+            self.on_child_crash(ctx, crash);
         }
         let exit = output.ending.and_then(|ending| self.end(ctx, ending));
         Progress { lines: self.stdout.push(&output.stdout, self.has_exited), log, exit }
@@ -221,26 +244,34 @@ impl Process {
         let log = self.describe_log();
         let reason = match ending {
             Ending::Exit(reason) => reason,
+            Ending::OutOfMemory(problem) => give_up(ctx, OUT_OF_MEMORY, &(problem + &log)),
             Ending::Stuck(problem) => give_up(ctx, BUSY_LOOP, &(problem + &log)),
             Ending::NotSimulated(problem) => give_up(ctx, NOT_SIMULATED, &(problem + &log)),
         };
-        match self.excuses.explain(&reason, ctx.monotonic_clock()) {
+        match self.excuses.excuse(ctx, &reason, &log) {
+            // The program may work in the user's shell, which has another `PATH`.
+            None if reason == COMMAND_NOT_FOUND && says_not_found(&log) => {
+                let problem = format!(
+                    "has a program that cannot find a command or a library. It gets no variable \
+                     of your shell: set `PATH` in `params.environment`, or with `--env PATH`{log}"
+                );
+                give_up(ctx, CANNOT_START, &problem)
+            }
             None => return Some(reason),
-            Some(Excuse::RefusedCall(call)) => {
-                let problem =
-                    format!("has a program that {reason} soon after seedbed refused `{call}`{log}");
-                give_up(ctx, NOT_SIMULATED, &problem)
-            }
-            Some(Excuse::Disk(trouble)) => {
-                ctx.note(|| format!("restarts: its program {reason} after an error of the disk"));
-                match trouble {
-                    DiskTrouble::FailedCall => ctx.crash(),
-                    // The page cache would still show the data that the sync has lost.
-                    DiskTrouble::FailedSync => ctx.reboot(),
-                }
-            }
+            Some(DiskTrouble::FailedSync) if self.reboots_after_failed_sync => ctx.reboot(),
+            Some(_) => ctx.crash(),
         }
         None
+    }
+
+    /// Many servers do their work in children, and would hide a crash by starting a new one.
+    fn on_child_crash<N: Node>(&self, ctx: &mut Context<'_, N>, crash: &ChildCrash) {
+        let log = self.describe_log();
+        if self.excuses.excuse(ctx, &crash.reason, &log).is_none() {
+            let (name, exit) = (&crash.name, self.describe_exit(&crash.reason));
+            let message = format!("the child process `{name}` on {} {exit}{log}", ctx.me());
+            ctx.violate(NO_CHILD_CRASHES, message);
+        }
     }
 
     /// Describes the end of the program in one line, with the log line that most likely explains
@@ -267,6 +298,10 @@ impl Process {
     }
 }
 
+fn says_not_found(log: &str) -> bool {
+    log.contains("not found") || log.contains("No such file")
+}
+
 /// The last line of a log that reports an error. If it ends in a colon, the next line continues it.
 fn last_error(log: &VecDeque<String>) -> Option<String> {
     let index = log.iter().rposition(|line| {
@@ -285,21 +320,6 @@ fn list_hosts(sockets: &Sockets) -> Vec<(String, Ipv4Addr)> {
     names.map_while(|name| Some((name.clone(), sockets.resolve(&name)?))).collect()
 }
 
-/// All names in and below a folder of the disk, parents first.
-fn list_folder(files: &FileSystem, folder: &str) -> Vec<DiskEntry> {
-    let mut entries = Vec::new();
-    for entry in files.read_dir(format!("/{folder}")).expect("no fault affects a listing") {
-        let path = format!("{folder}{}", entry.name);
-        if entry.metadata.is_dir {
-            entries.push(DiskEntry { path: path.clone(), length: None });
-            entries.extend(list_folder(files, &format!("{path}/")));
-        } else {
-            entries.push(DiskEntry { path, length: Some(entry.metadata.len) });
-        }
-    }
-    entries
-}
-
 /// Shortens a line of a program for a message.
 pub fn quote_line(line: &str) -> String {
     match line.char_indices().nth(QUOTE_CHARS_MAX) {
@@ -315,8 +335,16 @@ fn record<N: Node>(ctx: &mut Context<'_, N>, output: &mut StepOutput) {
     for call in output.calls.drain(..) {
         ctx.log(LogLevel::Debug, || call);
     }
-    ctx.footprint().files.extend(output.files_read.drain(..));
-    ctx.footprint().refused_calls.extend(output.refused_calls.drain(..));
+    ctx.footprint().settings.extend(output.settings.drain(..));
+    for file in output.files_read.drain(..) {
+        if file.is_program {
+            ctx.footprint().program_files.insert(file.name.clone());
+        }
+        ctx.footprint().files.insert(file.name, file.path);
+    }
+    for stall in &output.stalls {
+        ctx.note_stall(|| stall.to_string());
+    }
 }
 
 /// Ends the run as unknown. `problem` continues a sentence that begins with the host.

@@ -4,17 +4,20 @@
 //! answered by one [`StepOutput`]. Before that, the supervisor may send queries about the host's
 //! sockets and files; see `linux/queries.rs`.
 
-use std::fmt;
 use std::io::{self, Read, Write};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use seedbed_linux::exits::ExitReason;
+use seedbed_linux::stalls::ThreadStall;
 use seedbed_sim::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The working directory of a program.
 pub const DATA_FOLDER: &str = "/seedbed/data";
+/// The path under which a program sees the folder in which seedbed runs. It is read-only.
+pub const PROJECT_FOLDER: &str = "/seedbed/up3/up2/up1/project";
 
 /// The program to start, and its simulated machine.
 #[derive(Debug, Serialize, Deserialize)]
@@ -25,23 +28,17 @@ pub(crate) struct Launch {
     pub(crate) host_name: String,
     /// The names and addresses of all hosts. Empty if the program has no network.
     pub(crate) hosts: Vec<(String, Ipv4Addr)>,
-    /// The names on the simulated disk, parents first. `None` if the program has no such disk.
-    pub(crate) disk: Option<Vec<DiskEntry>>,
+    /// Whether the working directory is the simulated disk.
+    pub(crate) has_disk: bool,
     /// Whether standard output counts as standard error.
     pub(crate) logs_stdout: bool,
     pub(crate) seed: u64,
     pub(crate) cpus: u32,
+    pub(crate) memory_bytes: u64,
+    pub(crate) stall_max_ns: u64,
     pub(crate) timer_slack_ns: u64,
     pub(crate) cpu_limit: Duration,
     pub(crate) traces_calls: bool,
-}
-
-/// A file or folder on the simulated disk.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct DiskEntry {
-    pub(crate) path: String,
-    /// `None` for a folder.
-    pub(crate) length: Option<u64>,
 }
 
 /// The host's clocks at the start of a step, and its new input.
@@ -70,9 +67,26 @@ pub(crate) struct StepOutput {
     pub(crate) digest: u64,
     /// One line for each system call, if [`Launch::traces_calls`] is set.
     pub(crate) calls: Vec<String>,
-    pub(crate) files_read: Vec<String>,
+    /// Whether the program can do nothing until it gets input, or a timeout ends.
+    pub(crate) awaits_input: bool,
+    /// The facts about the caller on which the run depends, by name.
+    pub(crate) settings: Vec<(String, String)>,
+    pub(crate) files_read: Vec<RealFile>,
     pub(crate) refused_calls: Vec<String>,
+    pub(crate) stalls: Vec<ThreadStall>,
+    pub(crate) crashes: Vec<ChildCrash>,
     pub(crate) ending: Option<Ending>,
+}
+
+/// A file or folder of the real machine that a program has used.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct RealFile {
+    /// The name in failure files, which is the same in every clone.
+    pub(crate) name: String,
+    /// The path outside the sandbox.
+    pub(crate) path: String,
+    /// Whether it is a part of the program under test.
+    pub(crate) is_program: bool,
 }
 
 /// Why a supervisor takes no further step.
@@ -82,26 +96,17 @@ pub(crate) enum Ending {
     Exit(ExitReason),
     /// A thread reaches no system call. The text names it.
     Stuck(String),
+    /// The program has too much memory, or too many threads. The text says which.
+    OutOfMemory(String),
     /// The program needs something that is not simulated. The text says what it does.
     NotSimulated(String),
 }
 
-/// How a program has ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ExitReason {
-    /// It exited with this code.
-    Code(i32),
-    /// The signal with this name killed it.
-    Signal(String),
-}
-
-impl fmt::Display for ExitReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ExitReason::Code(code) => write!(f, "exited with code {code}"),
-            ExitReason::Signal(name) => write!(f, "was killed by {name}"),
-        }
-    }
+/// A child process that has crashed or aborted by itself.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ChildCrash {
+    pub(crate) name: String,
+    pub(crate) reason: ExitReason,
 }
 
 /// Writes a message, preceded by its length.

@@ -21,9 +21,11 @@ use crate::util::threads::parallel_for;
 const DOWNTIME: &str = "100ms";
 /// A point that no run reaches. A crash that waits for it only makes the kernel number the points.
 const UNREACHABLE_POINT: u64 = 1_000_000_000_000;
+/// A point gets a case for each subset of this many latest unsynced operations.
+const SUBSET_OPERATIONS: u32 = 4;
 
 /// One crash at a numbered point.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PointCrash {
     /// The host.
     pub host: NodeId,
@@ -31,6 +33,8 @@ pub struct PointCrash {
     pub point: u64,
     /// The fate of its unsynced writes.
     pub lose: CrashLoss,
+    /// For reordered writes: the lost operations. The latest has the number 0.
+    pub only: Option<Vec<u32>>,
 }
 
 /// The crashes of one run, in order: one, or a second one during the recovery from the first.
@@ -120,15 +124,17 @@ impl<'a> CrashPoints<'a> {
     pub fn first_round(&self) -> Result<CrashRound, Box<RunRecord>> {
         let number = self.unit.scenario.nodes.hosts()[0].number;
         let host = NodeId::host(number - 1);
-        let output =
-            self.run(&[PointCrash { host, point: UNREACHABLE_POINT, lose: CrashLoss::Torn }]);
+        let output = self.run(&[PointCrash {
+            host,
+            point: UNREACHABLE_POINT,
+            lose: CrashLoss::Torn,
+            only: None,
+        }]);
         if output.record.verdict >= Verdict::Unknown {
             return Err(Box::new(output.record));
         }
         let mut round = CrashRound::default();
-        for point in &output.crash_points {
-            self.add_cases(&mut round, &[], point);
-        }
+        self.add_points(&mut round, &[], &output.crash_points);
         Ok(self.shuffled(round))
     }
 
@@ -152,9 +158,8 @@ impl<'a> CrashPoints<'a> {
                     let later = output.crash_points.iter();
                     let later = later
                         .filter(|point| point.host == first.host && point.number > first.point);
-                    for point in later.take_while(|point| point.is_recovery) {
-                        self.add_cases(&mut result.recoveries, case, point);
-                    }
+                    let recovery = later.take_while(|point| point.is_recovery);
+                    self.add_points(&mut result.recoveries, case, recovery);
                 }
                 (Verdict::Pass | Verdict::Vacuous, _) => {}
             }
@@ -175,18 +180,25 @@ impl<'a> CrashPoints<'a> {
     pub fn unit_of(&self, case: &[PointCrash]) -> Unit {
         let mut scenario = Value::clone(&self.unit.json);
         let mut faults = scenario["faults"].as_array().cloned().unwrap_or_default();
-        for PointCrash { host, point, lose } in case {
-            faults.push(json!({ "crash": {
+        for PointCrash { host, point, lose, only } in case {
+            let mut crash = json!({
                 "at": "0s",
                 "select": host.to_string(),
                 "point": point,
                 "lose": lose,
                 "for": DOWNTIME,
-            }}));
+            });
+            if let Some(only) = only {
+                crash["only"] = json!(only);
+            }
+            faults.push(json!({ "crash": crash }));
         }
         scenario["faults"] = Value::from(faults);
         let unit = self.runner.prepare(&scenario, &self.unit.protocol).expect("a valid scenario");
-        let points = case.iter().map(|crash| format!("-{}-{}", crash.host, crash.point));
+        let points = case.iter().map(|crash| {
+            let lost = crash.only.iter().flatten().map(|number| format!("-lost{number}"));
+            format!("-{}-{}{}", crash.host, crash.point, String::from_iter(lost))
+        });
         Unit { file_stem: self.unit.file_stem.clone() + &points.collect::<String>(), ..unit }
     }
 
@@ -194,34 +206,64 @@ impl<'a> CrashPoints<'a> {
         self.runner.run(&self.unit_of(case), self.seed, &RunOptions::default())
     }
 
-    /// Adds the cases that crash a host at `point`, after the `earlier` crashes.
-    fn add_cases(&self, round: &mut CrashRound, earlier: &[PointCrash], point: &PassedPoint) {
-        if point.time.nanos() >= self.heal_ns {
-            return;
-        }
-        if !point.is_distinct {
-            round.skipped += 1;
-            return;
-        }
-        // Unsynced writes may be lost, kept in the page cache, or torn.
-        let models: &[CrashLoss] = match point.has_unsynced_writes {
-            true => &[CrashLoss::Strict, CrashLoss::Nothing, CrashLoss::Torn],
-            false => &[CrashLoss::Strict],
-        };
-        for &lose in models {
-            let crash = PointCrash { host: point.host, point: point.number, lose };
-            round.cases.push([earlier, &[crash]].concat());
+    /// Adds the cases that crash a host at each of the `points`, after the `earlier` crashes.
+    fn add_points<'p>(
+        &self,
+        round: &mut CrashRound,
+        earlier: &[PointCrash],
+        points: impl IntoIterator<Item = &'p PassedPoint>,
+    ) {
+        let mut previous = None;
+        for point in points.into_iter().filter(|point| point.time.nanos() < self.heal_ns) {
+            if point.is_distinct {
+                for crash in crashes_at(point, previous) {
+                    round.cases.push([earlier, &[crash]].concat());
+                }
+            } else {
+                round.skipped += 1;
+            }
+            previous = Some(point);
         }
     }
 
     fn shuffled(&self, mut round: CrashRound) -> CrashRound {
         // Threads add the cases in any order.
-        round.cases.sort_by_key(|case| order_of(case));
+        round.cases.sort_by_cached_key(|case| order_of(case));
         Streams::new(self.seed).open(Purpose::Scenario, 0).shuffle(&mut round.cases);
         round
     }
 }
 
-fn order_of(case: &[PointCrash]) -> Vec<(u64, NodeId, u8)> {
-    case.iter().map(|crash| (crash.point, crash.host, crash.lose as u8)).collect()
+/// The crashes that lose the unsynced writes, keep them in the page cache, tear and reorder them.
+fn crashes_at(point: &PassedPoint, previous: Option<&PassedPoint>) -> Vec<PointCrash> {
+    let crash = |lose, only| PointCrash { host: point.host, point: point.number, lose, only };
+    let mut crashes = vec![crash(CrashLoss::Strict, None)];
+    if point.unsynced_operations > 0 {
+        crashes.extend([crash(CrashLoss::Nothing, None), crash(CrashLoss::Torn, None)]);
+    }
+    let follows_operation = previous.is_some_and(|previous| {
+        previous.host == point.host && previous.unsynced_operations + 1 == point.unsynced_operations
+    });
+    for lost in reordered_losses(point.unsynced_operations as u32) {
+        // Without its latest operation, this point equals the previous one, which loses the rest.
+        let is_covered = follows_operation && matches!(lost[..], [0, _, ..]);
+        if !is_covered {
+            crashes.push(crash(CrashLoss::Reorder, Some(lost)));
+        }
+    }
+    crashes
+}
+
+/// The sets of operations that reordering loses in turn: each subset of the latest ones, and each
+/// older one alone. Even the loss of all differs from `strict`: a file may keep its new length.
+fn reordered_losses(unsynced: u32) -> Vec<Vec<u32>> {
+    let latest = unsynced.min(SUBSET_OPERATIONS);
+    let subset = |mask: u32| Vec::from_iter((0..latest).filter(|bit| mask & (1 << bit) != 0));
+    (1..1 << latest).map(subset).chain((latest..unsynced).map(|older| vec![older])).collect()
+}
+
+fn order_of(case: &[PointCrash]) -> Vec<(u64, NodeId, u8, Option<Vec<u32>>)> {
+    case.iter()
+        .map(|crash| (crash.point, crash.host, crash.lose as u8, crash.only.clone()))
+        .collect()
 }

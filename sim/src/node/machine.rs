@@ -10,11 +10,13 @@ use crate::node::connections::ConnectionTable;
 use crate::node::effects::RawEffect;
 use crate::node::files::mount::Mount;
 use crate::node::footprint::Footprint;
+use crate::node::hosted::Startup;
 use crate::node::isolation::Obstacle;
 use crate::node::logs::{self, LogCapture};
 use crate::node::shared::{Buggify, Shared};
 use crate::util::id::NodeId;
 use crate::util::rng::{Purpose, Rng, Streams};
+use crate::util::time::SimTime;
 
 /// A host's disk, clocks and random streams. They live outside the node, so that a handler can
 /// borrow the machine and the node mutably at once.
@@ -26,6 +28,8 @@ pub(crate) struct Machine {
     pub(crate) side_channels: Option<Box<SideChannels>>,
     /// Whether the node has called `ctx.reboot()`. Any crash is then a power failure.
     pub(crate) is_rebooting: bool,
+    /// The latest value of `ctx.set_recovering`.
+    pub(crate) is_recovering: bool,
     /// The disk's fingerprint when it was last folded into the run's digest.
     pub(crate) disk_folded: u64,
     pub(crate) clocks: Clocks,
@@ -58,6 +62,7 @@ struct RareState {
     connections: ConnectionTable,
     obstacle: Option<Obstacle>,
     footprint: Footprint,
+    startup: Startup,
 }
 
 /// The disk reads of one step.
@@ -167,6 +172,7 @@ impl Machine {
         self.busy = Duration::ZERO;
         self.is_slow = false;
         self.is_rebooting = false;
+        self.is_recovering = false;
         self.disk.close_all();
         if let Some(side_channels) = &mut self.side_channels {
             side_channels.mount = None;
@@ -219,9 +225,17 @@ impl Machine {
         &mut self.rare.get_or_insert_default().footprint
     }
 
-    pub(crate) fn clear_connections(&mut self) {
+    pub(crate) fn startup(&self) -> Option<&Startup> {
+        Some(&self.rare.as_ref()?.startup)
+    }
+
+    pub(crate) fn startup_mut(&mut self) -> &mut Startup {
+        &mut self.rare.get_or_insert_default().startup
+    }
+
+    pub(crate) fn clear_connections(&mut self, has_power: bool, now: SimTime) {
         if let Some(rare) = &mut self.rare {
-            rare.connections.clear();
+            rare.connections.clear(has_power, now);
         }
     }
 

@@ -46,6 +46,7 @@ pub fn rows() -> Result<Vec<Row>> {
     add("xtask/src/steps/suites.rs", suite_rows());
     add("xtask/src/steps/labs.rs", lab_rows());
     add("xtask/src/steps/adapters.rs", adapter_rows());
+    add("xtask/src/steps/linux.rs", linux_rows());
     add("xtask/src/steps/maelstrom.rs", maelstrom_rows());
     add("xtask/src/steps/servers.rs", server_rows()?);
     add("xtask/src/usage.rs", measurement_rows());
@@ -146,6 +147,15 @@ fn adapter_rows() -> Vec<Row> {
     ]
 }
 
+fn linux_rows() -> Vec<Row> {
+    let suite = Files("runtimes/conformance/**");
+    vec![
+        row("ext4", 1, std::slice::from_ref(&suite), &[MKFS_EXT4]),
+        row("differential", 10, &[Engine, TOKIO, suite], &[]),
+        row("cpython", 5, &[Engine, Files("xtask/cpython/*")], &[CPYTHON_TESTS, IP]),
+    ]
+}
+
 fn maelstrom_rows() -> Vec<Row> {
     let inputs = [Engine, Files("examples/real/maelstrom/**")];
     vec![
@@ -171,7 +181,7 @@ fn server_rows() -> Result<Vec<Row>> {
         row("servers seeds", 30, &inputs, &[ETCD, REDIS, ZOOKEEPER, ZOOKEEPER_CLIENT]),
         row("servers shards", 1, &inputs, &[REDIS]),
         row("servers shrink", 5, &inputs, &[ETCD, OLD_ETCD]),
-        row("servers repeat", 15, &inputs, &example::tools_of(&servers::REPEATED)?),
+        row("servers repeat", 40, &inputs, &example::tools_of(&servers::REPEATED)?),
         row("servers sqlite", 15, &inputs, &[SQLITE]),
         row("servers compare", 20, &[&inputs[..], &[RAFT]].concat(), &[ETCD, PYTHON]),
     ])

@@ -12,9 +12,7 @@ use nix::fcntl::OFlag;
 use nix::libc;
 use nix::sys::personality::{self, Persona};
 use nix::sys::ptrace::{self, Options};
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::SigSet;
-use nix::sys::stat::{Mode, umask};
 use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, execve, pipe2, read, setsid};
 use procfs_core::process::MMapPath;
 use seccompiler::{
@@ -23,7 +21,7 @@ use seccompiler::{
 };
 use syscalls::Sysno;
 
-use super::calls::UNTRACED;
+use super::calls::{UNTRACED, limits};
 use super::cannot;
 use super::native::clock_page::{PAGE_BYTES, replacement_of};
 use super::native::{cpu, kernel};
@@ -34,13 +32,10 @@ use crate::wire::Launch;
 /// The address of the clock file in every process. It lies in the unused gap below the stack, close
 /// enough to the vDSO for a relative jump.
 const CLOCK_ADDRESS: u64 = 0x7fff_fe00_0000;
+/// The unused half of the clock page. It holds the arguments of calls that the supervisor changes.
+pub(super) const SCRATCH_ADDRESS: u64 = CLOCK_ADDRESS + 2 * PAGE_BYTES - SCRATCH_BYTES;
+pub(super) const SCRATCH_BYTES: u64 = PAGE_BYTES / 2;
 const DEFAULT_VARIABLES: [(&str, &str); 2] = [("LANG", "C.UTF-8"), ("TZ", "UTC")];
-/// The limits of every program. That of the stack decides the addresses of all libraries.
-const LIMITS: [(Resource, u64); 3] = [
-    (Resource::RLIMIT_STACK, 8 << 20),
-    (Resource::RLIMIT_NOFILE, 4096),
-    (Resource::RLIMIT_CORE, 0),
-];
 
 /// Forks the program's first process. Its first stop is at the entry of `execve`.
 pub(super) fn spawn(launch: &Launch, stdio: [&OwnedFd; 3]) -> Result<Tracee, String> {
@@ -86,13 +81,9 @@ fn become_program(
         .and_then(|()| kernel::close_others_on_exec())
         .map_err(cannot("set up the descriptors"))?;
     setsid().map_err(cannot("start a session"))?;
-    umask(Mode::S_IWGRP | Mode::S_IWOTH);
     kernel::reset_signals();
     SigSet::empty().thread_set_mask().map_err(cannot("unblock signals"))?;
-    for (resource, wanted) in LIMITS {
-        let (_, most) = getrlimit(resource).map_err(cannot("read a limit"))?;
-        setrlimit(resource, wanted.min(most), wanted.min(most)).map_err(cannot("set a limit"))?;
-    }
+    limits::set_program_limits().map_err(cannot("set a limit"))?;
     let untraced = untraced_calls().map_err(cannot("build a seccomp rule"))?;
     install_filter(untraced, SeccompAction::Trace(0), SeccompAction::Allow)?;
 
@@ -123,7 +114,8 @@ fn untraced_calls() -> Result<FilterRules, BackendError> {
         FilterRules::from_iter(UNTRACED.iter().map(|call| (call.id().into(), Vec::new())));
     let is_anonymous = SeccompCmpOp::MaskedEq(libc::MAP_ANONYMOUS as u64);
     rules.insert(libc::SYS_mmap, only_if(3, is_anonymous, libc::MAP_ANONYMOUS)?);
-    rules.insert(libc::SYS_lseek, only_if(2, SeccompCmpOp::Le, libc::SEEK_END)?);
+    let is_writable = SeccompCmpOp::MaskedEq(libc::PROT_WRITE as u64);
+    rules.insert(libc::SYS_mprotect, only_if(2, is_writable, 0)?);
     Ok(rules)
 }
 

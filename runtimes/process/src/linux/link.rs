@@ -8,6 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
 
+use seedbed_linux::exits::DiskTrouble;
 use seedbed_sim::sockets::{SocketId, Sockets};
 use seedbed_sim::{DiskResult, FileSystem, SyncToken};
 
@@ -15,9 +16,8 @@ use super::cannot;
 use super::cores::CoreLease;
 use super::devices::{DiskDevice, NetworkDevice};
 use super::native::entry::role_variable;
-use super::queries::{Query, Report, Response, StepStart};
+use super::queries::{Report, StepStart};
 use super::serve::SUPERVISOR;
-use crate::excuses::DiskTrouble;
 use crate::wire::{self, Launch, StepInput, StepOutput};
 
 /// A command that starts the current executable in one of the roles of [`super::serve::main`].
@@ -78,23 +78,16 @@ impl SupervisorLink {
         loop {
             match report.map_err(|error| format!("has lost its supervisor: {error}"))? {
                 Report::Done(output) => return Ok(output),
-                Report::Query(query) => {
-                    let response = self.answer(query, sockets.as_deref_mut());
+                Report::Disk(request, now) => {
+                    let reply = self.disk.volume.answer(request, now);
+                    report = self.ask(&reply);
+                }
+                Report::Network(query) => {
+                    let sockets = sockets.as_deref_mut().expect("each step has the sockets");
+                    let response = self.network.answer(sockets, query);
                     report = self.ask(&response);
                 }
             }
-        }
-    }
-
-    fn answer(&mut self, query: Query, sockets: Option<&mut Sockets>) -> Response {
-        let sockets =
-            || sockets.expect("a program that starts with sockets gets them in each step");
-        match query {
-            Query::NewSocket { is_udp } => self.network.open(sockets(), is_udp),
-            Query::Socket(handle, query) => self.network.answer(sockets(), handle, query),
-            Query::File(handle, query) => self.disk.answer_for_file(handle, query),
-            Query::Path(path, query) => self.disk.answer_for_path(&path, query),
-            Query::SyncAll => self.disk.sync_all(),
         }
     }
 
@@ -107,7 +100,7 @@ impl SupervisorLink {
     }
 
     pub(crate) fn take_disk_trouble(&mut self) -> Option<DiskTrouble> {
-        self.disk.trouble.take()
+        self.disk.volume.take_trouble()
     }
 
     fn ask<T: serde::de::DeserializeOwned>(

@@ -8,23 +8,27 @@ use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
 
 use nix::libc;
+use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, StallPoint, Stalls, ThreadStall};
 use seedbed_sim::Rng;
 use seedbed_sim::digest::Digest;
 use seedbed_sim::rng::{Purpose, Streams};
+use syscalls::Sysno;
 
-use super::calls::{DataFiles, FileTable, SocketTable, StandardStreams, Timers};
+use super::calls::{
+    DataFiles, FileTable, IpcTimes, SocketMirrors, StandIns, StandardStreams, Timers,
+};
 use super::clock::Clock;
+use super::layout::Layout;
 use super::native::kernel;
 use super::queries::{NodeChannel, StepStart};
-use super::thread::{Thread, ThreadState};
+use super::thread::{Thread, ThreadState, Wait};
 use super::tracee::{Tracee, Waiter};
+use super::usage::UsageWatch;
 use super::{cannot, image, watchdog};
 use crate::wire::{Launch, StepOutput};
 
 /// The most turns in one step. The host's outputs and inputs wait until its step ends.
 const TURNS_PER_STEP: u32 = 200;
-/// A thread that could continue is preempted at one of this many stops.
-const STOPS_PER_PREEMPTION: u64 = 8;
 
 #[derive(Debug)]
 pub(super) struct TracedProcess {
@@ -32,6 +36,27 @@ pub(super) struct TracedProcess {
     pub(super) handle: OwnedFd,
     /// `None` for the first process.
     pub(super) parent: Option<Tracee>,
+    /// The thread that has created the process.
+    pub(super) creator: Option<Tracee>,
+    /// The signal that it gets when that thread ends, or 0.
+    pub(super) orphan_signal: i32,
+    /// The signals that other processes have sent to it, one bit each.
+    pub(super) foreign_signals: u64,
+    /// Its name when it last received a signal. The name of a dead process may be gone.
+    pub(super) name: String,
+}
+
+impl TracedProcess {
+    pub(super) fn new(handle: OwnedFd) -> TracedProcess {
+        TracedProcess {
+            handle,
+            parent: None,
+            creator: None,
+            orphan_signal: 0,
+            foreign_signals: 0,
+            name: String::new(),
+        }
+    }
 }
 
 /// A process that has ended, and that its parent may still wait for.
@@ -46,6 +71,10 @@ pub(super) struct Supervisor {
     pub(super) launch: Launch,
     pub(super) node: NodeChannel,
     pub(super) clock: Clock,
+    pub(super) layout: Layout,
+    pub(super) usage: UsageWatch,
+    /// The program's random bytes. With a stream of their own, an extra call does not change them.
+    pub(super) entropy: Rng,
     pub(super) rng: Rng,
     pub(super) waiter: Waiter,
     pub(super) threads: BTreeMap<Tracee, Thread>,
@@ -54,8 +83,11 @@ pub(super) struct Supervisor {
     pub(super) streams: StandardStreams,
     pub(super) files: FileTable,
     pub(super) data: DataFiles,
-    pub(super) sockets: SocketTable,
+    pub(super) sockets: SocketMirrors,
     pub(super) timers: Timers,
+    pub(super) stand_ins: StandIns,
+    pub(super) ipc_times: IpcTimes,
+    stalls: Stalls,
     /// Whether the current turn may close the last descriptor of a socket or a file.
     pub(super) may_close: bool,
     /// Whether this step has written to a simulated socket or to standard output.
@@ -76,15 +108,28 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     /// Starts the program inside the sandbox.
-    pub(super) fn new(launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
+    pub(super) fn new(
+        launch: Launch,
+        mut layout: Layout,
+        node: NodeChannel,
+    ) -> Result<Supervisor, String> {
         let clock = Clock::new().map_err(cannot("create the clock"))?;
         let (streams, [stdin, stdout, stderr]) =
             StandardStreams::new().map_err(cannot("create pipes"))?;
-        let data =
-            DataFiles::new(launch.disk.as_deref()).map_err(cannot("fill the data folder"))?;
+        let data = DataFiles::new(launch.has_disk).map_err(cannot("inspect the data folder"))?;
         let first = image::spawn(&launch, [&stdin, &stdout, &stderr])?;
         kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
+        let output = StepOutput {
+            settings: std::mem::take(&mut layout.settings).into_iter().collect(),
+            files_read: Vec::from_iter(layout.program.take()),
+            ..StepOutput::default()
+        };
+        let stall_rng = Streams::new(launch.seed).open_named(Purpose::Host, 0, "stalls");
+        let stalls = Stalls::new(stall_rng, launch.stall_max_ns);
         let mut supervisor = Supervisor {
+            layout,
+            usage: UsageWatch::default(),
+            entropy: Streams::new(launch.seed).open_named(Purpose::Host, 0, "entropy"),
             rng: Streams::new(launch.seed).open(Purpose::Host, 0),
             launch,
             node,
@@ -96,8 +141,11 @@ impl Supervisor {
             streams,
             files: FileTable::new().map_err(cannot("inspect the mounts"))?,
             data,
-            sockets: SocketTable::new().map_err(cannot("prepare the sockets"))?,
+            sockets: SocketMirrors::new().map_err(cannot("prepare the sockets"))?,
             timers: Timers::default(),
+            stand_ins: StandIns::default(),
+            ipc_times: IpcTimes::default(),
+            stalls,
             may_close: false,
             has_sent: false,
             cpuid_answers: BTreeMap::new(),
@@ -105,7 +153,7 @@ impl Supervisor {
             turn: 0,
             digest: Digest::new(),
             call_details: String::new(),
-            output: StepOutput::default(),
+            output,
         };
         supervisor.adopt_first(first)?;
         Ok(supervisor)
@@ -116,6 +164,7 @@ impl Supervisor {
         let StepStart { input, sockets, syncs } = start;
         self.clock.synchronize(input.monotonic_ns, input.wall_ns);
         let started_ns = self.clock.now();
+        self.fill_mirror();
         self.streams.add_input(&input.stdin);
         self.on_socket_events(&sockets);
         self.on_finished_syncs(&syncs);
@@ -125,6 +174,9 @@ impl Supervisor {
         }
         let mut previous = None;
         for _ in 0..TURNS_PER_STEP {
+            if self.sockets.delivery_delay_ns(self.clock.now()) > 0 {
+                break;
+            }
             if self.streams.feed_stdin() {
                 self.epoch += 1;
             }
@@ -157,8 +209,26 @@ impl Supervisor {
                 _ => delay_ns.saturating_add(lead_ns),
             };
             output.idle_ns = self.next_delay_ns().map(on_kernel_clock);
+            output.awaits_input = output.idle_ns != Some(0) && self.awaits_input();
         }
         output
+    }
+
+    /// Whether all threads wait, and one of them for a descriptor. A main thread that only sleeps
+    /// has more to do.
+    fn awaits_input(&self) -> bool {
+        let mut has_reader = false;
+        for (id, thread) in &self.threads {
+            let ThreadState::Blocked(wait) = thread.state else { return false };
+            let call = thread.registers.orig_rax as i64;
+            let sleeps = [libc::SYS_nanosleep, libc::SYS_clock_nanosleep].contains(&call);
+            if wait == Wait::Sync || (sleeps && *id == thread.process) {
+                return false;
+            }
+            let awaits_child = [libc::SYS_wait4, libc::SYS_waitid].contains(&call);
+            has_reader |= matches!(wait, Wait::Change { .. }) && !awaits_child;
+        }
+        has_reader
     }
 
     /// The time until a thread or a timer needs the next step.
@@ -169,11 +239,12 @@ impl Supervisor {
         if self.streams.feed_stdin() {
             self.epoch += 1;
         }
+        let delivery_ns = self.sockets.delivery_delay_ns(self.clock.now());
         let threads = self.threads.values();
         let delays =
             threads.filter_map(|thread| thread.delay_ns(&self.clock, self.epoch, self.turn));
         let delay_ns = delays.chain(self.timers.delay_ns(&self.clock)).min()?;
-        Some(delay_ns.min(DELAY_MAX_NS))
+        Some(delay_ns.clamp(delivery_ns, DELAY_MAX_NS))
     }
 
     fn choose_thread(&mut self, previous: Option<Tracee>) -> Option<Tracee> {
@@ -182,7 +253,7 @@ impl Supervisor {
         let runnable = self.threads.iter().filter(|(_, thread)| can_run(thread));
         let runnable: Vec<Tracee> = runnable.map(|(id, _)| *id).collect();
         let can_continue = previous.is_some_and(|previous| runnable.contains(&previous));
-        if can_continue && self.rng.below(STOPS_PER_PREEMPTION) != 0 {
+        if can_continue && self.rng.below(CALLS_PER_PREEMPTION) != 0 {
             return previous;
         }
         self.rng.pick(&runnable).copied()
@@ -204,7 +275,24 @@ impl Supervisor {
         self.turn += 1;
         // The real kernel delivers pending signals when the thread continues.
         self.thread(id).may_have_signal = false;
+        let throttle_ns = std::mem::take(&mut self.thread(id).throttle_ns);
+        let (process, started_ns) = (self.thread(id).process, self.clock.now());
         self.run_to_stop(id, signal);
+        self.clock.charge(id, process, self.clock.now() - started_ns + throttle_ns);
+    }
+
+    /// Lets the seed stall a thread at its current call. Returns whether the thread stalls.
+    pub(super) fn maybe_stall(&mut self, id: Tracee, point: StallPoint) -> bool {
+        let now_ns = self.clock.now();
+        let Some(length_ns) = self.stalls.generate(self.threads.len(), now_ns) else {
+            return false;
+        };
+        let thread = self.thread(id);
+        thread.stalled_until_ns = thread.stalled_until_ns.max(now_ns + length_ns);
+        let call = Sysno::new(thread.registers.orig_rax as usize).map_or("?", |call| call.name());
+        let thread = id.0.as_raw() as u32;
+        self.output.stalls.push(ThreadStall { thread, call: call.to_owned(), point, length_ns });
+        true
     }
 
     pub(super) fn thread(&mut self, id: Tracee) -> &mut Thread {

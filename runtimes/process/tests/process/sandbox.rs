@@ -1,7 +1,7 @@
 //! A program cannot change the real machine by mistake.
 
 use std::net::{TcpListener, TcpStream};
-use std::os::unix::net::{UnixListener, UnixStream};
+use std::os::unix::net::{UnixDatagram, UnixListener, UnixStream};
 use std::{env, fs};
 
 use nix::unistd::AccessFlags;
@@ -23,7 +23,7 @@ fn the_system_is_read_only() {
 #[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn access_stat_and_open_agree_about_the_files_in_proc() {
     let cluster = guest(|| {
-        for path in ["/proc/self/cgroup", "/proc/meminfo"] {
+        for path in ["/proc/vmstat", "/proc/meminfo"] {
             let is_readable = nix::unistd::access(path, AccessFlags::R_OK).is_ok();
             let (exists, opens) = (fs::metadata(path).is_ok(), fs::File::open(path).is_ok());
             say(format!("{is_readable} {exists} {opens}"));
@@ -51,13 +51,11 @@ fn each_run_has_fresh_scratch_folders() {
 
 #[test]
 #[ignore = "needs user namespaces: see `seedbed doctor`"]
-fn without_a_network_sockets_are_refused_and_listed() {
+fn without_a_network_no_socket_opens() {
     let mut cluster = guest(|| say(TcpStream::connect("127.0.0.1:9").is_err()));
     cluster.has_network = false;
     let run = cluster.run(0);
     assert_eq!(run.lines(), ["true"]);
-    let refused = run.sim.footprint().refused_calls;
-    assert!(refused.iter().any(|call| call.starts_with("socket")), "{refused:?}");
 }
 
 #[test]
@@ -66,6 +64,8 @@ fn no_connection_reaches_the_real_machine() {
     let mut cluster = guest(|| {
         say(TcpStream::connect(env::var("PORT").unwrap()).unwrap_err().kind());
         say(UnixStream::connect(env::var("SOCKET").unwrap()).unwrap_err().kind());
+        let through_link = format!("/proc/self/root{}", env::var("SOCKET").unwrap());
+        say(UnixDatagram::unbound().unwrap().send_to(b"x", through_link).unwrap_err().kind());
     });
     // The program sees this folder, unlike one in `/tmp`.
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
@@ -74,7 +74,10 @@ fn no_connection_reaches_the_real_machine() {
         (TcpListener::bind("127.0.0.1:0").unwrap(), UnixListener::bind(&path).unwrap());
     let port = tcp.local_addr().unwrap().to_string();
     cluster.spec.environment = [("PORT".to_owned(), port), ("SOCKET".to_owned(), path)].into();
-    assert_eq!(cluster.run(0).lines(), ["connection refused", "entity not found"]);
+    assert_eq!(
+        cluster.run(0).lines(),
+        ["connection refused", "entity not found", "entity not found"]
+    );
 }
 
 #[test]
@@ -83,7 +86,7 @@ fn the_footprint_has_the_program_and_the_files_that_it_reads() {
     const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
     let cluster = guest(|| say(fs::read(FILE).unwrap().len()));
     let footprint = cluster.run(0).sim.footprint();
-    assert!(footprint.files.contains(FILE), "{footprint:?}");
-    assert!(footprint.files.contains(env::current_exe().unwrap().to_str().unwrap()));
+    assert!(footprint.files.contains_key(FILE), "{footprint:?}");
+    assert!(footprint.files.contains_key(env::current_exe().unwrap().to_str().unwrap()));
     assert!(footprint.settings.contains_key("kernel"));
 }

@@ -2,8 +2,12 @@
 
 use std::cell::{Cell, RefCell};
 
-use seedbed_sim::SyncToken;
+use seedbed_linux::exits::ExitReason;
+use seedbed_linux::scheduling::ThreadSettings;
+use seedbed_linux::stalls::{StallPoint, ThreadStall};
+use syscalls::Sysno;
 
+use super::calls::signals;
 use super::ending::Ending;
 use super::native::Mode;
 use super::native::fiber::{self, Fiber};
@@ -12,6 +16,8 @@ use super::process::Process;
 
 /// The stack of a main thread on Linux, and of a thread that asks for no size.
 pub(super) const STACK_BYTES: usize = 8 << 20;
+/// The room for a thread's name, with its final zero.
+pub(super) const NAME_BYTES: usize = 16;
 
 /// The calls in one step that may find nothing to do before the caller counts as busy-waiting.
 const POLLS_PER_STEP: u32 = 1_000;
@@ -27,12 +33,14 @@ pub(super) enum Wait {
     Nothing,
     /// Only its deadline.
     Time,
+    /// A signal, even one that the thread blocks.
+    Signal,
     /// A change of any descriptor.
     Io,
     /// A `FUTEX_WAKE`.
     Futex,
-    /// The end of a sync.
-    Sync(SyncToken),
+    /// The end of the sync with this number.
+    Sync(u64),
     /// The end of any other thread.
     Join,
     /// A request of a client.
@@ -44,6 +52,8 @@ pub(super) struct Thread {
     pub(super) process: &'static Process,
     /// The position in the order of creation, from 0.
     pub(super) number: u32,
+    pub(super) name: Cell<[u8; NAME_BYTES]>,
+    pub(super) settings: Cell<ThreadSettings>,
     pub(super) wait: Cell<Wait>,
     /// The monotonic time at which the wait ends, in nanoseconds.
     pub(super) deadline: Cell<Option<u64>>,
@@ -52,6 +62,9 @@ pub(super) struct Thread {
     /// The value of `pthread_self`.
     pub(super) handle: Cell<usize>,
     pub(super) clock_reads: Cell<u32>,
+    pub(super) blocked_signals: Cell<u64>,
+    /// Whether the thread belongs to this runtime, and not to the program.
+    pub(super) is_helper: Cell<bool>,
     destructors: RefCell<Vec<Box<dyn FnOnce()>>>,
 }
 
@@ -70,11 +83,17 @@ impl Thread {
         let thread: &'static Thread = Box::leak(Box::new(Thread {
             process,
             number,
+            name: Thread::current().map(|creator| creator.name.clone()).unwrap_or_default(),
+            settings: Thread::current().map(|creator| creator.settings.clone()).unwrap_or_default(),
             wait: Cell::new(Wait::Nothing),
             deadline: Cell::new(None),
             fiber: Cell::new(None),
             handle: Cell::new(0),
             clock_reads: Cell::new(0),
+            blocked_signals: Cell::new(
+                Thread::current().map_or(0, |creator| creator.blocked_signals.get()),
+            ),
+            is_helper: Cell::new(false),
             destructors: RefCell::default(),
         }));
         let fiber = Fiber::new(stack_bytes, move || thread.run(body))?;
@@ -117,8 +136,43 @@ impl Thread {
         has_ended
     }
 
-    /// Suspends the thread until the event or the deadline.
+    /// The result of `gettid`.
+    pub(super) fn id(&self) -> i32 {
+        self.process.id() + self.number as i32
+    }
+
+    /// Ends the thread's wait for the sake of a signal, if Linux would.
+    pub(super) fn interrupt(&self) {
+        if matches!(self.wait.get(), Wait::Signal | Wait::Io | Wait::Futex | Wait::Join) {
+            self.wait.set(Wait::Nothing);
+        }
+    }
+
+    /// Lets the seed stall or preempt the running thread at the call with this number.
+    pub(super) fn maybe_switch(&self, call: i64, point: StallPoint) {
+        let process = self.process;
+        if self.is_helper.get() {
+            return;
+        }
+        if let Some(length_ns) = process.generate_stall() {
+            let call = Sysno::new(call as usize).map_or("?", |call| call.name()).to_owned();
+            let stall = ThreadStall { thread: self.id() as u32, call, point, length_ns };
+            process.new_stall.set(Some(stall));
+            process.run.stalled.borrow_mut().insert((process.host, self.number));
+            self.wait_for(Wait::Time, Some(process.now() + length_ns));
+            process.run.stalled.borrow_mut().remove(&(process.host, self.number));
+        } else if process.generate_preemption() {
+            self.let_others_run();
+        }
+        signals::deliver(self);
+    }
+
+    /// Suspends the thread until the event or the deadline. A signal may end the wait earlier.
     pub(super) fn wait_for(&self, event: Wait, deadline: Option<u64>) {
+        // A handler may cause the event, so the caller must look again.
+        if matches!(event, Wait::Io | Wait::Join) && signals::deliver(self) {
+            return;
+        }
         self.wait.set(event);
         self.deadline.set(deadline);
         fiber::suspend();
@@ -145,6 +199,7 @@ impl Thread {
         self.clock_reads.set(self.clock_reads.get() + 1);
         if self.clock_reads.get() > CLOCK_READS_IN_A_ROW {
             self.clock_reads.set(0);
+            self.process.cpu_time_ns.set(self.process.cpu_time_ns.get() + BUSY_WAIT_NS);
             self.wait_for(Wait::Time, Some(self.process.now() + BUSY_WAIT_NS));
         }
     }
@@ -167,10 +222,10 @@ impl Thread {
         self.destructors.borrow_mut().push(destructor);
     }
 
-    /// Ends the process. Its host restarts it.
+    /// Ends the process with this code.
     pub(super) fn exit(&self, code: i32) -> ! {
         self.process.run.has_seen_exit.set(true);
-        self.end_process(Ending::Exit(format!("exits with code {code}")))
+        self.end_process(Ending::exit(ExitReason::Code(code)))
     }
 
     /// Stops all threads of the process for ever, and leaves the reason for the node.

@@ -1,7 +1,6 @@
 //! Programs that panic, crash, hang, or try to leave the simulation.
 
 use std::hint::black_box;
-use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, OnceLock, mpsc};
 use std::time::Instant;
@@ -22,14 +21,10 @@ cases![
     endless_loop,
     busy_waits,
     exit_twice,
-    io_uring,
+    message_queue,
     child_process,
-    shared_mmap,
     real_address,
     real_name,
-    ipv6,
-    unix_socket,
-    partly_shared_port,
     real_files,
     static_thread,
     static_socket,
@@ -137,9 +132,12 @@ async fn busy_waits(_: Host<Probe>) -> Result<String> {
 }
 
 #[test]
-fn a_process_that_exits_is_restarted() {
-    let output = Trial::of("exit_twice").traced().output();
-    assert_eq!(lines(&output, "note"), ["exits with code 3", "exits"]);
+fn an_exit_fails_the_run_unless_the_scenario_allows_restarts() {
+    assert_ends(Trial::of("exit_twice"), Verdict::Fail, "keeps-running", &["exited with code 3"]);
+    let checks = json!([{ "without": ["keeps-running"] }]);
+    let output = Trial::of("exit_twice").with("checks", checks).traced().output();
+    let notes = ["has a program that exited with code 3", "has a program that exited"];
+    assert_eq!(lines(&output, "note"), notes);
     assert_eq!(output.shown[0].1["result"], "boot 3");
 }
 
@@ -152,16 +150,12 @@ async fn exit_twice(host: Host<Probe>) -> Result<String> {
 
 #[test]
 fn a_call_that_is_not_simulated_is_unknown() {
-    let expected: [(&str, &[&str]); 9] = [
-        ("io_uring", &["n1 uses the system call `io_uring_setup`", "  in tokio::endings::"]),
+    let expected: [(&str, &[&str]); 5] = [
+        ("message_queue", &["n1 uses the system call `msgget`", "  in tokio::endings::"]),
         ("child_process", &["a child process"]),
-        ("shared_mmap", &["a shared `mmap`"]),
         ("real_address", &["the address 192.0.2.1:80"]),
         ("real_name", &["the host name `example.com`"]),
         ("system_file", &["`/etc/seedbed-tokio` for writing"]),
-        ("ipv6", &["an IPv6 socket"]),
-        ("unix_socket", &["a Unix socket"]),
-        ("partly_shared_port", &["`SO_REUSEPORT`"]),
     ];
     for (case, parts) in expected {
         assert_ends(Trial::of(case), Verdict::Unknown, "not-simulated", parts);
@@ -169,19 +163,12 @@ fn a_call_that_is_not_simulated_is_unknown() {
 }
 
 /// Makes the call without the C library, as `rustix` does.
-async fn io_uring(_: Host<Probe>) -> Result<String> {
-    Ok(unsafe { syscalls::raw::syscall2(libc::SYS_io_uring_setup as usize, 8, 0) }.to_string())
+async fn message_queue(_: Host<Probe>) -> Result<String> {
+    Ok(unsafe { syscalls::raw::syscall2(libc::SYS_msgget as usize, 8, 0) }.to_string())
 }
 
 async fn child_process(_: Host<Probe>) -> Result<String> {
     Ok(std::process::Command::new("true").status()?.to_string())
-}
-
-async fn shared_mmap(_: Host<Probe>) -> Result<String> {
-    std::fs::write("/data/file", "bytes")?;
-    let file = std::fs::File::open("/data/file")?;
-    let (start, fd) = (std::ptr::null_mut(), file.as_raw_fd());
-    Ok(format!("{:?}", unsafe { libc::mmap(start, 5, libc::PROT_READ, libc::MAP_SHARED, fd, 0) }))
 }
 
 async fn real_address(_: Host<Probe>) -> Result<String> {
@@ -196,25 +183,6 @@ async fn system_file(_: Host<Probe>) -> Result<String> {
     Ok(format!("{:?}", std::fs::write("/etc/seedbed-tokio", "")))
 }
 
-async fn ipv6(_: Host<Probe>) -> Result<String> {
-    Ok(format!("{:?}", std::net::TcpListener::bind("[::1]:80")))
-}
-
-async fn unix_socket(_: Host<Probe>) -> Result<String> {
-    Ok(format!("{:?}", std::os::unix::net::UnixStream::connect("/run/docker.sock")))
-}
-
-async fn partly_shared_port(_: Host<Probe>) -> Result<String> {
-    let mut listeners = Vec::new();
-    for address in ["0.0.0.0:80", "127.0.0.1:80"] {
-        let socket = tokio::net::TcpSocket::new_v4()?;
-        socket.set_reuseport(true)?;
-        socket.bind(address.parse()?)?;
-        listeners.push(socket.listen(1)?);
-    }
-    Ok(format!("{listeners:?}"))
-}
-
 const PATH_IN_TMP: &str = "/tmp/seedbed-tokio-must-not-create-this";
 
 #[test]
@@ -227,7 +195,7 @@ fn a_program_reads_system_files_but_writes_no_real_file() {
 
 async fn real_files(_: Host<Probe>) -> Result<String> {
     std::fs::write(PATH_IN_TMP, "simulated")?;
-    let status = std::fs::read("/proc/self/status").unwrap_err().kind();
+    let status = std::fs::read("/proc/self/environ").unwrap_err().kind();
     Ok(format!("{} bytes, {status:?}", std::fs::read("/etc/passwd")?.len()))
 }
 

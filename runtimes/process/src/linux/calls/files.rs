@@ -1,7 +1,7 @@
 //! Paths, folders and the status of files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, TryLockError};
+use std::fs;
 use std::io;
 use std::mem::offset_of;
 use std::os::unix::ffi::OsStrExt;
@@ -10,51 +10,12 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::libc;
+use seedbed_sim::disk::{FileTime, FileTimes};
 use syscalls::Sysno;
 
-use super::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::clock::WALL_CLOCK_AT_START_S;
+use super::{Call, CallResult, Outcome};
 use crate::linux::sandbox::PRIVATE_MOUNTS;
 use crate::linux::supervisor::Supervisor;
-
-/// The files in `/proc` that are the same in every run. All others seem to be missing.
-const STABLE_IN_PROC: [&str; 7] =
-    ["cpuinfo", "meminfo", "stat", "self/cmdline", "self/exe", "self/fd", "self/maps"];
-/// The calls that the real kernel answers in the same way in every run.
-const REPEATABLE: [Sysno; 32] = [
-    Sysno::chdir,
-    Sysno::chmod,
-    Sysno::chown,
-    Sysno::fallocate,
-    Sysno::fchdir,
-    Sysno::fchmod,
-    Sysno::fchmodat,
-    Sysno::fchown,
-    Sysno::fchownat,
-    Sysno::fdatasync,
-    Sysno::fsync,
-    Sysno::ftruncate,
-    Sysno::getdents64,
-    Sysno::link,
-    Sysno::linkat,
-    Sysno::lseek,
-    Sysno::memfd_create,
-    Sysno::mkdir,
-    Sysno::mkdirat,
-    Sysno::mmap,
-    Sysno::msync,
-    Sysno::rename,
-    Sysno::renameat,
-    Sysno::renameat2,
-    Sysno::rmdir,
-    Sysno::symlink,
-    Sysno::symlinkat,
-    Sysno::truncate,
-    Sysno::unlink,
-    Sysno::unlinkat,
-    Sysno::utimensat,
-    Sysno::utimes,
-];
 
 /// The supervisor's knowledge about the files that a program has seen.
 #[derive(Debug)]
@@ -81,6 +42,12 @@ impl FileTable {
         })
     }
 
+    /// The inode number that the program sees for a file outside the simulated disk.
+    pub(super) fn visible_inode(&mut self, device: u64, inode: u64) -> u64 {
+        let unused = self.inodes.len() as u64 + 1;
+        *self.inodes.entry([device, inode]).or_insert(unused)
+    }
+
     /// Whether a device is one of the host's own mounts.
     pub(super) fn is_private(&self, device: u64) -> bool {
         self.private_devices.contains(&device)
@@ -96,18 +63,6 @@ pub(super) fn absolute(call: &Call, folder: i32, path: PathBuf) -> nix::Result<P
     Ok(fs::read_link(call.thread.proc_file(&link)).map_err(|_| Errno::EBADF)?.join(path))
 }
 
-fn is_stable_in_proc(path: &Path) -> bool {
-    STABLE_IN_PROC.iter().any(|name| path.starts_with(Path::new("/proc").join(name)))
-}
-
-/// Whether a file seems to be missing. The links in `/proc` may lead to files that are not hidden.
-fn is_hidden(file: &Path) -> bool {
-    let is_in_proc = |target: PathBuf| target.starts_with("/proc");
-    file.starts_with("/proc")
-        && !is_stable_in_proc(file)
-        && file.canonicalize().is_ok_and(is_in_proc)
-}
-
 /// The absolute path of the regular file that a call names.
 fn named_file(call: &Call, folder: i32, path: u64) -> Option<PathBuf> {
     // An empty or null path stands for the descriptor itself.
@@ -115,92 +70,50 @@ fn named_file(call: &Call, folder: i32, path: u64) -> Option<PathBuf> {
     absolute(call, folder, path).ok().filter(|path| path.is_file())
 }
 
-/// Programs expect that they can open a file that `access` has found.
-fn check_access(call: &Call, folder: i32, path: u64) -> CallResult {
-    match named_file(call, folder, path) {
-        Some(file) if is_hidden(&file) => Err(Errno::ENOENT),
-        _ => Ok(Outcome::Pass),
-    }
-}
-
 impl Supervisor {
     pub(super) fn file_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, ..] = call.arguments;
         Some(match call.name {
-            Sysno::open => self.open(call, libc::AT_FDCWD, first, second as i32),
-            Sysno::creat => self.open(call, libc::AT_FDCWD, first, libc::O_CREAT | libc::O_TRUNC),
-            Sysno::openat => self.open(call, first as i32, second, third as i32),
+            Sysno::open | Sysno::creat => self.open(call, libc::AT_FDCWD, first),
+            Sysno::openat => self.open(call, first as i32, second),
             Sysno::fstat => self.stat(call, second),
             Sysno::stat | Sysno::lstat => self.stat_path(call, libc::AT_FDCWD, first, second),
             Sysno::newfstatat => self.stat_path(call, first as i32, second, third),
-            Sysno::access => check_access(call, libc::AT_FDCWD, first),
-            Sysno::faccessat | Sysno::faccessat2 => check_access(call, first as i32, second),
-            Sysno::flock => self.lock(call),
-            Sysno::statfs | Sysno::fstatfs => {
-                let (kind, block, count) = (libc::EXT4_SUPER_MAGIC as u64, 4096, 1 << 20);
-                let fields = [kind, block, count, count, count, count, count, 0, 255, block, 0];
-                call.thread.write_words(second, fields).and(SUCCESS)
-            }
-            Sysno::getxattr | Sysno::lgetxattr | Sysno::fgetxattr => Err(Errno::EOPNOTSUPP),
-            // These hints make nothing durable, on Linux as here.
-            Sysno::fadvise64 | Sysno::readahead | Sysno::sync_file_range => SUCCESS,
-            // The program has no simulated disk.
-            Sysno::sync | Sysno::syncfs => SUCCESS,
-            name if REPEATABLE.contains(&name) => Ok(Outcome::Pass),
+            Sysno::access | Sysno::faccessat | Sysno::faccessat2 => Ok(Outcome::Pass),
+            Sysno::readlink | Sysno::readlinkat => Ok(Outcome::Pass),
+            Sysno::chdir | Sysno::fchdir | Sysno::memfd_create => Ok(Outcome::Pass),
             _ => return None,
         })
     }
 
-    fn open(&mut self, call: &Call, folder: i32, path: u64, flags: i32) -> CallResult {
+    /// Handles an `open` outside the writable mounts.
+    fn open(&mut self, call: &Call, folder: i32, path: u64) -> CallResult {
         let path = call.thread.read_path(path)?;
         self.record_argument(path.as_os_str().as_bytes());
         let path = absolute(call, folder, path)?;
-        if let Some(result) = self.open_data(call, &path, flags) {
-            return result;
-        }
-        if path.starts_with("/proc") {
-            return if is_stable_in_proc(&path) { Ok(Outcome::Pass) } else { Err(Errno::ENOENT) };
-        }
         self.record_file(&path);
         Ok(Outcome::Pass)
     }
 
-    /// Handles `flock`. A lock belongs to the open file, so the supervisor can take it.
-    fn lock(&mut self, call: &Call) -> CallResult {
-        let file = File::from(self.borrow(call, call.arguments[0])?);
-        let attempt = match call.arguments[1] as i32 {
-            libc::LOCK_EX => file.try_lock(),
-            libc::LOCK_SH => file.try_lock_shared(),
-            // The other operations do not wait.
-            _ => return self.pass_with_change(),
-        };
-        match attempt {
-            Err(TryLockError::WouldBlock) => Ok(Outcome::Block(self.any_change())),
-            // The real call now succeeds at once, or reports the same error.
-            Ok(()) | Err(TryLockError::Error(_)) => self.pass_with_change(),
-        }
-    }
-
     /// Adds a file or folder to the run's footprint, if it belongs to the real machine.
     pub(in crate::linux) fn record_file(&mut self, path: &Path) {
-        // The links in `/dev` would lead to the supervisor's own descriptors.
-        if path.starts_with("/dev") || !self.files.recorded.insert(path.to_owned()) {
+        // The links in `/dev` and `/proc` would lead to the supervisor's own descriptors.
+        if path.starts_with("/dev")
+            || path.starts_with("/proc")
+            || !self.files.recorded.insert(path.to_owned())
+        {
             return;
         }
         let Ok(metadata) = fs::metadata(path) else { return };
         let is_real = !self.files.is_private(metadata.dev());
         if is_real && (metadata.is_file() || metadata.is_dir()) {
-            self.output.files_read.push(path.to_string_lossy().into_owned());
+            self.output.files_read.push(self.layout.real_file(path));
         }
     }
 
     /// The size and the time of a file are inputs too: Python checks its cache with them.
     fn stat_path(&mut self, call: &Call, folder: i32, path: u64, address: u64) -> CallResult {
         if let Some(file) = named_file(call, folder, path) {
-            // Programs expect that they can open a file that `stat` has found.
-            if is_hidden(&file) {
-                return Err(Errno::ENOENT);
-            }
             self.record_file(&file);
         }
         self.stat(call, address)
@@ -225,21 +138,34 @@ impl Supervisor {
         }
         let mut words: [u64; WORDS] = call.thread.read_words(address)?;
         let kind = words[MODE] as u32 & libc::S_IFMT;
-        // Python compares the time of a real file with that in its cache of compiled modules.
-        let keeps_time =
-            kind == libc::S_IFREG && words[LINKS] > 0 && !self.files.is_private(words[DEVICE]);
-        let seconds = if keeps_time { words[MODIFIED] } else { WALL_CLOCK_AT_START_S };
-        for time in [ACCESSED, MODIFIED, CHANGED] {
-            words[time] = seconds;
-            words[time + 1] = 0;
+        let real = [words[DEVICE], words[INODE]];
+        let mut times = self.times_in_memory(real);
+        if let Some(status) = self.status_on_disk(real) {
+            times = status.times;
+            // The other half of this word is the owner.
+            words[MODE] = words[MODE] >> 32 << 32 | u64::from(status.mode);
+            words[INODE] = status.inode;
+            words[LINKS] = status.links.into();
+            words[SIZE] = status.length;
+            words[BLOCKS] = status.blocks;
+        } else {
+            // Python compares the time of a real file with that in its cache of compiled modules.
+            if kind == libc::S_IFREG && words[LINKS] > 0 && !self.files.is_private(words[DEVICE]) {
+                let time = FileTime { seconds: words[MODIFIED] as i64, nanos: 0 };
+                times = FileTimes { accessed: time, modified: time, changed: time };
+            }
+            if kind == libc::S_IFDIR {
+                words[LINKS] = 1;
+                words[SIZE] = 4096;
+            }
+            words[BLOCKS] = words[SIZE].div_ceil(512);
+            words[INODE] = self.files.visible_inode(words[DEVICE], words[INODE]);
         }
-        if kind == libc::S_IFDIR {
-            words[LINKS] = 1;
-            words[SIZE] = 4096;
+        let FileTimes { accessed, modified, changed } = times;
+        for (field, time) in [(ACCESSED, accessed), (MODIFIED, modified), (CHANGED, changed)] {
+            words[field] = time.seconds as u64;
+            words[field + 1] = time.nanos.into();
         }
-        words[BLOCKS] = words[SIZE].div_ceil(512);
-        let unused = self.files.inodes.len() as u64 + 1;
-        words[INODE] = *self.files.inodes.entry([words[DEVICE], words[INODE]]).or_insert(unused);
         // MariaDB takes a file on the device of `/dev/shm` for persistent memory, and skips syncs.
         let unused = self.files.devices.len() as u64 + 1;
         words[DEVICE] = *self.files.devices.entry(words[DEVICE]).or_insert(unused);

@@ -9,10 +9,17 @@
 mod disk;
 mod files;
 mod futex;
+mod identity;
+mod ipc;
+pub(super) mod limits;
 mod network;
 mod polling;
+mod proc_files;
 mod processes;
+mod real_files;
+mod scheduling;
 mod signals;
+mod stand_ins;
 mod streams;
 mod system;
 mod time;
@@ -23,18 +30,22 @@ use std::fmt::Write as _;
 use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
+use seedbed_linux::catalog;
+use seedbed_linux::errno::CallError;
+use seedbed_linux::stalls::StallPoint;
 use syscalls::Sysno;
 
 pub(super) use disk::DataFiles;
 pub(super) use files::FileTable;
 pub(super) use futex::FutexKey;
-pub(super) use network::SocketTable;
+pub(super) use ipc::IpcTimes;
+pub(super) use network::SocketMirrors;
+pub(super) use stand_ins::StandIns;
 pub(super) use streams::StandardStreams;
 pub(super) use timers::Timers;
 
 use super::clock::Timeout;
 use super::native::kernel;
-use super::queries::{Query, Response, SocketQuery};
 use super::supervisor::Supervisor;
 use super::thread::{ThreadState, Wait};
 use super::tracee::{Registers, Tracee};
@@ -43,35 +54,25 @@ use super::tracee::{Registers, Tracee};
 const DETAIL_CHARS_MAX: usize = 1_000;
 
 /// The calls that never stop. They do not block, and their results depend only on the program.
-/// The filter also passes most calls of `mmap` and `lseek`.
+/// The filter also passes an anonymous `mmap`, and an `mprotect` without `PROT_WRITE`.
 pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::arch_prctl,
     Sysno::brk,
-    Sysno::fcntl,
-    Sysno::getcwd,
     Sysno::getegid,
     Sysno::geteuid,
     Sysno::getgid,
     Sysno::getpid,
     Sysno::getppid,
-    Sysno::getrlimit,
     Sysno::gettid,
     Sysno::getuid,
     Sysno::madvise,
-    Sysno::mprotect,
     Sysno::mremap,
     Sysno::munmap,
-    Sysno::prlimit64,
-    Sysno::readlink,
-    Sysno::readlinkat,
-    Sysno::rt_sigaction,
     Sysno::rt_sigprocmask,
     Sysno::rt_sigreturn,
     Sysno::set_robust_list,
     Sysno::set_tid_address,
-    Sysno::setrlimit,
     Sysno::sigaltstack,
-    Sysno::umask,
 ];
 
 /// The calls with which a loop polls. A poll is empty if it returns 0.
@@ -127,7 +128,7 @@ impl Supervisor {
         let arguments = [rdi, rsi, rdx, r10, r8, r9];
         self.call_details.clear();
         let Some(name) = Sysno::new(orig_rax as usize) else {
-            self.output.refused_calls.push(format!("number {orig_rax}"));
+            // The simulated kernel is older than any call that has no name here.
             skip_call(id, registers, -(Errno::ENOSYS as i64));
             return true;
         };
@@ -153,30 +154,49 @@ impl Supervisor {
         if self.output.ending.is_some() {
             return false;
         }
-        self.finish_call(&call, result.unwrap_or_else(|error| Outcome::Return(-(error as i64))));
+        let outcome = result.unwrap_or_else(|error| Outcome::Return(-(error as i64)));
+        self.finish_call(&call, outcome);
+        // An interrupted call must deliver its signal before another thread can take it.
+        let has_succeeded = matches!(outcome, Outcome::Return(0..) | Outcome::Executed(0..));
+        if has_succeeded && self.maybe_stall(id, StallPoint::After) {
+            self.thread(id).state = ThreadState::Ready { signal: 0 };
+            return false;
+        }
         true
     }
 
     fn dispatch(&mut self, call: &Call) -> CallResult {
+        if seedbed_linux::files::has_negative_offset(call.number(), call.arguments) {
+            return Err(Errno::EINVAL);
+        }
         let subjects = [
+            Supervisor::resume_socket_call,
+            Supervisor::stand_in_call,
+            Supervisor::real_file_call,
+            Supervisor::proc_link_call,
             Supervisor::time_call,
             Supervisor::futex_call,
+            Supervisor::network_call,
             Supervisor::transfer_call,
             Supervisor::polling_call,
-            Supervisor::network_call,
             Supervisor::disk_call,
             Supervisor::file_call,
             Supervisor::timer_call,
+            Supervisor::limit_call,
             Supervisor::process_call,
+            Supervisor::identity_call,
+            Supervisor::ipc_call,
             Supervisor::signal_call,
+            Supervisor::scheduling_call,
             Supervisor::system_call,
         ];
         let handled = subjects.into_iter().find_map(|subject| subject(self, call));
-        handled.unwrap_or_else(|| self.refuse(call.name.name()))
+        handled.unwrap_or_else(|| self.fail_call(catalog::answer_unhandled(Some(call.name.name()))))
     }
 
     /// Passes the result to the thread, and records the call.
     fn finish_call(&mut self, call: &Call, outcome: Outcome) {
+        self.may_close |= self.thread(call.thread).awaited_socket.take().is_some();
         let result = match outcome {
             Outcome::Return(value) => {
                 skip_call(call.thread, call.registers, value);
@@ -221,18 +241,20 @@ impl Supervisor {
         }
     }
 
-    /// Fails a call that is not simulated, and lists it in the run's reports.
-    fn refuse(&mut self, name: &str) -> CallResult {
-        self.output.refused_calls.push(name.to_owned());
+    /// Ends the run as unknown. With an invented error, the program would take another path than
+    /// on Linux, and neither a pass nor a failure would be true.
+    fn refuse(&mut self, feature: &str) -> CallResult {
+        self.output.refused_calls.push(feature.to_owned());
+        self.give_up(format!("uses {feature}, which seedbed does not simulate"));
         Err(Errno::ENOSYS)
     }
 
-    /// Sends a query to the node. Earlier writes to mapped files must precede its effects.
-    fn ask(&mut self, query: Query) -> Response {
-        if !matches!(query, Query::Socket(_, SocketQuery::Receive { .. } | SocketQuery::Accept)) {
-            self.flush_mappings();
+    /// Applies the error of a shared rule.
+    fn fail_call(&mut self, error: CallError) -> CallResult {
+        match error {
+            CallError::Errno(code) => Err(Errno::from_raw(code)),
+            CallError::NotSimulated(feature) => self.refuse(&feature),
         }
-        self.node.ask(query)
     }
 
     /// Lets the real kernel execute the call now, for a handler that needs its result.

@@ -3,9 +3,11 @@
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::path::Path;
 use std::ptr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::sys::resource::Resource;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use nix::unistd::{ForkResult, Pid};
 use nix::{NixPath, libc};
@@ -54,6 +56,27 @@ pub(in crate::linux) fn send_signal(
         }
     };
     Errno::result(result).map(drop)
+}
+
+/// Replaces the signal mask of a stopped tracee, and returns the former one.
+pub(in crate::linux) fn swap_signal_mask(thread: Pid, mask: u64) -> nix::Result<u64> {
+    const GET_MASK: u32 = 0x420a;
+    const SET_MASK: u32 = 0x420b;
+    let (thread, mut former) = (thread.as_raw(), 0_u64);
+    // SAFETY: Each request gets the size and the address of a valid mask.
+    unsafe {
+        Errno::result(libc::ptrace(GET_MASK, thread, size_of::<u64>(), &raw mut former))?;
+        Errno::result(libc::ptrace(SET_MASK, thread, size_of::<u64>(), &raw const mask))?;
+    }
+    Ok(former)
+}
+
+/// All events of `poll` that a descriptor has now. `nix` lacks `POLLRDHUP`.
+pub(in crate::linux) fn events_of(descriptor: &OwnedFd) -> i16 {
+    let mut entry = libc::pollfd { fd: descriptor.as_raw_fd(), events: i16::MAX, revents: 0 };
+    // SAFETY: The call gets one valid entry.
+    while Errno::result(unsafe { libc::poll(&mut entry, 1, 0) }) == Err(Errno::EINTR) {}
+    entry.revents
 }
 
 /// Opens a descriptor that stands for a process.
@@ -106,11 +129,34 @@ pub(in crate::linux) fn reset_signals() {
     }
 }
 
+/// Returns the soft and the hard limit of a process, and replaces them with `new`.
+pub(in crate::linux) fn exchange_limit(
+    process: Pid,
+    resource: Resource,
+    new: Option<[u64; 2]>,
+) -> nix::Result<[u64; 2]> {
+    let new = new.map(|[rlim_cur, rlim_max]| libc::rlimit { rlim_cur, rlim_max });
+    let new = new.as_ref().map_or(ptr::null(), ptr::from_ref);
+    let mut old = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: `new` is null or points to a limit, and `old` is a valid place for one.
+    Errno::result(unsafe { libc::prlimit(process.as_raw(), resource as u32, new, &mut old) })?;
+    Ok([old.rlim_cur, old.rlim_max])
+}
+
+static HAS_TICKED: AtomicBool = AtomicBool::new(false);
+
+/// Whether a period of [`start_ticking`] has ended since the last call.
+pub(in crate::linux) fn take_tick() -> bool {
+    HAS_TICKED.swap(false, Ordering::Relaxed)
+}
+
 /// Interrupts the blocking calls of this process with `EINTR`, once in each period.
 pub(in crate::linux) fn start_ticking(period: Duration) -> nix::Result<()> {
-    extern "C" fn ignore(_: i32) {}
-    let action = SigAction::new(SigHandler::Handler(ignore), SaFlags::empty(), SigSet::empty());
-    // SAFETY: The handler does nothing.
+    extern "C" fn note_tick(_: i32) {
+        HAS_TICKED.store(true, Ordering::Relaxed);
+    }
+    let action = SigAction::new(SigHandler::Handler(note_tick), SaFlags::empty(), SigSet::empty());
+    // SAFETY: The handler only sets an atomic flag.
     unsafe { sigaction(Signal::SIGALRM, &action) }?;
 
     let period = libc::timeval { tv_sec: 0, tv_usec: period.as_micros() as i64 };
@@ -120,4 +166,10 @@ pub(in crate::linux) fn start_ticking(period: Duration) -> nix::Result<()> {
         libc::syscall(libc::SYS_setitimer, libc::ITIMER_REAL, &timer, ptr::null_mut::<u8>())
     };
     Errno::result(result).map(drop)
+}
+
+/// The value of one semaphore in a System V set.
+pub(in crate::linux) fn semaphore_value(set: i32, index: u16) -> nix::Result<i32> {
+    // SAFETY: With this command, the call takes only numbers.
+    Errno::result(unsafe { libc::semctl(set, index.into(), libc::GETVAL) })
 }

@@ -3,8 +3,7 @@
 use seedbed_sim::{LogLevel, LogLine};
 
 use super::io::{DescriptionId, Io, Object};
-use super::pipes::{self, PipeEnd};
-use super::{CallResult, Errno, files, locks, not_simulated};
+use super::{CallResult, Errno, not_simulated, pipes, sockets};
 use crate::linux::native::memory::{IoVector, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
@@ -25,50 +24,33 @@ pub(super) fn dispatch(
         libc::SYS_writev => gather(second, third.size()).and_then(|all| write(thread, fd, &all)),
         libc::SYS_close => process.find(fd).and_then(|_| process.io.borrow_mut().close(fd)),
         libc::SYS_dup => duplicate(process, fd),
-        libc::SYS_fcntl if (libc::F_OFD_GETLK..=libc::F_OFD_SETLKW).contains(&second.int()) => {
-            locks::lock_range(thread, fd, second.int(), third)
-        }
         libc::SYS_fcntl => control(process, fd, second.int(), third),
         libc::SYS_ioctl => control_device(process, fd, second.size() as u32, third),
         libc::SYS_pipe2 => pipes::open_pipe(process, all[0], second.int()),
-        libc::SYS_socketpair => pipes::open_socket_pair(process, second.int(), all[3]),
         _ => return None,
     })
-}
-
-/// The direction of a call that may block. A socket has a timeout for each.
-#[derive(Clone, Copy)]
-pub(super) enum Direction {
-    Receive,
-    Send,
 }
 
 /// Repeats `attempt` while it fails with `EAGAIN`, unless the descriptor does not block.
 pub(super) fn blocking<T>(
     thread: &Thread,
     id: DescriptionId,
-    direction: Option<Direction>,
     mut attempt: impl FnMut(&mut Io) -> CallResult<T>,
 ) -> CallResult<T> {
-    let (process, start) = (thread.process, thread.process.now());
+    let process = thread.process;
     loop {
         let mut io = process.io.borrow_mut();
         match attempt(&mut io) {
             Err(Errno(libc::EAGAIN)) => {}
             result => return result,
         }
-        let description = io.get(id)?;
-        let direction = direction.filter(|_| !description.is_nonblocking);
-        let timeout = match (&description.object, direction) {
-            (Object::Socket(_, options), Some(direction)) => options.timeout_ns(direction),
-            _ => None,
-        };
+        let may_wait = !io.get(id)?.is_nonblocking;
         drop(io);
 
-        let deadline = timeout.map(|timeout| start.saturating_add(timeout));
-        if direction.is_some() && deadline.is_none_or(|deadline| process.now() < deadline) {
-            thread.wait_for(Wait::Io, deadline);
-        } else if direction.is_some() || !thread.count_poll() {
+        if may_wait {
+            super::signals::check_restartable(thread)?;
+            thread.wait_for(Wait::Io, None);
+        } else if !thread.count_poll() {
             return Err(Errno(libc::EAGAIN));
         } else {
             // An event during the sleep must not be lost on an edge-triggered reader.
@@ -81,14 +63,13 @@ pub(super) fn blocking<T>(
 pub(super) fn write_fully(
     thread: &Thread,
     id: DescriptionId,
-    direction: Option<Direction>,
     bytes: &[u8],
     mut attempt: impl FnMut(&mut Io, &[u8]) -> CallResult,
 ) -> CallResult {
-    let may_wait = direction.is_some() && !thread.process.io.borrow_mut().get(id)?.is_nonblocking;
-    let mut written = blocking(thread, id, direction, |io| attempt(io, bytes))?;
+    let may_wait = !thread.process.io.borrow_mut().get(id)?.is_nonblocking;
+    let mut written = blocking(thread, id, |io| attempt(io, bytes))?;
     while may_wait && written < bytes.len() {
-        match blocking(thread, id, direction, |io| attempt(io, &bytes[written..])) {
+        match blocking(thread, id, |io| attempt(io, &bytes[written..])) {
             Ok(count) => written += count,
             Err(_) => break,
         }
@@ -98,34 +79,34 @@ pub(super) fn write_fully(
 
 pub(super) fn read(thread: &Thread, fd: i32, buffer: &mut [u8]) -> CallResult {
     let id = thread.process.find(fd)?;
-    blocking(thread, id, Some(Direction::Receive), |io| match io.object(id)? {
-        &mut Object::Socket(socket, _) => Ok(io.sockets.read(socket, buffer)?),
-        Object::File(file) => file.read(buffer),
+    blocking(thread, id, |io| match io.object(id)? {
+        Object::Socket(_) => not_simulated("this way to read a socket"),
         Object::Pipe(_) => io.read_pipe(id, buffer),
         Object::Counter(_) | Object::Timer => io.read_count(id, buffer),
         Object::Null => Ok(0),
+        Object::Zero => {
+            buffer.fill(0);
+            Ok(buffer.len())
+        }
         Object::Random => {
             thread.process.fill_random(buffer);
             Ok(buffer.len())
         }
-        Object::Epoll | Object::Console(_) => Err(Errno(libc::EINVAL)),
+        Object::File(_) | Object::Epoll | Object::Console(_) => Err(Errno(libc::EINVAL)),
     })
 }
 
 pub(super) fn write(thread: &Thread, fd: i32, bytes: &[u8]) -> CallResult {
     let id = thread.process.find(fd)?;
-    if matches!(thread.process.io.borrow_mut().object(id)?, Object::File(_)) {
-        return files::write(thread, fd, bytes, None);
-    }
-    write_fully(thread, id, Some(Direction::Send), bytes, |io, bytes| match io.object(id)? {
-        &mut Object::Socket(socket, _) => Ok(io.sockets.write(socket, bytes)?),
+    write_fully(thread, id, bytes, |io, bytes| match io.object(id)? {
+        Object::Socket(_) => not_simulated("this way to write to a socket"),
         Object::Pipe(_) => io.write_pipe(id, bytes),
         Object::Counter(_) => io.add_to_counter(id, bytes),
         Object::Console(pending) => {
             print(thread.process, pending, bytes);
             Ok(bytes.len())
         }
-        Object::Null | Object::Random => Ok(bytes.len()),
+        Object::Null | Object::Zero | Object::Random => Ok(bytes.len()),
         Object::File(_) | Object::Epoll | Object::Timer => Err(Errno(libc::EINVAL)),
     })
 }
@@ -177,9 +158,9 @@ fn duplicate(process: &'static Process, fd: i32) -> CallResult {
     // ever arrives, so a pipe that stays empty serves as well.
     if let Some(owner) = process.foreign_owner(fd)
         && let Ok(id) = owner.find(fd)
-        && matches!(owner.io.borrow_mut().object(id)?, Object::Pipe(end) if end.is_socket())
+        && owner.io.borrow().is_unix_socket(id)
     {
-        return Ok(process.open(Object::Pipe(PipeEnd::silent()), true).descriptor());
+        return sockets::open_silent(process);
     }
     process.duplicate(process.find(fd)?)
 }
@@ -192,21 +173,26 @@ fn control(process: &'static Process, fd: i32, command: i32, argument: Word) -> 
     let mut io = process.io.borrow_mut();
     let description = io.get(id)?;
     match command {
-        libc::F_GETFD => return Ok(libc::FD_CLOEXEC as usize),
+        libc::F_GETFD => {
+            return Ok(if io.inheritable.contains(&fd) { 0 } else { libc::FD_CLOEXEC as usize });
+        }
         libc::F_GETFL => {
             let mode = match &description.object {
-                Object::File(file) => file.flags,
+                Object::File(file) => file.status_flags(),
                 _ => libc::O_RDWR,
             };
             let nonblocking = if description.is_nonblocking { libc::O_NONBLOCK } else { 0 };
             return Ok((mode & !libc::O_NONBLOCK | nonblocking) as usize);
         }
-        libc::F_SETFL => description.is_nonblocking = argument.int() & libc::O_NONBLOCK != 0,
-        // Record locks only exclude other processes, and a host runs one process.
-        libc::F_SETFD | libc::F_SETLK | libc::F_SETLKW => {}
-        libc::F_GETLK => {
-            argument.write(libc::flock { l_type: libc::F_UNLCK as i16, ..argument.read()? })?;
+        libc::F_SETFL if argument.int() & libc::O_ASYNC != 0 => not_simulated("`O_ASYNC`"),
+        libc::F_SETFL => {
+            if let Object::File(file) = &mut description.object {
+                file.set_status_flags(argument.int())?;
+            }
+            description.is_nonblocking = argument.int() & libc::O_NONBLOCK != 0;
         }
+        // `exec_flags` records the change.
+        libc::F_SETFD => {}
         _ => not_simulated(&format!("the command {command} of `fcntl`")),
     }
     Ok(0)

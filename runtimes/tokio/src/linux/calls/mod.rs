@@ -2,26 +2,36 @@
 //!
 //! A call arrives from a replaced function of the C library, or from the seccomp filter. A call
 //! that [`dispatch`] does not list ends the run as unknown. To add one, list it there, and compare
-//! it with the real system in `tests/tokio/conformance/`.
+//! it with the real system in `runtimes/conformance`.
 
 mod descriptors;
+mod disk;
+mod exec_flags;
 mod files;
 mod io;
 #[cfg(target_arch = "x86_64")]
 mod legacy;
+mod locate;
 mod locks;
+mod mappings;
 mod paths;
 mod pipes;
 mod polling;
-mod socket_options;
+mod proc_files;
+mod scheduling;
+pub(super) mod signals;
 mod sockets;
+mod status;
 mod system;
 mod waiting;
 
+use seedbed_linux::catalog;
+use seedbed_linux::errno::CallError;
+use seedbed_linux::stalls::StallPoint;
 use syscalls::Sysno;
 
 pub(super) use self::io::{FIRST_DESCRIPTOR, Io};
-pub(super) use self::sockets::{encode_address, resolve};
+pub(super) use self::sockets::resolve;
 use super::ending::Ending;
 use super::native::Mode;
 use super::native::memory::Word;
@@ -39,6 +49,14 @@ fn not_simulated(feature: &str) -> ! {
     Thread::current().expect("a hosted thread").end_process(Ending::not_simulated(feature))
 }
 
+/// Applies the error of a shared rule.
+fn fail_call(error: CallError) -> CallResult {
+    match error {
+        CallError::Errno(code) => Err(Errno(code)),
+        CallError::NotSimulated(feature) => not_simulated(&feature),
+    }
+}
+
 /// Whether the call manages memory. The seccomp filter decides about those.
 pub(super) fn manages_memory(number: i64) -> bool {
     use libc::{SYS_brk, SYS_madvise, SYS_mmap, SYS_mprotect, SYS_mremap, SYS_munmap};
@@ -52,26 +70,58 @@ pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
         if number != libc::SYS_clock_gettime && number != libc::SYS_gettimeofday {
             thread.clock_reads.set(0);
         }
-        match dispatch(thread, number, arguments) {
+        let may_switch = touches_shared_state(number, arguments);
+        if may_switch {
+            thread.maybe_switch(number, StallPoint::Before);
+        }
+        let result = dispatch(thread, number, arguments)
+            .and_then(|result| exec_flags::record(thread.process, number, arguments, result));
+        sockets::await_local_delivery(thread);
+        signals::deliver(thread);
+        if may_switch {
+            thread.maybe_switch(number, StallPoint::After);
+        }
+        match result {
             Ok(result) => result as isize,
             Err(Errno(code)) => -code as isize,
         }
     })
 }
 
+/// Whether another thread could notice the order of this call and its own.
+fn touches_shared_state(number: i64, arguments: &[Word; 6]) -> bool {
+    match number {
+        // The caller holds the lock of the stream, and all hosts share that lock.
+        libc::SYS_write | libc::SYS_writev => arguments[0].int() > libc::STDERR_FILENO,
+        libc::SYS_clock_gettime
+        | libc::SYS_gettimeofday
+        | libc::SYS_getrandom
+        | libc::SYS_getpid
+        | libc::SYS_gettid
+        | libc::SYS_prctl
+        | libc::SYS_rt_sigprocmask
+        | libc::SYS_sched_getaffinity => false,
+        _ => true,
+    }
+}
+
 fn dispatch(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> CallResult {
+    if seedbed_linux::files::has_negative_offset(number, arguments.map(|word| word.size() as u64)) {
+        return Err(Errno(libc::EINVAL));
+    }
     // Each group returns `None` for the calls of the other groups. The frequent calls come first.
     let result = waiting::dispatch(thread, number, arguments)
         .or_else(|| sockets::dispatch(thread, number, arguments))
         .or_else(|| polling::dispatch(thread, number, arguments))
-        .or_else(|| descriptors::dispatch(thread, number, arguments))
         .or_else(|| files::dispatch(thread, number, arguments))
+        .or_else(|| descriptors::dispatch(thread, number, arguments))
         .or_else(|| paths::dispatch(thread, number, arguments))
+        .or_else(|| scheduling::dispatch(thread, number, arguments))
+        .or_else(|| signals::dispatch(thread, number, arguments))
         .or_else(|| system::dispatch(thread, number, arguments));
     #[cfg(target_arch = "x86_64")]
     let result = result.or_else(|| legacy::dispatch(thread, number, arguments));
     result.unwrap_or_else(|| {
-        let name = Sysno::new(number as usize).map_or(number.to_string(), |call| call.to_string());
-        not_simulated(&format!("the system call `{name}`"))
+        fail_call(catalog::answer_unhandled(Sysno::new(number as usize).map(|call| call.name())))
     })
 }

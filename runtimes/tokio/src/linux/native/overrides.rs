@@ -7,14 +7,16 @@
 //! - It is frequent, like `recv`, and a trap would cost several microseconds.
 
 use std::ffi::{c_char, c_int, c_void};
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
 
-use libc::{addrinfo, pthread_attr_t, pthread_key_t, pthread_t, sockaddr_in};
+use libc::{addrinfo, pthread_attr_t, pthread_key_t, pthread_t};
+use seedbed_linux::sockets::encode_address;
+use seedbed_linux::stalls::StallPoint;
 
 use super::Mode;
 use super::memory::Word;
-use crate::linux::calls::{self, encode_address};
+use crate::linux::calls;
 use crate::linux::ending::Ending;
 use crate::linux::thread::{STACK_BYTES, Thread};
 
@@ -92,6 +94,35 @@ system_calls! {
     writev(fd, parts, count) = SYS_writev;
 }
 
+/// Defines functions that change the ids of the process. The originals would signal every donor.
+macro_rules! id_calls {
+    ($($name:ident = $number:ident;)*) => {$(
+        #[unsafe(no_mangle)]
+        unsafe extern "C" fn $name(a: usize, b: usize, c: usize) -> c_int {
+            // SAFETY: The function has at most three arguments, and ignores the other registers.
+            unsafe {
+                match hosted_caller() {
+                    Some(_) => syscall(libc::$number, a, b, c, 0, 0, 0) as c_int,
+                    None => original!($name: fn(usize, usize, usize) -> c_int)(a, b, c),
+                }
+            }
+        }
+    )*};
+}
+
+// A process has only one id, so setting the effective one is the same as setting all.
+id_calls! {
+    setuid = SYS_setuid;
+    seteuid = SYS_setuid;
+    setreuid = SYS_setreuid;
+    setresuid = SYS_setresuid;
+    setgid = SYS_setgid;
+    setegid = SYS_setgid;
+    setregid = SYS_setregid;
+    setresgid = SYS_setresgid;
+    setgroups = SYS_setgroups;
+}
+
 fn read_clock(clock: libc::clockid_t) -> libc::timespec {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `now` outlives the call.
@@ -117,8 +148,20 @@ extern "C" fn timespec_get(out: &mut libc::timespec, base: c_int) -> c_int {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn sched_getcpu() -> c_int {
-    // SAFETY: The type is that of the C library's function.
-    if hosted_caller().is_some() { 0 } else { unsafe { original!(sched_getcpu: fn() -> c_int)() } }
+    match hosted_caller() {
+        Some(thread) => thread.settings.get().cpu() as c_int,
+        // SAFETY: The type is that of the C library's function.
+        None => unsafe { original!(sched_getcpu: fn() -> c_int)() },
+    }
+}
+
+/// The real id that the C library has stored for a thread.
+pub(in crate::linux) fn donor_id(thread: &Thread) -> c_int {
+    let mut clock = 0;
+    // SAFETY: The handle is that of a donor, which lives as long as its hosted thread.
+    unsafe { libc::pthread_getcpuclockid(thread.handle.get() as pthread_t, &mut clock) };
+    // The id of a CPU clock is the inverted id of its thread, and three bits for its kind.
+    !(clock >> 3)
 }
 
 /// The original would run the exit handlers of the whole run, and not only of one host.
@@ -129,6 +172,17 @@ unsafe extern "C" fn exit(code: c_int) -> ! {
         // SAFETY: The type is that of the C library's function.
         None => unsafe { original!(exit: fn(c_int) -> !)(code) },
     }
+}
+
+/// The original would hold the lock of the simulator's heap during its system call.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn fork() -> c_int {
+    if let Some(thread) = hosted_caller() {
+        Mode::Simulator.enter();
+        thread.end_process(Ending::not_simulated("a child process (`fork`)"));
+    }
+    // SAFETY: The type is that of the C library's function.
+    unsafe { original!(fork: fn() -> c_int)() }
 }
 
 type StartRoutine = unsafe extern "C" fn(*mut c_void) -> *mut c_void;
@@ -159,6 +213,7 @@ unsafe extern "C" fn pthread_create(
         let created = thread.process.spawn(stack_bytes, body);
         // SAFETY: The caller has provided room for the handle.
         unsafe { *handle = created as pthread_t };
+        thread.maybe_switch(libc::SYS_clone, StallPoint::After);
     });
     0
 }
@@ -177,6 +232,16 @@ unsafe extern "C" fn pthread_join(handle: pthread_t, result: *mut usize) -> c_in
         *result = returned;
     }
     0
+}
+
+/// The original would name the donor, whose id differs between runs.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_kill(handle: pthread_t, signal: c_int) -> c_int {
+    let Some(thread) = hosted_caller() else {
+        // SAFETY: The type is that of the C library's function.
+        return unsafe { original!(pthread_kill: fn(pthread_t, c_int) -> c_int)(handle, signal) };
+    };
+    Mode::Simulator.during(|| calls::signals::send_to_handle(thread, handle as usize, signal))
 }
 
 /// The scheduler frees each hosted thread when it ends, whether it is detached or not.
@@ -206,7 +271,10 @@ unsafe extern "C-unwind" fn _Unwind_RaiseException(exception: *mut [u8; 8]) -> c
     let is_panic = unsafe { *exception } == *b"MOZ\0RUST";
     if let Some(thread) = hosted_caller().filter(|_| is_panic) {
         Mode::Simulator.enter();
-        thread.end_process(Ending::fault("a thread has panicked under the program's own hook"));
+        thread.end_process(Ending::fault(
+            libc::SIGABRT,
+            "a thread has panicked under the program's own hook",
+        ));
     }
     // SAFETY: The type is that of the original.
     unsafe { original!(_Unwind_RaiseException: fn(*mut [u8; 8]) -> c_int)(exception) }
@@ -303,7 +371,7 @@ unsafe extern "C" fn getaddrinfo(
         let kind = hints.map(|hints| hints.ai_socktype).filter(|kind| *kind != 0);
         *found = std::ptr::null_mut();
         for address in calls::resolve(thread, name).into_iter().rev() {
-            let address = SocketAddrV4::new(address, port);
+            let address = SocketAddr::new(address, port);
             *found = new_address_entry(address, kind.unwrap_or(libc::SOCK_STREAM), *found);
         }
         if (*found).is_null() { libc::EAI_NONAME } else { 0 }
@@ -311,17 +379,18 @@ unsafe extern "C" fn getaddrinfo(
 }
 
 /// Allocates one block with an entry and its address, which is what `freeaddrinfo` frees.
-fn new_address_entry(address: SocketAddrV4, kind: c_int, next: *mut addrinfo) -> *mut addrinfo {
+fn new_address_entry(address: SocketAddr, kind: c_int, next: *mut addrinfo) -> *mut addrinfo {
+    let bytes = encode_address(address);
     // SAFETY: The block has room for both structures, and zero is valid for each of their fields.
     unsafe {
-        let entry = libc::calloc(1, size_of::<addrinfo>() + size_of::<sockaddr_in>());
+        let entry = libc::calloc(1, size_of::<addrinfo>() + bytes.len());
         let entry = entry.cast::<addrinfo>();
         assert!(!entry.is_null(), "out of memory");
-        entry.add(1).cast::<sockaddr_in>().write(encode_address(address));
-        (*entry).ai_family = libc::AF_INET;
+        entry.add(1).cast::<u8>().copy_from(bytes.as_ptr(), bytes.len());
+        (*entry).ai_family = if address.is_ipv6() { libc::AF_INET6 } else { libc::AF_INET };
         (*entry).ai_socktype = kind;
         (*entry).ai_addr = entry.add(1).cast();
-        (*entry).ai_addrlen = size_of::<sockaddr_in>() as u32;
+        (*entry).ai_addrlen = bytes.len() as u32;
         (*entry).ai_next = next;
         entry
     }

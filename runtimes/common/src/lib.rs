@@ -1,0 +1,30 @@
+//! The rules of the simulated Linux. The process runtime and the tokio runtime share them.
+//!
+//! A call behaves as on Linux, or the run is unknown. Where Linux allows several results, the seed
+//! chooses. This crate says what a call means. Interception, descriptors, memory and threads stay
+//! in each runtime, and the behaviour of disks and connections stays in `seedbed-sim`.
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod catalog;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod errno;
+pub mod exits;
+#[cfg(all(
+    target_os = "linux",
+    target_env = "gnu",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
+pub mod files;
+pub mod machine;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod memory;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod polling;
+pub mod proc_files;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod scheduling;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod signals;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod sockets;
+pub mod stalls;

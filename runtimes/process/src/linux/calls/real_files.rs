@@ -1,0 +1,210 @@
+//! The files of the real machine.
+//!
+//! A read-only mount does not protect named pipes and devices, so a program may not open them.
+//! Two clones of a project differ in times, inode numbers, the order of listings and Python's
+//! caches, so a program sees none of these.
+
+use std::ffi::OsString;
+use std::fs::{self, Metadata};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::unistd::{Whence, lseek};
+use seedbed_linux::files::{ListedName, Listing};
+use seedbed_sim::rng::{hash_name, mix};
+use syscalls::Sysno;
+
+use super::files::absolute;
+use super::{Call, CallResult, Outcome, skip_call};
+use crate::linux::clock::WALL_CLOCK_AT_START_S;
+use crate::linux::layout::{PARENT_MOUNT, PARENTS_FOLDER, is_compiled_python};
+use crate::linux::supervisor::Supervisor;
+
+/// The device number of the project's files. Other devices count from 1.
+const PROJECT_DEVICE: u64 = 0x800;
+
+/// The file that the arguments of a call name.
+struct FileArgument {
+    folder: i32,
+    /// The address of the path. A null or empty path stands for `folder` itself.
+    path: u64,
+    follows_link: bool,
+}
+
+impl FileArgument {
+    fn of(call: &Call) -> Option<FileArgument> {
+        let [first, second, third, fourth, ..] = call.arguments;
+        let (folder, path) = match call.name {
+            Sysno::open
+            | Sysno::creat
+            | Sysno::stat
+            | Sysno::lstat
+            | Sysno::access
+            | Sysno::mkdir => (libc::AT_FDCWD, first),
+            Sysno::openat
+            | Sysno::newfstatat
+            | Sysno::faccessat
+            | Sysno::faccessat2
+            | Sysno::mkdirat => (first as i32, second),
+            Sysno::fstat | Sysno::getdents64 => (first as i32, 0),
+            _ => return None,
+        };
+        let follows_link = match call.name {
+            Sysno::open => second as i32 & libc::O_NOFOLLOW == 0,
+            Sysno::openat => third as i32 & libc::O_NOFOLLOW == 0,
+            Sysno::newfstatat => fourth as i32 & libc::AT_SYMLINK_NOFOLLOW == 0,
+            name => name != Sysno::lstat,
+        };
+        Some(FileArgument { folder, path, follows_link })
+    }
+
+    /// The path without links, as the caller's lookup finds it. The file need not exist.
+    fn resolve(&self, call: &Call) -> Option<PathBuf> {
+        let path =
+            if self.path == 0 { PathBuf::new() } else { call.thread.read_path(self.path).ok()? };
+        if path.as_os_str().is_empty() {
+            return Some(absolute(call, self.folder, path).ok()?.components().collect());
+        }
+        let follows_link = self.follows_link || path.as_os_str().as_bytes().ends_with(b"/");
+        resolve_links(call, &absolute(call, self.folder, path).ok()?, follows_link)
+    }
+}
+
+/// Like `canonicalize`, but `/proc/self` is the caller, and not the supervisor.
+pub(super) fn resolve_links(call: &Call, path: &Path, follows_last: bool) -> Option<PathBuf> {
+    const LINKS_MAX: u32 = 40;
+
+    let mut rest = Vec::from_iter(path.iter().rev().map(OsString::from));
+    let mut resolved = PathBuf::new();
+    let mut links_left = LINKS_MAX;
+    while let Some(part) = rest.pop() {
+        if part == ".." {
+            resolved.pop();
+            continue;
+        }
+        resolved.push(part);
+        if resolved == Path::new("/proc/self") {
+            resolved.set_file_name(call.process.0.to_string());
+        } else if resolved == Path::new("/proc/thread-self") {
+            resolved = call.thread.proc_file("");
+        } else if (follows_last || !rest.is_empty())
+            && let Ok(target) = resolved.read_link()
+        {
+            links_left = links_left.checked_sub(1)?;
+            resolved.pop();
+            rest.extend(target.iter().rev().filter(|part| *part != ".").map(OsString::from));
+        }
+    }
+    Some(resolved)
+}
+
+/// Whether a resolved path belongs to the project or its parents. Installed Python packages keep
+/// their times and caches, because each boot would otherwise compile them.
+fn is_in_project(path: &Path) -> bool {
+    let outermost = Path::new(PARENTS_FOLDER);
+    (path.starts_with(outermost) || path.starts_with(outermost.with_file_name(PARENT_MOUNT)))
+        && !path.iter().any(|part| part == "site-packages")
+}
+
+/// The number fits a JavaScript number, and no unrelated file changes it.
+fn inode_of(path: &Path) -> u64 {
+    mix(hash_name(&path.to_string_lossy()), 0) >> 11 | 1
+}
+
+fn describe_entry(folder: &Path, name: &OsString) -> ListedName {
+    let path = match name.as_bytes() {
+        b"." => folder.to_owned(),
+        b".." => folder.parent().unwrap_or(folder).to_owned(),
+        _ => folder.join(name),
+    };
+    let mode = path.symlink_metadata().map_or(0, |metadata| metadata.mode());
+    ListedName { name: name.as_bytes().to_vec(), inode: inode_of(&path), mode }
+}
+
+impl Supervisor {
+    pub(super) fn real_file_call(&mut self, call: &Call) -> Option<CallResult> {
+        let path = FileArgument::of(call)?.resolve(call)?;
+        let opens = matches!(call.name, Sysno::open | Sysno::openat | Sysno::creat);
+        if opens && self.leads_outside(&path) {
+            let path = path.display();
+            self.give_up(format!("opens {path}, which is a pipe or device of the real machine"));
+            return Some(Err(Errno::EACCES));
+        }
+        if path.starts_with("/proc") {
+            return self.use_proc_file(call, &path);
+        }
+        if !is_in_project(&path) {
+            return None;
+        }
+        if is_compiled_python(&path) {
+            return Some(Err(Errno::ENOENT));
+        }
+        let [_, second, third, ..] = call.arguments;
+        match call.name {
+            Sysno::stat | Sysno::lstat | Sysno::fstat => {
+                Some(self.stat_in_project(call, &path, second))
+            }
+            Sysno::newfstatat => Some(self.stat_in_project(call, &path, third)),
+            Sysno::getdents64 => Some(self.list_in_project(call, &path)),
+            _ => None,
+        }
+    }
+
+    fn leads_outside(&self, path: &Path) -> bool {
+        let is_real_and_special = |file: Metadata| {
+            let kind = file.file_type();
+            (kind.is_fifo() || kind.is_char_device() || kind.is_block_device())
+                && !self.files.is_private(file.dev())
+        };
+        // The sandbox has only harmless devices there.
+        !path.starts_with("/dev") && path.symlink_metadata().is_ok_and(is_real_and_special)
+    }
+
+    /// Executes a call that fills a `stat` at `address`, and keeps what a clone keeps.
+    fn stat_in_project(&mut self, call: &Call, path: &Path, address: u64) -> CallResult {
+        const BLOCK_BYTES: u64 = 4096;
+
+        let result = self.execute(call, None);
+        if result != 0 {
+            return Ok(Outcome::Executed(result));
+        }
+        let [_, _, _, mode_and_owner, group, _, size] = call.thread.read_words(address)?;
+        let kind = mode_and_owner as u32 & libc::S_IFMT;
+        if kind == libc::S_IFREG {
+            self.record_file(path);
+        }
+        // The usual values of `umask` differ in these bits.
+        let mode_and_owner = mode_and_owner & !u64::from(libc::S_IWGRP | libc::S_IWOTH);
+        let size = if kind == libc::S_IFDIR { BLOCK_BYTES } else { size };
+        let (links, blocks, time) = (1, size.div_ceil(512), WALL_CLOCK_AT_START_S);
+        let identity = [PROJECT_DEVICE, inode_of(path), links, mode_and_owner, group, 0];
+        let rest = [size, BLOCK_BYTES, blocks, time, 0, time, 0, time, 0];
+        call.thread.write_words(address, identity)?;
+        call.thread.write_words(address + size_of_val(&identity) as u64, rest)?;
+        Ok(Outcome::Executed(0))
+    }
+
+    /// Handles `getdents64`.
+    fn list_in_project(&mut self, call: &Call, folder: &Path) -> CallResult {
+        let [number, address, room, ..] = call.arguments;
+        let descriptor = self.borrow(call, number)?;
+        let position = lseek(&descriptor, 0, Whence::SeekCur)? as u64;
+        let entries = fs::read_dir(folder).map_err(|_| Errno::ENOTDIR)?.flatten();
+        let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
+        names.retain(|name| !is_compiled_python(Path::new(name)));
+        names.extend([".".into(), "..".into()]);
+        let listing = Listing::read(position, room as u32 as usize, self.launch.seed, || {
+            Ok(names.iter().map(|name| describe_entry(folder, name)).collect())
+        });
+        let Listing { records, position } = self.file_result(listing)?;
+        call.thread.write(address, &records)?;
+        lseek(&descriptor, position as i64, Whence::SeekSet)?;
+        // The result stays out of the digest. Python lists the folder of its script, and an
+        // unrelated new file there must not change the run.
+        skip_call(call.thread, call.registers, records.len() as i64);
+        Ok(Outcome::Pass)
+    }
+}
