@@ -45,7 +45,9 @@ def run_natively(module):
         # A shell ignores SIGINT in its background jobs, and the tests would inherit that.
         command = [*namespace, *user, "env", "--default-signal", PYTHON, GUEST.name, module]
         environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LANG": "C.UTF-8"}
-        return subprocess.check_output(command, cwd=folder, env=environment, input="", text=True)
+        return subprocess.check_output(
+            command, cwd=folder, env=environment, input="", text=True, stderr=subprocess.STDOUT
+        )
 
 
 def scenario_of(module, methods):

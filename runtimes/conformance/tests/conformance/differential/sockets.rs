@@ -177,7 +177,7 @@ impl SocketSlots {
         match call {
             Renew => self.create().and_then(|new| replace(&mut self.slots[slot], new)),
             Bind => safe::bind(fd, &*self.unused_address()?).map(no_text),
-            // Linux would bind the socket to all interfaces, and the control must use only loopback.
+            // Linux would bind to all interfaces, and the control must use only loopback.
             Listen | Send { to: Some(_), .. }
                 if self.kind.domain == AF_INET && !is_on_loopback(fd)? =>
             {
