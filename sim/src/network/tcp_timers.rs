@@ -72,6 +72,7 @@ impl TcpTimers {
 
 /// The answer for which an end waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::enum_variant_names, reason = "these are the names of TCP segments")]
 pub(crate) enum Awaited {
     SynAck,
     HandshakeAck,
