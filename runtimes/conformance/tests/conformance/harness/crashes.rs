@@ -50,11 +50,13 @@ impl CrashSubject {
     /// A copy of a mounted image lacks the page cache, like a disk after a power failure.
     pub fn assert_states_of_ext4(&self) {
         let folder = tempfile::tempdir().unwrap();
-        let (image, copy) = (folder.path().join("image"), folder.path().join("copy"));
+        let image = folder.path().join("image");
         File::create(&image).unwrap().set_len(128 << 20).unwrap();
         execute(Command::new("mkfs.ext4").args(["-q", "-b", "4096"]).arg(&image));
         let disk = MountedImage::new(&image);
         let check_state = |moment: &str| {
+            // The mount namespace of a parallel test may keep an earlier copy mounted.
+            let copy = folder.path().join(moment.replace(' ', "-"));
             execute(Command::new("cp").arg(&image).arg(&copy));
             let entries = native::run(&Job::new(self.read), &MountedImage::new(&copy).0);
             let state = Vec::from_iter(entries.into_iter().map(|entry| entry.text)).join(" ");
