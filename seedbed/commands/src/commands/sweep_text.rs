@@ -401,7 +401,19 @@ fn milestone_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
         let is_low = (seeds as f64) < least.ratio() * of as f64;
         let [least, most] = [least, most].map(|chance| format!("{:.0}", chance.ratio() * 100.0));
         let wanted = if least == most { least } else { format!("{least} to {most}") };
-        Share { name: name.to_owned(), seeds, of, note: format!("required {wanted} %"), is_low }
+        let mut criteria = plan.units.iter().map(|unit| &unit.criteria);
+        let has_exempt_runs = criteria.any(|criteria| {
+            criteria.sometimes.contains_key(name)
+                && (criteria.planted || criteria.expects_violation())
+        });
+        let scope = if is_low && has_exempt_runs { " where no violation is expected" } else { "" };
+        Share {
+            name: name.to_owned(),
+            seeds,
+            of,
+            note: format!("required {wanted} %{scope}"),
+            is_low,
+        }
     });
     rows.collect()
 }
