@@ -69,7 +69,8 @@ impl Protocol for ServerHost {
             |_, _, host| host.leadership.is_some(),
         );
         let logged = MILESTONES.map(|(name, about)| Milestone::reported(name, about));
-        [ready, elected.marks_convergence()].into_iter().chain(logged).collect()
+        // Many servers have no leader, so only `ready` marks convergence.
+        [ready, elected].into_iter().chain(logged).collect()
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {

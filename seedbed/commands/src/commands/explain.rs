@@ -33,7 +33,7 @@ pub struct ExplainArgs {
 
 impl ExplainArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let NamedRun { unit, seed, .. } = self.run.load(testbed, console)?;
+        let NamedRun { unit, seed, stored, .. } = self.run.load(testbed, console)?;
         let explained = explain(&Reruns::new(testbed, console, "explaining"), &unit, seed);
         let Some(explained) = explained else {
             let record = testbed.run(&unit, seed, &RunOptions::default()).record;
@@ -47,6 +47,9 @@ impl ExplainArgs {
             console.print(&format!("{} seed {seed} violates no property\n", unit.scenario.name));
             return Ok(Exit::Unproven);
         };
+        if stored.is_some_and(|stored| stored.failure.digest != explained.output.record.digest) {
+            console.print_stderr("warning: this run differs from the file; `replay` says why\n");
+        }
         // The explanation comes first, because the point of no return takes hundreds of runs.
         if console.format == Format::Human {
             console.print(&describe(&explained, &unit.scenario.nodes, console));

@@ -167,6 +167,7 @@ impl ReplayArgs {
         ));
         let unproven = if self.bisect { Exit::Skip } else { Exit::Unproven };
         if !may_be_fixed(failure, &replay.output) {
+            console.print_aside("If files are missing, replay from the folder of the project.\n");
             console
                 .conclude("the run differs, but no change of the program explains it".to_owned());
             return Ok(unproven);
@@ -239,6 +240,9 @@ fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
     };
     let (property, seed) = (&failure.property, failure.seed);
     text += &format!("{} seed {seed}: {property} {word}\n", record.scenario);
+    if let Some(other) = record.property.as_ref().filter(|_| !replay.violated_again) {
+        text += &format!("  instead: {} ({other})\n", verdict_name(record.verdict));
+    }
     if let Some(message) = &record.message {
         text += &format!("     {message}\n");
     }
