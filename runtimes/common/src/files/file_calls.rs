@@ -143,8 +143,8 @@ pub enum Operation {
     Allocate { mode: i32, offset: u64, length: u64 },
     /// `fsync`, `fdatasync`, or a part of `msync`.
     Sync(SyncPart),
-    /// `syncfs`.
-    SyncAll,
+    /// `syncfs`, or `sync`, which reports no errors.
+    SyncAll { reports_errors: bool },
     /// A hint for the cache. It makes nothing durable, on Linux as here.
     Hint { is_valid: bool },
 }
@@ -163,7 +163,7 @@ impl Operation {
             }
             Sysno::fsync => Operation::Sync(SyncPart::Everything),
             Sysno::fdatasync => Operation::Sync(pages_of(0..i64::MAX as u64, false)),
-            Sysno::syncfs => Operation::SyncAll,
+            Sysno::syncfs => Operation::SyncAll { reports_errors: true },
             Sysno::readahead => Operation::Hint { is_valid: true },
             Sysno::fadvise64 => Operation::Hint {
                 is_valid: third as i64 >= 0 && fourth as u32 <= libc::POSIX_FADV_NOREUSE as u32,

@@ -94,10 +94,11 @@ impl Mirror {
         let mut changes = Vec::new();
         let Some(copy) = &mut self.copy else { return changes };
         let range = round_to_pages(range);
-        let mut next = range.start;
+        let (mut next, mut holes) = (range.start, Vec::new());
         while let Ok(start) = seek(&self.file, SeekFrom::Data(next))
             && start < range.end
         {
+            holes.push(next..start);
             let hole = seek(&self.file, SeekFrom::Hole(start)).expect(IN_MEMORY);
             next = hole.min(range.end).min(start + CHUNK_BYTES);
             let mut data = vec![0; (next - start) as usize];
@@ -108,6 +109,15 @@ impl Mirror {
                     old.copy_from_slice(page);
                     changes.push((offset, page.to_vec()));
                 }
+            }
+        }
+        // `MADV_REMOVE` turns a page into a hole.
+        holes.push(next..range.end);
+        for hole in holes {
+            for (offset, old) in copy.range_mut(hole).filter(|(_, old)| **old != [0; PAGE]) {
+                old.fill(0);
+                let rest = self.file.metadata().expect(IN_MEMORY).len().saturating_sub(*offset);
+                changes.push((*offset, vec![0; rest.min(PAGE_BYTES) as usize]));
             }
         }
         changes

@@ -21,6 +21,7 @@ pub const GAPS: &[Gap] = &[
     gap(Tokio, "files::open_files::a_child_copies_a_file", CHILDREN),
     gap(Tokio, "files::locks::a_process_waits_for_a_lock_and_sees_a_deadlock", CHILDREN),
     gap(Tokio, "files::attributes::a_program_on_the_disk_can_run", CHILDREN),
+    gap(Tokio, "files::pipes::a_named_pipe_without_a_writer_is_at_its_end", "named pipes"),
     // Sockets.
     gap(Process, "sockets::messages::urgent_data", "urgent data of TCP"),
     gap(Tokio, "sockets::messages::urgent_data", "urgent data of TCP"),
@@ -33,6 +34,8 @@ pub const GAPS: &[Gap] = &[
     gap(Tokio, "threads::exits::a_child_that_its_parent_aborts_passes", CHILDREN),
     gap(Tokio, "threads::processes::a_robust_mutex_reports_its_dead_owner", CHILDREN),
     gap(Tokio, "threads::processes::a_descriptor_stands_for_a_child", CHILDREN),
+    gap(Tokio, "threads::processes::a_signal_outlasts_execve", CHILDREN),
+    gap(Tokio, "threads::processes::kill_accepts_the_id_of_a_thread", CHILDREN),
     gap(Tokio, "threads::processes::system_v_memory_and_semaphores", "System V IPC"),
     gap(Tokio, "threads::signals::a_signalfd_ends_a_poll", "`signalfd`"),
     gap(Tokio, "threads::timers::a_timer_of_cpu_time_ignores_a_sleep", "timers that send a signal"),

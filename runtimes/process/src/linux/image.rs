@@ -134,6 +134,8 @@ pub(super) fn install_filter(
 /// Removes the real machine's time and randomness from a process that has just called `execve`.
 pub(super) fn prepare(waiter: &mut Waiter, process: Tracee, random: &[u8; 16]) -> nix::Result<()> {
     waiter.run_to_boundary(process);
+    // An injected call would discard a signal that has arrived just before `execve`.
+    let mask = kernel::swap_signal_mask(process.0, u64::MAX)?;
     let stack = process.registers().rsp;
     process.write(auxiliary_value(process, stack, libc::AT_RANDOM)?, random)?;
     if cpu::can_trap_cpuid() {
@@ -151,6 +153,7 @@ pub(super) fn prepare(waiter: &mut Waiter, process: Tracee, random: &[u8; 16]) -
         return Err(Errno::from_raw(-address as i32));
     }
     waiter.inject(process, Sysno::close, [file, 0, 0, 0, 0, 0]);
+    kernel::swap_signal_mask(process.0, mask)?;
     redirect_vdso(process)
 }
 

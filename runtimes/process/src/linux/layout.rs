@@ -232,15 +232,20 @@ fn locate(program: &str) -> Result<PathBuf, String> {
     Ok(program.into())
 }
 
-/// The interpreter in the first line of a script: a path, or the name that `env` looks up.
-fn interpreter_of(script: &Path) -> Option<String> {
+/// The first line of a script, after `#!`.
+pub(super) fn interpreter_line(script: &Path) -> Option<String> {
     /// Linux reads only this much of the line.
     const LINE_BYTES_MAX: u64 = 256;
 
     let mut start = Vec::new();
     File::open(script).ok()?.take(LINE_BYTES_MAX).read_to_end(&mut start).ok()?;
-    let start = String::from_utf8_lossy(&start);
-    let mut words = start.strip_prefix("#!")?.lines().next()?.split_whitespace();
+    Some(String::from_utf8_lossy(&start).strip_prefix("#!")?.lines().next()?.to_owned())
+}
+
+/// The interpreter in the first line of a script: a path, or the name that `env` looks up.
+fn interpreter_of(script: &Path) -> Option<String> {
+    let line = interpreter_line(script)?;
+    let mut words = line.split_whitespace();
     let first = words.next()?;
     if !first.ends_with("/env") {
         return Some(first.to_owned());

@@ -83,9 +83,12 @@ impl Supervisor {
         self.threads.insert(child, thread);
         if process == child {
             let handle = kernel::open_process(child.0).expect("the child exists");
+            let is_dumpable = self.processes[&parent_process].is_dumpable;
             let (parent, creator) = (Some(parent_process), Some(id));
-            self.processes
-                .insert(child, TracedProcess { parent, creator, ..TracedProcess::new(handle) });
+            self.processes.insert(
+                child,
+                TracedProcess { parent, creator, is_dumpable, ..TracedProcess::new(handle) },
+            );
             self.stand_ins.inherit(parent_process, child);
         }
     }
@@ -97,6 +100,7 @@ impl Supervisor {
         self.threads.retain(|_, thread| thread.process != process);
         self.threads.insert(process, Thread::new(process, process));
         self.thread(process).settings.set(settings);
+        self.processes.get_mut(&process).expect("a known process").is_dumpable = true;
         self.timers.forget_posix_timers(process);
         self.wake_robust_waiters();
         self.release_vfork_parent(process);

@@ -40,6 +40,8 @@ pub(super) struct TracedProcess {
     pub(super) creator: Option<Tracee>,
     /// The signal that it gets when that thread ends, or 0.
     pub(super) orphan_signal: i32,
+    /// The value of `PR_GET_DUMPABLE`.
+    pub(super) is_dumpable: bool,
     /// The signals that other processes have sent to it, one bit each.
     pub(super) foreign_signals: u64,
     /// Its name when it last received a signal. The name of a dead process may be gone.
@@ -53,6 +55,7 @@ impl TracedProcess {
             parent: None,
             creator: None,
             orphan_signal: 0,
+            is_dumpable: true,
             foreign_signals: 0,
             name: String::new(),
         }

@@ -74,6 +74,8 @@ pub(super) struct Thread {
     pub(super) call: CallProgress,
     /// The socket on which its call waits. As on Linux, another thread's `close` ends neither.
     pub(super) awaited_socket: Option<OwnedFd>,
+    /// The same for a pipe, an eventfd or an epoll instance.
+    pub(super) awaited_file: Option<OwnedFd>,
     /// The futex that the kernel clears when the thread ends, or 0.
     pub(super) exit_futex: u64,
     /// Whether a signal has been sent to it or its process since it last ran.
@@ -105,6 +107,7 @@ impl Thread {
             registers: id.registers(),
             call: CallProgress::default(),
             awaited_socket: None,
+            awaited_file: None,
             exit_futex: 0,
             may_have_signal: false,
             may_have_pending: true,

@@ -211,7 +211,9 @@ impl Tracee {
     }
 
     pub(super) fn memory_maps(self) -> Vec<MemoryMap> {
-        MemoryMaps::from_file(self.proc_file("maps")).expect("the tracee has memory").0
+        // The name of a mapped file need not be UTF-8.
+        let maps = fs::read(self.proc_file("maps")).expect("the tracee has memory");
+        MemoryMaps::from_read(String::from_utf8_lossy(&maps).as_bytes()).expect("a valid list").0
     }
 
     /// Fills `buffer` from the thread's memory.

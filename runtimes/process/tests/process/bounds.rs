@@ -23,8 +23,9 @@ fn assert_unknown(cluster: &Cluster, property: &str, text: &str) {
     assert!(obstacle.property == property && obstacle.message.contains(text), "{obstacle:?}");
 }
 
+/// Even without optimisation, this must take far less than each `cpu_limit` below.
 fn compute() {
-    black_box((0..2_000_000_u64).map(black_box).max());
+    black_box((0..500_000_u64).map(black_box).max());
 }
 
 #[test]
@@ -46,6 +47,42 @@ fn no_path_opens_a_real_pipe() {
         assert_unknown(&cluster, "not-simulated", "pipe or device of the real machine");
     }
     assert_eq!(reader.read(&mut [0]).unwrap(), 0);
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn a_folder_without_a_usable_path_hides_nothing() {
+    let mut cluster = guest(|| {
+        symlink(env::var("FOLDER").unwrap(), "/tmp/real").unwrap();
+        // The supervisor itself writes to this name.
+        symlink("/tmp/real/pipe", "/seedbed/handover").unwrap();
+        fs::read("/proc/uptime").unwrap();
+
+        // The text of `/proc/self/cwd` leads to harmless files.
+        fs::create_dir("/tmp/gone").unwrap();
+        env::set_current_dir("/tmp/gone").unwrap();
+        fs::remove_dir("/tmp/gone").unwrap();
+        fs::create_dir("/dev/shm/real").unwrap();
+        fs::write("/dev/shm/real/socket", "").unwrap();
+        symlink("/dev/shm/real", "/tmp/gone (deleted)").unwrap();
+        UnixDatagram::unbound().unwrap().send_to(b"x", "../real/socket").unwrap_err();
+        fs::write("../real/pipe", "escaped").unwrap();
+    });
+    let folder = tempfile::tempdir().unwrap();
+    let pipe = folder.path().join("pipe");
+    nix::unistd::mkfifo(&pipe, Mode::S_IRWXU).unwrap();
+    let mut reader = File::from(open(&pipe, OFlag::O_NONBLOCK, Mode::empty()).unwrap());
+    let _receiver = UnixDatagram::bind(folder.path().join("socket")).unwrap();
+    cluster.spec.environment.insert("FOLDER".to_owned(), folder.path().display().to_string());
+    assert_unknown(&cluster, "not-simulated", "../real/pipe, which is a pipe");
+    assert_eq!(reader.read(&mut [0]).unwrap(), 0);
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn a_program_is_not_blamed_for_a_read_only_var_tmp() {
+    let cluster = guest(|| fs::write("/var/tmp/file-of-a-seedbed-test", "").unwrap());
+    assert_unknown(&cluster, "not-simulated", "/var/tmp");
 }
 
 #[test]

@@ -1,9 +1,13 @@
 //! A program cannot change the real machine by mistake.
 
+use std::ffi::OsStr;
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::DirEntryExt;
 use std::os::unix::net::{UnixDatagram, UnixListener, UnixStream};
 use std::{env, fs};
 
+use nix::sys::prctl;
 use nix::unistd::AccessFlags;
 
 use crate::guest::guest;
@@ -89,4 +93,40 @@ fn the_footprint_has_the_program_and_the_files_that_it_reads() {
     assert!(footprint.files.contains_key(FILE), "{footprint:?}");
     assert!(footprint.files.contains_key(env::current_exe().unwrap().to_str().unwrap()));
     assert!(footprint.settings.contains_key("kernel"));
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn a_listing_in_proc_repeats() {
+    let cluster = guest(|| {
+        for entry in fs::read_dir("/proc/self/fd").unwrap() {
+            say(entry.unwrap().ino());
+        }
+    });
+    assert_eq!(cluster.run(0).lines(), cluster.run(0).lines());
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn a_program_that_is_not_dumpable_keeps_its_disk() {
+    let cluster = guest(|| {
+        prctl::set_dumpable(false).unwrap();
+        say(prctl::get_dumpable().unwrap());
+        fs::create_dir_all("outer/inner").unwrap();
+        // This uses paths that start at a descriptor.
+        fs::remove_dir_all("outer").unwrap();
+        fs::create_dir("outer").unwrap();
+    });
+    assert_eq!(cluster.run(0).lines(), ["false"]);
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn the_name_of_a_mapped_file_need_not_be_utf8() {
+    let cluster = guest(|| {
+        let name = OsStr::from_bytes(b"./caf\xe9");
+        fs::copy("/bin/sh", name).unwrap();
+        say(std::process::Command::new(name).args(["-c", ":"]).status().unwrap().success());
+    });
+    assert_eq!(cluster.run(0).lines(), ["true"]);
 }

@@ -58,7 +58,11 @@ impl Volume {
                 self.touch(file.inode, TimeChange::Content);
             }
             Operation::Sync(part) => self.start_sync(part, reply)?,
-            Operation::SyncAll => reply.sync = Some(self.inodes.start_sync_all()?.number()),
+            // Linux reports the failure once to each open file, which would need a second counter.
+            Operation::SyncAll { reports_errors: true } if self.has_failed_sync => {
+                return Err(CallError::NotSimulated("`syncfs` after a failed sync".to_owned()));
+            }
+            Operation::SyncAll { .. } => reply.sync = Some(self.inodes.start_sync_all()?.number()),
             Operation::Hint { is_valid } => require(is_valid, EINVAL)?,
         }
         Ok(())

@@ -27,12 +27,18 @@ pub struct Volume {
     /// The time of the current request.
     now: FileTime,
     trouble: Option<DiskTrouble>,
+    has_failed_sync: bool,
 }
 
 impl Volume {
     /// Mounts the disk.
     pub fn new(files: FileSystem) -> Volume {
-        Volume { inodes: Inodes::new(files), now: INSTALLED.changed, trouble: None }
+        Volume {
+            inodes: Inodes::new(files),
+            now: INSTALLED.changed,
+            trouble: None,
+            has_failed_sync: false,
+        }
     }
 
     /// Executes a request at the time `now`.
@@ -67,6 +73,7 @@ impl Volume {
 
     /// Notes that the sync of a [`DiskReply`] has failed.
     pub fn note_failed_sync(&mut self) {
+        self.has_failed_sync = true;
         self.trouble = Some(DiskTrouble::FailedSync);
     }
 

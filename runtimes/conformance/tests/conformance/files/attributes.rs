@@ -201,6 +201,9 @@ fn a_program_on_the_disk_can_run(log: &mut Transcript, _: &Path) -> io::Result<(
         set_mode("script", mode)?;
         log.result(Command::new("./script").status());
     }
+    fs::copy("/bin/sh", "shell")?;
+    fs::write("script", "#!./shell\nexit 4\n")?;
+    log.result(Command::new("./script").status());
     Ok(())
 }
 

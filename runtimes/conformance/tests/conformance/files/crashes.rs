@@ -14,6 +14,7 @@ use crate::harness::{CrashSubject, Runtime, Transcript, Trial};
 
 crash_subjects![
     msync_stores_its_range,
+    a_page_that_madvise_removes_is_zero,
     a_synchronous_write_stores_only_itself,
     false_syncs_store_nothing,
     a_new_length_does_not_store_earlier_writes,
@@ -24,7 +25,11 @@ crash_subjects![
     fsync_stores_the_attributes,
     fdatasync_does_not_store_the_mode,
 ];
-verdict_subjects![each_open_file_reports_a_failed_sync, a_link_outlasts_a_durable_removal];
+verdict_subjects![
+    syncfs_does_not_hide_a_failed_sync,
+    each_open_file_reports_a_failed_sync,
+    a_link_outlasts_a_durable_removal
+];
 
 /// This offset is beyond the largest unit (2 MiB) in which Linux writes a file back.
 const FAR: usize = 4 << 20;
@@ -73,6 +78,18 @@ fn msync_stores_its_range() -> CrashSubject {
         },
         read: show_both_ends,
         states: &["o n", "n n"],
+    }
+}
+
+fn a_page_that_madvise_removes_is_zero() -> CrashSubject {
+    CrashSubject {
+        write: |_, _| {
+            let file = durable_file("data", b"old")?;
+            unsafe { libc::madvise(map(&file, PAGE, READ_WRITE)?, PAGE, libc::MADV_REMOVE) };
+            file.sync_all()
+        },
+        read: show_content,
+        states: &["000"],
     }
 }
 
@@ -224,6 +241,20 @@ fn each_open_file_reports_a_failed_sync(runtime: Runtime) {
     let fault = json!({ "at": "5s", "select": "n1", "chance": "100%", "times": 1, "for": "10s" });
     let run = trial.faults(json!([{ "failed_sync": fault }])).run(0);
     assert_eq!(run.texts(), ["[false, true, false, true]", "true"]);
+}
+
+fn syncfs_does_not_hide_a_failed_sync(runtime: Runtime) {
+    let trial = Trial::new(runtime, |log, _| {
+        let file = durable_file("data", b"o")?;
+        std::thread::sleep(Duration::from_secs(6));
+        file.write_all_at(b"n", 0)?;
+        log.result(file.sync_all());
+        log.value(nix::unistd::syncfs(file));
+        Ok(())
+    });
+    let fault = json!({ "at": "5s", "select": "n1", "chance": "100%", "times": 1, "for": "10s" });
+    let run = trial.faults(json!([{ "failed_sync": fault }])).run(0);
+    assert!(run.is_not_simulated(), "{}", run.describe());
 }
 
 /// Under the rules of POSIX, the file has no durable name between the last two syncs.

@@ -5,5 +5,6 @@ mod basics;
 mod crashes;
 mod locks;
 mod open_files;
+mod pipes;
 mod support;
 mod transfers;

@@ -1,17 +1,21 @@
 //! The ids of a process, its files in `/proc`, and the objects that it shares with its children.
 
+use std::io::Write;
 use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io, mem, process, ptr, thread};
 
-use nix::sys::wait::waitpid;
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{Pid, Uid, getgid, getuid, setgid, setgroups, setuid};
 
 use crate::harness::{Runtime, Transcript, Trial};
 
 subjects![
     a_process_keeps_its_ids,
+    a_signal_outlasts_execve,
+    kill_accepts_the_id_of_a_thread,
     proc_describes_the_process,
     system_v_memory_and_semaphores,
     a_robust_mutex_reports_its_dead_owner,
@@ -127,5 +131,37 @@ fn a_descriptor_stands_for_a_child(log: &mut Transcript, _: &Path) -> io::Result
         log.call(libc::waitid(libc::P_PIDFD, file as u32, &mut info, libc::WEXITED));
         log.value((info.si_code, info.si_status()));
     }
+    Ok(())
+}
+
+/// In some rounds, the signal finds the child at the entry of the call.
+fn a_signal_outlasts_execve(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    for _ in 0..40 {
+        let (reader, writer) = io::pipe()?;
+        let child = in_child(|| {
+            drop(writer);
+            let _ = nix::unistd::execv(c"/bin/sleep", &[c"sleep", c"60"]);
+        });
+        io::read_to_string(reader)?;
+        kill(child, Signal::SIGTERM)?;
+        log.value(matches!(waitpid(child, None)?, WaitStatus::Signaled(..)));
+    }
+    Ok(())
+}
+
+fn kill_accepts_the_id_of_a_thread(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    let (reader, mut writer) = io::pipe()?;
+    let child = in_child(|| {
+        let second = thread::spawn(move || {
+            write!(writer, "{}", nix::unistd::gettid()).unwrap();
+            drop(writer);
+            nix::unistd::pause();
+        });
+        second.join().unwrap();
+    });
+    let second = Pid::from_raw(io::read_to_string(reader)?.parse().unwrap());
+    thread::sleep(MOMENT);
+    kill(second, Signal::SIGTERM)?;
+    log.value(matches!(waitpid(child, None)?, WaitStatus::Signaled(..)));
     Ok(())
 }

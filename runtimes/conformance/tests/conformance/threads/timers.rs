@@ -4,12 +4,13 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::os::fd::{AsRawFd, FromRawFd};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use std::{mem, ptr, thread};
 
 use libc::{CLOCK_MONOTONIC, CLOCK_PROCESS_CPUTIME_ID, itimerspec, timespec};
+use serde_json::json;
 
-use crate::harness::Transcript;
+use crate::harness::{Runtime, Transcript, Trial};
 
 subjects![
     a_sleep_uses_no_cpu_time,
@@ -17,6 +18,7 @@ subjects![
     a_timer_queues_one_signal_with_its_value,
     a_timerfd_works_through_a_duplicate
 ];
+verdict_subjects![a_deadline_follows_the_wall_clock_back];
 
 fn milliseconds(count: i64) -> timespec {
     timespec { tv_sec: 0, tv_nsec: count * 1_000_000 }
@@ -82,4 +84,20 @@ fn a_timerfd_works_through_a_duplicate(log: &mut Transcript, _: &Path) -> io::Re
     copy.read_exact(&mut count)?;
     log.value(u64::from_le_bytes(count) >= 3);
     Ok(())
+}
+
+fn a_deadline_follows_the_wall_clock_back(runtime: Runtime) {
+    let trial = Trial::new(runtime, |log, _| {
+        let seconds = || UNIX_EPOCH.elapsed().unwrap().as_secs() as i64;
+        let deadline = timespec { tv_sec: seconds() + 10, tv_nsec: 0 };
+        unsafe {
+            let mut semaphore = mem::zeroed();
+            libc::sem_init(&mut semaphore, 0, 0);
+            log.call(libc::sem_timedwait(&mut semaphore, &deadline));
+        }
+        log.value(seconds() >= deadline.tv_sec);
+        Ok(())
+    });
+    let step = json!([{ "clock_step": { "at": "5s", "select": "n1", "by": "-30s" } }]);
+    assert_eq!(trial.faults(step).run(0).texts(), ["Err(ETIMEDOUT)", "true"]);
 }

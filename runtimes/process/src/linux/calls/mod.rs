@@ -30,6 +30,8 @@ use std::fmt::Write as _;
 use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
+use nix::sys::stat::fstat;
+use nix::unistd::dup;
 use seedbed_linux::catalog;
 use seedbed_linux::errno::CallError;
 use seedbed_linux::stalls::StallPoint;
@@ -197,6 +199,7 @@ impl Supervisor {
     /// Passes the result to the thread, and records the call.
     fn finish_call(&mut self, call: &Call, outcome: Outcome) {
         self.may_close |= self.thread(call.thread).awaited_socket.take().is_some();
+        self.thread(call.thread).awaited_file = None;
         let result = match outcome {
             Outcome::Return(value) => {
                 skip_call(call.thread, call.registers, value);
@@ -264,7 +267,20 @@ impl Supervisor {
 
     /// A copy of one of the caller's descriptors. Keeping it would keep the file open.
     fn borrow(&self, call: &Call, number: u64) -> nix::Result<OwnedFd> {
-        kernel::borrow_descriptor(&self.processes[&call.process].handle, number as i32)
+        match &self.threads[&call.thread].awaited_file {
+            Some(file) if number == call.arguments[0] => dup(file),
+            _ => kernel::borrow_descriptor(&self.processes[&call.process].handle, number as i32),
+        }
+    }
+
+    /// Whether another thread has closed or replaced the descriptor on which the call waits. The
+    /// real call would then miss the file.
+    fn has_lost_descriptor(&self, call: &Call) -> bool {
+        let Some(awaited) = &self.threads[&call.thread].awaited_file else { return false };
+        let identity = |file: &OwnedFd| fstat(file).map(|file| [file.st_dev, file.st_ino]);
+        let process = &self.processes[&call.process].handle;
+        let named = kernel::borrow_descriptor(process, call.arguments[0] as i32);
+        named.and_then(|file| identity(&file)) != identity(awaited)
     }
 
     /// The wait of a call that depends on descriptors or on children.

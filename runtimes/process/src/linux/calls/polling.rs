@@ -55,6 +55,7 @@ impl Supervisor {
         let epoll = Epoll(self.borrow(call, descriptor)?);
         let count = epoll.wait(&mut events, PollTimeout::ZERO)?;
         if count == 0 {
+            self.thread(call.thread).awaited_file = Some(epoll.0);
             return self.block(call, self.any_change(), timeout, SUCCESS);
         }
         if let Err(error) = self.sockets.correct(&epoll.0, &mut events[..count]) {

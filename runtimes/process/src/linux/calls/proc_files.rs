@@ -45,7 +45,7 @@ fn split_owner(name: &str) -> Option<(Tracee, &str)> {
 /// The real list of mappings, without the numbers of devices and inodes.
 fn list_mappings(owner: Tracee) -> Option<String> {
     let mut text = String::new();
-    for line in fs::read_to_string(owner.proc_file("maps")).ok()?.lines() {
+    for line in String::from_utf8_lossy(&fs::read(owner.proc_file("maps")).ok()?).lines() {
         let fields = Vec::from_iter(line.splitn(6, ' '));
         let [range, access, offset, _, _, path] = fields[..] else { return None };
         text += &format!("{range} {access} {offset} 00:00 0 {}\n", path.trim_start());
@@ -58,6 +58,9 @@ impl Supervisor {
     pub(super) fn use_proc_file(&mut self, call: &Call, path: &Path) -> Option<CallResult> {
         let name = path.strip_prefix("/proc").ok()?.to_str()?;
         let real = fs::symlink_metadata(path).ok().filter(|real| !real.is_symlink())?;
+        if call.name == Sysno::getdents64 {
+            return Some(self.list_in_proc(call));
+        }
         let open_flags = match call.name {
             Sysno::open => Some(call.arguments[1] as i32),
             Sysno::openat => Some(call.arguments[2] as i32),
@@ -73,6 +76,19 @@ impl Supervisor {
             }
             _ => None,
         }
+    }
+
+    /// The real inode numbers come from a counter that the whole machine shares.
+    fn list_in_proc(&mut self, call: &Call) -> CallResult {
+        const LENGTH: u64 = std::mem::offset_of!(libc::dirent64, d_reclen) as u64;
+
+        let (start, result) = (call.arguments[1], self.execute(call, None));
+        let mut record = start;
+        while record < start + result.max(0) as u64 {
+            call.thread.write_words(record, [1])?;
+            record += u64::from(u16::from_le_bytes(call.thread.read_array(record + LENGTH)?));
+        }
+        Ok(Outcome::Executed(result))
     }
 
     fn proc_entry(&self, name: &str) -> ProcEntry {
@@ -125,6 +141,8 @@ impl Supervisor {
             // A container mounts parts of `/proc` in this way too.
             return Err(Errno::EROFS);
         }
+        // The program may have put a link there.
+        let _ = fs::remove_file(HANDOVER_FILE);
         fs::write(HANDOVER_FILE, text).map_err(|_| Errno::ENOMEM)?;
         self.hand_over_file(call, flags).map(Outcome::Executed)
     }

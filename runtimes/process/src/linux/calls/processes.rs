@@ -58,7 +58,7 @@ impl Supervisor {
             // Process 1 is the supervisor.
             Sysno::pidfd_open if first as i32 == 1 => Err(Errno::EPERM),
             Sysno::pidfd_open => Ok(Outcome::Pass),
-            Sysno::prctl => return self.control_orphan_signal(call),
+            Sysno::prctl => return self.control_process(call),
             Sysno::clone
             | Sysno::fork
             | Sysno::vfork
@@ -108,15 +108,22 @@ impl Supervisor {
 
     /// The supervisor sends the signal of `PR_SET_PDEATHSIG` itself, because SIGKILL from the
     /// kernel would end a process outside any turn.
-    fn control_orphan_signal(&mut self, call: &Call) -> Option<CallResult> {
+    /// A process that really is not dumpable would hide its descriptors from the supervisor.
+    fn control_process(&mut self, call: &Call) -> Option<CallResult> {
         let [option, argument, ..] = call.arguments;
-        let signal = &mut self.processes.get_mut(&call.process)?.orphan_signal;
+        let process = self.processes.get_mut(&call.process)?;
+        let signal = &mut process.orphan_signal;
         Some(match option as i32 {
             libc::PR_SET_PDEATHSIG if argument > libc::SIGRTMAX() as u64 => Err(Errno::EINVAL),
             libc::PR_SET_PDEATHSIG => {
                 *signal = argument as i32;
                 SUCCESS
             }
+            libc::PR_SET_DUMPABLE if argument <= 1 => {
+                process.is_dumpable = argument == 1;
+                SUCCESS
+            }
+            libc::PR_GET_DUMPABLE => Ok(Outcome::Return(process.is_dumpable.into())),
             libc::PR_GET_PDEATHSIG => {
                 call.thread.write(argument, &signal.to_le_bytes()).and(SUCCESS)
             }

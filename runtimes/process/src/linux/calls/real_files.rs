@@ -1,13 +1,12 @@
 //! The files of the real machine.
 //!
-//! A read-only mount does not protect named pipes and devices, so a program may not open them.
 //! Two clones of a project differ in times, inode numbers, the order of listings and Python's
 //! caches, so a program sees none of these.
 
 use std::ffi::OsString;
-use std::fs::{self, Metadata};
+use std::fs;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -127,12 +126,6 @@ fn describe_entry(folder: &Path, name: &OsString) -> ListedName {
 impl Supervisor {
     pub(super) fn real_file_call(&mut self, call: &Call) -> Option<CallResult> {
         let path = FileArgument::of(call)?.resolve(call)?;
-        let opens = matches!(call.name, Sysno::open | Sysno::openat | Sysno::creat);
-        if opens && self.leads_outside(&path) {
-            let path = path.display();
-            self.give_up(format!("opens {path}, which is a pipe or device of the real machine"));
-            return Some(Err(Errno::EACCES));
-        }
         if path.starts_with("/proc") {
             return self.use_proc_file(call, &path);
         }
@@ -151,16 +144,6 @@ impl Supervisor {
             Sysno::getdents64 => Some(self.list_in_project(call, &path)),
             _ => None,
         }
-    }
-
-    fn leads_outside(&self, path: &Path) -> bool {
-        let is_real_and_special = |file: Metadata| {
-            let kind = file.file_type();
-            (kind.is_fifo() || kind.is_char_device() || kind.is_block_device())
-                && !self.files.is_private(file.dev())
-        };
-        // The sandbox has only harmless devices there.
-        !path.starts_with("/dev") && path.symlink_metadata().is_ok_and(is_real_and_special)
     }
 
     /// Executes a call that fills a `stat` at `address`, and keeps what a clone keeps.

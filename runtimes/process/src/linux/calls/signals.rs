@@ -97,11 +97,13 @@ impl Supervisor {
     /// The processes that the first argument of `kill` means.
     fn targets_of_kill(&self, call: &Call) -> Vec<Tracee> {
         let group_of = |process: Tracee| getpgid(Some(process.0)).map(|group| group.as_raw());
+        let named = self.threads.get(&Tracee::from_argument(call.arguments[0]));
         let is_target = |process: &Tracee| match call.arguments[0] as i32 {
             0 => group_of(*process) == group_of(call.process),
             -1 => *process != call.process,
             id if id < 0 => group_of(*process) == Ok(id.wrapping_neg()),
-            id => process.0.as_raw() == id,
+            // The id of any thread stands for its process.
+            _ => named.is_some_and(|thread| thread.process == *process),
         };
         self.processes.keys().copied().filter(is_target).collect()
     }
@@ -248,8 +250,8 @@ impl Supervisor {
             Some(deadline) => {
                 self.report_remaining_sleep(call, self.clock.until(deadline)).and(Err(Errno::EINTR))
             }
-            // The real call would use the near end, so it must not run.
-            None if self.is_on_socket(call) => {
+            // The real call would use the near end or another file, so it must not run.
+            None if self.is_on_socket(call) || self.has_lost_descriptor(call) => {
                 let harmless = Registers { orig_rax: Sysno::getpid.id() as u64, ..call.registers };
                 self.execute(call, Some(harmless));
                 let rax = -RESTART_IF_WANTED as u64;

@@ -8,12 +8,12 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::libc;
 use nix::poll::PollFlags;
 use nix::sys::stat::{FileStat, fstat, makedev};
-use nix::unistd::write;
+use nix::unistd::{dup, read, write};
 use seedbed_linux::files::TimeChange;
 use seedbed_linux::sockets::flags_of_call;
 use syscalls::Sysno;
 
-use super::network::is_socket;
+use super::network::{is_socket, signal_broken_pipe};
 use super::polling::readiness;
 use super::streams::OutputStream;
 use super::{Call, CallResult, Outcome};
@@ -73,6 +73,19 @@ pub(super) fn is_nonblocking(call: &Call, descriptor: &OwnedFd) -> nix::Result<b
     let is_nonblocking_call =
         flags_of_call(call.name.id().into(), call.arguments) & libc::MSG_DONTWAIT != 0;
     Ok(is_nonblocking_call || flags_of(descriptor)?.contains(OFlag::O_NONBLOCK))
+}
+
+/// Runs a call of the supervisor itself on a program's stream.
+fn without_blocking<T>(stream: &OwnedFd, call: impl FnOnce() -> nix::Result<T>) -> nix::Result<T> {
+    let flags = flags_of(stream)?;
+    fcntl(stream, FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK))?;
+    let result = call();
+    fcntl(stream, FcntlArg::F_SETFL(flags))?;
+    result
+}
+
+fn has_offset(call: &Call) -> bool {
+    matches!(call.name, Sysno::pread64 | Sysno::preadv | Sysno::pwrite64 | Sysno::pwritev)
 }
 
 /// Reads a part of the bytes in the buffers.
@@ -140,21 +153,40 @@ impl Supervisor {
         if !is_stream(&file) {
             return self.execute_and_touch(call, &file, TimeChange::Read);
         }
-        if !readiness(&descriptor, PollFlags::POLLIN).is_empty() {
+        if has_offset(call) {
+            return Err(Errno::ESPIPE);
+        }
+        self.read_from_stream(call, &descriptor)
+    }
+
+    fn read_from_stream(&mut self, call: &Call, descriptor: &OwnedFd) -> CallResult {
+        let is_ready = !readiness(descriptor, PollFlags::POLLIN).is_empty();
+        if is_ready {
             self.thread(call.thread).count_transfer();
             // The read may make room for a blocked writer.
-            return self.pass_with_change();
+            self.epoch += 1;
+            if !self.has_lost_descriptor(call) {
+                return Ok(Outcome::Pass);
+            }
         }
-        if flags_of(&descriptor)? & OFlag::O_ACCMODE == OFlag::O_WRONLY {
-            return Err(Errno::EBADF);
-        }
-        self.wait_for_descriptor(call, &descriptor)
+        // Even without data, a read may return at once: it is empty or invalid, or its named pipe
+        // has never had a writer. The size of an eventfd's counter is enough to find that out.
+        let buffers = buffers_of(call)?;
+        let room: u64 = buffers.iter().map(|buffer| buffer.length).sum();
+        let mut bytes = vec![0; if is_ready { room } else { room.min(8) } as usize];
+        let count = match without_blocking(descriptor, || read(descriptor, &mut bytes)) {
+            Err(Errno::EAGAIN) => return self.wait_for_descriptor(call, descriptor),
+            count => count?,
+        };
+        scatter(call, &buffers, 0, &bytes[..count])?;
+        Ok(Outcome::Return(count as i64))
     }
 
     pub(super) fn wait_for_descriptor(&mut self, call: &Call, descriptor: &OwnedFd) -> CallResult {
         if is_nonblocking(call, descriptor)? {
             return Err(Errno::EAGAIN);
         }
+        self.thread(call.thread).awaited_file = Some(dup(descriptor)?);
         Ok(Outcome::Block(self.any_change()))
     }
 
@@ -164,6 +196,9 @@ impl Supervisor {
         self.thread(call.thread).count_transfer();
         if is_socket(&file) {
             return self.call_on_socket(call, descriptor, &file);
+        }
+        if is_stream(&file) && has_offset(call) {
+            return Err(Errno::ESPIPE);
         }
         let bytes = gather(call, &buffers_of(call)?, 0..TRANSFER_BYTES_MAX)?;
         if !self.thread(call.thread).call.has_blocked {
@@ -188,24 +223,30 @@ impl Supervisor {
     }
 
     fn write_to_stream(&mut self, call: &Call, descriptor: &OwnedFd, bytes: &[u8]) -> CallResult {
-        let flags = flags_of(descriptor)?;
-        if is_nonblocking(call, descriptor)? || flags & OFlag::O_ACCMODE == OFlag::O_RDONLY {
+        let written_before = self.thread(call.thread).call.transferred;
+        let can_pass = written_before == 0 && !self.has_lost_descriptor(call);
+        let never_waits = bytes.is_empty()
+            || is_nonblocking(call, descriptor)?
+            || flags_of(descriptor)? & OFlag::O_ACCMODE == OFlag::O_RDONLY;
+        if can_pass && never_waits {
             return self.pass_with_change();
         }
         let readiness = readiness(descriptor, PollFlags::POLLOUT);
-        if readiness.is_empty() {
-            return self.wait_for_descriptor(call, descriptor);
-        }
-        let is_broken = readiness != PollFlags::POLLOUT;
-        if bytes.len() <= libc::PIPE_BUF || is_broken {
+        let is_broken = readiness.contains(PollFlags::POLLERR);
+        if can_pass && !readiness.is_empty() && (bytes.len() <= libc::PIPE_BUF || is_broken) {
             return self.pass_with_change();
         }
+        if is_broken {
+            signal_broken_pipe(call);
+            return match written_before {
+                0 => Err(Errno::EPIPE),
+                count => Ok(Outcome::Return(count as i64)),
+            };
+        }
 
-        // A long write could block half way, so the supervisor writes the pieces that fit.
-        let written_before = self.thread(call.thread).call.transferred;
-        fcntl(descriptor, FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK))?;
-        let piece = write(descriptor, &bytes[written_before..]);
-        fcntl(descriptor, FcntlArg::F_SETFL(flags))?;
+        // A long write could block half way, so the supervisor writes the pieces that fit. Even a
+        // pipe that `poll` calls full may have room in its last page.
+        let piece = without_blocking(descriptor, || write(descriptor, &bytes[written_before..]));
         let written = match piece {
             Err(Errno::EAGAIN) => return self.wait_for_descriptor(call, descriptor),
             piece => written_before + piece?,

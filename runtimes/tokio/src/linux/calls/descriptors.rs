@@ -79,7 +79,7 @@ pub(super) fn write_fully(
 
 pub(super) fn read(thread: &Thread, fd: i32, buffer: &mut [u8]) -> CallResult {
     let id = thread.process.find(fd)?;
-    blocking(thread, id, |io| match io.object(id)? {
+    let attempt = |io: &mut Io| match io.object(id)? {
         Object::Socket(_) => not_simulated("this way to read a socket"),
         Object::Pipe(_) => io.read_pipe(id, buffer),
         Object::Counter(_) | Object::Timer => io.read_count(id, buffer),
@@ -93,12 +93,13 @@ pub(super) fn read(thread: &Thread, fd: i32, buffer: &mut [u8]) -> CallResult {
             Ok(buffer.len())
         }
         Object::File(_) | Object::Epoll | Object::Console(_) => Err(Errno(libc::EINVAL)),
-    })
+    };
+    thread.process.keeping_open(id, || blocking(thread, id, attempt))
 }
 
 pub(super) fn write(thread: &Thread, fd: i32, bytes: &[u8]) -> CallResult {
     let id = thread.process.find(fd)?;
-    write_fully(thread, id, bytes, |io, bytes| match io.object(id)? {
+    let attempt = |io: &mut Io, bytes: &[u8]| match io.object(id)? {
         Object::Socket(_) => not_simulated("this way to write to a socket"),
         Object::Pipe(_) => io.write_pipe(id, bytes),
         Object::Counter(_) => io.add_to_counter(id, bytes),
@@ -108,7 +109,8 @@ pub(super) fn write(thread: &Thread, fd: i32, bytes: &[u8]) -> CallResult {
         }
         Object::Null | Object::Zero | Object::Random => Ok(bytes.len()),
         Object::File(_) | Object::Epoll | Object::Timer => Err(Errno(libc::EINVAL)),
-    })
+    };
+    thread.process.keeping_open(id, || write_fully(thread, id, bytes, attempt))
 }
 
 /// Turns each complete line into a log line.

@@ -58,7 +58,8 @@ pub(super) fn dispatch(
         Sysno::mmap => mappings::map(process, *all),
         Sysno::msync => mappings::sync(thread, arguments),
         Sysno::sync => {
-            let request = DiskRequest::File(FileDescription::default(), Operation::SyncAll);
+            let operation = Operation::SyncAll { reports_errors: false };
+            let request = DiskRequest::File(FileDescription::default(), operation);
             let reply = process.ask_disk(request).checked().map_err(Errno::from);
             // This call has no way to report an error.
             let _ = reply.and_then(|reply| wait_for_syncs(thread, reply.sync.as_slice()));
@@ -117,7 +118,7 @@ fn operate(process: &Process, fd: i32, operation: Operation) -> CallResult<DiskR
     let id = process.find(fd)?;
     let file = match (process.io.borrow_mut().object(id)?, &operation) {
         (Object::File(file), _) => file.clone(),
-        (_, Operation::SyncAll)
+        (_, Operation::SyncAll { .. })
         | (Object::Null | Object::Zero | Object::Random, Operation::Seek { .. }) => {
             return Ok(DiskReply::default());
         }
@@ -169,7 +170,7 @@ fn use_read_only(
         }
         Operation::Write(..) | Operation::Allocate { .. } => return Err(Errno(EBADF)),
         Operation::SetLength(_) | Operation::Hint { is_valid: false } => return Err(Errno(EINVAL)),
-        Operation::Sync(_) | Operation::SyncAll | Operation::Hint { is_valid: true } => {}
+        Operation::Sync(_) | Operation::SyncAll { .. } | Operation::Hint { is_valid: true } => {}
     }
     Ok(reply)
 }

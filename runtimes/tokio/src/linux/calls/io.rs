@@ -172,6 +172,14 @@ impl Io {
 
 /// Descriptors are unique in the whole run, so that a static cannot pass one on unnoticed.
 impl Process {
+    /// As on Linux, a call keeps its file open, even if another thread closes the descriptor.
+    pub(super) fn keeping_open<T>(&self, id: DescriptionId, call: impl FnOnce() -> T) -> T {
+        self.io.borrow_mut().retain(id);
+        let result = call();
+        self.io.borrow_mut().release(id);
+        result
+    }
+
     fn next_descriptor(&'static self) -> i32 {
         let mut owners = self.run.descriptor_owners.borrow_mut();
         owners.push(self);

@@ -285,7 +285,8 @@ pub(super) fn wait(
     let id = thread.process.find(epoll.int())?;
     let capacity = usize::try_from(capacity.int()).ok().filter(|capacity| *capacity > 0);
     let capacity = capacity.ok_or(Errno(libc::EINVAL))?;
-    until_ready(thread, timeout, || thread.process.io.borrow_mut().take_events(id, out, capacity))
+    let take_events = || thread.process.io.borrow_mut().take_events(id, out, capacity);
+    thread.process.keeping_open(id, || until_ready(thread, timeout, take_events))
 }
 
 pub(super) fn poll(

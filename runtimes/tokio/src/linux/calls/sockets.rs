@@ -50,11 +50,7 @@ pub(super) fn dispatch(
     {
         return Some(result.and(Ok(0)).or_else(fail_call));
     }
-    // As on Linux, a call keeps its socket open, even if another thread closes the descriptor.
-    process.io.borrow_mut().retain(id);
-    let result = HostedSocket { thread, id, handle }.run(number, arguments);
-    process.io.borrow_mut().release(id);
-    Some(result)
+    Some(process.keeping_open(id, || HostedSocket { thread, id, handle }.run(number, arguments)))
 }
 
 /// Handles `socket`, or `socketpair` with the place for the `pair`.

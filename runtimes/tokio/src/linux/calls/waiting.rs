@@ -126,11 +126,11 @@ fn futex(
 ) -> CallResult {
     let process = thread.process;
     let time = || time.read_optional().map(nanoseconds);
+    let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
     let deadline = match operation & libc::FUTEX_CMD_MASK {
         libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => return Ok(wake(thread, word.size(), value)),
         libc::FUTEX_WAIT => time().map(|after| process.now().saturating_add(after)),
         libc::FUTEX_WAIT_BITSET => {
-            let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
             let clock = if is_wall { CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
             time().map(|at| deadline_on(process, clock, at))
         }
@@ -141,7 +141,12 @@ fn futex(
     if word.read::<u32>()? != value {
         return Err(Errno(libc::EAGAIN));
     }
-    wait(thread, word.size(), deadline)
+    let is_early = || is_wall && time().is_some_and(|at| process.wall_clock() < at);
+    match wait(thread, word.size(), deadline) {
+        // The wall clock has stepped back. A spurious wake-up makes the caller wait again.
+        Err(Errno(libc::ETIMEDOUT)) if is_early() => Ok(0),
+        result => result,
+    }
 }
 
 fn wait(thread: &'static Thread, address: usize, deadline: Option<u64>) -> CallResult {

@@ -84,7 +84,7 @@ impl Supervisor {
         }
         match operation {
             // The real call would wait for a disk of the real machine.
-            Operation::SyncAll => real_description(&descriptor, &file).and(SUCCESS),
+            Operation::SyncAll { .. } => real_description(&descriptor, &file).and(SUCCESS),
             Operation::SetLength(_) | Operation::Allocate { .. } => {
                 self.execute_and_touch(call, &file, TimeChange::Content)
             }
@@ -145,7 +145,8 @@ impl Supervisor {
         if self.data.device.is_none() {
             return SUCCESS;
         }
-        let request = DiskRequest::File(FileDescription::default(), Operation::SyncAll);
+        let operation = Operation::SyncAll { reports_errors: false };
+        let request = DiskRequest::File(FileDescription::default(), operation);
         let sync = self.ask_disk(request).sync;
         self.return_after_syncs(call, 0, sync.as_slice())
     }

@@ -1,20 +1,25 @@
 //! Finds the file that a path means for the calling thread. The real kernel does most of the walk.
 
 use std::ffi::OsStr;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use nix::errno::Errno;
-use nix::fcntl::{AT_FDCWD, AtFlags, OFlag, open, openat, readlinkat};
+use nix::fcntl::{
+    AT_FDCWD, AtFlags, OFlag, OpenHow, ResolveFlag, open, openat, openat2, readlinkat,
+};
 use nix::libc;
 use nix::sys::stat::{FileStat, Mode, fstat, fstatat};
-use nix::sys::statfs::{PROC_SUPER_MAGIC, fstatfs};
+use nix::sys::statfs::{FsType, PROC_SUPER_MAGIC, fstatfs};
 use nix::unistd::{AccessFlags, faccessat};
 use seedbed_linux::files::{PathArgument, SYMBOLIC_LINKS_MAX, split_path};
 
 use super::{kind_of, own_path};
 use crate::linux::calls::Call;
+
+const PROC_ROOT_INODE: u64 = 1;
+const PIPEFS_MAGIC: FsType = FsType(0x5049_5045);
 
 /// The end of a path.
 #[derive(Debug)]
@@ -32,36 +37,12 @@ pub(super) struct Located {
 impl Located {
     /// Fails only if the caller's own lookup fails too.
     pub(super) fn find(call: &Call, argument: &PathArgument) -> nix::Result<Located> {
-        let mut path = argument.path.clone();
-        let mut base = None;
-        if !path.starts_with(b"/") {
-            let link = match argument.base {
-                libc::AT_FDCWD => "cwd".to_owned(),
-                number => format!("fd/{number}"),
-            };
-            let start = open(&call.thread.proc_file(&link), OFlag::O_PATH, Mode::empty())?;
-            if path.is_empty() {
-                return Located::descriptor(start, false);
-            }
-            base = Some(start);
-        }
-        let mut has_trailing_slash = false;
-        for _ in 0..=SYMBOLIC_LINKS_MAX {
-            has_trailing_slash |= path.ends_with(b"/");
-            let found = Located::entry(call, base.as_ref(), &path, has_trailing_slash)?;
-            let is_link = found.file.is_some_and(|file| kind_of(&file) == libc::S_IFLNK);
-            if !is_link || !argument.follows_last_link() {
-                return Ok(found);
-            }
-            // Such a link leads to an open file, which may have no name.
-            if fstatfs(&found.anchor)?.filesystem_type() == PROC_SUPER_MAGIC {
-                let file = openat(&found.anchor, &found.name[..], OFlag::O_PATH, Mode::empty())?;
-                return Located::descriptor(file, has_trailing_slash);
-            }
-            path = readlinkat(&found.anchor, &found.name[..])?.into_vec();
-            base = Some(found.anchor);
-        }
-        Err(Errno::ELOOP)
+        PathWalk::start(call, argument.base, &argument.path, argument.follows_last_link())
+    }
+
+    /// The same for a path from the working directory. It follows all links.
+    pub(super) fn follow(call: &Call, path: &[u8]) -> nix::Result<Located> {
+        PathWalk::start(call, libc::AT_FDCWD, path, true)
     }
 
     fn descriptor(anchor: OwnedFd, has_trailing_slash: bool) -> nix::Result<Located> {
@@ -69,18 +50,7 @@ impl Located {
         Ok(Located { anchor, folder: None, name: Vec::new(), file, has_trailing_slash })
     }
 
-    fn entry(
-        call: &Call,
-        base: Option<&OwnedFd>,
-        path: &[u8],
-        has_trailing_slash: bool,
-    ) -> nix::Result<Located> {
-        let [folder, name] = split_path(path);
-        let folder = seen_from_outside(call, Path::new(OsStr::from_bytes(folder)));
-        let base = base.map_or(AT_FDCWD, OwnedFd::as_fd);
-        // Unlike other calls, this one ignores the supervisor's capabilities.
-        faccessat(base, &folder, AccessFlags::X_OK, AtFlags::empty())?;
-        let anchor = openat(base, &folder, OFlag::O_PATH | OFlag::O_DIRECTORY, Mode::empty())?;
+    fn entry(anchor: OwnedFd, name: &[u8], has_trailing_slash: bool) -> nix::Result<Located> {
         let (folder, name) = (Some(fstat(&anchor)?), name.to_vec());
         let mut found = Located { anchor, folder, name, file: None, has_trailing_slash };
         found.file = match found.look_up() {
@@ -93,6 +63,11 @@ impl Located {
     /// The file that has this name now.
     pub(super) fn look_up(&self) -> nix::Result<FileStat> {
         fstatat(&self.anchor, &self.name[..], AtFlags::AT_SYMLINK_NOFOLLOW | AtFlags::AT_EMPTY_PATH)
+    }
+
+    /// Whether the path leads to a descriptor from `pipe`, as `/dev/stderr` does.
+    pub(super) fn is_unnamed_pipe(&self) -> bool {
+        fstatfs(&self.anchor).is_ok_and(|system| system.filesystem_type() == PIPEFS_MAGIC)
     }
 
     /// The supervisor's path to the file.
@@ -112,11 +87,61 @@ impl Located {
     }
 }
 
-/// Replaces the parts of a path that mean the caller's own process.
-fn seen_from_outside(call: &Call, path: &Path) -> PathBuf {
-    let links = [("/proc/self", "."), ("/proc/thread-self", "."), ("/dev/fd", "fd")];
-    let follow = |(link, target): (&str, &str)| {
-        path.strip_prefix(link).ok().map(|rest| call.thread.proc_file(target).join(rest))
-    };
-    links.into_iter().find_map(follow).unwrap_or_else(|| path.to_owned())
+/// One lookup. The real kernel may not follow links for the supervisor, because any of them may
+/// lead through `/proc/self`. The walk holds descriptors, because a folder may have no usable path.
+struct PathWalk<'a> {
+    call: &'a Call,
+    links_left: u32,
+}
+
+impl PathWalk<'_> {
+    fn start(call: &Call, base: i32, path: &[u8], follows: bool) -> nix::Result<Located> {
+        let mut walk = PathWalk { call, links_left: SYMBOLIC_LINKS_MAX };
+        if path.starts_with(b"/") {
+            return walk.find(AT_FDCWD, path, follows);
+        }
+        let link = if base == libc::AT_FDCWD { "cwd".to_owned() } else { format!("fd/{base}") };
+        let start = open(&call.thread.proc_file(&link), OFlag::O_PATH, Mode::empty())?;
+        if path.is_empty() {
+            return Located::descriptor(start, false);
+        }
+        walk.find(start.as_fd(), path, follows)
+    }
+
+    fn find(&mut self, base: BorrowedFd<'_>, path: &[u8], follows: bool) -> nix::Result<Located> {
+        let [folder, name] = split_path(path);
+        let found = Located::entry(self.enter(base, folder)?, name, path.ends_with(b"/"))?;
+        if !follows || found.file.is_none_or(|file| kind_of(&file) != libc::S_IFLNK) {
+            return Ok(found);
+        }
+        self.links_left = self.links_left.checked_sub(1).ok_or(Errno::ELOOP)?;
+        let is_in_proc = fstatfs(&found.anchor)?.filesystem_type() == PROC_SUPER_MAGIC;
+        // Such a link leads to an open file, which may have no name.
+        if is_in_proc && found.folder.is_some_and(|folder| folder.st_ino != PROC_ROOT_INODE) {
+            let file = openat(&found.anchor, name, OFlag::O_PATH, Mode::empty())?;
+            return Located::descriptor(file, found.has_trailing_slash);
+        }
+        let (process, thread) = (self.call.process.0, self.call.thread.0);
+        let target = match name {
+            b"self" if is_in_proc => process.to_string().into_bytes(),
+            b"thread-self" if is_in_proc => format!("{process}/task/{thread}").into_bytes(),
+            _ => readlinkat(&found.anchor, name)?.into_vec(),
+        };
+        let mut end = self.find(found.anchor.as_fd(), &target, true)?;
+        end.has_trailing_slash |= found.has_trailing_slash;
+        Ok(end)
+    }
+
+    /// Opens a folder that the caller may search.
+    fn enter(&mut self, base: BorrowedFd<'_>, folder: &[u8]) -> nix::Result<OwnedFd> {
+        let how = OpenHow::new().flags(OFlag::O_PATH | OFlag::O_DIRECTORY);
+        match openat2(base, folder, how.resolve(ResolveFlag::RESOLVE_NO_SYMLINKS)) {
+            Err(Errno::ELOOP) => {
+                let Located { anchor, name, .. } = self.find(base, folder, true)?;
+                self.enter(anchor.as_fd(), if name.is_empty() { b"." } else { &name })
+            }
+            // Unlike other calls, this one ignores the supervisor's capabilities.
+            opened => faccessat(base, folder, AccessFlags::X_OK, AtFlags::empty()).and(opened),
+        }
+    }
 }

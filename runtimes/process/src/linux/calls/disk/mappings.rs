@@ -15,9 +15,13 @@ use syscalls::Sysno;
 use super::locate::Located;
 use super::{errno_of, kind_of, own_path};
 use crate::linux::calls::{Call, CallResult, Outcome};
+use crate::linux::layout::interpreter_line;
 use crate::linux::queries::NodeChannel;
 use crate::linux::supervisor::{Supervisor, TracedProcess};
 use crate::linux::tracee::Tracee;
+
+/// The interpreter of a script may be a script too, up to this depth.
+const INTERPRETERS_MAX: u32 = 5;
 
 /// The parts of the supervisor that [`Mappings`] needs.
 pub(super) struct DiskAccess<'a> {
@@ -115,8 +119,22 @@ impl Supervisor {
             Sysno::execve => PathArgument::read(&call.thread, libc::AT_FDCWD as u64, first, 0),
             _ => PathArgument::read(&call.thread, first, second, flags as i32),
         };
-        if let Ok(found) = Located::find(call, &self.file_result(path)?)
-            && let Some(file) = found.file.filter(|file| kind_of(file) == libc::S_IFREG)
+        let mut next = Located::find(call, &self.file_result(path)?).ok();
+        for _ in 0..=INTERPRETERS_MAX {
+            let Some(found) = next else { break };
+            if found.file.is_none_or(|file| kind_of(&file) != libc::S_IFREG) {
+                break;
+            }
+            self.load_executable(&found)?;
+            let line = interpreter_line(&found.path()).unwrap_or_default();
+            let interpreter = line.split_whitespace().next();
+            next = interpreter.and_then(|path| Located::follow(call, path.as_bytes()).ok());
+        }
+        Ok(())
+    }
+
+    fn load_executable(&mut self, found: &Located) -> nix::Result<()> {
+        if let Some(file) = found.file
             && self.data.has(&file)
             && let Some(mirror) = open_mirror(&found.path())?
         {

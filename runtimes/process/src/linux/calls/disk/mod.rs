@@ -16,6 +16,7 @@ mod locks;
 mod mappings;
 mod mirror;
 mod names;
+mod outside;
 mod status;
 
 use std::collections::{BTreeMap, BTreeSet};

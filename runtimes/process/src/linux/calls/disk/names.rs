@@ -92,11 +92,15 @@ impl Supervisor {
         {
             return Err(Errno::EBADF);
         }
+        let located = LocatedCall::new(call, decoded).ok();
+        if let Some(located) = &located {
+            self.check_target(decoded, &located.target)?;
+        }
         let is_writable = |located: &LocatedCall| {
             self.data.writable_devices.contains(&located.target.device())
                 && !located.crosses_mounts()
         };
-        let Some(located) = LocatedCall::new(call, decoded).ok().filter(is_writable) else {
+        let Some(located) = located.filter(is_writable) else {
             let opens = matches!(decoded.action, Action::Open { .. });
             return Ok(if opens { None } else { Some(Outcome::Pass) });
         };

@@ -3,11 +3,7 @@
 //! The program itself must make each call, because descriptors and credentials travel with it.
 //! It does so with `O_NONBLOCK`. If the call would have blocked, the thread returns to its entry.
 
-use std::ffi::OsStr;
-use std::fs;
 use std::os::fd::{AsRawFd, OwnedFd};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
@@ -20,9 +16,7 @@ use seedbed_linux::memory::CallerMemory;
 use seedbed_linux::sockets::{MessageLayout, RawAddress, automatic_name, flags_of_call};
 use syscalls::Sysno;
 
-use crate::linux::calls::files::absolute;
 use crate::linux::calls::polling::readiness;
-use crate::linux::calls::real_files::resolve_links;
 use crate::linux::calls::time::{Fraction, join_time};
 use crate::linux::calls::transfer::{TRANSFER_BYTES_MAX, flags_of, is_nonblocking};
 use crate::linux::calls::{Call, CallResult, Outcome, SUCCESS};
@@ -241,12 +235,7 @@ impl Supervisor {
     fn require_own_socket(&self, call: &Call, address: &RawAddress) -> errno::CallResult {
         // An abstract name belongs to the host's network namespace.
         let Some(path) = address.path() else { return Ok(()) };
-        let path = absolute(call, libc::AT_FDCWD, OsStr::from_bytes(path).into()).ok();
-        let target = path.and_then(|path| resolve_links(call, &path, true));
-        match target.map(fs::metadata) {
-            Some(Ok(file)) if self.files.is_private(file.dev()) => Ok(()),
-            _ => Err(CallError::Errno(libc::ENOENT)),
-        }
+        if self.is_own_file(call, path) { Ok(()) } else { Err(CallError::Errno(libc::ENOENT)) }
     }
 
     fn bind_locally(&mut self, call: &Call, socket: &OwnedFd) -> CallResult {

@@ -95,7 +95,7 @@ impl Endpoint for MirroredSocket<'_> {
     }
 }
 
-fn signal_broken_pipe(call: &Call) {
+pub(super) fn signal_broken_pipe(call: &Call) {
     kernel::send_signal(call.process.0, Some(call.thread.0), libc::SIGPIPE)
         .expect("the caller exists");
 }
