@@ -170,8 +170,8 @@ impl<P: Program> Instance<P> {
         if let Some(trouble) = self.process.take_disk_trouble() {
             self.excuses.borrow_mut().note_disk_trouble(trouble, ctx.monotonic_clock());
         }
-        for path in self.process.hidden_files.take() {
-            self.excuses.borrow_mut().note_refusal(ctx, path);
+        for feature in self.process.refusals.take() {
+            self.excuses.borrow_mut().note_refusal(ctx, feature);
         }
         let sequel = ending.map(|ending| self.judge(ctx, ending));
 

@@ -62,8 +62,8 @@ pub(super) struct Process {
     pub(super) stalls: RefCell<Stalls>,
     /// The stall that has just suspended a thread. The node takes it for the trace.
     pub(super) new_stall: Cell<Option<ThreadStall>>,
-    /// The files of `/proc` that this step has asked for in vain.
-    pub(super) hidden_files: RefCell<Vec<String>>,
+    /// The hidden files and missing calls for which the program got an error in this step.
+    pub(super) refusals: RefCell<Vec<String>>,
     /// Both clocks stand still during a step.
     monotonic_ns: Cell<u64>,
     wall_ns: Cell<i64>,
@@ -96,7 +96,7 @@ impl Process {
             signal_statics: SignalStatics::initial().map(RefCell::new),
             stalls: RefCell::new(Stalls::new(ctx.rng().fork(), STALL_MAX.0)),
             new_stall: Cell::new(None),
-            hidden_files: RefCell::default(),
+            refusals: RefCell::default(),
             monotonic_ns: Cell::new(0),
             wall_ns: Cell::new(0),
             threads: RefCell::default(),

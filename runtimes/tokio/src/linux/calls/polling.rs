@@ -331,6 +331,9 @@ fn select(thread: &Thread, all: &[Word; 6]) -> CallResult {
 }
 
 fn set_timer(process: &Process, fd: i32, flags: i32, setting: Word, old: Word) -> CallResult {
+    if flags & libc::TFD_TIMER_CANCEL_ON_SET != 0 {
+        super::not_simulated("TFD_TIMER_CANCEL_ON_SET");
+    }
     let (id, setting) = (process.find(fd)?, setting.read::<libc::itimerspec>()?);
     let mut io = process.io.borrow_mut();
     let timer = io.timers.get_mut(&id).ok_or(Errno(libc::EINVAL))?;

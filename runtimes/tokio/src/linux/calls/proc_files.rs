@@ -38,7 +38,7 @@ pub(super) fn find(process: &Process, name: &str) -> CallResult<ProcFile> {
     };
     let Some(text) = text else {
         let listed = own.map_or(format!("/proc/{name}"), |rest| format!("/proc/PID/{rest}"));
-        process.hidden_files.borrow_mut().push(listed);
+        process.refusals.borrow_mut().push(listed);
         return Err(Errno(libc::ENOENT));
     };
     Ok(ProcFile { name: name.to_owned(), text: text.into() })
