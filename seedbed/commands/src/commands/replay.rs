@@ -49,7 +49,7 @@ pub struct ReplayArgs {
     jobs: JobsFlag,
     #[command(flatten)]
     trace: TraceFlags,
-    /// Replaces the file of --trace.
+    /// Replaces earlier results.
     #[arg(long, requires = "trace", help_heading = OUTPUT)]
     overwrite: bool,
 }
