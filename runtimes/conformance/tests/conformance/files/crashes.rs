@@ -1,4 +1,4 @@
-//! A sync stores all that Linux promises, and no more.
+//! A sync stores exactly what Linux promises.
 
 use std::fs::{self, File, Permissions};
 use std::io;
