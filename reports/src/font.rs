@@ -17,11 +17,12 @@ const MISSING_WIDTH: f64 = 840.0;
 
 /// The plain or the bold font.
 pub(crate) fn face(bold: bool) -> &'static FontRef<'static> {
-    fn parse(file: &'static [u8]) -> FontRef<'static> {
-        FontRef::try_from_slice(file).expect("the embedded font is valid")
+    // The boxes keep the statics small. The tokio runtime copies all statics at each step.
+    fn parse(file: &'static [u8]) -> Box<FontRef<'static>> {
+        Box::new(FontRef::try_from_slice(file).expect("the embedded font is valid"))
     }
-    static PLAIN: LazyLock<FontRef<'static>> = LazyLock::new(|| parse(PLAIN_FILE));
-    static BOLD: LazyLock<FontRef<'static>> = LazyLock::new(|| parse(BOLD_FILE));
+    static PLAIN: LazyLock<Box<FontRef<'static>>> = LazyLock::new(|| parse(PLAIN_FILE));
+    static BOLD: LazyLock<Box<FontRef<'static>>> = LazyLock::new(|| parse(BOLD_FILE));
     if bold { &BOLD } else { &PLAIN }
 }
 

@@ -17,6 +17,8 @@ pub(crate) mod node {
         panic!("{}", super::REQUIREMENT)
     }
 
+    pub(crate) fn allow_panic(_: &str) {}
+
     pub(crate) fn limit_stalls(_: std::time::Duration) {}
 
     pub(crate) fn handle<P: Program>(_: &mut P, _: &mut Context<'_, P>, _: Event<P>) {

@@ -185,6 +185,12 @@ impl<P: Program> Host<P> {
         platform::node::limit_stalls(longest.min(Duration::from_secs(60)));
     }
 
+    /// Lets each later panic whose message contains `text` unwind as usual, on every host. Any
+    /// other panic fails the run, even if the program catches it.
+    pub fn allow_panic(&self, text: &str) {
+        platform::node::allow_panic(text);
+    }
+
     /// Returns true if the program should take an unusual but legal path. It is always false unless
     /// the scenario enables buggify. Other threads of the host may run during the call.
     pub fn buggify(&self, site: &'static str) -> bool {

@@ -43,7 +43,7 @@
 //! # Limits
 //!
 //! - The crate needs Linux with glibc. It is tested on x86-64, and only compiled for aarch64.
-//! - All hosts of a run share their statics and their environment. Both survive a crash.
+//! - Each boot has fresh statics, so a value that hosts share must not point to a static.
 //! - Threads switch only at system calls, so races between plain memory accesses go unnoticed.
 //! - A call that is not simulated ends the run as *unknown*.
 //!

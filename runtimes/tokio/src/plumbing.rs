@@ -9,8 +9,8 @@ use seedbed_common::generate::{Declaration, json};
 pub use seedbed_linux::exits::EXIT_INVARIANT;
 pub use seedbed_sim as sim;
 use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, DiskResult, Isolation, Milestone, Node, NodeId, Op,
-    OpId, SyncToken,
+    CLIENTS_DONE, ConnectionEvent, ConnectionId, Context, DiskResult, Invariant, Isolation,
+    Milestone, Node, NodeId, Op, OpId, SyncToken, Watch, invariant,
 };
 pub use serde;
 use serde::Serialize;
@@ -21,7 +21,6 @@ use crate::{Host, Packet, Program, Result, platform};
 
 /// The role whose function must return.
 pub(crate) const CLIENT: &str = "client";
-const CLIENTS_DONE: &str = "clients-done";
 
 pub const ISOLATION: Isolation = platform::ISOLATION;
 
@@ -91,6 +90,12 @@ pub fn clients_done<N: Node>(progress_of: fn(&N) -> &Progress) -> Milestone<N> {
         let is_done = |host: &NodeId| world.node(*host).is_some_and(|at| progress_of(at).is_done);
         progress_of(node).is_done && world.members().iter().filter(is_client).all(is_done)
     })
+}
+
+/// The runner checks this invariant at the end. The entry gives `without` and the reports its name.
+pub fn clients_return<N: Node>(roles: &[&str]) -> Vec<Box<dyn Invariant<N>>> {
+    let entry = invariant::<N>(CLIENTS_DONE, "every client returns", Watch::empty(), |_, _| Ok(()));
+    if roles.contains(&CLIENT) { vec![entry] } else { Vec::new() }
 }
 
 pub fn check_roles(roles: &[&str], count: &dyn Fn(&str) -> u64) -> std::result::Result<(), String> {

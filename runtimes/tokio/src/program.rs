@@ -105,6 +105,7 @@ macro_rules! hosted {
                 type Message = $crate::Packet<Self>;
                 type Timer = plumbing::HostTimer;
                 const STOP_TIMER: Option<Self::Timer> = Some(plumbing::HostTimer::Stop);
+                const WAKE_TIMER: Option<Self::Timer> = Some(plumbing::HostTimer::WakeUp);
                 const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] =
                     &[plumbing::EXIT_INVARIANT];
                 const TRANSPORT: kernel::TransportNeeds = kernel::sockets::Sockets::TRANSPORT;
@@ -168,8 +169,8 @@ macro_rules! hosted {
 /// name resolves to the addresses of its hosts. The protocol's name is that of the type.
 ///
 /// The role `client` is special. Its function must return `Ok`, and an error fails the run like a
-/// panic. The milestone `clients-done` holds once all clients have returned. End the scenario with
-/// it, or a client that hangs goes unnoticed. Any other role must keep running.
+/// panic. The milestone `clients-done` holds once all clients have returned. A run that has not
+/// reached it 60 s after its end fails. Any other role must keep running.
 #[macro_export]
 macro_rules! programs {
     ($visibility:vis $name:ident { $($role:ident => $main:path),+ $(,)? }) => {
@@ -206,6 +207,10 @@ macro_rules! programs {
 
                 fn roles() -> &'static [(&'static str, &'static str)] {
                     &[$((stringify!($role), concat!("runs `", stringify!($main), "`"))),+]
+                }
+
+                fn invariants(_: &()) -> Vec<Box<dyn kernel::Invariant<Self>>> {
+                    plumbing::clients_return(&[$(stringify!($role)),+])
                 }
 
                 fn milestones() -> Vec<kernel::Milestone<Self>> {

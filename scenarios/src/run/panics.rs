@@ -27,11 +27,14 @@ pub(super) fn observed<T>(run: impl FnOnce() -> T) -> T {
 }
 
 /// Adds the location of this thread's latest panic to a message, as a line of its own. A runtime
-/// that passes on the panic of another thread has added that line itself.
+/// that passes on the panic of another thread has added that line itself, and perhaps a backtrace.
 pub(super) fn with_location(message: &str) -> String {
     match (LOCATION.with_borrow(Clone::clone), message.rsplit_once("\nat ")) {
         (Some(location), _) => format!("{message}\nat {location}"),
-        (None, Some((text, location))) => format!("{text}\nat {}", without_cargo_home(location)),
+        (None, Some((text, rest))) => {
+            let (location, backtrace) = rest.split_at(rest.find('\n').unwrap_or(rest.len()));
+            format!("{text}\nat {}{backtrace}", without_cargo_home(location))
+        }
         (None, None) => message.to_owned(),
     }
 }
@@ -60,7 +63,7 @@ fn without_cargo_home(path: &str) -> String {
 /// This is the file's name, so that it survives edits. A released crate does not change, so there
 /// it includes the line.
 pub(crate) fn stable_location(message: &str) -> Option<&str> {
-    let location = message.rsplit_once("\nat ")?.1;
+    let location = message.rsplit_once("\nat ")?.1.lines().next()?;
     let (folder, _) = location.split_once('/').unwrap_or_default();
     let version = folder.rsplit('-').next().unwrap_or_default();
     let is_released = version.split('.').filter(|part| part.parse::<u32>().is_ok()).count() == 3;

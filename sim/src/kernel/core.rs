@@ -56,6 +56,11 @@ pub(crate) enum InternalEvent {
         incarnation: u32,
         sync: SyncId,
     },
+    /// Another host has called [`crate::Context::wake`].
+    WokenByPeer {
+        host: NodeId,
+        incarnation: u32,
+    },
     /// The node is notified of a disk error, or of the end of a sync.
     DiskNotice {
         host: NodeId,

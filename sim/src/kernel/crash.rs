@@ -148,6 +148,8 @@ impl Kernel {
                     self.nodes.discard(message.payload);
                 }
                 RawEffect::Network(call) => self.drop_network_call(*call),
+                // The handler has already changed the shared memory.
+                RawEffect::Hosted(event) => self.schedule_peer_wake(&event),
                 RawEffect::Reply { answer } => drop(self.core.client_messages.remove(answer)),
                 _ => {}
             }

@@ -36,6 +36,9 @@ pub(crate) trait Nodes {
         core: &mut Core,
     );
 
+    /// Fires [`crate::Node::WAKE_TIMER`].
+    fn woken_by_peer(&mut self, host: NodeId, core: &mut Core);
+
     /// Takes the effects of a handler that has panicked.
     fn take_effects(&mut self) -> Vec<RawEffect>;
 

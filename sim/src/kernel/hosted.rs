@@ -2,6 +2,8 @@
 
 use crate::check::invariant::InvariantError;
 use crate::kernel::Kernel;
+use crate::kernel::core::{InternalEvent, Slot};
+use crate::kernel::step::tag;
 use crate::kernel::trace::TraceEvent;
 use crate::node::hosted::{HostedEvent, Startup};
 use crate::util::id::NodeId;
@@ -11,6 +13,7 @@ impl Kernel {
     pub(super) fn on_hosted_event(&mut self, host: NodeId, event: HostedEvent) {
         match event {
             HostedEvent::Stall(text) => self.core.trace(Some(host), TraceEvent::Stall, &text),
+            HostedEvent::Wake { .. } => self.schedule_peer_wake(&event),
             HostedEvent::Violation { property, message } => {
                 let is_new = self.core.violations.iter().all(|known| known.property != property);
                 if is_new && self.checks_invariant(property) {
@@ -19,6 +22,34 @@ impl Kernel {
                 }
             }
         }
+    }
+
+    /// Ignores every other kind of event.
+    pub(super) fn schedule_peer_wake(&mut self, event: &HostedEvent) {
+        if let HostedEvent::Wake { host, incarnation } = *event {
+            self.core
+                .push_internal(self.core.now, InternalEvent::WokenByPeer { host, incarnation });
+        }
+    }
+
+    pub(super) fn on_peer_wake(&mut self, slot: u32, id: NodeId, incarnation: u32) {
+        let host = &self.core.hosts[id.index()];
+        if !self.is_current_incarnation(id, incarnation) {
+            self.core.internals.remove(slot);
+        } else if host.ready_at > self.core.now || host.has_inbox() {
+            self.postpone(id, Slot::InternalEvent(slot));
+        } else {
+            self.deliver_peer_wake(slot, id);
+        }
+    }
+
+    pub(super) fn deliver_peer_wake(&mut self, slot: u32, id: NodeId) {
+        /// The host has not set this timer, so it has no entry.
+        const FIRED: TraceEvent<'_> = TraceEvent::TimerFired { timer: u32::MAX };
+        self.core.internals.remove(slot);
+        self.core.event(tag::PEER_WAKE | u64::from(id.number()), 0);
+        self.core.trace(Some(id), FIRED, &"wake-up by another host");
+        self.handle(id, |nodes, core| nodes.woken_by_peer(id, core));
     }
 
     /// Whether the run checks the invariant with this name.

@@ -28,6 +28,7 @@ pub(super) mod tag {
     pub(super) const DISK: u64 = 6 << 56;
     pub(in crate::kernel) const DISK_ERROR: u64 = 7 << 56;
     pub(super) const MID_WRITE_CRASH: u64 = 8 << 56;
+    pub(in crate::kernel) const PEER_WAKE: u64 = 10 << 56;
 }
 
 impl Kernel {
@@ -147,6 +148,9 @@ impl Kernel {
             InternalEvent::DeadLink { end, turn } => self.on_dead_link(end, turn),
             InternalEvent::WindowUpdate { end, bytes } => self.on_window_update(end, bytes),
             InternalEvent::Readable { end } => return self.on_readable(slot, end),
+            InternalEvent::WokenByPeer { host, incarnation } => {
+                return self.on_peer_wake(slot, host, incarnation);
+            }
             InternalEvent::Boot { host, after } => {
                 let state = &self.core.hosts[host.index()];
                 let is_due = !state.is_up && state.machine.incarnation == after;
@@ -171,7 +175,7 @@ impl Kernel {
 
     /// Whether the host is up and still in this incarnation.
     #[inline]
-    fn is_current_incarnation(&self, host: NodeId, incarnation: u32) -> bool {
+    pub(super) fn is_current_incarnation(&self, host: NodeId, incarnation: u32) -> bool {
         let host = &self.core.hosts[host.index()];
         host.is_up && host.machine.incarnation == incarnation
     }
@@ -532,6 +536,7 @@ impl Kernel {
                 return self.deliver_disk_notice(host);
             }
             InternalEvent::Readable { end } => return self.read_next(slot, end),
+            InternalEvent::WokenByPeer { host, .. } => return self.deliver_peer_wake(slot, host),
             other => unreachable!("{other:?} cannot be in an inbox"),
         };
         let timer = &self.core.hosts[host.index()].timers[entry as usize];

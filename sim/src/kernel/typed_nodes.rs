@@ -291,6 +291,12 @@ impl<N: Node> Nodes for TypedNodes<N> {
         self.step(host, core, |node, ctx| node.on_timer(ctx, tag));
     }
 
+    fn woken_by_peer(&mut self, host: NodeId, core: &mut Core) {
+        if let Some(tag) = N::WAKE_TIMER {
+            self.step(host, core, |node, ctx| node.on_timer(ctx, tag));
+        }
+    }
+
     fn request(&mut self, host: NodeId, id: OpId, operation: &Value, core: &mut Core) {
         let operation = operation.get::<Op<N>>().clone();
         self.step(host, core, |node, ctx| node.on_request(ctx, id, operation));

@@ -5,9 +5,12 @@ use std::time::Duration;
 use crate::node::Node;
 use crate::node::context::Context;
 use crate::node::effects::RawEffect;
+use crate::util::id::NodeId;
 
 /// The property that a host which has been ready is ready again after the heal.
 pub const RECOVERS: &str = "recovers";
+/// The milestone that all hosted clients have returned, and the invariant that a run reaches it.
+pub const CLIENTS_DONE: &str = "clients-done";
 
 /// The start-up of a host's program. See [`Context::startup`].
 #[derive(Clone, Debug, Default)]
@@ -24,6 +27,7 @@ pub struct Startup {
 pub(crate) enum HostedEvent {
     Stall(String),
     Violation { property: &'static str, message: String },
+    Wake { host: NodeId, incarnation: u32 },
 }
 
 /// Methods for runtimes of hosted programs.
@@ -31,6 +35,13 @@ impl<N: Node> Context<'_, N> {
     /// Violates one of the [`Node::RUNTIME_INVARIANTS`], unless the run does not check it.
     pub fn violate(&mut self, property: &'static str, message: String) {
         let event = HostedEvent::Violation { property, message };
+        self.effects().list.push(RawEffect::Hosted(Box::new(event)));
+    }
+
+    /// Fires the [`Node::WAKE_TIMER`] of another host, if that is still in this incarnation. It
+    /// reports a change of memory that both hosts share, so no fault can lose it.
+    pub fn wake(&mut self, host: NodeId, incarnation: u32) {
+        let event = HostedEvent::Wake { host, incarnation };
         self.effects().list.push(RawEffect::Hosted(Box::new(event)));
     }
 

@@ -85,6 +85,10 @@ pub trait Node: Sized + Serialize + 'static {
     /// limit. With `None`, a graceful stop runs no further handler.
     const STOP_TIMER: Option<Self::Timer> = None;
 
+    /// The timer that fires when another host calls [`Context::wake`]. Only a runtime for hosted
+    /// code sets this.
+    const WAKE_TIMER: Option<Self::Timer> = None;
+
     /// The transports that the protocol depends on. Every run provides them, whatever its scenario
     /// says. By default the scenario chooses between datagrams and streams.
     const TRANSPORT: TransportNeeds = TransportNeeds::empty();

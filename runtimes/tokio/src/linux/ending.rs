@@ -5,16 +5,11 @@ use std::backtrace::Backtrace;
 use seedbed_linux::exits::{ExitReason, NOT_SIMULATED};
 use seedbed_sim::Obstacle;
 
-use super::native::Mode;
-use super::thread::Thread;
-
-/// The property of a run in which two processes use the same static.
-const SHARED_STATIC: &str = "shared-static";
+/// The property of a run in which two processes use a value that only one of them can use.
+const SHARED_VALUE: &str = "shared-value";
 /// The property of a run in which a thread never waits.
 const ENDLESS_LOOP: &str = "endless-loop";
 
-/// The exit code of a Rust program that panics.
-const PANIC_CODE: i32 = 101;
 /// The most frames that a message shows.
 const FRAMES_MAX: usize = 16;
 
@@ -45,11 +40,13 @@ impl Ending {
         Ending::obstacle(NOT_SIMULATED, format!("uses {what}, which seedbed does not simulate"))
     }
 
-    /// `how` continues a sentence about the host.
-    pub(super) fn shared_static(how: &str) -> Ending {
-        let help = "All hosts of a run share their statics, and those survive a crash. Move the \
-                    value into `main`";
-        Ending::obstacle(SHARED_STATIC, format!("{how}. {help}"))
+    /// `problem` continues a sentence about the host, and names the remedy.
+    pub(super) fn shared_value(problem: &str) -> Ending {
+        Ending::obstacle(SHARED_VALUE, problem.to_owned())
+    }
+
+    pub(super) fn own_bug(panic: &str) -> Ending {
+        Ending::obstacle(NOT_SIMULATED, format!("has triggered a bug in seedbed-tokio: {panic}"))
     }
 
     pub(super) fn endless_loop(seconds: u32, variable: &str) -> Ending {
@@ -60,10 +57,12 @@ impl Ending {
         Ending::obstacle(ENDLESS_LOOP, message)
     }
 
-    pub(super) fn out_of_threads() -> Ending {
-        let message = "needs another thread, but this machine cannot start one. The threads of \
-                       crashed hosts count until the run ends";
-        Ending::Obstacle(Obstacle { property: "limits", message: message.to_owned() })
+    pub(super) fn out_of(resource: &str) -> Ending {
+        let message = format!(
+            "needs more {resource} than this machine provides. Those of crashed hosts count until \
+             the run ends"
+        );
+        Ending::Obstacle(Obstacle { property: "limits", message })
     }
 
     fn obstacle(property: &'static str, message: String) -> Ending {
@@ -71,52 +70,54 @@ impl Ending {
     }
 }
 
-/// Whether a failure is a panic that quotes no error of the disk. An `unwrap` of such an error is a
-/// deliberate exit, but a failed assertion in the code that handles it is a bug.
-pub(super) fn is_unrelated_panic(reason: &ExitReason, text: &str) -> bool {
-    const DISK_ERRORS: [&str; 2] = ["Input/output error", "No space left on device"];
-    *reason == ExitReason::Code(PANIC_CODE) && !DISK_ERRORS.iter().any(|error| text.contains(error))
+#[derive(PartialEq)]
+struct Frame {
+    function: String,
+    /// Only an executable with debug information has it.
+    location: Option<String>,
 }
 
-/// The functions of the running thread, innermost first and one on each line. It omits the frames
-/// of this crate, and names a recursive function once.
-fn backtrace() -> String {
-    let text = Backtrace::force_capture().to_string();
-    let functions = text.lines().filter_map(|line| {
-        let (number, function) = line.trim_start().split_once(": ")?;
-        number.parse::<u32>().is_ok().then_some(function)
-    });
-    let is_inside = |function: &str, module| function.contains(&format!("seedbed_tokio::{module}"));
-    let mut shown = Vec::new();
-    for function in functions.take_while(|function| !function.contains("corosensei")) {
-        if ["linux::calls", "linux::ending", "linux::native::traps"]
-            .iter()
-            .any(|module| is_inside(function, module))
-        {
-            // All frames so far belong to the handling of the call or the fault.
-            shown.clear();
-        } else if !is_inside(function, &"linux") && function != "<unknown>" {
-            shown.push(function);
+/// The innermost functions of the running thread, one on each line.
+pub(super) fn backtrace() -> String {
+    let mut frames = frames();
+    frames.dedup_by(|one, other| one.function == other.function);
+    frames.iter().take(FRAMES_MAX).map(|frame| format!("\n  in {}", frame.function)).collect()
+}
+
+/// All functions of the running thread, with their source lines.
+pub(super) fn full_backtrace() -> String {
+    let mut text = "\nstack backtrace:".to_owned();
+    for (number, Frame { function, location }) in frames().iter().enumerate() {
+        text += &format!("\n{number:4}: {function}");
+        if let Some(location) = location {
+            text += &format!("\n             {location}");
         }
     }
-    shown.dedup();
-    shown.iter().take(FRAMES_MAX).map(|function| format!("\n  in {function}")).collect()
+    text
 }
 
-/// tokio catches the panic of a task, and `std` that of a thread. The hook makes both fail the run.
-pub(super) fn install_panic_hook() {
-    let earlier = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |info| {
-        let Some(thread) = Thread::current() else { return earlier(info) };
-        let is_hosted = Mode::current() == Mode::Hosted;
-        Mode::Simulator.enter();
-        let payload = seedbed_sim::panic_message(info.payload());
-        let location = info.location().map(|place| format!("\nat {place}")).unwrap_or_default();
-        let text = format!("{payload}{location}");
-        if is_hosted {
-            thread.end_process(Ending::Failure(ExitReason::Code(PANIC_CODE), text));
+/// The frames of the running thread, innermost first. It omits the frames of this crate.
+fn frames() -> Vec<Frame> {
+    /// Up to these functions, the frames belong to the handling of the call, fault or panic.
+    const HANDLERS: [&str; 5] = [
+        "seedbed_tokio::linux::calls",
+        "seedbed_tokio::linux::ending",
+        "seedbed_tokio::linux::native::traps",
+        "__rust_end_short_backtrace",
+        "rust_begin_unwind",
+    ];
+    let text = Backtrace::force_capture().to_string();
+    let mut lines = text.lines().map(str::trim_start).peekable();
+    let mut frames = Vec::new();
+    while let Some(line) = lines.next_if(|line| !line.contains("corosensei")) {
+        let function = line.split_once(": ").map_or(line, |(_number, function)| function);
+        let location = lines.next_if(|next| next.starts_with("at ")).map(str::to_owned);
+        if HANDLERS.iter().any(|handler| function.contains(handler)) {
+            frames.clear();
+        } else if !function.contains("seedbed_tokio::linux") && function != "<unknown>" {
+            frames.push(Frame { function: function.to_owned(), location });
         }
-        let message = format!("has triggered a bug in seedbed-tokio: {text}");
-        thread.end_process(Ending::obstacle(NOT_SIMULATED, message))
-    }));
+    }
+    frames.dedup();
+    frames
 }

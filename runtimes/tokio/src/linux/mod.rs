@@ -6,6 +6,7 @@
 //! | `process`, `thread` | one boot of a program, and the scheduler of its threads |
 //! | `calls` | the simulated system calls |
 //! | `ending` | the ways in which a process or a run ends early |
+//! | `panics` | the verdict on a panic |
 //! | `logs` | the lines of `tracing` and `log` |
 //! | `native` | all `unsafe` code |
 
@@ -14,6 +15,7 @@ mod ending;
 mod logs;
 mod native;
 pub(crate) mod node;
+mod panics;
 mod process;
 mod thread;
 
@@ -22,10 +24,3 @@ use seedbed_sim::Isolation;
 pub use self::native::traps::HARMLESS_CALLS;
 
 pub(crate) const ISOLATION: Isolation = native::zygote::isolate;
-
-/// Sets up the global state of a fresh process, before its run begins.
-fn prepare_run() -> Result<(), String> {
-    node::allow_boots();
-    ending::install_panic_hook();
-    logs::install()
-}

@@ -16,8 +16,9 @@ use seedbed_sim::{ConnectionEvent, Context, Obstacle, Op, OpId};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
 use super::calls::signals;
-use super::ending::{Ending, is_unrelated_panic};
+use super::ending::Ending;
 use super::native::Mode;
+use super::panics::is_unrelated_panic;
 use super::process::{Process, Run};
 use super::thread::{STACK_BYTES, Thread, Wait};
 use crate::host::{Host, Outputs, Request};
@@ -33,7 +34,14 @@ thread_local! {
 }
 
 pub(super) fn allow_boots() {
-    RUN.set(Some(Box::leak(Box::default())));
+    let run: &Run = Box::leak(Box::default());
+    run.wants_backtraces.set(std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0"));
+    RUN.set(Some(run));
+}
+
+pub(crate) fn allow_panic(text: &str) {
+    let run = Thread::current().expect("a hosted thread").process.run;
+    run.allowed_panics.borrow_mut().push(text.to_owned());
 }
 
 pub(crate) fn limit_stalls(longest: Duration) {
@@ -167,6 +175,9 @@ impl<P: Program> Instance<P> {
 
     fn finish_step(&self, state: &mut P, ctx: &mut Context<'_, P>) {
         let ending = self.run_threads(state, ctx);
+        for other in self.process.run.woken.borrow_mut().drain(..) {
+            ctx.wake(other.host, other.incarnation);
+        }
         if let Some(trouble) = self.process.take_disk_trouble() {
             self.excuses.borrow_mut().note_disk_trouble(trouble, ctx.monotonic_clock());
         }
@@ -225,7 +236,12 @@ impl<P: Program> Instance<P> {
                     return Sequel::Stop;
                 }
                 if !is_excused(ctx, &reason, &text) {
-                    ctx.violate(KEEPS_RUNNING, format!("the program on {} {text}", ctx.me()));
+                    let message = format!("the program on {} {text}", ctx.me());
+                    ctx.violate(KEEPS_RUNNING, message.clone());
+                    // Even if servers may restart, a client's second attempt must not hide this.
+                    if ctx.role() == CLIENT {
+                        ctx.violate(seedbed_sim::CLIENTS_DONE, message);
+                    }
                 }
             }
         }

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_linux::machine::{SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
 use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls, ThreadStall};
-use seedbed_sim::{Context, LogLine, Node, NodeId, OpId, Rng};
+use seedbed_sim::{Context, LogLine, Node, NodeId, Obstacle, OpId, Rng};
 
-use super::calls::Io;
 use super::calls::signals::Signals;
+use super::calls::{FutexKey, Io};
 use super::ending::Ending;
-use super::native::signals::SignalStatics;
+use super::native::statics::Statics;
 use super::native::traps;
 use super::thread::{Thread, Wait};
 
@@ -23,20 +23,19 @@ const WALL_CLOCK_AT_START_NS: i64 = (WALL_CLOCK_AT_START_S * SECOND_NS) as i64;
 #[derive(Default)]
 pub(super) struct Run {
     /// The threads that wait on each futex, oldest first. A crash leaves its threads here.
-    pub(super) futexes: RefCell<BTreeMap<usize, Vec<&'static Thread>>>,
+    pub(super) futexes: RefCell<BTreeMap<FutexKey, Vec<&'static Thread>>>,
     /// The process that has opened each descriptor. A run never reuses a number.
     pub(super) descriptor_owners: RefCell<Vec<&'static Process>>,
     /// The operations that a program has received and not refused.
     pub(super) started_operations: RefCell<BTreeSet<OpId>>,
     boots: Cell<u32>,
-    /// Whether any process has called `exit`.
-    pub(super) has_seen_exit: Cell<bool>,
-    /// The signals for which any process has installed a handler, one bit each.
-    pub(super) handled_signals: Cell<u64>,
-    /// The host and the number of each stalled thread.
-    pub(super) stalled: RefCell<BTreeSet<(NodeId, u32)>>,
-    /// The process whose [`SignalStatics`] are in place.
-    latest: Cell<Option<&'static Process>>,
+    /// The other processes that the current step has woken.
+    pub(super) woken: RefCell<Vec<&'static Process>>,
+    /// Whether any process has woken another through a shared value.
+    pub(super) shares_values: Cell<bool>,
+    /// A panic unwinds as usual if its message contains one of these texts.
+    pub(super) allowed_panics: RefCell<Vec<String>>,
+    pub(super) wants_backtraces: Cell<bool>,
 }
 
 /// Processes are never freed. A crash only stops resuming their threads.
@@ -58,7 +57,10 @@ pub(super) struct Process {
     /// The limits that the program has changed, by resource.
     pub(super) limits: RefCell<BTreeMap<u32, libc::rlimit>>,
     pub(super) signals: RefCell<Signals>,
-    signal_statics: Option<RefCell<SignalStatics>>,
+    pub(super) statics: Statics,
+    /// Whether another process has woken this one since its last step.
+    is_woken: Cell<bool>,
+    pub(super) stalled_threads: Cell<u32>,
     pub(super) stalls: RefCell<Stalls>,
     /// The stall that has just suspended a thread. The node takes it for the trace.
     pub(super) new_stall: Cell<Option<ThreadStall>>,
@@ -79,7 +81,10 @@ pub(super) struct Process {
 
 impl Process {
     pub(super) fn new<N: Node>(run: &'static Run, ctx: &mut Context<'_, N>) -> &'static Process {
-        run.stalled.borrow_mut().retain(|(host, _)| *host != ctx.me());
+        let Some(statics) = Statics::fresh() else {
+            let message = format!("this machine has no memory for the statics of {}", ctx.me());
+            ctx.give_up(Obstacle { property: "limits", message })
+        };
         let with_role = |host: &NodeId| (*host, ctx.role_of(*host).to_owned());
         Box::leak(Box::new(Process {
             run,
@@ -93,7 +98,9 @@ impl Process {
             cpu_time_ns: Cell::new(0),
             limits: RefCell::default(),
             signals: RefCell::new(Signals::new()),
-            signal_statics: SignalStatics::initial().map(RefCell::new),
+            statics,
+            is_woken: Cell::new(false),
+            stalled_threads: Cell::new(0),
             stalls: RefCell::new(Stalls::new(ctx.rng().fork(), STALL_MAX.0)),
             new_stall: Cell::new(None),
             refusals: RefCell::default(),
@@ -112,6 +119,7 @@ impl Process {
     pub(super) fn begin_step<N: Node>(&self, ctx: &Context<'_, N>) {
         traps::begin_step();
         self.polls.set(0);
+        self.is_woken.set(false);
         self.monotonic_ns.set(UPTIME_AT_START_NS + ctx.monotonic_clock().as_nanos() as u64);
         self.wall_ns.set(WALL_CLOCK_AT_START_NS.saturating_add(ctx.wall_clock().nanos()));
         self.io.borrow_mut().sockets.begin_step(ctx);
@@ -136,7 +144,7 @@ impl Process {
     ) -> usize {
         let number = self.threads_created.replace(self.threads_created.get() + 1);
         let Some(thread) = Thread::new(self, number, stack_bytes, body) else {
-            self.end(Ending::out_of_threads());
+            self.end(Ending::out_of("threads"));
             return 0;
         };
         self.threads.borrow_mut().push(thread);
@@ -180,26 +188,13 @@ impl Process {
     /// Whether no thread is stalled, or waits for a sync.
     pub(super) fn is_idle(&self) -> bool {
         let is_syncing = |thread: &&Thread| matches!(thread.wait.get(), Wait::Sync(_));
-        !self.threads.borrow().iter().any(is_syncing)
-            && self.run.stalled.borrow().iter().all(|(host, _)| *host != self.host)
+        !self.threads.borrow().iter().any(is_syncing) && self.stalled_threads.get() == 0
     }
 
-    /// Whether a thread of another host is stalled.
-    pub(super) fn has_stalled_neighbour(&self) -> bool {
-        self.run.stalled.borrow().iter().any(|(host, _)| *host != self.host)
-    }
-
-    pub(super) fn shares_signal_statics(&self) -> bool {
-        self.signal_statics.is_none() && self.run.boots.get() > 1
-    }
-
-    fn install_signal_statics(&'static self) {
-        let previous = self.run.latest.replace(Some(self));
-        if previous.is_some_and(|previous| previous.number == self.number) {
-            return;
-        }
-        for statics in previous.into_iter().chain([self]).flat_map(|owner| &owner.signal_statics) {
-            statics.borrow_mut().swap();
+    /// Gives this process a step after that of the running one, unless it has crashed.
+    pub(super) fn request_step(&'static self) {
+        if !self.is_woken.replace(true) {
+            self.run.woken.borrow_mut().push(self);
         }
     }
 
@@ -209,7 +204,6 @@ impl Process {
             self.wake_all(Wait::Io);
         }
         let Some(thread) = self.pick_ready_thread() else { return false };
-        self.install_signal_statics();
         if thread.resume() {
             self.threads.borrow_mut().retain(|other| other.number != thread.number);
             self.wake_all(Wait::Join);

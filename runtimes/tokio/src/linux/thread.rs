@@ -13,6 +13,7 @@ use super::native::Mode;
 use super::native::fiber::{self, Fiber};
 use super::native::overrides::destroy_keys;
 use super::process::Process;
+use super::{logs, panics};
 
 /// The stack of a main thread on Linux, and of a thread that asks for no size.
 pub(super) const STACK_BYTES: usize = 8 << 20;
@@ -65,6 +66,8 @@ pub(super) struct Thread {
     pub(super) blocked_signals: Cell<u64>,
     /// Whether the thread belongs to this runtime, and not to the program.
     pub(super) is_helper: Cell<bool>,
+    /// Whether the panic that is about to unwind is an allowed one.
+    pub(super) may_unwind: Cell<bool>,
     destructors: RefCell<Vec<Box<dyn FnOnce()>>>,
 }
 
@@ -94,9 +97,10 @@ impl Thread {
                 Thread::current().map_or(0, |creator| creator.blocked_signals.get()),
             ),
             is_helper: Cell::new(false),
+            may_unwind: Cell::new(false),
             destructors: RefCell::default(),
         }));
-        let fiber = Fiber::new(stack_bytes, move || thread.run(body))?;
+        let fiber = Fiber::new(&process.statics, stack_bytes, move || thread.run(body))?;
         thread.handle.set(fiber.handle());
         thread.fiber.set(Some(fiber));
         Some(thread)
@@ -106,7 +110,8 @@ impl Thread {
         CURRENT.set(Some(self));
         let result = Mode::Hosted.during(|| {
             vary_futures_select(self.process.random_below(u8::MAX.into()));
-            body()
+            logs::subscribe();
+            if self.number == 0 { panics::guard_main(self, body) } else { body() }
         });
         let next_destructor = || self.destructors.borrow_mut().pop();
         while let Some(destructor) = next_destructor() {
@@ -158,9 +163,9 @@ impl Thread {
             let call = Sysno::new(call as usize).map_or("?", |call| call.name()).to_owned();
             let stall = ThreadStall { thread: self.id() as u32, call, point, length_ns };
             process.new_stall.set(Some(stall));
-            process.run.stalled.borrow_mut().insert((process.host, self.number));
+            process.stalled_threads.set(process.stalled_threads.get() + 1);
             self.wait_for(Wait::Time, Some(process.now() + length_ns));
-            process.run.stalled.borrow_mut().remove(&(process.host, self.number));
+            process.stalled_threads.set(process.stalled_threads.get() - 1);
         } else if process.generate_preemption() {
             self.let_others_run();
         }
@@ -176,6 +181,7 @@ impl Thread {
         self.wait.set(event);
         self.deadline.set(deadline);
         fiber::suspend();
+        logs::unsubscribe_if_replaced();
     }
 
     /// Lets the seed choose again among the ready threads, including this one.
@@ -211,7 +217,8 @@ impl Thread {
                 return result;
             }
             if !self.process.has_thread(handle) {
-                self.end_process(Ending::shared_static("joins a thread of another process"));
+                let problem = "joins a thread of another process. Use a channel instead";
+                self.end_process(Ending::shared_value(problem));
             }
             self.wait_for(Wait::Join, None);
         }
@@ -224,7 +231,6 @@ impl Thread {
 
     /// Ends the process with this code.
     pub(super) fn exit(&self, code: i32) -> ! {
-        self.process.run.has_seen_exit.set(true);
         self.end_process(Ending::exit(ExitReason::Code(code)))
     }
 

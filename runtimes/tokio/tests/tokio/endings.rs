@@ -1,15 +1,15 @@
 //! Programs that panic, crash, hang, or try to leave the simulation.
 
 use std::hint::black_box;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, OnceLock, mpsc};
 use std::time::Instant;
 
 use seedbed::prelude::*;
 use seedbed_scenarios::run::{Interrupt, RunOptions, Verdict};
 use seedbed_tokio::{Host, Result};
 
-use crate::probe::{Probe, Trial, cases, lines, run};
+use crate::probe::{Probe, Trial, cases, lines, output_of_test, run};
 
 cases![
     panic_in_task,
@@ -26,13 +26,12 @@ cases![
     real_address,
     real_name,
     real_files,
-    static_thread,
-    static_socket,
-    static_lock,
+    allowed_panics,
+    failed_assertion,
 ];
 
 #[track_caller]
-fn assert_ends(trial: Trial, verdict: Verdict, property: &str, parts: &[&str]) {
+pub fn assert_ends(trial: Trial, verdict: Verdict, property: &str, parts: &[&str]) {
     let record = trial.output().record;
     let message = record.message.unwrap_or_default();
     assert_eq!(
@@ -52,7 +51,7 @@ fn panics_and_faults_fail_the_run() {
             "panic_in_task",
             &["n1 panicked: in a task", "\nat runtimes/tokio/tests/tokio/endings.rs"],
         ),
-        ("panic_under_own_hook", &["own hook"]),
+        ("panic_under_own_hook", &["n1 panicked: in a task", "tokio::endings::panic_in_task"]),
         ("abort", &["has aborted"]),
         ("stack_overflow", &["overflowed its stack", "recurse"]),
         ("null_pointer", &["invalid memory"]),
@@ -69,6 +68,50 @@ async fn panic_in_task(_: Host<Probe>) -> Result<String> {
 async fn panic_under_own_hook(host: Host<Probe>) -> Result<String> {
     std::panic::set_hook(Box::new(|_| {}));
     panic_in_task(host).await
+}
+
+#[test]
+fn only_an_allowed_panic_unwinds() {
+    let trial = Trial::of("allowed_panics");
+    assert_ends(trial, Verdict::Fail, "node-panicked", &["n1 panicked: after both"]);
+}
+
+async fn allowed_panics(host: Host<Probe>) -> Result<String> {
+    host.allow_panic("a task");
+    assert!(panic_in_task(host.clone()).await?.starts_with("Err"));
+    assert!(panic_under_own_hook(host).await?.starts_with("Err"));
+    assert!(!std::thread::panicking());
+    panic!("after both")
+}
+
+#[test]
+fn a_failed_assertion_keeps_its_values_and_its_line() {
+    let record = Trial::of("failed_assertion").output().record;
+    let message = record.message.unwrap();
+    assert!(message.contains("left: 1\n right: 2\nat runtimes/tokio/tests/tokio/endings.rs:"));
+    let signature = seedbed_scenarios::failure::signature("node-panicked", &message);
+    println!("<{:?} {signature}>{message}", record.digest);
+}
+
+#[test]
+fn a_backtrace_changes_neither_the_digest_nor_the_signature() {
+    let test = "endings::a_failed_assertion_keeps_its_values_and_its_line";
+    let [plain, detailed] = ["0", "1"].map(|value| output_of_test(test, "RUST_BACKTRACE", value));
+    assert_eq!(plain.split(['<', '>']).nth(1), detailed.split(['<', '>']).nth(1));
+    assert!(detailed.contains("::compare\n"), "{detailed}");
+    assert!(!plain.contains("compare"), "{plain}");
+}
+
+async fn failed_assertion(_: Host<Probe>) -> Result<String> {
+    #[inline(never)]
+    fn compare(number: u8) {
+        assert_eq!(number, 2);
+    }
+    // Error types do this. If the variable reached the host, the run would depend on it.
+    let backtrace = std::backtrace::Backtrace::capture();
+    assert_eq!(backtrace.status(), std::backtrace::BacktraceStatus::Disabled);
+    compare(black_box(1));
+    Ok(String::new())
 }
 
 async fn abort(_: Host<Probe>) -> Result<String> {
@@ -136,7 +179,7 @@ fn an_exit_fails_the_run_unless_the_scenario_allows_restarts() {
     assert_ends(Trial::of("exit_twice"), Verdict::Fail, "keeps-running", &["exited with code 3"]);
     let checks = json!([{ "without": ["keeps-running"] }]);
     let output = Trial::of("exit_twice").with("checks", checks).traced().output();
-    let notes = ["has a program that exited with code 3", "has a program that exited"];
+    let notes = ["has a program that exited with code 3"; 2];
     assert_eq!(lines(&output, "note"), notes);
     assert_eq!(output.shown[0].1["result"], "boot 3");
 }
@@ -197,40 +240,4 @@ async fn real_files(_: Host<Probe>) -> Result<String> {
     std::fs::write(PATH_IN_TMP, "simulated")?;
     let status = std::fs::read("/proc/self/environ").unwrap_err().kind();
     Ok(format!("{} bytes, {status:?}", std::fs::read("/etc/passwd")?.len()))
-}
-
-#[test]
-fn hosts_that_share_a_static_make_the_run_unknown() {
-    let expected = [
-        ("static_thread", "wakes a thread that n"),
-        ("static_socket", "uses a descriptor of another process"),
-        ("static_lock", "on a lock in a static"),
-    ];
-    for (case, part) in expected {
-        let trial = Trial::of(case).with("nodes", json!(2));
-        assert_ends(trial, Verdict::Unknown, "shared-static", &[part]);
-    }
-}
-
-async fn static_thread(_: Host<Probe>) -> Result<String> {
-    static POOL: LazyLock<mpsc::Sender<()>> = LazyLock::new(|| {
-        let (sender, jobs) = mpsc::channel();
-        std::thread::spawn(move || jobs.iter().count());
-        sender
-    });
-    POOL.send(())?;
-    Ok(String::new())
-}
-
-async fn static_socket(_: Host<Probe>) -> Result<String> {
-    static SOCKET: OnceLock<std::net::UdpSocket> = OnceLock::new();
-    let socket = SOCKET.get_or_init(|| std::net::UdpSocket::bind("0.0.0.0:9").unwrap());
-    Ok(socket.local_addr()?.to_string())
-}
-
-/// The lock is never released, as if its owner had crashed.
-async fn static_lock(_: Host<Probe>) -> Result<String> {
-    static LOCK: Mutex<()> = Mutex::new(());
-    std::mem::forget(LOCK.lock());
-    Ok(String::new())
 }

@@ -12,7 +12,15 @@ mod faults;
 #[cfg(has_runtime)]
 mod leaks;
 #[cfg(has_runtime)]
+mod loggers;
+#[cfg(has_runtime)]
 mod probe;
+#[cfg(has_runtime)]
+mod roles;
+#[cfg(has_runtime)]
+mod sharing;
+#[cfg(has_runtime)]
+mod statics;
 
 #[cfg(not(has_runtime))]
 #[test]

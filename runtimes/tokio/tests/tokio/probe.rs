@@ -30,14 +30,25 @@ pub struct Probe {
 #[derive(Clone, Default, Deserialize)]
 pub struct ProbeParams {
     case: String,
+    /// The hosts get clones of one value.
+    #[serde(skip)]
+    pub shared: std::sync::Arc<crate::sharing::Shared>,
 }
 
 hosted!(Probe, params = ProbeParams);
 
 impl Program for Probe {
     async fn main(host: Host<Probe>) -> Result {
-        use crate::{api, endings, faults, leaks};
-        let all = [api::CASES, endings::CASES, faults::CASES, leaks::CASES];
+        use crate::{api, endings, faults, leaks, loggers, sharing, statics};
+        let all = [
+            api::CASES,
+            endings::CASES,
+            faults::CASES,
+            leaks::CASES,
+            loggers::CASES,
+            sharing::CASES,
+            statics::CASES,
+        ];
         let case = all.concat().into_iter().find(|(name, _)| *name == host.params().case);
         let result = case.expect("a listed case").1(host.clone()).await;
         host.publish(Probe { result: Some(result.unwrap_or_else(|error| format!("{error}"))) });
@@ -113,4 +124,13 @@ impl Trial {
 pub fn lines<'a>(output: &'a RunOutput, what: &str) -> Vec<&'a str> {
     let all = &output.recording.as_ref().expect("a traced run").lines;
     all.iter().filter(|line| line.what.to_string() == what).map(|line| line.text.as_str()).collect()
+}
+
+/// Runs another test of this executable with a variable set. The test must pass.
+pub fn output_of_test(name: &str, variable: &str, value: &str) -> String {
+    let mut command = std::process::Command::new(std::env::current_exe().unwrap());
+    let output = command.args(["--exact", name, "--nocapture"]).env(variable, value).output();
+    let text = String::from_utf8(output.unwrap().stdout).unwrap();
+    assert!(text.contains(" 1 passed"), "{text}");
+    text
 }

@@ -26,6 +26,8 @@ pub(crate) enum RunEnd {
     InSearch(String),
     /// A hosted program has never become ready. The text names its host.
     NeverReady(String),
+    /// A hosted client has not returned, in a run that has not healed. The text says what to do.
+    ClientsBlocked(String),
     /// A property was violated.
     Violation,
     /// It has reached a limit.

@@ -119,6 +119,7 @@ fn drive(
     }
     driver.finish()?;
     driver.await_startup()?;
+    driver.await_hosted_clients()?;
     driver.warn_of_slow_recovery();
     ending.clients_finished = driver.clients_finished_after();
     ending.checked = Some(driver.check_until_converged()?);

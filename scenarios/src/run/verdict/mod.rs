@@ -5,7 +5,7 @@ mod evidence;
 pub(super) mod limits;
 
 use seedbed_interface::Verdict as CheckVerdict;
-use seedbed_sim::{NODE_PANICKED, VecMap, Violation};
+use seedbed_sim::{CLIENTS_DONE, NODE_PANICKED, VecMap, Violation};
 
 pub(super) use self::conditions::FailedRun;
 use super::checks::check_history;
@@ -33,7 +33,11 @@ pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusi
     // In a history that stops abruptly, checkers and bounds could report false violations.
     let is_cut_off = matches!(
         run.end,
-        RunEnd::Limit(_) | RunEnd::ScriptLimit(_) | RunEnd::Early | RunEnd::NeverReady(_)
+        RunEnd::Limit(_)
+            | RunEnd::ScriptLimit(_)
+            | RunEnd::Early
+            | RunEnd::NeverReady(_)
+            | RunEnd::ClientsBlocked(_)
     );
     let mut results = Vec::new();
     if !is_cut_off && (violations.is_empty() || run.request.options.keep_going) {
@@ -115,6 +119,7 @@ fn why_incomplete(run: &FinishedRun<'_>) -> Option<Reason> {
             Reason::new("script", format!("the run ended at {time}, when the script was at {at}"))
         }
         RunEnd::NeverReady(why) => Reason::new("never-ready", why.clone()),
+        RunEnd::ClientsBlocked(why) => Reason::new(CLIENTS_DONE, why.clone()),
         RunEnd::InSearch(why) => Reason::new(SEARCH, why.clone()),
     })
 }

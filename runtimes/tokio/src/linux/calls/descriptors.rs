@@ -3,7 +3,7 @@
 use seedbed_sim::{LogLevel, LogLine};
 
 use super::io::{DescriptionId, Io, Object};
-use super::{CallResult, Errno, not_simulated, pipes, sockets};
+use super::{CallResult, Errno, not_simulated, pipes};
 use crate::linux::native::memory::{IoVector, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
@@ -156,14 +156,6 @@ pub(super) fn scatter(
 }
 
 fn duplicate(process: &'static Process, fd: i32) -> CallResult {
-    // tokio keeps a socket pair for signals in a static, and each runtime duplicates it. No signal
-    // ever arrives, so a pipe that stays empty serves as well.
-    if let Some(owner) = process.foreign_owner(fd)
-        && let Ok(id) = owner.find(fd)
-        && owner.io.borrow().is_unix_socket(id)
-    {
-        return sockets::open_silent(process);
-    }
     process.duplicate(process.find(fd)?)
 }
 

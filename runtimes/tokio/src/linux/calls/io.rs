@@ -170,7 +170,7 @@ impl Io {
     }
 }
 
-/// Descriptors are unique in the whole run, so that a static cannot pass one on unnoticed.
+/// Descriptors are unique in the whole run, so that a shared value cannot pass one on unnoticed.
 impl Process {
     /// As on Linux, a call keeps its file open, even if another thread closes the descriptor.
     pub(super) fn keeping_open<T>(&self, id: DescriptionId, call: impl FnOnce() -> T) -> T {
@@ -210,7 +210,9 @@ impl Process {
         match self.io.borrow().descriptors.get(&fd) {
             Some(id) => Ok(*id),
             None if self.foreign_owner(fd).is_some() => {
-                let ending = Ending::shared_static("uses a descriptor of another process");
+                let ending = Ending::shared_value(
+                    "uses a socket or file of another process. Open it in the host that uses it",
+                );
                 Thread::current().expect("a hosted thread").end_process(ending)
             }
             None => Err(Errno(libc::EBADF)),

@@ -2,7 +2,7 @@
 
 use libc::AT_FDCWD;
 
-use super::{CallResult, paths, pipes, polling, status, system};
+use super::{CallResult, paths, pipes, polling, signals, status};
 use crate::linux::native::memory::Word;
 use crate::linux::thread::Thread;
 
@@ -19,7 +19,7 @@ pub(super) fn dispatch(
         }
         libc::SYS_poll => polling::poll(thread, first, second.size(), polling::milliseconds(third)),
         libc::SYS_pipe => pipes::open_pipe(process, first, 0),
-        libc::SYS_pause => system::pause(thread),
+        libc::SYS_pause => signals::pause(thread),
         libc::SYS_stat => status::stat(process, AT_FDCWD, first, 0, second),
         libc::SYS_lstat => {
             status::stat(process, AT_FDCWD, first, libc::AT_SYMLINK_NOFOLLOW, second)

@@ -19,6 +19,7 @@ mod pipes;
 mod polling;
 mod proc_files;
 mod scheduling;
+mod sharing;
 pub(super) mod signals;
 mod sockets;
 mod status;
@@ -32,6 +33,7 @@ use syscalls::Sysno;
 
 pub(super) use self::io::{FIRST_DESCRIPTOR, Io};
 pub(super) use self::sockets::resolve;
+pub(super) use self::waiting::FutexKey;
 use super::ending::Ending;
 use super::native::Mode;
 use super::native::memory::Word;
@@ -70,6 +72,9 @@ pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
         if number != libc::SYS_clock_gettime && number != libc::SYS_gettimeofday {
             thread.clock_reads.set(0);
         }
+        if let Some(result) = sharing::dispatch(thread, number, arguments) {
+            return raw_result(result);
+        }
         let may_switch = touches_shared_state(number, arguments);
         if may_switch {
             thread.maybe_switch(number, StallPoint::Before);
@@ -84,17 +89,21 @@ pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
         if may_switch {
             thread.maybe_switch(number, StallPoint::After);
         }
-        match result {
-            Ok(result) => result as isize,
-            Err(Errno(code)) => -code as isize,
-        }
+        raw_result(result)
     })
+}
+
+fn raw_result(result: CallResult) -> isize {
+    match result {
+        Ok(result) => result as isize,
+        Err(Errno(code)) => -code as isize,
+    }
 }
 
 /// Whether another thread could notice the order of this call and its own.
 fn touches_shared_state(number: i64, arguments: &[Word; 6]) -> bool {
     match number {
-        // The caller holds the lock of the stream, and all hosts share that lock.
+        // Adding a line of output must not change the schedule.
         libc::SYS_write | libc::SYS_writev => arguments[0].int() > libc::STDERR_FILENO,
         libc::SYS_clock_gettime
         | libc::SYS_gettimeofday

@@ -7,7 +7,7 @@ use seedbed_linux::polling::{self, ALWAYS_REPORTED, Selection};
 
 use super::io::{DescriptionId, Io, Object};
 use super::waiting::{deadline_on, nanoseconds, timespec_of};
-use super::{CallResult, Errno, fail_call, not_simulated, system};
+use super::{CallResult, Errno, fail_call, not_simulated, signals};
 use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
@@ -37,7 +37,7 @@ pub(super) fn dispatch(
             Ok(id.descriptor())
         }
         // This is `pause` on aarch64.
-        libc::SYS_ppoll if second.size() == 0 && third.is_null() => system::pause(thread),
+        libc::SYS_ppoll if second.size() == 0 && third.is_null() => signals::pause(thread),
         libc::SYS_ppoll => poll(thread, first, second.size(), optional_timeout(third)),
         libc::SYS_eventfd2 => {
             let is_semaphore = second.int() & libc::EFD_SEMAPHORE != 0;
@@ -269,7 +269,7 @@ fn until_ready(
         if count > 0 || deadline.is_some_and(|deadline| thread.process.now() >= deadline) {
             return Ok(count);
         }
-        super::signals::check(thread)?;
+        signals::check(thread)?;
         thread.wait_for(Wait::Io, deadline);
     }
 }

@@ -10,7 +10,7 @@ use seedbed_linux::machine::USER_ID;
 use seedbed_linux::signals::{IGNORED_BY_DEFAULT, STOPPING, bit};
 
 use super::waiting::nanoseconds;
-use super::{CallResult, Errno, not_simulated};
+use super::{CallResult, Errno};
 use crate::linux::ending::Ending;
 use crate::linux::native::memory::Word;
 use crate::linux::native::signals::{SignalAction, SignalInfo};
@@ -110,8 +110,6 @@ fn set_action(process: &Process, signal: i32, new: Word, old: Word) -> CallResul
     signals.actions.insert(signal, new);
     if signals.ignores(signal) {
         signals.pending.retain(|pending| pending.signal != signal);
-    } else if !new.is_default() {
-        process.run.handled_signals.set(process.run.handled_signals.get() | bit(signal));
     }
     Ok(0)
 }
@@ -215,9 +213,6 @@ pub(crate) fn deliver(thread: &Thread) -> bool {
 
 fn handle(thread: &Thread, pending: &PendingSignal) {
     let (process, signal) = (thread.process, pending.signal);
-    if process.shares_signal_statics() && process.run.handled_signals.get() & bit(signal) != 0 {
-        not_simulated("a signal handler in a stripped executable");
-    }
     if process.signals.borrow().ignores(signal) {
         return;
     }
@@ -239,8 +234,12 @@ fn handle(thread: &Thread, pending: &PendingSignal) {
     thread.blocked_signals.set(before);
 }
 
+pub(super) fn pause(thread: &Thread) -> CallResult {
+    suspend(thread, thread.blocked_signals.get())
+}
+
 /// Waits with another mask until a handler has run.
-pub(super) fn suspend(thread: &Thread, mask: u64) -> CallResult {
+fn suspend(thread: &Thread, mask: u64) -> CallResult {
     let before = thread.blocked_signals.replace(mask & !UNBLOCKABLE);
     while next_action(thread).is_none() {
         thread.wait_for(Wait::Signal, None);

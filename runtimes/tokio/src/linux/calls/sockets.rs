@@ -74,13 +74,6 @@ fn install(process: &'static Process, handle: SocketHandle, flags: i32) -> usize
     process.open(Object::Socket(handle), flags & libc::SOCK_NONBLOCK != 0).descriptor()
 }
 
-/// Opens a Unix stream that never receives anything.
-pub(super) fn open_silent(process: &'static Process) -> CallResult {
-    let stream = SocketType { domain: Domain::Unix, kind: libc::SOCK_STREAM };
-    let pair = process.io.borrow_mut().socket_table.open_pair(stream);
-    pair.map(|[own, _]| install(process, own, libc::SOCK_NONBLOCK)).or_else(fail_call)
-}
-
 /// Lets the simulator deliver the packets that a call has sent to its own host.
 pub(super) fn await_local_delivery(thread: &Thread) {
     let has_output = thread.process.io.borrow_mut().socket_table.take_local_output();
@@ -96,11 +89,6 @@ impl Io {
 
     pub(super) fn socket_status(&self, handle: SocketHandle) -> SocketStatus {
         self.socket_table.status(&self.sockets, handle)
-    }
-
-    pub(super) fn is_unix_socket(&self, id: DescriptionId) -> bool {
-        let Object::Socket(handle) = self.descriptions[&id].object else { return false };
-        self.socket_status(handle).socket_type.domain == Domain::Unix
     }
 
     pub(super) fn close_lost_descriptors(&mut self) {

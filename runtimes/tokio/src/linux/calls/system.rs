@@ -1,11 +1,9 @@
 //! The calls about the process and its machine. No answer depends on the real ones.
 
-use seedbed_linux::exits::ExitReason;
 use seedbed_linux::machine::{self, MEMORY_BYTES, USER_ID};
 use seedbed_linux::scheduling::are_random_flags;
 
-use super::{CallResult, Errno, not_simulated, signals};
-use crate::linux::ending::Ending;
+use super::{CallResult, Errno, not_simulated};
 use crate::linux::native::memory::{Plain, Word, page_bytes};
 use crate::linux::process::Process;
 use crate::linux::thread::{STACK_BYTES, Thread};
@@ -104,13 +102,4 @@ fn describe_machine(process: &Process, mut out: Word) -> CallResult {
     let names = machine::system_names(&process.host.to_string());
     out.bytes_mut(names.len())?.copy_from_slice(&names);
     Ok(0)
-}
-
-/// `std::process::exit` remembers its first caller in a static, and makes every later one pause.
-pub(super) fn pause(thread: &Thread) -> CallResult {
-    if thread.process.run.has_seen_exit.get() {
-        // The real code is unknown, and no verdict depends on it.
-        thread.end_process(Ending::Exit(ExitReason::Code(1), "exited".to_owned()));
-    }
-    signals::suspend(thread, thread.blocked_signals.get())
 }

@@ -3,18 +3,31 @@
 use libc::{CLOCK_REALTIME, timespec};
 use seedbed_linux::machine::ClockKind;
 
-use super::{CallResult, Errno, not_simulated, signals};
+use super::{CallResult, Errno, not_simulated, sharing, signals};
 use crate::linux::ending::Ending;
-use crate::linux::native::memory::{Word, is_static};
+use crate::linux::native::memory::Word;
+use crate::linux::native::statics::{is_in_system_library, is_private};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
 
 const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
 
-/// A thread that waits this long for a lock in a static ends the run. The owner has probably
+/// A thread that waits this long for a lock of the C library ends the run. The owner has probably
 /// crashed, and a real restart would have freed the lock.
-const STATIC_WAIT_MAX_NS: u64 = 5 * NANOSECONDS_PER_SECOND;
-const STATIC_RETRY_NS: u64 = 1_000_000;
+const LIBRARY_WAIT_MAX_NS: u64 = 5 * NANOSECONDS_PER_SECOND;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct FutexKey {
+    address: usize,
+    /// The number of the process, if the word is in its statics. Hosts can share any other word.
+    owner: Option<u32>,
+}
+
+impl FutexKey {
+    fn new(thread: &Thread, address: usize) -> FutexKey {
+        FutexKey { address, owner: is_private(address).then_some(thread.process.number) }
+    }
+}
 
 pub(super) fn dispatch(
     thread: &'static Thread,
@@ -151,26 +164,21 @@ fn futex(
 
 fn wait(thread: &'static Thread, address: usize, deadline: Option<u64>) -> CallResult {
     signals::check(thread)?;
-    // A stalled thread of another host may hold the lock, and it could not wake this thread. A
-    // spurious wake-up makes the caller try again.
-    if is_static(address) && deadline.is_none() && thread.process.has_stalled_neighbour() {
-        thread.wait_for(Wait::Time, Some(thread.process.now() + STATIC_RETRY_NS));
-        return Ok(0);
-    }
+    let key = FutexKey::new(thread, address);
     let futexes = &thread.process.run.futexes;
-    let limit = is_static(address).then(|| thread.process.now() + STATIC_WAIT_MAX_NS);
-    futexes.borrow_mut().entry(address).or_default().push(thread);
+    let limit = is_in_system_library(address).then(|| thread.process.now() + LIBRARY_WAIT_MAX_NS);
+    futexes.borrow_mut().entry(key).or_default().push(thread);
     thread.wait_for(Wait::Futex, deadline.or(limit));
 
     // A thread that is still listed has not been woken.
     let mut futexes = futexes.borrow_mut();
-    let Some(waiters) = futexes.get_mut(&address) else { return Ok(0) };
+    let Some(waiters) = futexes.get_mut(&key) else { return Ok(0) };
     let Some(place) = waiters.iter().position(|other| std::ptr::eq(*other, thread)) else {
         return Ok(0);
     };
     waiters.remove(place);
     if waiters.is_empty() {
-        futexes.remove(&address);
+        futexes.remove(&key);
     }
     drop(futexes);
     if deadline.or(limit).is_none_or(|end| thread.process.now() < end) {
@@ -178,30 +186,58 @@ fn wait(thread: &'static Thread, address: usize, deadline: Option<u64>) -> CallR
         return signals::check_restartable(thread).map(|()| 0);
     }
     if deadline.is_none() {
-        thread.end_process(Ending::shared_static("has waited for 5 s on a lock in a static"));
+        let problem = "has waited for 5 s on a lock of the C library, which all hosts share";
+        thread.end_process(Ending::shared_value(problem));
     }
     Err(Errno(libc::ETIMEDOUT))
 }
 
 /// Wakes up to `count` threads, oldest first, and returns their number.
 fn wake(thread: &Thread, address: usize, count: u32) -> usize {
+    let key = FutexKey::new(thread, address);
     let mut futexes = thread.process.run.futexes.borrow_mut();
-    let Some(waiters) = futexes.get_mut(&address) else { return 0 };
+    let Some(waiters) = futexes.get_mut(&key) else { return 0 };
     let woken: Vec<&Thread> = waiters.drain(..waiters.len().min(count as usize)).collect();
     if waiters.is_empty() {
-        futexes.remove(&address);
+        futexes.remove(&key);
     }
     drop(futexes);
 
     for waiter in &woken {
-        if !std::ptr::eq(waiter.process, thread.process) {
-            let (host, boot) = (waiter.process.host, waiter.process.incarnation);
-            let how = format!("wakes a thread that {host} has started in its boot {boot}");
-            thread.end_process(Ending::shared_static(&how));
-        }
-        waiter.wait.set(Wait::Nothing);
+        wake_waiter(thread, waiter, address);
     }
     // On a real machine, a woken thread may overtake the one that has woken it.
     thread.let_others_run();
     woken.len()
+}
+
+/// Handles a `FUTEX_WAKE` for which a thread of another process waits. That process may have
+/// crashed, so this wakes all threads, and counts only the caller's. Futexes allow spurious
+/// wake-ups.
+pub(super) fn wake_shared(thread: &Thread, address: usize, operation: i32) -> Option<usize> {
+    if !matches!(operation & libc::FUTEX_CMD_MASK, libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET) {
+        return None;
+    }
+    let (futexes, key) = (&thread.process.run.futexes, FutexKey { address, owner: None });
+    let is_own = |waiter: &&Thread| waiter.process.number == thread.process.number;
+    if futexes.borrow().get(&key)?.iter().all(is_own) {
+        return None;
+    }
+    let waiters = futexes.borrow_mut().remove(&key)?;
+    for waiter in &waiters {
+        wake_waiter(thread, waiter, address);
+    }
+    Some(waiters.into_iter().filter(is_own).count())
+}
+
+fn wake_waiter(thread: &Thread, waiter: &Thread, address: usize) {
+    waiter.wait.set(Wait::Nothing);
+    if waiter.process.number == thread.process.number {
+        return;
+    }
+    if is_in_system_library(address) {
+        waiter.process.request_step();
+    } else {
+        sharing::wake(thread, waiter.process);
+    }
 }

@@ -12,6 +12,7 @@ mod registers {
     use crate::linux::native::traps::real_system_call;
 
     /// Whether the kernel allows `wrfsbase`, as Linux does since 5.9.
+    #[unsafe(link_section = "seedbed_run")]
     static HAS_FSGSBASE: LazyLock<bool> = LazyLock::new(|| {
         const HWCAP2_FSGSBASE: u64 = 2;
         // SAFETY: The call has no preconditions.
@@ -77,6 +78,23 @@ mod registers {
     pub(crate) fn set_result(context: &mut ucontext_t, result: isize) {
         context.uc_mcontext.gregs[REG_RAX as usize] = result as i64;
     }
+
+    pub(crate) const JUMP_BYTES: usize = 5;
+
+    /// Does nothing if the target is out of reach.
+    ///
+    /// # Safety
+    /// `from` must be writable code that no thread is executing.
+    pub(crate) unsafe fn write_jump(from: usize, to: usize) {
+        const JMP: u8 = 0xe9;
+        if let Ok(distance) = i32::try_from(to as isize - (from + JUMP_BYTES) as isize) {
+            // SAFETY: The caller guarantees that the bytes are writable.
+            unsafe {
+                (from as *mut u8).write(JMP);
+                ((from + 1) as *mut i32).write_unaligned(distance);
+            }
+        }
+    }
 }
 
 #[cfg(target_arch = "aarch64")]
@@ -134,5 +152,25 @@ mod registers {
 
     pub(crate) fn set_result(context: &mut ucontext_t, result: isize) {
         context.uc_mcontext.regs[0] = result as u64;
+    }
+
+    pub(crate) const JUMP_BYTES: usize = 4;
+
+    /// Does nothing if the target is out of reach.
+    ///
+    /// # Safety
+    /// `from` must be writable code that no thread is executing.
+    pub(crate) unsafe fn write_jump(from: usize, to: usize) {
+        const BRANCH: u32 = 0x1400_0000;
+        const DISTANCE_BITS: u32 = 0x03ff_ffff;
+        let distance = (to as isize - from as isize) / JUMP_BYTES as isize;
+        if distance.unsigned_abs() <= DISTANCE_BITS as usize / 2 {
+            // SAFETY: The caller guarantees that the bytes are writable. The instructions pass the
+            // change on to the instruction cache.
+            unsafe {
+                (from as *mut u32).write(BRANCH | (distance as u32 & DISTANCE_BITS));
+                asm!("dc cvau, {0}", "dsb ish", "ic ivau, {0}", "dsb ish", "isb", in(reg) from);
+            }
+        }
     }
 }

@@ -21,6 +21,7 @@ use corosensei::{Coroutine, CoroutineResult, Yielder};
 
 use super::cpu::{set_thread_pointer, thread_pointer};
 use super::memory::map_anonymous;
+use super::statics::Statics;
 use super::traps::real_system_call;
 
 /// Stacks follow each other from this address, so that they lie at the same place in every run.
@@ -34,9 +35,11 @@ const SLEEPING: u32 = 1;
 const RELEASED: u32 = 2;
 const FAILED: u32 = 3;
 
+#[unsafe(link_section = "seedbed_run")]
 static NEXT_STACK: AtomicUsize = AtomicUsize::new(STACKS_ADDRESS);
 
 /// The channel to the thread that starts donors.
+#[unsafe(link_section = "seedbed_run")]
 static FACTORY: OnceLock<Sender<&'static Donor>> = OnceLock::new();
 
 thread_local! {
@@ -140,12 +143,17 @@ unsafe impl Stack for FiberStack {
 pub(crate) struct Fiber {
     coroutine: ManuallyDrop<Coroutine<(), (), (), FiberStack>>,
     donor: &'static Donor,
+    statics: &'static Statics,
 }
 
 impl Fiber {
     /// Creates a fiber that runs `body` when it is first resumed. Returns `None` if the machine
     /// cannot start another thread.
-    pub(crate) fn new(stack_bytes: usize, body: impl FnOnce() + 'static) -> Option<Fiber> {
+    pub(crate) fn new(
+        statics: &'static Statics,
+        stack_bytes: usize,
+        body: impl FnOnce() + 'static,
+    ) -> Option<Fiber> {
         let len = GUARD_BYTES + stack_bytes.next_multiple_of(GUARD_BYTES) + DONOR_BYTES;
         let address = NEXT_STACK.fetch_add(len, Ordering::Relaxed);
         let start = map_anonymous(address, len, libc::MAP_STACK)?;
@@ -165,10 +173,10 @@ impl Fiber {
         let coroutine = Coroutine::with_stack(stack, move |yielder, ()| {
             YIELDER.set(yielder);
             GUARD_START.set(start);
-            body();
+            statics.with_thread(body);
             YIELDER.set(std::ptr::null());
         });
-        Some(Fiber { coroutine: ManuallyDrop::new(coroutine), donor })
+        Some(Fiber { coroutine: ManuallyDrop::new(coroutine), donor, statics })
     }
 
     /// The value of `pthread_self` in the fiber.
@@ -177,8 +185,12 @@ impl Fiber {
     }
 
     /// Runs the fiber until it suspends. Returns true if its body has ended instead.
-    #[inline(never)]
     pub(crate) fn resume(&mut self) -> bool {
+        self.statics.during(|| self.switch_stacks())
+    }
+
+    #[inline(never)]
+    fn switch_stacks(&mut self) -> bool {
         let own = thread_pointer();
         // SAFETY: The donor sleeps until `free`. This function uses no thread-local itself.
         unsafe { set_thread_pointer(self.donor.thread_pointer.load(Ordering::Relaxed)) };

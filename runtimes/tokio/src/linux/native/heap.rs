@@ -10,9 +10,9 @@ use std::sync::OnceLock;
 
 use dlmalloc::{Allocator, Dlmalloc};
 
-use super::Mode;
 use super::memory::map_anonymous;
 use super::overrides::original;
+use super::{Mode, startup_heap};
 
 const HEAP_ADDRESS: usize = 0x1000_0000_0000;
 const HEAP_BYTES: usize = 16 << 30;
@@ -68,6 +68,7 @@ struct Heap {
 unsafe impl Sync for Heap {}
 
 /// Set only in the process of a run.
+#[unsafe(link_section = "seedbed_run")]
 static HEAP: OnceLock<Heap> = OnceLock::new();
 
 pub(super) fn install() -> Result<(), String> {
@@ -104,7 +105,7 @@ unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
     unsafe {
         match allocator_of_caller() {
             Some(allocator) => (*allocator).c_malloc(size).cast(),
-            None => __libc_malloc(size),
+            None => startup_heap::allocate(1, size).unwrap_or_else(|| __libc_malloc(size)),
         }
     }
 }
@@ -115,7 +116,8 @@ unsafe extern "C" fn calloc(count: usize, size: usize) -> *mut c_void {
     unsafe {
         match allocator_of_caller() {
             Some(allocator) => (*allocator).calloc(count.saturating_mul(size), 1).cast(),
-            None => __libc_calloc(count, size),
+            None => startup_heap::allocate(1, count.saturating_mul(size))
+                .unwrap_or_else(|| __libc_calloc(count, size)),
         }
     }
 }
@@ -126,7 +128,8 @@ unsafe extern "C" fn memalign(alignment: usize, size: usize) -> *mut c_void {
     unsafe {
         match allocator_of_caller() {
             Some(allocator) => (*allocator).c_memalign(alignment, size).cast(),
-            None => __libc_memalign(alignment, size),
+            None => startup_heap::allocate(alignment, size)
+                .unwrap_or_else(|| __libc_memalign(alignment, size)),
         }
     }
 }
@@ -153,7 +156,16 @@ unsafe extern "C" fn realloc(block: *mut c_void, size: usize) -> *mut c_void {
         match allocator_of(block) {
             Some(allocator) => (*allocator).c_realloc(block.cast(), size).cast(),
             None if block.is_null() => malloc(size),
-            None => __libc_realloc(block, size),
+            None => {
+                let Some(old_size) = startup_heap::size_of_block(block) else {
+                    return __libc_realloc(block, size);
+                };
+                let moved = malloc(size);
+                if !moved.is_null() {
+                    moved.copy_from(block, size.min(old_size));
+                }
+                moved
+            }
         }
     }
 }
@@ -164,6 +176,7 @@ unsafe extern "C" fn free(block: *mut c_void) {
     unsafe {
         match allocator_of(block) {
             Some(allocator) => (*allocator).c_free(block.cast()),
+            None if startup_heap::size_of_block(block).is_some() => {}
             None => __libc_free(block),
         }
     }
@@ -172,6 +185,10 @@ unsafe extern "C" fn free(block: *mut c_void) {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn malloc_usable_size(block: *mut c_void) -> usize {
     const FLAG_BITS: usize = 7;
+    // SAFETY: The caller has provided a block.
+    if let Some(size) = unsafe { startup_heap::size_of_block(block) } {
+        return size;
+    }
     if allocator_of(block).is_none() {
         // SAFETY: The type is that of the C library's function, and the block is the library's.
         return unsafe { original!(malloc_usable_size: fn(*mut c_void) -> usize)(block) };

@@ -189,12 +189,3 @@ pub(crate) fn page_bytes() -> u64 {
     // SAFETY: The call has no preconditions.
     unsafe { libc::getauxval(libc::AT_PAGESZ) }
 }
-
-/// Whether the address belongs to a static of the executable, which all hosts share.
-pub(crate) fn is_static(address: usize) -> bool {
-    unsafe extern "C" {
-        static __executable_start: u8;
-        static _end: u8;
-    }
-    (&raw const __executable_start as usize..&raw const _end as usize).contains(&address)
-}

@@ -6,7 +6,11 @@
 //! | `fiber` | hosted threads that take turns on the simulator's thread |
 //! | `traps` | the seccomp filter, and the signal handlers that catch system calls and faults |
 //! | `overrides` | the functions that replace those of the C library |
-//! | `signals` | the signal handlers of hosted code, and their statics |
+//! | `signals` | the signal handlers of hosted code |
+//! | `statics`, `environment` | a copy of the statics and the variables for each boot |
+//! | `startup_heap` | the memory that statics own before `main` |
+//! | `redirects` | replacements for `log::set_logger`, mimalloc and jemalloc |
+//! | `executable` | the symbols and the libraries of the running program |
 //! | `heap` | memory whose addresses are the same in every run |
 //! | `memory` | access to the arguments of a system call |
 //! | `cpu` | the registers of each architecture |
@@ -14,11 +18,16 @@
 #![allow(unsafe_code)]
 
 mod cpu;
+mod environment;
+mod executable;
 pub(super) mod fiber;
 mod heap;
 pub(super) mod memory;
 pub(super) mod overrides;
+mod redirects;
 pub(super) mod signals;
+mod startup_heap;
+pub(super) mod statics;
 pub(super) mod traps;
 pub(super) mod zygote;
 

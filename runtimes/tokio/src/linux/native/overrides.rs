@@ -16,13 +16,14 @@ use seedbed_linux::stalls::StallPoint;
 
 use super::Mode;
 use super::memory::Word;
-use crate::linux::calls;
 use crate::linux::ending::Ending;
 use crate::linux::thread::{STACK_BYTES, Thread};
+use crate::linux::{calls, panics};
 
 /// The C library's function that has this name. The caller asserts that it has this type.
 macro_rules! original {
     ($name:ident: fn($($argument:ty),*) -> $result:ty) => {{
+        #[unsafe(link_section = "seedbed_run")]
         static ADDRESS: std::sync::LazyLock<usize> = std::sync::LazyLock::new(|| {
             let name = concat!(stringify!($name), "\0");
             // SAFETY: The name ends with a zero byte.
@@ -263,21 +264,24 @@ unsafe extern "C-unwind" fn pthread_exit(result: *mut c_void) -> ! {
     unsafe { original!(pthread_exit: fn(*mut c_void) -> !)(result) }
 }
 
-/// Starts to unwind the stack. A panic of hosted code gets here only if the program has replaced
-/// the panic hook. Without this function, tokio would then hide it.
+/// Starts to unwind the stack. seedbed's hook has not seen the panic if the program has replaced
+/// that hook, or has called `resume_unwind`. Without this function, tokio would then hide it.
 #[unsafe(no_mangle)]
 unsafe extern "C-unwind" fn _Unwind_RaiseException(exception: *mut [u8; 8]) -> c_int {
     // SAFETY: An exception begins with the name of its language.
     let is_panic = unsafe { *exception } == *b"MOZ\0RUST";
-    if let Some(thread) = hosted_caller().filter(|_| is_panic) {
-        Mode::Simulator.enter();
-        thread.end_process(Ending::fault(
-            libc::SIGABRT,
-            "a thread has panicked under the program's own hook",
-        ));
-    }
     // SAFETY: The type is that of the original.
-    unsafe { original!(_Unwind_RaiseException: fn(*mut [u8; 8]) -> c_int)(exception) }
+    let raise =
+        || unsafe { original!(_Unwind_RaiseException: fn(*mut [u8; 8]) -> c_int)(exception) };
+    let Some(thread) = hosted_caller().filter(|thread| is_panic && !thread.may_unwind.take())
+    else {
+        return raise();
+    };
+    // Only catching the panic reveals its message.
+    std::panic::catch_unwind(raise).unwrap_or_else(|payload| {
+        Mode::Simulator.during(|| panics::judge(thread, &*payload, None));
+        std::panic::resume_unwind(payload)
+    })
 }
 
 type Destructor = unsafe extern "C" fn(*mut c_void);
@@ -304,6 +308,7 @@ unsafe extern "C" fn __cxa_thread_atexit_impl(
 }
 
 /// The keys that hosted code has created, with their destructors.
+#[unsafe(link_section = "seedbed_run")]
 static KEYS: Mutex<Vec<(pthread_key_t, Destructor)>> = Mutex::new(Vec::new());
 
 /// The destructor of a key must run as hosted code too; see [`destroy_keys`].
@@ -317,6 +322,9 @@ unsafe extern "C" fn pthread_key_create(
         let create =
             original!(pthread_key_create: fn(*mut pthread_key_t, Option<Destructor>) -> c_int);
         let error = create(key, destructor);
+        if let (libc::EAGAIN, Some(thread)) = (error, hosted_caller()) {
+            thread.end_process(Ending::out_of("keys of `pthread_key_create`"));
+        }
         if let (0, Some(_)) = (error, hosted_caller()) {
             Mode::Simulator.during(|| {
                 let mut keys = KEYS.lock().unwrap_or_else(PoisonError::into_inner);

@@ -14,7 +14,7 @@ use seccompiler::{
     SeccompFilter, SeccompRule,
 };
 
-use super::memory::{Word, map_anonymous};
+use super::memory::{Word, map_anonymous, page_bytes};
 use super::{Mode, cpu, fiber};
 use crate::linux::calls::{self, FIRST_DESCRIPTOR};
 use crate::linux::ending::Ending;
@@ -80,8 +80,10 @@ const STEP_SECONDS_DEFAULT: u32 = 10;
 /// The real time that the simulator may wait for a lock. `SIGALRM` then ends the process.
 const LOCK_WAIT_SECONDS: u32 = 60;
 
+#[unsafe(link_section = "seedbed_run")]
 static STEP_SECONDS_MAX: AtomicU32 = AtomicU32::new(STEP_SECONDS_DEFAULT);
 /// The ticks of the CPU timer since the current step began. It ticks once per second.
+#[unsafe(link_section = "seedbed_run")]
 static TICKS_IN_STEP: AtomicU32 = AtomicU32::new(0);
 
 /// Installs the handlers and the filter on the calling thread. This cannot be undone.
@@ -207,6 +209,14 @@ extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, _: *mut c_void) {
     Mode::Simulator.enter();
     // SAFETY: The kernel passes the address of each of these faults.
     let address = unsafe { (*info).si_addr() } as usize;
+    // A static that only another host has initialised is still zero in this one.
+    let is_null = signal == libc::SIGSEGV && address < page_bytes() as usize;
+    if is_null && thread.process.run.shares_values.get() {
+        thread.end_process(Ending::shared_value(
+            "has followed a null pointer, perhaps because a value from another host relies on a \
+             static. Create keys, clients and pools in the host that uses them",
+        ));
+    }
     let problem = match signal {
         _ if fiber::is_in_guard(address) => "a thread has overflowed its stack",
         libc::SIGSEGV | libc::SIGBUS => "a thread has accessed invalid memory",

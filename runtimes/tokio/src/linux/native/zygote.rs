@@ -6,7 +6,7 @@
 //! result. If a child fails, the zygote ends with it, and the next job starts a new one.
 
 use std::any::Any;
-use std::ffi::{c_char, c_int};
+use std::ffi::{CStr, c_char, c_int};
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::fd::{FromRawFd, OwnedFd};
@@ -19,11 +19,11 @@ use std::time::Duration;
 use seedbed_sim::{IsolatedJob, IsolationError};
 
 use super::overrides::original;
-use super::{fiber, heap, signals, traps};
-use crate::linux::prepare_run;
+use super::{executable, fiber, heap, redirects, startup_heap, statics, traps};
+use crate::linux::{logs, node};
 
 /// A process with this variable becomes a zygote.
-const ZYGOTE_VARIABLE: &str = "SEEDBED_TOKIO_ZYGOTE";
+const ZYGOTE_VARIABLE: &CStr = c"SEEDBED_TOKIO_ZYGOTE";
 /// How often a caller that waits for a result looks for an interrupt.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// As in a shell, a zygote's exit code is this number plus the signal that has ended its child.
@@ -61,12 +61,20 @@ pub(crate) fn isolate(job: IsolatedJob<'_>) -> Result<Vec<u8>, IsolationError> {
 
 impl Zygote {
     fn start() -> io::Result<Zygote> {
+        // Each Rust dylib needs this library. The entry point and the symbols may then be in any.
+        if executable::loaded_objects().iter().any(|object| object.file_name.starts_with("libstd-"))
+        {
+            return Err(io::Error::other(
+                "seedbed cannot separate the statics of a Rust dylib. Link without \
+                 `-C prefer-dynamic`, and without crates of the type `dylib`",
+            ));
+        }
         let (socket, its_socket) = UnixStream::pair()?;
         socket.set_read_timeout(Some(POLL_INTERVAL))?;
         let mut command = Command::new("/proc/self/exe");
-        command.env(ZYGOTE_VARIABLE, "1").stdin(OwnedFd::from(its_socket));
-        // Error types capture backtraces if these are set, and so the run would depend on them.
-        command.env_remove("RUST_BACKTRACE").env_remove("RUST_LIB_BACKTRACE");
+        command.env(&*ZYGOTE_VARIABLE.to_string_lossy(), "1").stdin(OwnedFd::from(its_socket));
+        // Lazy binding would write to the statics, and so repeat in each boot.
+        command.env("LD_BIND_NOW", "1");
         // The sweep decides what Ctrl-C does to its runs.
         command.process_group(0);
         // Statics then have the same addresses in every run. Some containers refuse the request.
@@ -153,12 +161,18 @@ fn write_frame(to: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
     to.write_all(bytes)
 }
 
+/// This allocates nothing, so `malloc` may call it.
+pub(super) fn is_zygote() -> bool {
+    // SAFETY: The name ends with a zero byte.
+    !unsafe { libc::getenv(ZYGOTE_VARIABLE.as_ptr()) }.is_null()
+}
+
 type Main = extern "C" fn(c_int, *mut *mut c_char, *mut *mut c_char) -> c_int;
 
 /// The executable's entry point calls this function, which runs all constructors and then `main`.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn __libc_start_main(
-    main: Main,
+    mut main: Main,
     count: c_int,
     arguments: usize,
     init: usize,
@@ -166,7 +180,10 @@ unsafe extern "C" fn __libc_start_main(
     loader_fini: usize,
     stack_end: usize,
 ) -> c_int {
-    let main = if std::env::var_os(ZYGOTE_VARIABLE).is_some() { zygote_main } else { main };
+    if is_zygote() {
+        redirects::redirect_allocator();
+        main = zygote_main;
+    }
     // SAFETY: The type is that of the C library's function.
     unsafe {
         let start = original!(__libc_start_main:
@@ -202,7 +219,7 @@ extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mu
     unsafe { hide_vdso(arguments.add(count as usize + 1)) };
     // SAFETY: The call only changes a setting. Without it, each donor would map its own heap.
     unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) };
-    signals::locate_statics();
+    let image = prepare_image();
     loop {
         let mut status = 0;
         // SAFETY: The zygote has only one thread, so the child inherits no lock. The child ends
@@ -212,7 +229,7 @@ extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mu
                 -1 => return libc::EXIT_FAILURE,
                 0 => {
                     libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
-                    libc::_exit(serve_one_job().map_or(libc::EXIT_FAILURE, |()| 0))
+                    libc::_exit(serve_one_job(image).map_or(libc::EXIT_FAILURE, |()| 0))
                 }
                 child => libc::waitpid(child, &mut status, 0),
             };
@@ -226,8 +243,38 @@ extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mu
     }
 }
 
+/// Saves the state with which each boot starts. The error says why no run is possible.
+fn prepare_image() -> Result<(), String> {
+    let uses_malloc = redirects::allocator_uses_malloc();
+    startup_heap::close();
+    if !uses_malloc {
+        let reason = "the hosts cannot share this `#[global_allocator]`. Move it into `main.rs`, \
+                      and mark it `#[cfg(not(test))]`. mimalloc and jemalloc work unless the \
+                      executable is stripped";
+        return Err(reason.to_owned());
+    }
+    if std::fs::read_dir("/proc/self/task").is_ok_and(|threads| threads.count() > 1) {
+        let reason = "a constructor has started a thread before `main`, and the hosts cannot get \
+                      a copy of it. Start the thread in `main`";
+        return Err(reason.to_owned());
+    }
+    logs::install()?;
+    redirects::redirect_logger();
+    statics::save_image(startup_heap::used_range());
+    Ok(())
+}
+
+/// Sets up a fresh process, before its run begins.
+fn prepare_run() -> Result<(), String> {
+    statics::install()?;
+    fiber::start_factory();
+    node::allow_boots();
+    heap::install()?;
+    traps::install()
+}
+
 /// Fails if the caller has closed the socket.
-fn serve_one_job() -> io::Result<()> {
+fn serve_one_job(image: Result<(), String>) -> io::Result<()> {
     type Protocol = fn() -> Box<dyn Any>;
     type Run = fn(Box<dyn Any>, &[u8]) -> Vec<u8>;
     // SAFETY: The standard input is the socket, and nothing else in this process uses it.
@@ -240,9 +287,7 @@ fn serve_one_job() -> io::Result<()> {
     };
     let input = read_frame(&mut socket)?;
 
-    fiber::start_factory();
-    let prepared = prepare_run().and_then(|()| heap::install()).and_then(|()| traps::install());
-    let answer = match prepared {
+    let answer = match image.and_then(|()| prepare_run()) {
         Ok(()) => [&[OUTPUT], &run(protocol(), &input)[..]].concat(),
         Err(reason) => [&[ERROR], reason.as_bytes()].concat(),
     };
