@@ -21,7 +21,7 @@ pub struct FileTime {
     pub nanos: u32,
 }
 
-/// The three times of inode(7).
+/// The four times of inode(7).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileTimes {
     /// The last read.
@@ -30,6 +30,15 @@ pub struct FileTimes {
     pub modified: FileTime,
     /// The last change of the content or the attributes.
     pub changed: FileTime,
+    /// The time of birth.
+    pub created: FileTime,
+}
+
+impl FileTimes {
+    /// The times of an inode that was created at `time`, and has not been used since.
+    pub const fn at(time: FileTime) -> FileTimes {
+        FileTimes { accessed: time, modified: time, changed: time, created: time }
+    }
 }
 
 /// The properties of an inode that only hosted programs use.

@@ -11,7 +11,7 @@ const DAY_S: i64 = 86_400;
 const START: FileTime = FileTime { seconds: WALL_CLOCK_AT_START_S as i64, nanos: 0 };
 
 /// The times of a file that the program has not created: the start of the run.
-pub const INSTALLED: FileTimes = FileTimes { accessed: START, modified: START, changed: START };
+pub const INSTALLED: FileTimes = FileTimes::at(START);
 
 /// Converts a reading of the wall clock.
 pub fn file_time(wall_ns: u64) -> FileTime {
@@ -53,7 +53,7 @@ impl TimeChange {
             NewTime::At(time) => time,
         };
         match self {
-            TimeChange::Creation => FileTimes { accessed: now, modified: now, changed: now },
+            TimeChange::Creation => FileTimes::at(now),
             TimeChange::Read => {
                 let is_stale = old.accessed <= old.modified.max(old.changed)
                     || old.accessed.seconds <= now.seconds - DAY_S;
@@ -66,6 +66,7 @@ impl TimeChange {
                 accessed: choose(accessed, old.accessed),
                 modified: choose(modified, old.modified),
                 changed: now,
+                ..old
             },
         }
     }

@@ -152,7 +152,7 @@ impl Supervisor {
             // Python compares the time of a real file with that in its cache of compiled modules.
             if kind == libc::S_IFREG && words[LINKS] > 0 && !self.files.is_private(words[DEVICE]) {
                 let time = FileTime { seconds: words[MODIFIED] as i64, nanos: 0 };
-                times = FileTimes { accessed: time, modified: time, changed: time };
+                times = FileTimes::at(time);
             }
             if kind == libc::S_IFDIR {
                 words[LINKS] = 1;
@@ -161,7 +161,7 @@ impl Supervisor {
             words[BLOCKS] = words[SIZE].div_ceil(512);
             words[INODE] = self.files.visible_inode(words[DEVICE], words[INODE]);
         }
-        let FileTimes { accessed, modified, changed } = times;
+        let FileTimes { accessed, modified, changed, .. } = times;
         for (field, time) in [(ACCESSED, accessed), (MODIFIED, modified), (CHANGED, changed)] {
             words[field] = time.seconds as u64;
             words[field + 1] = time.nanos.into();

@@ -99,11 +99,10 @@ pub(super) fn write_stat(process: &Process, status: FileStatus, out: Word) -> Ca
     out.write(stat).map(|()| 0)
 }
 
-/// The mask tells the caller that the disk keeps no time of birth.
 pub(super) fn statx(process: &Process, base: i32, path: Word, flags: i32, out: Word) -> CallResult {
     let status = status_at(process, base, path, flags)?;
     let mut statx = libc::statx::zeroed();
-    statx.stx_mask = libc::STATX_BASIC_STATS;
+    statx.stx_mask = libc::STATX_BASIC_STATS | libc::STATX_BTIME;
     statx.stx_mode = status.mode as u16;
     statx.stx_size = status.length;
     statx.stx_ino = status.inode;
@@ -118,6 +117,7 @@ pub(super) fn statx(process: &Process, base: i32, path: Word, flags: i32, out: W
         (&mut statx.stx_atime, status.times.accessed),
         (&mut statx.stx_mtime, status.times.modified),
         (&mut statx.stx_ctime, status.times.changed),
+        (&mut statx.stx_btime, status.times.created),
     ] {
         field.tv_sec = time.seconds;
         field.tv_nsec = time.nanos;
