@@ -29,6 +29,8 @@ enum Build {
     NewPackage,
     /// The same for `seedbed new --tokio`.
     TokioPackage,
+    /// The same with cargo's default profile, as in an existing package.
+    ExistingPackage,
     /// The complete program with all optimisations.
     Release,
 }
@@ -39,11 +41,28 @@ struct Starter {
     options: &'static [&'static str],
     /// The file in which the measured edit changes a duration.
     edited_file: &'static str,
+    /// Cargo's arguments for a run with one seed.
+    first_seed: &'static [&'static str],
+    keeps_profile: bool,
 }
 
-const PLAIN: Starter = Starter { label: "new package", options: &[], edited_file: "src/node.rs" };
-const TOKIO: Starter =
-    Starter { label: "new tokio package", options: &["--tokio"], edited_file: "src/main.rs" };
+const PLAIN: Starter = Starter {
+    label: "new package",
+    options: &[],
+    edited_file: "src/node.rs",
+    first_seed: &["run", "--", "run", "scenarios/faults.json"],
+    keeps_profile: true,
+};
+
+const TOKIO: Starter = Starter {
+    label: "new tokio package",
+    options: &["--tokio"],
+    edited_file: "tests/simulation.rs",
+    first_seed: &["test", "--config=env.SEEDBED_SEEDS='1'", "--test=simulation", "a_partition"],
+    keeps_profile: true,
+};
+
+const EXISTING: Starter = Starter { label: "existing package", keeps_profile: false, ..TOKIO };
 
 impl BuildsArgs {
     pub fn run(&self) -> Result<()> {
@@ -70,6 +89,7 @@ impl Build {
             Build::Tests => report(shell, "all tests", &["test", "--workspace"]),
             Build::NewPackage => PLAIN.measure(shell, &scratch.join("mine")),
             Build::TokioPackage => TOKIO.measure(shell, &scratch.join("mine")),
+            Build::ExistingPackage => EXISTING.measure(shell, &scratch.join("mine")),
             Build::Release => report(shell, "release", &["build", "--release", "--bin", "seedbed"]),
         }
     }
@@ -77,21 +97,24 @@ impl Build {
 
 impl Starter {
     fn measure(self, shell: &Shell, package: &Path) -> Result<()> {
-        let Starter { label, options, edited_file } = self;
+        let Starter { label, options, edited_file, first_seed, keeps_profile } = self;
         // Another shell keeps this build out of the measured target folder.
         let seedbed = crate::cargo::build_seedbed(&crate::shell()?)?;
         cmd!(shell, "{seedbed} new {options...} {package}").quiet().ignore_stdout().run()?;
         shell.change_dir(package);
+        if !keeps_profile {
+            let manifest = shell.read_file("Cargo.toml")?;
+            shell.write_file("Cargo.toml", manifest.split("[profile").next().unwrap_or_default())?;
+        }
         cmd!(shell, "cargo fetch --quiet").quiet().run()?;
         report(shell, &format!("{label}: first test"), &["test"])?;
 
-        cmd!(shell, "cargo build --quiet").quiet().run()?;
+        cmd!(shell, "cargo --quiet {first_seed...}").quiet().ignore_stdout().run()?;
         let source = shell.read_file(edited_file)?;
         let edited = source.replacen("from_millis(", "from_millis(1 + ", 1);
         ensure!(edited != source, "{edited_file} has no `from_millis`: choose another edit");
         shell.write_file(edited_file, edited)?;
-        let first_seed = ["run", "--", "run", "scenarios/faults.json"];
-        report(shell, &format!("{label}: an edit, until its first seed"), &first_seed)
+        report(shell, &format!("{label}: an edit, until its first seed"), first_seed)
     }
 }
 

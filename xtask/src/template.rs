@@ -12,8 +12,7 @@ const STARTER: [&str; 5] =
     ["README.md", "src/main.rs", "src/node.rs", "src/service.rs", "scenarios/faults.json"];
 
 /// The same for `examples/tokio-starter`. Their copies are in the template's folder `tokio`.
-const TOKIO_STARTER: [&str; 4] =
-    ["README.md", "src/main.rs", "src/tickets.rs", "scenarios/faults.json"];
+const TOKIO_STARTER: [&str; 3] = ["README.md", "src/lib.rs", "tests/simulation.rs"];
 
 struct TemplateFile {
     original: PathBuf,

@@ -43,6 +43,7 @@ pub const MDBOOK: Tool = program("mdbook");
 pub const MKFS_EXT4: Tool = program("mkfs.ext4");
 pub const MOSQUITTO: Tool = program("mosquitto");
 pub const MOSQUITTO_CLIENT: Tool = python("mosquitto", "import paho.mqtt");
+pub const NEXTEST: Tool = program("cargo-nextest");
 pub const NGINX: Tool = file("nginx", "/usr/sbin/nginx");
 pub const NODE: Tool = program("node");
 pub const NPM: Tool = program("npm");
@@ -110,7 +111,7 @@ fn search_path(shell: &Shell) -> Vec<PathBuf> {
 /// Adds the developers' tools to the end of the path. Toolchains and servers are left out, because
 /// their folders have programs with the same names as the system's.
 pub fn extend_path(shell: &Shell) -> Result<()> {
-    for tool in [ACTIONLINT, CARGO_DENY, CARGO_FUZZ, MDBOOK] {
+    for tool in [ACTIONLINT, CARGO_DENY, CARGO_FUZZ, MDBOOK, NEXTEST] {
         append_to_path(shell, tool.program_folders())?;
     }
     Ok(())

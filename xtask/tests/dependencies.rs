@@ -204,7 +204,7 @@ fn the_first_command_builds_only_the_four_core_protocols() {
 #[test]
 fn a_new_package_builds_only_what_it_names() {
     assert_eq!(built_besides_the_engine("starter"), [""; 0]);
-    assert_eq!(built_besides_the_engine("tokio-starter"), ["describe", "linux", "tokio"]);
+    assert_eq!(built_besides_the_engine("seedbed-tokio"), ["describe", "linux", "tokio"]);
     assert_eq!(built_besides_the_engine("paper-raft"), ["services"]);
 }
 

@@ -134,6 +134,9 @@ fn new_writes_a_package_and_overwrites_nothing() {
     assert!(
         has("a/b/Cargo.toml", "seedbed-raft = { git") && has("a/b/src/main.rs", "seedbed_raft")
     );
+    assert_eq!(new(&["my-tests", "--tokio"]).0, 0);
+    assert!(has("my-tests/tests/simulation.rs", "my_tests::serve"));
+    assert!(has("my-tests/Cargo.toml", "seedbed-tokio = { path"));
     let (code, error) = new(&["other", "--with", "multipaxos"]);
     assert!(code == 2 && error.contains("did you mean `multi-paxos`?"), "{error}");
     let (code, error) = new(&["other", "--git", ""]);

@@ -117,6 +117,32 @@ fn check_hosted(shell: &Shell) -> Result<()> {
     check_sweep(cmd!(shell, "{hosted} sweep tokio/scenarios --seeds 100 --check-determinism"))
 }
 
+pub fn test_stacks(shell: &Shell) -> Result<()> {
+    shell.change_dir("examples/real/tokio/stacks");
+    cmd!(shell, "cargo fmt --check").run()?;
+    cmd!(shell, "cargo test --locked --quiet").run()?;
+    Ok(cmd!(shell, "cargo nextest run --locked").run()?)
+}
+
+#[test]
+fn the_tokio_guides_show_tested_code() {
+    let shell = crate::shell().unwrap();
+    let without_layout = |path: &str| {
+        Vec::from_iter(shell.read_file(path).unwrap().split_whitespace()).join(" ")
+    };
+    let tested = without_layout("runtimes/tokio/tests/guide.rs");
+    for path in ["README.md", "docs/guides/tokio.md", "docs/guides/tokio-scenarios.md"] {
+        let page = without_layout(path);
+        assert!(page.contains("```rust "), "{path} has no code");
+        for block in page.split("```rust ").skip(1).filter_map(|rest| rest.split(" ```").next()) {
+            assert!(tested.contains(block), "no test has this code of {path}: {block}");
+        }
+    }
+    let manifest = without_layout("seedbed/cli/template/tokio/manifest.toml");
+    let (_, profile) = manifest.split_once("[profile").unwrap();
+    assert!(without_layout("docs/guides/tokio.md").contains(profile));
+}
+
 #[test]
 fn the_tutorial_shows_the_tested_adapter() {
     let shell = crate::shell().unwrap();

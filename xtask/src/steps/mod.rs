@@ -104,6 +104,8 @@ pub enum Step {
     },
     /// Runs the tests of a package from `seedbed new --tokio`.
     TokioPackage,
+    /// Tests axum, reqwest, rustls, tonic and quinn under faults, with cargo and with nextest.
+    TokioStacks,
     /// Measures the tokio runtime against madsim and turmoil.
     TokioSpeed,
     /// Compares generated sequences of file and socket calls with the real kernel.
@@ -197,6 +199,7 @@ impl Step {
             Step::Adapters => adapters::check_crates(shell),
             Step::Tokio { versions } => adapters::check_tokio(shell, *versions),
             Step::TokioPackage => packaging::test_tokio_package(shell),
+            Step::TokioStacks => adapters::test_stacks(shell),
             Step::TokioSpeed => Ok(cmd!(shell, "bash examples/real/tokio/bench/compare").run()?),
             Step::Differential { cases, seed } => linux::test_differential(shell, *cases, *seed),
             Step::Ext4 => linux::test_ext4(shell),

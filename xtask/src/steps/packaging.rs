@@ -12,7 +12,7 @@ use crate::{cargo, dist, find_files, root};
 
 pub fn check_workflows(shell: &Shell) -> Result<()> {
     let workflows = find_files(root(), ".github/workflows/*.yml")?;
-    let templates = ["docs/guides/ci/github-actions.yml", "seedbed/cli/template/sweep.yml"];
+    let templates = ["docs/guides/ci/github-actions.yml", "seedbed/cli/template/sweep.yml", "seedbed/cli/template/tokio/sweep.yml"];
     Ok(cmd!(shell, "actionlint {workflows...} {templates...}").run()?)
 }
 

@@ -62,7 +62,7 @@ fn packaging_rows() -> Vec<Row> {
         row("features", 15, &[Workspace, Files("clippy.toml")], &[]),
         row("minimum-rust", 10, &[Workspace], &[RUST_MINIMUM]),
         row("package", 42, &[Workspace], &[]),
-        row("tokio-package", 5, &[Engine, TOKIO], &[]),
+        row("tokio-package", 5, &[Engine, TOKIO, Files("seedbed/cli/template/tokio/**"), Files("seedbed/cli/src/new/**")], &[]),
         row(
             "archive",
             15,
@@ -144,6 +144,7 @@ fn adapter_rows() -> Vec<Row> {
         row("adapters", 15, &crates, &[]),
         row("tokio", 20, &hosted, &[]),
         row("tokio newest", 20, &hosted, &[]),
+        row("tokio-stacks", 6, &[Engine, TOKIO, Files("examples/real/tokio/stacks/**")], &[NEXTEST]),
     ]
 }
 

@@ -41,27 +41,16 @@ const KEYWORDS: [&str; 51] = [
     "unsafe", "unsized", "use", "virtual", "where", "while", "yield",
 ];
 
-const MANIFEST: &str = include_str!("../../template/manifest.toml");
-
-/// The files that every new package has, by path.
-const COMMON_FILES: [(&str, &str); 2] = [
-    (".github/workflows/sweep.yml", include_str!("../../template/sweep.yml")),
-    (".gitignore", "/target\n/failures\n/sweep\n"),
-];
-
 /// The parts in which the two kinds of packages differ.
 struct PackageKind {
     /// The name of the example that the files are copied from.
     example: &'static str,
     files: &'static [(&'static str, &'static str)],
-    /// A line of the manifest's dependencies.
-    library: &'static str,
-    /// The lines for the packages that only this kind has.
-    profiles: &'static str,
+    manifest: &'static str,
     /// The text that follows "Created `name`: ".
     summary: &'static str,
-    /// The setting that plants a bug.
-    bug: &'static str,
+    /// The first command to try.
+    command: &'static str,
 }
 
 const NODE_PACKAGE: PackageKind = PackageKind {
@@ -73,27 +62,26 @@ const NODE_PACKAGE: PackageKind = PackageKind {
         ("src/service.rs", include_str!("../../template/src/service.rs")),
         ("scenarios/faults.json", include_str!("../../template/scenarios/faults.json")),
         ("clippy.toml", include_str!("../../template/clippy.toml")),
+        (".github/workflows/sweep.yml", include_str!("../../template/sweep.yml")),
+        (".gitignore", "/target\n/failures\n/sweep\n"),
     ],
-    library: r#"mimalloc = { version = "0.1.52", features = ["no_thp"] }"#,
-    profiles: "libmimalloc-sys = { opt-level = 3, debug-assertions = false }\n",
+    manifest: include_str!("../../template/manifest.toml"),
     summary: "a replicated register with two planted bugs. Find one",
-    bug: "params.bug=stale-read",
+    command: "cargo run -- sweep scenarios --set params.bug=stale-read",
 };
 
 const TOKIO_PACKAGE: PackageKind = PackageKind {
     example: "tokio-starter",
     files: &[
         ("README.md", include_str!("../../template/tokio/README.md")),
-        ("src/main.rs", include_str!("../../template/tokio/src/main.rs")),
-        ("src/tickets.rs", include_str!("../../template/tokio/src/tickets.rs")),
-        ("scenarios/faults.json", include_str!("../../template/tokio/scenarios/faults.json")),
+        ("src/lib.rs", include_str!("../../template/tokio/src/lib.rs")),
+        ("tests/simulation.rs", include_str!("../../template/tokio/tests/simulation.rs")),
+        (".github/workflows/sweep.yml", include_str!("../../template/tokio/sweep.yml")),
+        (".gitignore", "/target\n/failures\n"),
     ],
-    library: r#"tokio = { version = "1", features = ["full"] }"#,
-    profiles: "corosensei.debug-assertions = false\n\
-               dlmalloc.debug-assertions = false\n\
-               seedbed-tokio.debug-assertions = false\n",
-    summary: "a tokio server and two clients. Find the bug of the second",
-    bug: "protocol=Careless",
+    manifest: include_str!("../../template/tokio/manifest.toml"),
+    summary: "a tokio server with three simulation tests. Run them",
+    command: "cargo test",
 };
 
 /// A path in the new folder, and its content.
@@ -122,7 +110,7 @@ pub struct NewArgs {
     #[arg(long, value_enum, default_value_t, requires = "lab")]
     language: Language,
     /// Writes a package for async code on tokio, in place of a node. Its tests need Linux.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "with")]
     tokio: bool,
     /// Includes a family of seedbed's protocols, such as `raft`, or all with `standard`. The build
     /// takes longer.
@@ -157,8 +145,8 @@ impl NewArgs {
                 (files, labs::advice(lab, self.language, &console.program))
             }
             None => {
-                let PackageKind { summary, bug, .. } = self.kind();
-                let command = format!("cargo run -- sweep scenarios --set {bug}");
+                let PackageKind { summary, command, .. } = self.kind();
+                let command = (*command).to_owned();
                 let files = self.package_files(&name).map_err(invalid)?;
                 (files, Advice { summary, command, guide: "says how to go on" })
             }
@@ -198,9 +186,9 @@ impl NewArgs {
     fn package_files(&self, name: &str) -> Result<Vec<PackageFile>, String> {
         let mut files = self.cargo_files(name)?;
         let kind = self.kind();
-        for &(path, text) in kind.files.iter().chain(&COMMON_FILES) {
+        for &(path, text) in kind.files {
             let text =
-                text.replace(kind.example, name).replace("Registry::new()", &self.registry());
+                text.replace(kind.example, name).replace("tokio_starter", &name.replace('-', "_")).replace("Registry::new()", &self.registry());
             files.push((path, text));
         }
         Ok(files)
@@ -258,8 +246,8 @@ impl NewArgs {
         let is_dependency =
             kebab.starts_with("seedbed") || ["serde", "mimalloc", "tokio"].contains(&&*kebab);
         // The manifest has one line of profiles for the package, so no other may have its name.
-        let profiles = MANIFEST.rsplit(']').next().unwrap_or_default();
-        let has_profile = profiles.lines().chain(self.kind().profiles.lines()).any(|line| {
+        let profiles = self.kind().manifest.rsplit(']').next().unwrap_or_default();
+        let has_profile = profiles.lines().any(|line| {
             line.split_once(['.', ' ']).is_some_and(|(key, _)| key == kebab && key != STARTER)
         });
         let is_taken = is_dependency
@@ -329,8 +317,7 @@ impl NewArgs {
             dependencies
                 .insert_str(0, "# CI cannot reach a local `path`. Use `git = \"URL\"` there.\n");
         }
-        let manifest = MANIFEST.replace(STARTER, name).replace("# LIBRARY", self.kind().library);
-        manifest.replace("# SEEDBED\n", &dependencies).replace("# PROFILES\n", self.kind().profiles)
+        self.kind().manifest.replace(STARTER, name).replace("# SEEDBED\n", &dependencies)
     }
 
     /// The Rust expression for the protocols that the package has besides its own.

@@ -15,6 +15,7 @@ use tokio::sync::Mutex;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Answers requests, and keeps its log in `folder`.
 pub async fn serve(address: &str, folder: &Path) -> io::Result<()> {
     let listener = TcpListener::bind(address).await?;
     let folder = Arc::new(Mutex::new(folder.to_owned()));
