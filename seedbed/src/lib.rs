@@ -8,7 +8,7 @@
 //! | write a protocol | [`prelude`] |
 //! | get workloads and checks for a log, a key/value store or another common API | [`services`] |
 //! | reuse a write-ahead log, version vectors or a failure detector | [`parts`] |
-//! | test async code on tokio | the package `seedbed-tokio` |
+//! | test async code on tokio | [`test`](macro@test), and the package `seedbed-tokio` |
 //! | run a protocol in `cargo test` | [`sweep`] |
 //! | get `run`, `sweep`, `replay` and more in your own program | [`main`], [`Registry`] |
 //! | check a history of client operations | [`checkers`] |
@@ -82,11 +82,13 @@ use seedbed_commands::{Command, Execute, ProgramInfo};
 
 #[doc(inline)]
 pub use seedbed_common::{generate, parts, words};
+#[doc(inline)]
+pub use seedbed_derive::simulation_test as test;
 #[cfg(feature = "standard")]
 pub use seedbed_protocols as protocols;
 
 pub use crate::registry::Registry;
-pub use crate::sweep::{ScenarioSource, Sweep, sweep, sweep_protocol};
+pub use crate::sweep::{ScenarioSource, Sweep, run_test, sweep, sweep_protocol};
 
 /// The whole program: reads the command line, executes the command, and returns the exit code.
 #[must_use]

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 pub use seedbed_commands::testing::ScenarioSource;
-use seedbed_commands::testing::TestSweep;
+use seedbed_commands::testing::{self, TestDefinition, TestSweep};
 use seedbed_common::Protocol;
 
 use crate::Registry;
@@ -48,6 +48,15 @@ pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
 /// ```
 pub fn sweep_protocol<P: Protocol>() -> Sweep {
     sweep::<P>(ScenarioSource::Generated)
+}
+
+/// The function that `#[seedbed::test]` expands to.
+#[doc(hidden)]
+#[track_caller]
+pub fn run_test(test: TestDefinition) {
+    if let Err(message) = testing::run_test(test, env!("SEEDBED_SHORT_COMMIT")) {
+        panic!("{message}");
+    }
 }
 
 /// A sweep in a test; see [`sweep`].

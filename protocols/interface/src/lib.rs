@@ -14,6 +14,7 @@ mod random_kind;
 pub mod ranges;
 pub mod schema;
 mod snapshot;
+mod test_commands;
 pub mod timing;
 mod tolerance;
 pub mod units;
@@ -32,4 +33,5 @@ pub use protocol::{
 };
 pub use random_kind::RandomKind;
 pub use snapshot::{Part, PartKey, Snapshot};
+pub use test_commands::{FaultCommand, KEPT_FAULTS_PARAM, RunnerCommand, TestDefinition};
 pub use tolerance::{FaultClass, Tolerance};

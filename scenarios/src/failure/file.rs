@@ -24,7 +24,7 @@ pub const CHECKPOINTS_MAX: usize = 256;
 pub const TAIL_MAX: usize = 4096;
 
 /// The identity of a build of the program.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Build {
     /// The version of seedbed.

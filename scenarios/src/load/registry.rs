@@ -1,5 +1,6 @@
 //! The protocols that scenarios can name.
 
+use std::any::Any;
 use std::fmt;
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -35,6 +36,7 @@ pub struct Registry {
     known: VecMap<&'static str, Protocol>,
     library: Library,
     missing: Option<format::MissingProtocols>,
+    constructor: Option<fn() -> Box<dyn Any>>,
     allowed: AllowedPrograms,
 }
 
@@ -173,6 +175,14 @@ impl Registry {
         }
     }
 
+    /// Makes the fresh process of each [`Registry::run`] call this function in place of
+    /// [`AnyProtocol::constructor`].
+    #[must_use]
+    pub fn with_constructor(mut self, constructor: fn() -> Box<dyn Any>) -> Registry {
+        self.constructor = Some(constructor);
+        self
+    }
+
     /// Runs a scenario that [`Registry::plans`] accepts. Returns `None` for an unknown protocol.
     #[must_use]
     pub fn run(
@@ -182,6 +192,7 @@ impl Registry {
         seed: u64,
         options: &RunOptions,
     ) -> Option<RunOutput> {
+        let options = &RunOptions { constructor: self.constructor, ..options.clone() };
         Some(execute::run(
             RunRequest { protocol: *self.known.get(protocol)?, scenario, seed, options },
             &self.allowed,

@@ -35,7 +35,7 @@ pub(super) fn run(isolation: Isolation, request: RunRequest<'_>) -> RunOutput {
         options: Cow::Borrowed(options),
     };
     let job = IsolatedJob {
-        protocol: protocol.constructor(),
+        protocol: options.constructor.unwrap_or(protocol.constructor()),
         run: run_in_new_process,
         input: &serde_json::to_vec(&input).expect("a scenario is JSON"),
         is_interrupted: &|| options.interrupt.as_ref().is_some_and(|interrupt| (interrupt.0)()),

@@ -25,6 +25,7 @@ mod checks;
 mod drive;
 pub(crate) mod execute;
 mod faults;
+mod host_names;
 mod isolated;
 mod measure;
 mod panics;
@@ -38,6 +39,8 @@ mod trace;
 mod verdict;
 mod world;
 
+use std::any::Any;
+
 use seedbed_interface::AnyProtocol;
 use seedbed_sim::{Footprint, PassedPoint, Subject};
 use serde::{Deserialize, Deserializer, Serialize, de};
@@ -50,6 +53,7 @@ pub(crate) use checks::plan::{MEASURES, SOMETIMES};
 pub use checks::report::CheckReport;
 pub(crate) use drive::qualities::QUALITY_CHECKS;
 pub use faults::Decision;
+pub use host_names::HostNames;
 pub use measure::main_measures::MainMeasure;
 pub(crate) use measure::received::add_received;
 pub use measure::received::{KindSet, Received};
@@ -124,6 +128,9 @@ pub struct RunOptions {
     /// Lets the caller end the run early.
     #[serde(skip)]
     pub interrupt: Option<Interrupt>,
+    /// Set by a registry; see [`Registry::with_constructor`](crate::Registry::with_constructor).
+    #[serde(skip)]
+    pub constructor: Option<fn() -> Box<dyn Any>>,
 }
 
 /// The input of a run.
@@ -187,6 +194,8 @@ pub struct RunOutput {
     pub decisions: Vec<Decision>,
     /// The crash points of all hosts, if a fault has the field `point`.
     pub crash_points: Vec<PassedPoint>,
+    /// The names that a test has given its hosts.
+    pub host_names: HostNames,
     /// The external programs of the scenario.
     pub programs: Vec<String>,
     /// The parts of the real machine that those programs have used.

@@ -97,6 +97,7 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         let seeds = count_of(criteria.seeds, "seed");
         warnings.push(format!("warning: `sometimes` was not checked; it needs {seeds}"));
     }
+    check_goals(tally, has_all_seeds, &mut findings, &mut warnings);
     // A unit without runs and without findings stays undecided.
     let decided =
         !findings.is_empty() || (tally.runs > 0 && (whole || !criteria.expects_violation()));
@@ -108,6 +109,19 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         findings,
         warnings,
         shown,
+    }
+}
+
+fn check_goals(tally: &UnitTally, has_all_seeds: bool, findings: &mut Vec<Finding>, warnings: &mut Vec<String>) {
+    // A run that has ended early could still have met a goal.
+    let is_complete = has_all_seeds && tally.fail + tally.unknown == 0;
+    for (goal, _) in tally.goals.iter().filter(|(_, is_met)| !**is_met) {
+        let text = format!("no seed shows that {goal} ({} ran)", count_of(tally.runs, "seed"));
+        if is_complete {
+            findings.push(not_shown(text));
+        } else {
+            warnings.push(format!("warning: {text}"));
+        }
     }
 }
 

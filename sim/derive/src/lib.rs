@@ -1,6 +1,7 @@
-//! `#[derive(Message)]`: derives a protocol's message kinds from its variant names.
+//! The procedural macros: `#[derive(Message)]` and `#[seedbed::test]`.
 
 mod message;
+mod simulation_test;
 
 use proc_macro::TokenStream;
 use syn::parse_quote;
@@ -28,4 +29,17 @@ pub fn message(input: TokenStream) -> TokenStream {
 #[proc_macro_derive(MessageOfSeedbed, attributes(message))]
 pub fn message_of_seedbed(input: TokenStream) -> TokenStream {
     message::derive(input, parse_quote!(::seedbed::sim))
+}
+
+/// Runs an async function as a simulation test, once for each seed.
+///
+/// The package needs the dev-dependencies `seedbed` and `seedbed-tokio`. The function may take a
+/// `seedbed_tokio::Sim`, which has an example, and may return a `Result<()>`. The methods of
+/// `seedbed_tokio::TestOptions` are the arguments, as in `#[seedbed::test(seeds = 10)]`.
+///
+/// The test stops at the first failing seed. Outside Linux with glibc, it is ignored.
+#[proc_macro_attribute]
+pub fn simulation_test(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    let expanded = simulation_test::expand(arguments.into(), item.into());
+    expanded.unwrap_or_else(syn::Error::into_compile_error).into()
 }

@@ -299,6 +299,7 @@ impl<S: Numbers> World<S> {
             stop @ (Stop::Wake(_)
             | Stop::Condition(_)
             | Stop::TookEffect(_)
+            | Stop::Command
             | Stop::Violation
             | Stop::Limit(_)) => {
                 panic!("{stop:?}: {:?}", self.sim.violations())

@@ -158,6 +158,10 @@ impl EventGraph {
             let loss = if is_lossy { ", but the network loses messages" } else { "" };
             return vec![format!("none was injected before the violation{loss}")];
         }
+        // The code of a test injects these faults, so no edit of the scenario removes one.
+        if !self.host_names.is_empty() {
+            return faults.into_iter().take(REMOVALS_MAX as usize).map(describe).collect();
+        }
         let mut lines = Vec::new();
         for (index, fault) in faults.iter().enumerate() {
             let is_same = |other: &&&FaultSpan| other.source == fault.source;

@@ -11,13 +11,15 @@ use serde::Serialize;
 
 use super::envelope::UsualValues;
 use crate::format::FaultKind;
-use crate::run::{Change, FaultSource, Omission, Status};
+use crate::run::{Change, FaultSource, HostNames, Omission, Status};
 
 /// Everything that happened in a run.
 #[derive(Clone, Debug, Default)]
 pub struct EventGraph {
     /// The hosts in order, then the clients in order of appearance. All operators share one lane.
     pub lanes: Vec<Lane>,
+    /// The names that a test has given its hosts.
+    pub host_names: HostNames,
     /// The events in order.
     pub events: Vec<Event>,
     /// The messages between different lanes, in order of departure.

@@ -33,6 +33,7 @@ impl EventGraph {
     pub fn new(output: &RunOutput, nodes: &Nodes) -> EventGraph {
         let mut builder = GraphBuilder::default();
         builder.graph.end_ns = output.record.virtual_time_ns;
+        builder.graph.host_names = output.host_names.clone();
         for host in nodes.hosts() {
             let lane = builder.lane(NodeId::host(host.number - 1));
             builder.graph.lanes[lane].role = host.role;
@@ -86,9 +87,9 @@ impl EventGraph {
 impl GraphBuilder {
     fn lane(&mut self, node: NodeId) -> usize {
         let node = if node.is_operator() { NodeId::operator(0) } else { node };
-        let lanes = &mut self.graph.lanes;
+        let EventGraph { lanes, host_names, .. } = &mut self.graph;
         *self.lanes.entry(node).or_insert_with(|| {
-            let name = if node.is_operator() { OPERATORS.to_owned() } else { node.to_string() };
+            let name = if node.is_operator() { OPERATORS.to_owned() } else { host_names.of(node) };
             lanes.push(Lane { name, is_client: node.is_client(), ..Lane::default() });
             lanes.len() - 1
         })

@@ -116,7 +116,7 @@ pub(super) fn explanation(
     let Some(last) = citation.event.or(graph.events.len().checked_sub(1)) else {
         return explanation;
     };
-    let mut names: Vec<String> = point.subject.hosts.iter().map(NodeId::to_string).collect();
+    let mut names: Vec<String> = point.subject.hosts.iter().map(|host| graph.host_names.of(*host)).collect();
     let line = message.lines().next().unwrap_or_default();
     // A checker cites only operations. If its message has nothing else to follow, take its hosts.
     if names.is_empty() && !citation.operations.is_empty() && identifiers(line).is_empty() {

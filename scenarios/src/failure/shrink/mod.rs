@@ -20,11 +20,13 @@
 //! values.rs      lowers the load, and heals earlier
 //! control.rs     describes the run without faults
 //! trials.rs      runs candidates in parallel
+//! commanded.rs   removes the random faults of a `#[seedbed::test]`
 //! ```
 //!
 //! Runs are cheap, so a candidate that passes with the current seed is also tried with other seeds.
 //! The result is a scenario and the lowest failing seed that was found.
 
+mod commanded;
 mod control;
 mod faults;
 mod hosts;
@@ -39,6 +41,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
+pub use self::commanded::{ShrunkTest, shrink_test};
 use self::control::Control;
 use self::reductions::{REDUCTIONS, UNROLL};
 use self::trials::Trials;

@@ -228,7 +228,7 @@ fn keeps_cause(candidate: &Case, current: &Case) -> bool {
 
 /// Two failures are the same if a sweep would put them in one group. Panics must also have the same
 /// location, because all `unwrap`s share one message.
-fn signature_of(record: &RunRecord) -> String {
+pub(super) fn signature_of(record: &RunRecord) -> String {
     let property = record.property.as_deref().unwrap_or_default();
     let message = record.message.as_deref().unwrap_or_default();
     let mut signature = signature(property, message);

@@ -168,6 +168,7 @@ impl<'a> Driver<'a> {
                     Some(_) | None => self.injector.on_condition(watch, self.world),
                 },
                 Stop::TookEffect(hold) => self.injector.on_struck(hold, self.world),
+                Stop::Command => self.injector.on_command(self.world),
                 Stop::Violation => {
                     let last = self.world.violations().last();
                     let panicked = last.is_some_and(|last| last.property == NODE_PANICKED);

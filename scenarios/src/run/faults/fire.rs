@@ -126,7 +126,7 @@ impl FaultInjector {
             FaultKind::Unclog,
             &hosts.unwrap_or_default(),
             text,
-            self.unclog(links, world),
+            self.free_links(links, |fault| matches!(fault, seedbed_sim::Fault::Clog(_)), world),
             world,
         )
     }

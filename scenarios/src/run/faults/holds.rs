@@ -440,13 +440,27 @@ impl FaultInjector {
         any
     }
 
-    /// Unclogs links. Returns whether any of them was clogged.
-    pub(super) fn unclog(&mut self, links: Links, world: &mut World) -> bool {
+    /// Ends the active faults that the fault with this id has caused.
+    pub(super) fn release_all_of(&mut self, fault_id: usize, world: &mut World) {
+        let own = Some(self.faults[fault_id].source);
+        let mut numbers: Vec<u64> = self.active.keys().copied().collect();
+        numbers.retain(|number| {
+            let source = self.spans[self.active[number].span].source;
+            source.map(|source| FaultSource { draw: None, ..source }) == own
+        });
+        for active in numbers {
+            self.release(active, world);
+        }
+    }
+
+    /// Removes links from the chosen faults. Returns whether any of them was held.
+    pub(super) fn free_links(&mut self, links: Links, is_chosen: fn(&Fault) -> bool, world: &mut World) -> bool {
         let mut any = false;
         let mut links = LinkFilter::new(links);
         for active in self.active.values_mut() {
             active.holds.retain(|_, (id, hold)| {
-                let Fault::Clog(held) = &mut hold.fault else { return true };
+                let is_chosen = is_chosen(&hold.fault);
+let Some(held) = hold.fault.links_mut().filter(|_| is_chosen) else { return true };
                 any |= world.free_links_of(*id, &mut links);
                 held.extract(&mut links);
                 !held.is_empty()

@@ -4,6 +4,7 @@
 //! at wake-ups and triggers, which the kernel delivers in event order. This keeps runs
 //! deterministic.
 
+mod commanded;
 mod decisions;
 mod disks;
 mod fire;
@@ -160,6 +161,7 @@ pub(crate) struct FaultInjector {
     are_crashes_unsafe: bool,
     /// The hosts to heal. `None` means all.
     core: Option<Vec<NodeId>>,
+    pub(crate) commands: commanded::CommandLog,
 }
 
 impl FaultInjector {

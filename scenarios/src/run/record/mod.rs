@@ -15,7 +15,7 @@ use super::measure::received::received_in;
 use super::programs::hash_program_files;
 use super::verdict::{Conclusion, FailedRun};
 use super::world::World;
-use super::{RunOutput, ViolationPoint};
+use super::{HostNames, RunOutput, ViolationPoint};
 
 pub(super) fn output_of(
     mut run: FinishedRun<'_>,
@@ -39,7 +39,7 @@ pub(super) fn output_of(
     if let Some(recording) = &mut recording {
         run.injector.annotate(&mut recording.lines, world);
     }
-    RunOutput {
+    let output = RunOutput {
         record,
         violation: first.map(|first| locate(world, first)),
         recording,
@@ -55,7 +55,9 @@ pub(super) fn output_of(
         crash_points: world.passed_points().to_vec(),
         programs: world.programs.clone(),
         footprint: world.footprint(),
-    }
+        host_names: HostNames::default(),
+    };
+    run.injector.commands.host_names.apply(output)
 }
 
 /// The record without its series.
@@ -90,6 +92,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         received: received_in(world),
         operations: measured.operations,
         faults: count_faults(run),
+        goals: injector.goals(),
         swarm_off: injector.swarm_off.iter().map(ToString::to_string).collect(),
         refused_calls: world.footprint().refused_calls.into_iter().collect(),
         reseeds: request.scenario.reseeds.clone(),

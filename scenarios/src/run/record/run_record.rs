@@ -70,6 +70,10 @@ pub struct RunRecord {
     pub operations: Operations,
     /// How often each kind of fault took effect.
     pub faults: VecMap<String, u64>,
+    /// Whether the run has met each goal of hosted code, such as a `sometimes!`. At least one run
+    /// of a sweep must meet each.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub goals: VecMap<String, bool>,
     /// The fault kinds that `swarm` switched off for this seed.
     pub swarm_off: Vec<String>,
     /// The system calls of external programs that failed because seedbed does not simulate them.

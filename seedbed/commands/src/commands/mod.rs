@@ -9,7 +9,7 @@ mod explain;
 mod export;
 mod list;
 mod merge;
-mod replay;
+pub(crate) mod replay;
 mod report;
 pub mod run;
 mod run_text;

@@ -213,10 +213,10 @@ impl ReplayArgs {
     }
 }
 
-fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
-    let record = &replay.output.record;
-    let (digest, known) = (&record.digest, &failure.digest);
-    let mut text = match &replay.divergence {
+/// One line that says whether the replay equals the original run.
+pub(crate) fn describe_digest(failure: &Failure, replay: &Replay) -> String {
+    let (digest, known) = (&replay.output.record.digest, &failure.digest);
+    match &replay.divergence {
         None => format!("replayed exactly (digest {digest})\n"),
         Some(_) if digest == known => {
             format!("replayed exactly (digest {digest}), but --digest does not match\n")
@@ -224,7 +224,12 @@ fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
         Some(divergence) => {
             format!("the run differs: digest {digest}, was {known}; {divergence}\n")
         }
-    };
+    }
+}
+
+fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
+    let record = &replay.output.record;
+    let mut text = describe_digest(failure, replay);
     for difference in &replay.build_differences {
         text += &format!("  different build: {difference}\n");
     }

@@ -1,32 +1,39 @@
 //! Runs a sweep inside `cargo test`. The crate `seedbed` has the typed interface.
 
+mod message;
+mod replay;
+mod simulation;
+
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::Duration;
 
+pub use seedbed_interface::TestDefinition;
 use seedbed_scenarios::Registry;
+use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::sweep::{
-    SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, WrittenFailure,
+    SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings,
     header_of, run_sweep,
 };
 use seedbed_scenarios::util::threads::parallel_for;
 use serde_json::{Value, json};
 
+pub use self::simulation::run_test;
 use crate::commands::{cores, sweep_text};
 use crate::console::escape;
 use crate::flags::{ManyRunsFlags, ScenarioOverrides, SetFlag};
-use crate::pages::{has_page, write_page};
 use crate::progress::Reporter;
 use crate::signals::STOP;
-use crate::text::{panic_help, push_field, replay_command, shell_path};
-use crate::{CommandError, Console, Exit, Testbed};
+use crate::{CommandError, Console, Testbed};
 
 /// The variable that overrides the seeds of all tests.
 const SEEDS: &str = "SEEDBED_SEEDS";
+/// The variable that names a failure file for its test to replay.
+const REPLAY: &str = "SEEDBED_REPLAY";
 
 /// The built-in folder whose scenarios suit any protocol of their service.
 const SUITES: &str = "suites";
@@ -90,39 +97,43 @@ impl TestSweep {
     /// # Errors
     /// Returns the message of the test's panic if the sweep fails.
     pub fn expect_pass(&self) -> Result<(), String> {
-        let (testbed, plan) = self.plan().map_err(|error| error.to_text())?;
-        let console = Console::quiet(format!("{} --", cargo("run")));
-        let outcome = sweep(&testbed, &console, &plan).map_err(|error| error.to_text())?;
-        let mut text = String::new();
-        // Run a few seeds twice to detect non-determinism, such as `HashMap` order. The sweep
-        // itself repeats only failing runs.
-        let digest = |seed| testbed.run(&plan.units[0], seed, &RunOptions::default()).record.digest;
-        if let Some(job) =
-            plan.jobs().take(REPEATED).find(|job| digest(job.seed) != digest(job.seed))
-        {
-            let help = "look for a HashMap, a static, or the real clock";
-            text += &format!("non-deterministic: two runs of seed {} differ; {help}\n", job.seed);
+        into_result(self.find_problems())
+    }
+
+    /// Returns an empty text if the sweep passes.
+    fn find_problems(&self) -> Result<String, CommandError> {
+        let (testbed, plan) = self.plan()?;
+        let unit = &plan.units[0];
+        let describe = |path: &Path, report: &_| message::describe(&testbed, path, report);
+        // One test may sweep several scenarios.
+        let is_own = |failure: &Failure| {
+            failure.protocol == unit.protocol && failure.scenario == *unit.for_seed(failure.seed).json
+        };
+        if let Some(text) = replay::replay_if_asked(&testbed, &is_own, &describe)? {
+            return Ok(text);
         }
+        // Tests run in parallel, so each has a folder of its own. The path is absolute, because
+        // cargo may have been called from another folder.
+        let folder = env::current_dir().unwrap_or_default().join("failures");
+        let folder = folder.join(message::test_name().replace("::", "-"));
+        let outcome = sweep(&testbed, &plan, &testbed.build()?, folder, None)?;
+        let mut text = find_nondeterminism(&testbed, &plan, REPEATED);
         text += &sweep_text::broken(&plan, &outcome.broken);
         if self.require_reached && outcome.written.is_empty() {
             text.extend(
                 outcome.summary.require_reached().into_iter().map(|finding| finding.text + "\n"),
             );
         }
-        if text.is_empty()
-            && sweep_text::exit_of(&outcome.verdicts, &outcome.summary) == Exit::Success
-        {
-            return Ok(());
+        let findings = describe_findings(&plan, &outcome);
+        if text.is_empty() && findings.is_empty() {
+            return Ok(text);
         }
         for group in &outcome.summary.signatures {
             let written = sweep_text::representative(&plan, &outcome, &group.signature)
-                .filter(|_| !plan.units[0].criteria.is_known(&group.signature));
-            text.extend(written.map(|written| describe(&testbed, &console, written)));
+                .filter(|_| !unit.criteria.is_known(&group.signature));
+            text.extend(written.map(|written| describe(&written.path, &written.report)));
         }
-        for finding in outcome.verdicts.iter().flat_map(|verdict| &verdict.findings) {
-            text += &format!("{}: {}\n", plan.units[0].scenario.name, finding.text);
-        }
-        Err(escape(&text).to_string())
+        Ok(text + &findings)
     }
 
     /// Runs seeds until one violates `property`. It writes no files.
@@ -210,66 +221,50 @@ impl TestSweep {
 
 fn sweep(
     testbed: &Testbed,
-    console: &Console,
     plan: &SweepPlan,
+    build: &Build,
+    failures: PathBuf,
+    fail_fast: Option<u64>,
 ) -> Result<SweepOutcome, CommandError> {
-    let build = testbed.build()?;
-    let settings = SweepSettings::default();
-    // Tests run in parallel, so each has a folder of its own. The path is absolute, because cargo
-    // may have been called from another folder.
-    let folder = env::current_dir().unwrap_or_default().join("failures");
     let options = SweepOptions {
         jobs: cores(),
         time_max: None,
-        fail_fast: None,
+        fail_fast,
         out: None,
-        failures: folder.join(test_name().replace("::", "-")),
+        failures,
         resume: false,
         series: None,
         stop: &STOP,
         patience: Duration::from_secs(600),
     };
-    let (header, reporter) = (header_of(plan, &build, &settings), Reporter::new(console, None));
-    Ok(run_sweep(plan, &header, &build, testbed, &options, &reporter, false)?)
+    let header = header_of(plan, build, &SweepSettings::default());
+    let console = Console::quiet(String::new());
+    let reporter = Reporter::new(&console, None);
+    Ok(run_sweep(plan, &header, build, testbed, &options, &reporter, false)?)
 }
 
-/// Writes the page of a failure. Returns its explanation in one line, and the commands to repeat
-/// it.
-fn describe(testbed: &Testbed, console: &Console, written: &WrittenFailure) -> String {
-    let (path, failure) = (&written.path, &written.report.failure);
-    let explanation =
-        has_page(&written.report).then(|| write_page(testbed, &console.program, path, failure));
-    let (explanation, page) = match explanation {
-        Some(Ok(explanation)) => (
-            format!("{}. {}", explanation.title, explanation.how),
-            shell_path(&path.with_extension("html")),
-        ),
-        Some(Err(error)) => (failure.message.clone(), error.to_text()),
-        None => (failure.message.clone(), String::new()),
-    };
-    let (seed, next) = (failure.seed, failure.seed.saturating_add(1));
-    let mut text = format!("seed {seed} violates {}: {explanation}\n", failure.property);
-    push_field(&mut text, "page", &page);
-    push_field(&mut text, "help", panic_help(failure));
-    push_field(&mut text, "replay", &replay_command(console, path));
-    push_field(
-        &mut text,
-        "retest",
-        &format!("{SEEDS}={seed}..{next} {} {}", cargo("test"), test_name()),
-    );
-    text
+/// Runs the first seeds twice, to detect a dependence on `HashMap` order or the like. The sweep
+/// itself repeats only failing runs.
+fn find_nondeterminism(testbed: &Testbed, plan: &SweepPlan, seeds: usize) -> String {
+    let digest = |seed| testbed.run(&plan.units[0], seed, &RunOptions::default()).record.digest;
+    let differing = plan.jobs().take(seeds).find(|job| digest(job.seed) != digest(job.seed));
+    let Some(job) = differing else { return String::new() };
+    let help = "look for a HashMap, a static, or the real clock";
+    format!("non-deterministic: two runs of seed {} differ; {help}\n", job.seed)
 }
 
-/// The test harness gives each test's thread the name of the test.
-#[expect(clippy::disallowed_methods, reason = "it only names files; no run sees it")]
-fn test_name() -> String {
-    std::thread::current().name().unwrap_or("test").to_owned()
+/// One line for each criterion that the sweep has not met.
+fn describe_findings(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    let name = &plan.units[0].scenario.name;
+    if outcome.summary.seeds == 0 {
+        return format!("{name}: no seed has run\n");
+    }
+    let findings = outcome.verdicts.iter().flat_map(|verdict| &verdict.findings);
+    findings.map(|finding| format!("{name}: {}\n", finding.text)).collect()
 }
 
-/// A cargo command that selects this test's package and profile, to avoid a rebuild.
-fn cargo(command: &str) -> String {
-    let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
-    let program = env::current_exe().unwrap_or_default();
-    let is_release = program.parent().is_some_and(|folder| folder.ends_with("release/deps"));
-    format!("cargo {command}{package}{}", if is_release { " --release" } else { "" })
+/// The error is the message of the test's panic.
+fn into_result(problems: Result<String, CommandError>) -> Result<(), String> {
+    let text = problems.map_err(|error| error.to_text())?;
+    if text.is_empty() { Ok(()) } else { Err(escape(&text)) }
 }

@@ -1,0 +1,158 @@
+//! Connects the state of a `#[seedbed::test]` with the steps of its hosts.
+//!
+//! Hosted code only changes the state. After each turn of a thread, the simulator passes its
+//! effects to the kernel, and gives a step to each host whose waiters are due.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use seedbed_sim::{Context, NodeId};
+
+use super::native::Mode;
+use super::node::current_run;
+use super::process::Process;
+use super::thread::{STACK_BYTES, Thread, Wait};
+use crate::Program;
+use crate::plumbing::HostTimer;
+use crate::testing::state::{BODY_HOST, Boot, ProgramPhase, TestEffect, TestState, Waiter};
+
+/// Sets the state, before the first boot.
+pub(crate) fn install(state: TestState) {
+    current_run().test.replace(state);
+}
+
+/// Returns `None` outside hosted code.
+pub(crate) fn with_state<T>(access: impl FnOnce(&mut TestState) -> T) -> Option<T> {
+    Some(access(&mut Thread::current()?.process.run.test.borrow_mut()))
+}
+
+pub(crate) fn current_host() -> Option<NodeId> {
+    Some(Thread::current()?.process.host)
+}
+
+pub(crate) fn block_until_next_step() {
+    let thread = Thread::current().expect("a hosted thread");
+    Mode::Simulator.during(|| thread.wait_for(Wait::NextStep, None));
+}
+
+/// Starts the thread that calls the wakers of this process. The simulator may not call them, and
+/// another host could crash halfway.
+pub(crate) fn start_waker_thread() {
+    spawn_helper(|thread| {
+        let process = thread.process;
+        let is_due = |waiter: &mut Waiter| waiter.is_due && waiter.host == process.host;
+        loop {
+            let next = process.run.test.borrow_mut().waiters.extract_if(.., is_due).next();
+            match next {
+                Some(waiter) => waiter.waker.wake(),
+                None => Mode::Simulator.during(|| thread.wait_for(Wait::DueWaiter, None)),
+            }
+        }
+    });
+}
+
+/// Calls `alarm` after this time, whatever the program's threads do.
+pub(crate) fn start_watchdog(time: Duration, alarm: impl FnOnce() + 'static) {
+    spawn_helper(move |thread| {
+        let deadline = thread.process.now().saturating_add(time.as_nanos() as u64);
+        Mode::Simulator.during(|| thread.wait_for(Wait::Time, Some(deadline)));
+        alarm();
+    });
+}
+
+fn spawn_helper(body: impl FnOnce(&'static Thread) + 'static) {
+    let process = Thread::current().expect("a hosted thread").process;
+    Mode::Simulator.during(|| process.spawn_helper(body));
+}
+
+/// Brings the state up to date, before any thread of the step runs.
+pub(super) fn begin_step<P: Program>(process: &Process, ctx: &mut Context<'_, P>, is_stopping: bool) {
+    let mut state = process.run.test.borrow_mut();
+    if state.body.is_none() {
+        return;
+    }
+    state.now = ctx.simulated_time();
+    for host in &ctx.hosts_gone_down()[state.downs_seen..] {
+        state.on_down(*host);
+        state.downs_seen += 1;
+    }
+    let host = state.host(process.host);
+    let is_boot = std::mem::replace(&mut host.boots, process.incarnation) != process.incarnation;
+    host.boot.get_or_insert_with(Boot::default).is_stopping = is_stopping;
+    state.has_changed |= is_boot || is_stopping;
+    if is_boot && process.host == BODY_HOST {
+        ctx.watch_hosts(HostTimer::WakeUp);
+    }
+    process.wake_all(Wait::NextStep);
+    if state.waiters.iter().any(|waiter| waiter.is_due && waiter.host == process.host) {
+        process.wake_all(Wait::DueWaiter);
+    }
+    drop(state);
+    after_turn(process, ctx);
+}
+
+pub(super) fn after_turn<P: Program>(process: &Process, ctx: &mut Context<'_, P>) {
+    // A thread holds the state only if a fault has stopped it, which ends the run.
+    let Ok(mut state) = process.run.test.try_borrow_mut() else { return };
+    for effect in state.effects.drain(..) {
+        match effect {
+            TestEffect::Command(command) => ctx.command(Rc::new(command)),
+            TestEffect::NextStep => ctx.wake(process.host, HostTimer::WakeUp),
+            // The copies free the hosted memory now, as in a run without a trace.
+            TestEffect::Note(text) => ctx.note(|| text.clone()),
+            TestEffect::Violation { property, message } => ctx.violate(property, message.clone()),
+            TestEffect::GiveUp(obstacle) => ctx.give_up(obstacle),
+        }
+    }
+    for host in state.mark_due_waiters() {
+        if host == process.host {
+            process.wake_all(Wait::DueWaiter);
+        } else {
+            ctx.wake(host, HostTimer::WakeUp);
+        }
+    }
+}
+
+/// Draws the conclusions from a step after which all threads wait.
+pub(super) fn end_step<P: Program>(process: &Process, ctx: &mut Context<'_, P>) {
+    let mut state = process.run.test.borrow_mut();
+    let is_in_call = |thread: &Thread| thread.wait.get() == Wait::NextStep;
+    if state.body.is_none() || process.find_thread(is_in_call).is_some() {
+        return;
+    }
+    state.release_work_of(process.host);
+    if state.host(process.host).phase() == Some(ProgramPhase::Starting) && process.is_idle() {
+        state.host(process.host).enter(ProgramPhase::Ready);
+        state.has_changed = true;
+    }
+    for host in state.mark_due_waiters() {
+        ctx.wake(host, HostTimer::WakeUp);
+    }
+}
+
+impl Process {
+    /// The name that the test has given the host, or else one such as `n1`.
+    pub(super) fn host_name(&self) -> String {
+        let state = self.run.test.borrow();
+        let named = state.hosts.get(self.host.index());
+        named.map_or_else(|| self.host.to_string(), |host| host.name.clone())
+    }
+
+    /// Whether the host runs only the body or clients of a test. A restart would not repeat them.
+    pub(super) fn is_test_client(&self) -> bool {
+        let Ok(state) = self.run.test.try_borrow() else { return true };
+        state.hosts.get(self.host.index()).is_some_and(|host| host.program.is_none())
+    }
+
+    /// Starts a thread that belongs to this runtime. The program does not see it.
+    pub(super) fn spawn_helper(&'static self, body: impl FnOnce(&'static Thread) + 'static) {
+        let handle = self.spawn(STACK_BYTES, move || {
+            body(Thread::current().expect("a hosted thread"));
+            0
+        });
+        if let Some(thread) = self.find_thread(|thread| thread.handle.get() == handle) {
+            thread.is_helper.set(true);
+            thread.blocked_signals.set(u64::MAX);
+        }
+    }
+}

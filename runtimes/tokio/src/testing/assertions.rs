@@ -1,0 +1,67 @@
+//! [`always!`](crate::always) and [`sometimes!`](crate::sometimes).
+
+use std::fmt;
+use std::panic::Location;
+
+use seedbed_interface::RunnerCommand;
+
+use super::calls;
+use super::protocol::ALWAYS;
+use super::state::TestEffect;
+use crate::platform::testing::with_state;
+
+/// Like `assert!`, on any host. In a `#[seedbed::test]`, a failure cannot be caught or allowed.
+#[macro_export]
+macro_rules! always {
+    ($condition:expr $(,)?) => {
+        $crate::always!($condition, "{}", ::core::stringify!($condition))
+    };
+    ($condition:expr, $($message:tt)+) => {
+        match $condition {
+            true => {}
+            false => $crate::plumbing::fail_always(::core::format_args!($($message)+)),
+        }
+    };
+}
+
+/// Requires a condition to hold at least once, on any host and with any seed of the test. Use it to
+/// show that the test reaches the case for which it was written.
+///
+/// ```
+/// # let attempts = 1;
+/// seedbed_tokio::sometimes!(attempts > 1, "a request is retried");
+/// ```
+///
+/// Calls with the same name count together. A call in the test's own function counts even if no
+/// seed executes it. To require that of a call elsewhere, add `sometimes!(false, "its name")` to
+/// the test. Outside a simulation, the macro only evaluates its arguments.
+#[macro_export]
+macro_rules! sometimes {
+    ($condition:expr, $name:expr $(,)?) => {
+        $crate::plumbing::note_sometimes($condition, &$name)
+    };
+}
+
+#[doc(hidden)]
+#[track_caller]
+pub fn fail_always(message: fmt::Arguments<'_>) -> ! {
+    assert!(calls::is_in_test(), "`always!` failed: {message}");
+    let text = format!("failed an `always!`: {message}\nat {}", Location::caller());
+    calls::violate(ALWAYS, calls::me(), &text)
+}
+
+#[doc(hidden)]
+pub fn note_sometimes(holds: bool, name: &str) {
+    note_goal(format!("`sometimes!` holds for \"{name}\""), holds);
+}
+
+/// Tells the runner of something that at least one seed must achieve.
+pub(super) fn note_goal(goal: String, is_met: bool) {
+    with_state(|state| {
+        let is_news = state.goals.get(&goal).is_none_or(|was_met| is_met && !was_met);
+        if is_news {
+            state.goals.insert(goal.clone(), is_met);
+            state.effects.push(TestEffect::Command(RunnerCommand::Goal { goal, is_met }));
+        }
+    });
+}

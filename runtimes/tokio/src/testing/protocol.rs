@@ -1,0 +1,215 @@
+//! The program of every `#[seedbed::test]`. One type serves all tests, so it is compiled once.
+
+use std::any::Any;
+use std::fmt::Debug;
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use seedbed_checkers::linearizable::NAME as LINEARIZABLE;
+use seedbed_common::units::Nanos;
+use seedbed_common::{FaultClass, Protocol};
+use seedbed_interface::RunnerCommand;
+use seedbed_sim::{Milestone, NodeId};
+use serde::{Deserialize, Serialize};
+use tokio::runtime::Builder;
+use tokio::task::LocalSet;
+
+use super::calls::{self, with_state};
+use super::sim::{Sim, Transition, all_hosts, is_up};
+use super::state::{
+    Awaited, BODY_HOST, BODY_HOST_NAME, Body, LocalFuture, NamedHost, ProgramPhase, TestEffect,
+    TestState,
+};
+use crate::platform::testing as runtime;
+use crate::{Host, Program, Result};
+
+pub(super) const TEST_DONE: &str = "test-done";
+pub(super) const ALWAYS: &str = "always";
+pub(super) const RETURNS_OK: &str = "returns-ok";
+pub(super) const FINISHES: &str = "finishes";
+/// A message names at most this many unfinished clients.
+const LISTED_CLIENTS_MAX: usize = 8;
+
+#[derive(Debug, Default, Serialize)]
+pub(super) struct TestProgram {}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct TestParams {
+    limit: Nanos,
+    hosts: usize,
+    /// `None` for the runtime with one thread.
+    worker_threads: Option<usize>,
+    /// See [`seedbed_interface::KEPT_FAULTS_PARAM`].
+    kept_faults: Option<Vec<u32>>,
+}
+
+crate::hosted!(
+    TestProgram,
+    params = TestParams,
+    runtime_invariants = [
+        (ALWAYS, "each `always!` holds"),
+        (RETURNS_OK, "the body, and each client that it does not await, returns no error"),
+        (FINISHES, "the body and its clients return within the limit"),
+        (LINEARIZABLE, "each recorded history is linearizable"),
+    ],
+);
+
+impl Protocol for TestProgram {
+    const NAME: &'static str = "test";
+
+    fn milestones() -> Vec<Milestone<TestProgram>> {
+        vec![Milestone::reported(TEST_DONE, "the body and its clients have returned")]
+    }
+
+    fn holds_beyond_tolerance(_: &TestParams, _: FaultClass, _: &str) -> bool {
+        true
+    }
+}
+
+impl Program for TestProgram {
+    async fn main(host: Host<TestProgram>) -> Result {
+        let main: LocalFuture<Result> = match host.me() {
+            BODY_HOST => Box::pin(run_body(host.clone())),
+            other => Box::pin(run_work(other)),
+        };
+        // A `LocalSet` forbids `block_in_place`.
+        match host.params().worker_threads {
+            Some(_) => main.await,
+            None => LocalSet::new().run_until(main).await,
+        }
+    }
+
+    fn runtime(params: &TestParams) -> Builder {
+        let Some(count) = params.worker_threads else { return Builder::new_current_thread() };
+        let mut builder = Builder::new_multi_thread();
+        builder.worker_threads(count);
+        builder
+    }
+}
+
+/// Runs in the fresh process of a run, before the first boot. Returns the registry's entry.
+#[doc(hidden)]
+pub fn install_body(body: Body) -> Box<dyn Any> {
+    let mut state = TestState::default();
+    state.body = Some(body);
+    state.hosts.push(NamedHost { name: BODY_HOST_NAME.to_owned(), ..NamedHost::default() });
+    runtime::install(state);
+    seedbed_common::entry::<TestProgram>().constructor()()
+}
+
+/// The return type of a test.
+#[doc(hidden)]
+#[diagnostic::on_unimplemented(message = "a `#[seedbed::test]` must return `()` or a `Result<()>`")]
+pub trait BodyOutput {
+    fn into_result(self) -> std::result::Result<(), String>;
+}
+
+impl BodyOutput for () {
+    fn into_result(self) -> std::result::Result<(), String> {
+        Ok(())
+    }
+}
+
+impl<E: Debug> BodyOutput for std::result::Result<(), E> {
+    fn into_result(self) -> std::result::Result<(), String> {
+        self.map_err(|error| format!("{error:?}"))
+    }
+}
+
+async fn run_body(host: Host<TestProgram>) -> Result {
+    assert!(host.incarnation() == 1, "a fault of the scenario has restarted the test's own host");
+    // The body's calls should happen at the times that it chooses.
+    host.limit_stalls(Duration::ZERO);
+    let TestParams { limit, hosts, .. } = *host.params();
+    runtime::start_waker_thread();
+    // A timer of tokio would not fire if the body blocked its thread.
+    runtime::start_watchdog(Duration::from_nanos(limit.0), move || report_hang(limit));
+    let name = BODY_HOST_NAME.to_owned();
+    calls::execute(RunnerCommand::AddHost { host: BODY_HOST, name });
+    let body = with_state(|state| {
+        state.hosts_max = hosts;
+        state.body.expect("the test has installed its body")
+    });
+
+    if let Err(error) = body(Sim::current()).await {
+        calls::violate(RETURNS_OK, BODY_HOST, &format!("returned an error: {error}"));
+    }
+    with_state(|state| state.host(BODY_HOST).enter(ProgramPhase::Returned));
+    // A program that fails at once must not escape, even if the body has never awaited it.
+    let mut running = all_hosts();
+    running.retain(|host| is_up(*host));
+    Transition::to_ready(&running).await;
+    Sim::current().run().await;
+    for check in with_state(|state| std::mem::take(&mut state.final_checks)) {
+        check();
+    }
+    host.reached(TEST_DONE);
+    std::future::pending().await
+}
+
+fn report_hang(limit: Nanos) {
+    let text = with_state(|state| {
+        let mut text = match state.host(BODY_HOST).phase() {
+            Some(ProgramPhase::Returned) => format!("has unfinished clients after {limit}"),
+            _ => format!("has not returned after {limit}"),
+        };
+        text += " of simulated time";
+        let required = state.clients.values().filter(|client| !client.is_detached);
+        for client in required.take(LISTED_CLIENTS_MAX) {
+            let host = &state.hosts[client.host.index()];
+            let status = if host.boot.is_some() { "still runs" } else { "is down, and cannot run" };
+            text += &format!("\n  {} {status} the client of {}", host.name, client.caller);
+        }
+        text + "\nhelp: if this is not a hang, raise `limit` in `#[seedbed::test]`, or `detach` \
+                a client that never ends"
+    });
+    calls::violate(FINISHES, BODY_HOST, &text)
+}
+
+/// Runs the program and the clients of a host. It returns when the process should exit.
+async fn run_work(me: NodeId) -> Result {
+    runtime::start_waker_thread();
+    let mut tasks = FuturesUnordered::new();
+    poll_fn(|cx| {
+        loop {
+            while calls::poll(Awaited::Work(me), cx).is_ready() {
+                if with_state(|state| state.host(me).must_exit()) {
+                    return Poll::Ready(Ok(()));
+                }
+                tasks.extend(take_work(me));
+            }
+            match tasks.poll_next_unpin(cx) {
+                Poll::Ready(Some(result)) => result?,
+                Poll::Ready(None) | Poll::Pending => return Poll::Pending,
+            }
+        }
+    })
+    .await
+}
+
+fn take_work(me: NodeId) -> Vec<LocalFuture<Result>> {
+    with_state(|state| {
+        let host = state.host(me);
+        let mut work: Vec<LocalFuture<Result>> = Vec::new();
+        if let Some(program) = host.program.clone().filter(|_| host.has_program_to_start()) {
+            host.enter(ProgramPhase::Starting);
+            work.push(Box::pin(async move {
+                program().await?;
+                calls::emit(TestEffect::Note("returns from its program".to_owned()));
+                with_state(|state| state.host(me).enter(ProgramPhase::Returned));
+                Ok(())
+            }));
+        }
+        for client in host.queue.drain(..) {
+            work.push(Box::pin(async move {
+                client.await;
+                Ok(())
+            }));
+        }
+        work
+    })
+}

@@ -1,0 +1,216 @@
+//! The state of a test, which all hosts of its run share.
+//!
+//! Hosted code and the simulator both use it. Neither runs code of the test while it borrows the
+//! state, not even a destructor or a waker, because such code may switch threads.
+
+use std::collections::BTreeMap;
+use std::panic::Location;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::Waker;
+use std::time::Duration;
+
+use seedbed_interface::RunnerCommand;
+use seedbed_sim::{NodeId, Obstacle};
+
+use super::fault::InjectedFault;
+use super::shortcuts::LinkSetting;
+use crate::{Result, Sim};
+
+/// The host that runs the body of the test.
+pub(crate) const BODY_HOST: NodeId = NodeId::host(0);
+pub(crate) const BODY_HOST_NAME: &str = "test";
+
+pub(crate) type LocalFuture<T> = Pin<Box<dyn Future<Output = T>>>;
+/// The function of a test. An error is already formatted.
+pub(crate) type Body = fn(Sim) -> LocalFuture<std::result::Result<(), String>>;
+/// A line of the test.
+pub(crate) type Caller = &'static Location<'static>;
+
+#[derive(Default)]
+pub(crate) struct TestState {
+    /// `None` in a run of any other program.
+    pub(crate) body: Option<Body>,
+    /// Indexed like the kernel's hosts. It has only the hosts that the test has named.
+    pub(crate) hosts: Vec<NamedHost>,
+    pub(super) hosts_max: usize,
+    /// The clients that have not ended, by number.
+    pub(super) clients: BTreeMap<u64, RunningClient>,
+    pub(super) clients_started: u64,
+    /// The checks that follow the end of the body and of all clients.
+    pub(super) final_checks: Vec<Box<dyn FnOnce()>>,
+    /// The fault behind each setting, with its senders and receivers.
+    pub(super) link_settings: BTreeMap<(LinkSetting, String), InjectedFault>,
+    /// Whether each condition of `sometimes!` has held.
+    pub(super) goals: BTreeMap<String, bool>,
+    pub(crate) waiters: Vec<Waiter>,
+    /// Whether the condition of a waiter may have become true.
+    pub(crate) has_changed: bool,
+    /// Invariant: all belong to the running host, which takes them before its step ends.
+    pub(crate) effects: Vec<TestEffect>,
+    /// The simulated time, which no fault of a clock affects.
+    pub(crate) now: Duration,
+    /// The number of entries of `Context::hosts_gone_down` that the state reflects.
+    pub(crate) downs_seen: usize,
+}
+
+#[derive(Default)]
+pub(crate) struct NamedHost {
+    pub(crate) name: String,
+    /// The closure of [`Sim::host`].
+    pub(crate) program: Option<Rc<dyn Fn() -> LocalFuture<Result>>>,
+    pub(crate) boots: u32,
+    /// `None` while the host is down.
+    pub(crate) boot: Option<Boot>,
+    /// Whether [`Sim::stop`] keeps the host down.
+    pub(super) is_stopped: bool,
+    /// The clients that the host has yet to start.
+    pub(super) queue: Vec<LocalFuture<()>>,
+    /// New work waits until the task that has added it on this other host yields. That task can
+    /// then still add hosts and faults before the work begins.
+    pub(crate) held_by: Option<NodeId>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Boot {
+    pub(crate) program: ProgramPhase,
+    /// Whether a graceful stop has begun.
+    pub(crate) is_stopping: bool,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ProgramPhase {
+    #[default]
+    NotStarted,
+    Starting,
+    /// The program has waited for input or a timer.
+    Ready,
+    Returned,
+}
+
+pub(super) struct RunningClient {
+    pub(super) host: NodeId,
+    pub(super) caller: Caller,
+    /// Whether the test may end before the client.
+    pub(super) is_detached: bool,
+}
+
+/// A call that needs the kernel.
+pub(crate) enum TestEffect {
+    Command(RunnerCommand),
+    /// Gives the running host another step at this instant.
+    NextStep,
+    Note(String),
+    Violation { property: &'static str, message: String },
+    GiveUp(Obstacle),
+}
+
+/// A condition for which a task waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Awaited {
+    /// The host has a program or a client to start, or must exit.
+    Work(NodeId),
+    /// The host is up, and its program is ready.
+    Ready(NodeId),
+    /// This boot of the host is over.
+    Down { host: NodeId, boot: u32 },
+    /// The client with this number has ended.
+    Client(u64),
+    /// Only detached clients remain.
+    AllClients,
+}
+
+pub(crate) struct Waiter {
+    pub(crate) host: NodeId,
+    pub(super) awaited: Awaited,
+    pub(crate) waker: Waker,
+    /// Whether the condition has held. The waiter's own host then calls the waker.
+    pub(crate) is_due: bool,
+}
+
+impl NamedHost {
+    pub(super) fn has_program_to_start(&self) -> bool {
+        self.program.is_some() && self.phase() == Some(ProgramPhase::NotStarted)
+    }
+
+    pub(super) fn must_exit(&self) -> bool {
+        self.boot.is_some_and(|boot| boot.is_stopping && boot.program == ProgramPhase::Returned)
+    }
+
+    pub(crate) fn phase(&self) -> Option<ProgramPhase> {
+        self.boot.map(|boot| boot.program)
+    }
+
+    pub(crate) fn enter(&mut self, phase: ProgramPhase) {
+        self.boot.as_mut().expect("the host is running").program = phase;
+    }
+}
+
+impl TestState {
+    pub(crate) fn host(&mut self, host: NodeId) -> &mut NamedHost {
+        &mut self.hosts[host.index()]
+    }
+
+    /// As in DNS, the case of a name does not matter.
+    pub(crate) fn find(&self, name: &str) -> Option<NodeId> {
+        let index = self.hosts.iter().position(|host| host.name.eq_ignore_ascii_case(name))?;
+        Some(NodeId::host(index as u32))
+    }
+
+    pub(super) fn holds(&self, awaited: Awaited) -> bool {
+        match awaited {
+            Awaited::Work(host) => {
+                let host = &self.hosts[host.index()];
+                let has_work = host.has_program_to_start() || !host.queue.is_empty();
+                host.must_exit() || (has_work && host.held_by.is_none())
+            }
+            Awaited::Ready(host) => {
+                let host = &self.hosts[host.index()];
+                host.program.is_none() || host.phase() >= Some(ProgramPhase::Ready)
+            }
+            Awaited::Down { host, boot } => {
+                let host = &self.hosts[host.index()];
+                host.boot.is_none() || host.boots > boot
+            }
+            Awaited::Client(number) => !self.clients.contains_key(&number),
+            Awaited::AllClients => self.clients.values().all(|client| client.is_detached),
+        }
+    }
+
+    /// Marks the waiters whose condition has become true, and returns their hosts.
+    pub(crate) fn mark_due_waiters(&mut self) -> Vec<NodeId> {
+        let mut hosts = Vec::new();
+        if std::mem::take(&mut self.has_changed) {
+            for index in 0..self.waiters.len() {
+                let Waiter { host, awaited, is_due, .. } = self.waiters[index];
+                if !is_due && self.holds(awaited) {
+                    self.waiters[index].is_due = true;
+                    hosts.push(host);
+                }
+            }
+        }
+        hosts.sort_unstable();
+        hosts.dedup();
+        hosts
+    }
+
+    /// Lets the work begin that this host has added.
+    pub(crate) fn release_work_of(&mut self, adder: NodeId) {
+        for host in self.hosts.iter_mut().filter(|host| host.held_by == Some(adder)) {
+            host.held_by = None;
+            self.has_changed = true;
+        }
+    }
+
+    /// Ends the clients and waiters of a host. As in a real crash, no destructor runs.
+    pub(crate) fn on_down(&mut self, host: NodeId) {
+        self.host(host).boot = None;
+        std::mem::forget(std::mem::take(&mut self.host(host).queue));
+        for waiter in self.waiters.extract_if(.., |waiter| waiter.host == host) {
+            std::mem::forget(waiter);
+        }
+        self.clients.retain(|_, client| client.host != host);
+        self.release_work_of(host);
+        self.has_changed = true;
+    }
+}

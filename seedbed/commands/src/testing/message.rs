@@ -1,0 +1,150 @@
+//! The message of a failed test, and the `cargo test` commands in it.
+
+use std::collections::BTreeMap;
+use std::env;
+use std::path::Path;
+
+use seedbed_reports::failure::page;
+use seedbed_scenarios::failure::FailureReport;
+use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun};
+
+use super::{REPLAY, SEEDS};
+use crate::files::replace_file;
+use crate::pages::{explain_runs, has_page};
+use crate::text::{panic_help, push_field, seconds, shell_path, shell_word};
+use crate::{CommandError, Testbed};
+
+/// A message has this many log lines of each host.
+const LINES_PER_HOST: usize = 8;
+/// The same for all hosts together.
+const LOG_LINES_MAX: usize = 40;
+/// A message lists this many of the latest faults.
+const FAULTS_MAX: usize = 12;
+
+/// The parts of the message about one failure. Each is empty or ends with a line break.
+#[derive(Default)]
+pub(super) struct FailureText {
+    /// How the violation came about.
+    pub(super) how: String,
+    pub(super) faults: String,
+    pub(super) log: String,
+    /// The fields `page`, `help` and `replay`.
+    pub(super) next_steps: String,
+}
+
+impl FailureText {
+    /// Also writes the page of the failure.
+    pub(super) fn new(testbed: &Testbed, path: &Path, report: &FailureReport) -> FailureText {
+        let replay = test_command(&format!("{REPLAY}={}", shell_path(path)));
+        let mut text = FailureText::default();
+        let page = match has_page(report).then(|| write_page(testbed, path, report, &replay)) {
+            Some(Ok(run)) => {
+                push_field(&mut text.how, "how", &run.explanation.how);
+                text.faults = latest_faults(&run.graph);
+                text.log = last_log_lines(&run.graph);
+                shell_path(&path.with_extension("html"))
+            }
+            Some(Err(error)) => error.to_text(),
+            None => String::new(),
+        };
+        push_field(&mut text.next_steps, "replay", &replay);
+        push_field(&mut text.next_steps, "page", &page);
+        if env::var_os("RUST_BACKTRACE").is_none_or(|value| value == "0") {
+            push_field(&mut text.next_steps, "help", panic_help(&report.failure));
+        }
+        text
+    }
+}
+
+/// Describes a failure of a sweep over a scenario.
+pub(super) fn describe(testbed: &Testbed, path: &Path, report: &FailureReport) -> String {
+    let FailureText { how, log, next_steps, .. } = FailureText::new(testbed, path, report);
+    let (failure, seed) = (&report.failure, report.failure.seed);
+    let mut text = format!("seed {seed} violates {}: {}\n", failure.property, failure.message);
+    text.extend([log, how, next_steps]);
+    let seeds = format!("{SEEDS}={seed}..{}", seed.saturating_add(1));
+    push_field(&mut text, "retest", &test_command(&seeds));
+    text
+}
+
+fn write_page(
+    testbed: &Testbed,
+    path: &Path,
+    report: &FailureReport,
+    replay: &str,
+) -> Result<ExplainedRun, CommandError> {
+    let mut runs = explain_runs(testbed, &format!("{} --", cargo("run")), path, &report.failure)?;
+    // The package may have no program, or one that lacks the test's protocol.
+    let original = runs.len() - 1;
+    runs[original].commands = vec![("Replay", replay.to_owned())];
+    replace_file(&path.with_extension("html"), page(&runs).as_bytes())?;
+    Ok(runs.swap_remove(original).explained)
+}
+
+fn latest_faults(graph: &EventGraph) -> String {
+    let omitted = graph.faults.len().saturating_sub(FAULTS_MAX);
+    let latest = graph.faults[omitted..].iter();
+    let lines = latest.map(|fault| format!("{} {}", seconds(fault.from_ns), fault.text));
+    section(if omitted == 0 { "faults" } else { "last faults" }, &lines.collect::<Vec<_>>())
+}
+
+/// A talkative host must not displace the lines of the others.
+fn last_log_lines(graph: &EventGraph) -> String {
+    let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
+    let mut lines = Vec::new();
+    for event in graph.events.iter().rev() {
+        for line in event.log.iter().rev() {
+            let count = counts.entry(event.lane).or_default();
+            *count += 1;
+            if *count <= LINES_PER_HOST && lines.len() < LOG_LINES_MAX {
+                let (time, host) = (seconds(event.time_ns), &graph.lanes[event.lane].name);
+                lines.push(format!("{time} {host} {}: {}", line.level, line.text));
+            }
+        }
+    }
+    lines.reverse();
+    section("last log lines", &lines)
+}
+
+fn section(title: &str, lines: &[String]) -> String {
+    if lines.is_empty() { String::new() } else { format!("{title}:\n  {}\n\n", lines.join("\n  ")) }
+}
+
+/// The test harness gives each test's thread the name of the test.
+#[expect(clippy::disallowed_methods, reason = "it only names files; no run sees it")]
+pub(super) fn test_name() -> String {
+    std::thread::current().name().unwrap_or("test").to_owned()
+}
+
+/// The command that runs only this test, with a variable.
+fn test_command(assignment: &str) -> String {
+    let is_ignored = env::args().any(|word| word == "--ignored" || word == "--include-ignored");
+    let ignored = if is_ignored { " --include-ignored" } else { "" };
+    let name = shell_word(&test_name());
+    format!("{assignment} {}{} -- --exact {name}{ignored}", cargo("test"), target_option())
+}
+
+/// Selects this executable if it belongs to a file in `tests/`. Without the option, cargo looks for
+/// the test in all targets of the package.
+fn target_option() -> String {
+    let program = env::current_exe().unwrap_or_default();
+    let file = program.file_stem().unwrap_or_default().to_string_lossy();
+    let Some((name, _hash)) = file.rsplit_once('-') else { return String::new() };
+    // The unit tests of a library could have the same name.
+    if env::var("CARGO_PKG_NAME").is_ok_and(|package| package.replace('-', "_") == name) {
+        return String::new();
+    }
+    let exists = |name: &String| {
+        [".rs", "/main.rs"].iter().any(|end| Path::new(&format!("tests/{name}{end}")).exists())
+    };
+    let target = [name.to_owned(), name.replace('_', "-")].into_iter().find(exists);
+    target.map(|name| format!(" --test {name}")).unwrap_or_default()
+}
+
+/// A cargo command that selects this test's package and profile, to avoid a rebuild.
+fn cargo(command: &str) -> String {
+    let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
+    let program = env::current_exe().unwrap_or_default();
+    let is_release = program.parent().is_some_and(|folder| folder.ends_with("release/deps"));
+    format!("cargo {command}{package}{}", if is_release { " --release" } else { "" })
+}

@@ -1,0 +1,122 @@
+//! Runs a `#[seedbed::test]`: seeds until one fails, then shrinking, and then the message.
+
+use std::path::{Path, PathBuf};
+use std::sync::Once;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+use std::{env, fs, thread};
+
+use seedbed_interface::TestDefinition;
+use seedbed_scenarios::Registry;
+use seedbed_scenarios::failure::shrink::{ShrunkTest, shrink_test};
+use seedbed_scenarios::failure::{Build, Failure, FailureReport};
+use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::sweep::trace_failure;
+use seedbed_scenarios::util::text::count_of;
+
+use super::message::{FailureText, test_name};
+use super::replay::{print_note, replay_if_asked};
+use super::{ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result, sweep};
+use crate::commands::sweep_text;
+use crate::files::save_failure;
+use crate::text::{push_field, seconds};
+use crate::{CommandError, Testbed};
+
+const SHRINK_RUNS_MAX: usize = 50;
+/// The number of seeds that run twice. Only a defect of the runtime could make them differ.
+const REPEATED: usize = 1;
+/// An unoptimised test that takes this long says how to speed it up.
+const SLOW: Duration = Duration::from_secs(5);
+
+/// Runs a `#[seedbed::test]`.
+///
+/// # Errors
+/// Returns the message of the test's panic.
+pub fn run_test(test: TestDefinition, commit: &'static str) -> Result<(), String> {
+    let test_sweep = TestSweep {
+        registry: Registry::new().with(test.protocol).with_constructor(test.constructor),
+        commit,
+        protocol: test.protocol.name(),
+        scenario: ScenarioSource::Value(test.scenario),
+        settings: test.settings,
+        known: Vec::new(),
+        seeds: None,
+        require_reached: false,
+    };
+    // The note must not wait for the end, because the user may interrupt a slow test.
+    thread::scope(|scope| {
+        let (_running, end) = mpsc::channel::<()>();
+        if let Some(lines) = test.profile_hint {
+            let name = test_name();
+            scope.spawn(move || {
+                if end.recv_timeout(SLOW) == Err(RecvTimeoutError::Timeout) {
+                    suggest_profile(&name, lines);
+                }
+            });
+        }
+        into_result(find_problems(&test_sweep))
+    })
+}
+
+fn suggest_profile(name: &str, lines: &str) {
+    static SUGGESTED: Once = Once::new();
+    SUGGESTED.call_once(|| {
+        print_note(&format!(
+            "`{name}` is slow, and the simulator is not optimised. Add these lines to the \
+             Cargo.toml of the workspace:\n\n{lines}\n"
+        ));
+    });
+}
+
+/// Returns an empty text if the test passes.
+fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
+    let (testbed, plan) = test.plan()?;
+    let unit = &plan.units[0];
+    let is_own = |failure: &Failure| failure.scenario["name"] == unit.json["name"];
+    let describe_replay = |path: &Path, report: &_| describe(&testbed, path, report, "");
+    if let Some(text) = replay_if_asked(&testbed, &is_own, &describe_replay)? {
+        return Ok(text);
+    }
+    // Hashing an unoptimised executable takes longer than most tests. Only a failure needs it.
+    let outcome = sweep(&testbed, &plan, &Build::default(), failure_folder(), Some(1))?;
+    let broken = sweep_text::broken(&plan, &outcome.broken);
+    for written in &outcome.written {
+        fs::remove_file(&written.path).map_err(CommandError::disk(&written.path))?;
+    }
+    // Other threads may have finished later seeds. The message must not depend on that.
+    let failures = outcome.written.iter().filter(|run| sweep_text::is_unexpected(&plan, run));
+    Ok(match failures.map(|written| written.job.seed).min() {
+        Some(seed) => broken + &shrink_and_describe(&testbed, unit, seed)?,
+        None => {
+            let differences = find_nondeterminism(&testbed, &plan, REPEATED);
+            broken + &differences + &describe_findings(&plan, &outcome)
+        }
+    })
+}
+
+/// A folder in cargo's `target`, so that a test leaves no files among the sources.
+fn failure_folder() -> PathBuf {
+    let program = env::current_exe().unwrap_or_default();
+    let folder = program.ancestors().skip(1).find(|folder| !folder.ends_with("deps"));
+    let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
+    folder.unwrap_or(Path::new(".")).join("seedbed-failures").join(package)
+}
+
+fn shrink_and_describe(testbed: &Testbed, unit: &Unit, seed: u64) -> Result<String, CommandError> {
+    let ShrunkTest { unit: shrunk, before, after, runs } =
+        shrink_test(testbed, unit, seed, SHRINK_RUNS_MAX);
+    let (_, report) = trace_failure(testbed, &shrunk, seed, &testbed.build()?);
+    let path = save_failure(&failure_folder(), &unit.file_stem, &report.failure)?;
+    let (faults, runs) = (count_of(before as u64, "random fault"), count_of(runs as u64, "run"));
+    let summary = if before == 0 { "" } else { &format!("from {faults} to {after}, in {runs}") };
+    Ok(describe(testbed, &path, &report, summary))
+}
+
+fn describe(testbed: &Testbed, path: &Path, report: &FailureReport, shrinking: &str) -> String {
+    let FailureText { faults, log, next_steps, .. } = FailureText::new(testbed, path, report);
+    let Failure { message, seed, virtual_time_ns, .. } = &report.failure;
+    let mut text = format!("{message}\n\n{log}{faults}");
+    push_field(&mut text, "seed", &format!("{seed}, which fails at {}", seconds(*virtual_time_ns)));
+    push_field(&mut text, "shrunk", shrinking);
+    text + &next_steps
+}
