@@ -8,5 +8,9 @@ fn main() {
     if is_glibc && ["x86_64", "aarch64"].contains(&target("ARCH").as_str()) {
         println!("cargo::rustc-cfg=has_runtime");
     }
+    // A slow test then suggests a profile.
+    if env::var("OPT_LEVEL").is_ok_and(|level| level == "0") {
+        println!("cargo::rustc-cfg=is_unoptimised");
+    }
     println!("cargo::rerun-if-changed=build.rs");
 }

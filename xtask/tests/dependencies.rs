@@ -68,7 +68,15 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "runtimes/common" => &["protocols/common", "sim"],
         "runtimes/conformance" => &[],
         "runtimes/describe" => &["sim"],
-        "runtimes/tokio" => &["checkers", "protocols/interface", "scenarios/format", "runtimes/common", "protocols/common", "runtimes/describe", "sim"],
+        "runtimes/tokio" => &[
+            "checkers",
+            "protocols/interface",
+            "scenarios/format",
+            "runtimes/common",
+            "protocols/common",
+            "runtimes/describe",
+            "sim",
+        ],
         "runtimes/process" => {
             &["runtimes/common", "protocols/common", "protocols/interface", "sim"]
         }

@@ -25,3 +25,24 @@ pub(crate) mod node {
         unreachable!("no host has booted")
     }
 }
+
+/// No code is ever hosted here.
+pub(crate) mod testing {
+    use crate::testing::state::TestState;
+
+    pub(crate) fn install(_: TestState) {}
+
+    pub(crate) fn with_state<T>(_: impl FnOnce(&mut TestState) -> T) -> Option<T> {
+        None
+    }
+
+    pub(crate) fn current_host() -> Option<seedbed_sim::NodeId> {
+        None
+    }
+
+    pub(crate) fn block_until_next_step() {}
+
+    pub(crate) fn start_waker_thread() {}
+
+    pub(crate) fn start_watchdog(_: std::time::Duration, _: impl FnOnce()) {}
+}

@@ -3,6 +3,20 @@
 //! The programs use the real tokio and the real `std`. This crate replaces what lies below them:
 //! sockets, files, clocks, threads and random bytes all belong to the simulator and its seed.
 //!
+//! A test is one async function with the attribute `#[seedbed::test]`. [`Sim`] has an example.
+//!
+//! | to | see |
+//! |---|---|
+//! | start servers and clients, and crash or partition them | [`Sim`], [`Client`] |
+//! | inject any other fault, or let the seed choose | [`Fault`], [`RandomFaults`] |
+//! | set the seeds, the latency or the runtime | [`TestOptions`] |
+//! | assert on any host, or over all seeds | [`always!`], [`sometimes!`] |
+//! | check operations for linearizability | [`History`], [`models`] |
+//!
+//! # With scenario files
+//!
+//! A scenario can also describe the hosts and faults. The program then names a function per role.
+//!
 //! ```
 //! use seedbed::prelude::*;
 //! use seedbed_tokio::{Host, Result, programs};
@@ -63,8 +77,11 @@ mod packet;
 #[doc(hidden)]
 pub mod plumbing;
 mod program;
+mod testing;
 
+pub use seedbed_checkers::models;
 pub use seedbed_describe::Decoder;
+pub use seedbed_format::{CrashLoss, CrashMoment, RandomKind};
 
 #[cfg(not(has_runtime))]
 use crate::elsewhere as platform;
@@ -73,3 +90,9 @@ pub use crate::host::Host;
 use crate::linux as platform;
 pub use crate::packet::Packet;
 pub use crate::program::{Error, Program, Result};
+pub use crate::testing::client::Client;
+pub use crate::testing::fault::{Fault, InjectedFault};
+pub use crate::testing::history::{History, Invocation};
+pub use crate::testing::options::TestOptions;
+pub use crate::testing::random::RandomFaults;
+pub use crate::testing::sim::{Hosts, Sim, Transition};

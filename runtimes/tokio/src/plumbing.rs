@@ -17,6 +17,8 @@ use serde::Serialize;
 
 #[cfg(has_runtime)]
 pub use crate::linux::HARMLESS_CALLS;
+pub use crate::testing::assertions::{fail_always, note_sometimes};
+pub use crate::testing::protocol::{BodyOutput, install_body};
 use crate::{Host, Packet, Program, Result, platform};
 
 /// The role whose function must return.

@@ -112,7 +112,12 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     }
 }
 
-fn check_goals(tally: &UnitTally, has_all_seeds: bool, findings: &mut Vec<Finding>, warnings: &mut Vec<String>) {
+fn check_goals(
+    tally: &UnitTally,
+    has_all_seeds: bool,
+    findings: &mut Vec<Finding>,
+    warnings: &mut Vec<String>,
+) {
     // A run that has ended early could still have met a goal.
     let is_complete = has_all_seeds && tally.fail + tally.unknown == 0;
     for (goal, _) in tally.goals.iter().filter(|(_, is_met)| !**is_met) {

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use seedbed_reports::failure::{PageRun, page};
-use seedbed_scenarios::failure::explain::{Effort, Explanation, explain, explain_within, tour};
+use seedbed_scenarios::failure::explain::{Effort, explain, explain_within, tour};
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::read_regular;
 use seedbed_scenarios::load::{Runner, ScenarioLoader, Unit};
@@ -126,16 +126,15 @@ fn explain_runs_within(
     Ok(shrunk.into_iter().chain([PageRun { label: "Original run", explained, commands }]).collect())
 }
 
-/// Writes `X.html` beside the failure file `X.json`, and returns the explanation of that failure.
+/// Writes `X.html` beside the failure file `X.json`.
 pub fn write_page(
     testbed: &Testbed,
     program: &str,
     path: &Path,
     failure: &Failure,
-) -> Result<Explanation, CommandError> {
-    let mut runs = explain_runs(testbed, program, path, failure)?;
-    replace_file(&path.with_extension("html"), page(&runs).as_bytes())?;
-    Ok(runs.pop().map(|run| run.explained.explanation).unwrap_or_default())
+) -> Result<(), CommandError> {
+    let runs = explain_runs(testbed, program, path, failure)?;
+    replace_file(&path.with_extension("html"), page(&runs).as_bytes())
 }
 
 /// Whether `run` and `sweep` write the page of this failure automatically.

@@ -221,6 +221,9 @@ pub(crate) struct Core {
     pub(crate) watches_made: u64,
     /// The reasons for which `run` must return before it handles another event.
     pub(crate) pending_stops: Vec<Stop>,
+    /// One entry for each pending [`Stop::Command`].
+    pub(crate) commands: std::collections::VecDeque<std::rc::Rc<dyn std::any::Any>>,
+    pub(crate) host_watcher: Option<NodeId>,
     /// The host whose handler is running. A panic is attributed to this host.
     pub(crate) running: Option<NodeId>,
     /// When each milestone was reached.
@@ -313,6 +316,8 @@ impl Core {
             watches: Vec::new(),
             watches_made: 0,
             pending_stops: Vec::new(),
+            commands: Default::default(),
+            host_watcher: None,
             running: None,
             milestones: Vec::new(),
             host_times: Vec::new(),

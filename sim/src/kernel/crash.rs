@@ -104,6 +104,7 @@ impl Kernel {
     /// Discards the node, its timers, its inbox and its outbox. The caller ends its
     /// connections.
     pub(super) fn take_down(&mut self, id: NodeId) {
+        self.report_down(id);
         self.core.up -= usize::from(!self.core.hosts[id.index()].is_spare);
         // A pause ends with the process and does not apply to the next incarnation.
         for hold in self.holds.find(id, Fault::is_pause) {

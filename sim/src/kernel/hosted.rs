@@ -1,10 +1,10 @@
 //! Takes the reports of runtimes about their hosted programs.
 
 use crate::check::invariant::InvariantError;
-use crate::kernel::Kernel;
 use crate::kernel::core::{InternalEvent, Slot};
 use crate::kernel::step::tag;
 use crate::kernel::trace::TraceEvent;
+use crate::kernel::{Kernel, Stop};
 use crate::node::hosted::{HostedEvent, Startup};
 use crate::util::id::NodeId;
 
@@ -12,6 +12,11 @@ impl Kernel {
     #[cold]
     pub(super) fn on_hosted_event(&mut self, host: NodeId, event: HostedEvent) {
         match event {
+            HostedEvent::Command(command) => {
+                self.core.commands.push_back(command);
+                self.core.pending_stops.push(Stop::Command);
+            }
+            HostedEvent::WatchHosts => self.core.host_watcher = Some(host),
             HostedEvent::Stall(text) => self.core.trace(Some(host), TraceEvent::Stall, &text),
             HostedEvent::Wake { .. } => self.schedule_peer_wake(&event),
             HostedEvent::Violation { property, message } => {

@@ -8,6 +8,7 @@ pub(crate) mod activity;
 mod blocking;
 mod clients;
 mod clocks;
+mod commands;
 pub(crate) mod config;
 mod connections;
 mod core;
@@ -126,6 +127,8 @@ pub enum Stop {
     /// A deferred fault took effect: a crash reached its crash point, or a slowdown lengthened a
     /// step. Reported once per hold.
     TookEffect(HoldId),
+    /// A node has called [`crate::Context::command`]; see [`Kernel::take_command`].
+    Command,
     /// At least one property was violated; see [`Kernel::violations`].
     Violation,
     /// The run has reached a limit.

@@ -1,5 +1,7 @@
 //! The events of a hosted program that only its runtime can see.
 
+use std::any::Any;
+use std::rc::Rc;
 use std::time::Duration;
 
 use crate::node::Node;
@@ -25,6 +27,8 @@ pub struct Startup {
 
 #[derive(Clone, Debug)]
 pub(crate) enum HostedEvent {
+    Command(Rc<dyn Any>),
+    WatchHosts,
     Stall(String),
     Violation { property: &'static str, message: String },
     Wake { host: NodeId, incarnation: u32 },
@@ -56,5 +60,29 @@ impl<N: Node> Context<'_, N> {
     /// a running host has a [problem](Startup::problem).
     pub fn startup(&mut self) -> &mut Startup {
         self.machine.startup_mut()
+    }
+}
+
+/// Methods for the runtime of a test whose own code directs the run.
+impl<N: Node> Context<'_, N> {
+    /// Hands a command to the caller of the kernel, before the next event.
+    pub fn command(&mut self, command: Rc<dyn Any>) {
+        self.effects().list.push(RawEffect::Hosted(Box::new(HostedEvent::Command(command))));
+    }
+
+    /// Fires this host's [`Node::WAKE_TIMER`] whenever a host goes down.
+    pub fn watch_hosts(&mut self) {
+        self.effects().list.push(RawEffect::Hosted(Box::new(HostedEvent::WatchHosts)));
+    }
+
+    /// One entry for each crash or stop since any host has called [`Context::watch_hosts`].
+    pub fn hosts_gone_down(&self) -> &[NodeId] {
+        &self.shared.gone_down
+    }
+
+    /// The true time since the start of the run. A protocol must use its own clocks instead.
+    #[doc(hidden)]
+    pub fn simulated_time(&self) -> Duration {
+        Duration::from_nanos(self.time.nanos())
     }
 }

@@ -29,6 +29,8 @@ pub(crate) struct Shared {
     pub(crate) first_streams: Streams,
     /// The initial members, in order.
     pub(crate) members: Vec<NodeId>,
+    /// See [`crate::Context::hosts_gone_down`].
+    pub(crate) gone_down: Vec<NodeId>,
     /// The number of clients that have been added.
     pub(crate) clients: usize,
     /// The role names. `roles` holds an index into this list for each host.

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `node` | the handlers of the simulated host: one event in, all effects out |
 //! | `process`, `thread` | one boot of a program, and the scheduler of its threads |
+//! | `testing` | the steps of the hosts of a `#[seedbed::test]` |
 //! | `calls` | the simulated system calls |
 //! | `ending` | the ways in which a process or a run ends early |
 //! | `panics` | the verdict on a panic |
@@ -17,6 +18,7 @@ mod native;
 pub(crate) mod node;
 mod panics;
 mod process;
+pub(crate) mod testing;
 mod thread;
 
 use seedbed_sim::Isolation;

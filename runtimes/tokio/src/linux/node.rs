@@ -20,6 +20,7 @@ use super::ending::Ending;
 use super::native::Mode;
 use super::panics::is_unrelated_panic;
 use super::process::{Process, Run};
+use super::testing;
 use super::thread::{STACK_BYTES, Thread, Wait};
 use crate::host::{Host, Outputs, Request};
 use crate::plumbing::{CLIENT, Event, HostTimer};
@@ -72,12 +73,15 @@ enum Sequel {
     Restart,
 }
 
-pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P {
-    let run = RUN.get().expect(
+pub(super) fn current_run() -> &'static Run {
+    RUN.get().expect(
         "a hosted program needs a process of its own: run it with `sweep` or the command line, \
          and do not embed it in another node",
-    );
-    let process = Process::new(run, ctx);
+    )
+}
+
+pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P {
+    let process = Process::new(current_run(), ctx);
     let (request_sender, requests) = mpsc::unbounded_channel();
     let host = Host::new(ctx, params, requests);
     let instance = Rc::new(Instance {
@@ -158,10 +162,7 @@ impl<P: Program> Instance<P> {
         self.process.wake_all(Wait::Request);
         let Some(sender) = self.request_sender.take() else { return };
         let requests = self.requests.clone();
-        self.process.spawn(STACK_BYTES, move || {
-            let thread = Thread::current().expect("a hosted thread");
-            thread.is_helper.set(true);
-            thread.blocked_signals.set(u64::MAX);
+        self.process.spawn_helper(move |thread| {
             let next_request = || requests.borrow_mut().pop_front();
             loop {
                 match next_request() {
@@ -218,7 +219,7 @@ impl<P: Program> Instance<P> {
         let is_excused = |ctx: &mut Context<'_, P>, reason: &ExitReason, text: &str| {
             // A client's failure is the result of the test.
             let excuse = self.excuses.borrow().excuse(ctx, reason, &format!("\n{text}"));
-            excuse.is_some() && ctx.role() != CLIENT
+            excuse.is_some() && ctx.role() != CLIENT && !self.process.is_test_client()
         };
         match ending {
             Ending::Obstacle(Obstacle { property, message }) => {
@@ -250,6 +251,7 @@ impl<P: Program> Instance<P> {
 
     /// Runs threads until all of them wait, or the process ends.
     fn run_threads(&self, state: &mut P, ctx: &mut Context<'_, P>) -> Option<Ending> {
+        testing::begin_step(self.process, ctx, self.is_stopping.get());
         let mut ending = self.process.take_ending();
         while ending.is_none() && self.process.run_one_thread() {
             for line in self.process.take_lines() {
@@ -262,6 +264,10 @@ impl<P: Program> Instance<P> {
             self.outputs.apply(state, ctx, |refused| {
                 self.process.run.started_operations.borrow_mut().remove(&refused);
             });
+            testing::after_turn(self.process, ctx);
+        }
+        if ending.is_none() {
+            testing::end_step(self.process, ctx);
         }
         ending
     }

@@ -16,6 +16,7 @@ use super::ending::Ending;
 use super::native::statics::Statics;
 use super::native::traps;
 use super::thread::{Thread, Wait};
+use crate::testing::state::TestState;
 
 const WALL_CLOCK_AT_START_NS: i64 = (WALL_CLOCK_AT_START_S * SECOND_NS) as i64;
 
@@ -26,6 +27,7 @@ pub(super) struct Run {
     pub(super) futexes: RefCell<BTreeMap<FutexKey, Vec<&'static Thread>>>,
     /// The process that has opened each descriptor. A run never reuses a number.
     pub(super) descriptor_owners: RefCell<Vec<&'static Process>>,
+    pub(super) test: RefCell<TestState>,
     /// The operations that a program has received and not refused.
     pub(super) started_operations: RefCell<BTreeSet<OpId>>,
     boots: Cell<u32>,

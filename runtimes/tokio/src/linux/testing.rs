@@ -13,7 +13,6 @@ use super::node::current_run;
 use super::process::Process;
 use super::thread::{STACK_BYTES, Thread, Wait};
 use crate::Program;
-use crate::plumbing::HostTimer;
 use crate::testing::state::{BODY_HOST, Boot, ProgramPhase, TestEffect, TestState, Waiter};
 
 /// Sets the state, before the first boot.
@@ -66,7 +65,11 @@ fn spawn_helper(body: impl FnOnce(&'static Thread) + 'static) {
 }
 
 /// Brings the state up to date, before any thread of the step runs.
-pub(super) fn begin_step<P: Program>(process: &Process, ctx: &mut Context<'_, P>, is_stopping: bool) {
+pub(super) fn begin_step<P: Program>(
+    process: &Process,
+    ctx: &mut Context<'_, P>,
+    is_stopping: bool,
+) {
     let mut state = process.run.test.borrow_mut();
     if state.body.is_none() {
         return;
@@ -81,7 +84,7 @@ pub(super) fn begin_step<P: Program>(process: &Process, ctx: &mut Context<'_, P>
     host.boot.get_or_insert_with(Boot::default).is_stopping = is_stopping;
     state.has_changed |= is_boot || is_stopping;
     if is_boot && process.host == BODY_HOST {
-        ctx.watch_hosts(HostTimer::WakeUp);
+        ctx.watch_hosts();
     }
     process.wake_all(Wait::NextStep);
     if state.waiters.iter().any(|waiter| waiter.is_due && waiter.host == process.host) {
@@ -97,7 +100,7 @@ pub(super) fn after_turn<P: Program>(process: &Process, ctx: &mut Context<'_, P>
     for effect in state.effects.drain(..) {
         match effect {
             TestEffect::Command(command) => ctx.command(Rc::new(command)),
-            TestEffect::NextStep => ctx.wake(process.host, HostTimer::WakeUp),
+            TestEffect::NextStep => ctx.wake(process.host, process.incarnation),
             // The copies free the hosted memory now, as in a run without a trace.
             TestEffect::Note(text) => ctx.note(|| text.clone()),
             TestEffect::Violation { property, message } => ctx.violate(property, message.clone()),
@@ -108,7 +111,7 @@ pub(super) fn after_turn<P: Program>(process: &Process, ctx: &mut Context<'_, P>
         if host == process.host {
             process.wake_all(Wait::DueWaiter);
         } else {
-            ctx.wake(host, HostTimer::WakeUp);
+            ctx.wake(host, state.host(host).boots);
         }
     }
 }
@@ -126,7 +129,7 @@ pub(super) fn end_step<P: Program>(process: &Process, ctx: &mut Context<'_, P>) 
         state.has_changed = true;
     }
     for host in state.mark_due_waiters() {
-        ctx.wake(host, HostTimer::WakeUp);
+        ctx.wake(host, state.host(host).boots);
     }
 }
 

@@ -46,6 +46,10 @@ pub(super) enum Wait {
     Join,
     /// A request of a client.
     Request,
+    /// The next step of the host, before which the runner executes a command of the test.
+    NextStep,
+    /// A condition for which a task of the test waits.
+    DueWaiter,
 }
 
 /// Threads are never freed, because a crash leaves their stacks in place.

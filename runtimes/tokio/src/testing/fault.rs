@@ -54,7 +54,12 @@ impl Sim {
     /// Injects a [`Fault`], or starts [`RandomFaults`](crate::RandomFaults).
     #[track_caller]
     pub fn inject(self, fault: impl Into<Fault>) -> InjectedFault {
-        let Fault { kind, fields, among } = fault.into();
+        let Fault { kind, mut fields, among } = fault.into();
+        if kind == FaultKind::Random
+            && let Some(kept) = calls::with_state(|state| state.kept_faults.clone())
+        {
+            fields["only"] = json!(kept);
+        }
         let command = Rc::new(FaultCommand {
             fault: json!({ kind.key(): fields }),
             among,

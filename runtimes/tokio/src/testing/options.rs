@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::protocol::{TEST_DONE, TestProgram};
 
 const PROFILE_HINT: &str = "[profile.dev.package.\"*\"]\nopt-level = 2";
+const NAME_BYTES_MAX: usize = 120;
 const DEFAULT_WORKER_THREADS: usize = 2;
 
 /// The arguments of `#[seedbed::test]`. Each method is one: `#[seedbed::test(seeds = 10)]`.
@@ -21,7 +22,10 @@ pub struct TestOptions {
 impl TestOptions {
     #[doc(hidden)]
     pub fn new(path: &str) -> TestOptions {
-        let name = path.replace("::", "/").replace("r#", "");
+        // The name of a scenario becomes that of a file, so it must be short and ASCII.
+        let name = path.replace("::", "/").replace("r#", "").escape_default().to_string();
+        let name = name.replace(['\\', '{', '}'], "");
+        let name = name[name.len().saturating_sub(NAME_BYTES_MAX)..].trim_start_matches('/');
         let scenario = json!({
             "name": name,
             "nodes": 1,

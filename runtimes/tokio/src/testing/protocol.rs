@@ -12,7 +12,7 @@ use seedbed_checkers::linearizable::NAME as LINEARIZABLE;
 use seedbed_common::units::Nanos;
 use seedbed_common::{FaultClass, Protocol};
 use seedbed_interface::RunnerCommand;
-use seedbed_sim::{Milestone, NodeId};
+use seedbed_sim::{Invariant, Milestone, NodeId, Watch, invariant};
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
@@ -47,19 +47,22 @@ pub(super) struct TestParams {
     kept_faults: Option<Vec<u32>>,
 }
 
-crate::hosted!(
-    TestProgram,
-    params = TestParams,
-    runtime_invariants = [
-        (ALWAYS, "each `always!` holds"),
-        (RETURNS_OK, "the body, and each client that it does not await, returns no error"),
-        (FINISHES, "the body and its clients return within the limit"),
-        (LINEARIZABLE, "each recorded history is linearizable"),
-    ],
-);
+crate::hosted!(TestProgram, params = TestParams);
 
 impl Protocol for TestProgram {
     const NAME: &'static str = "test";
+
+    /// The hosts report these violations themselves. The entries only declare the names.
+    fn invariants(_: &TestParams) -> Vec<Box<dyn Invariant<TestProgram>>> {
+        let properties = [
+            (ALWAYS, "each `always!` holds"),
+            (RETURNS_OK, "the body, and each client that it does not await, returns no error"),
+            (FINISHES, "the body and its clients return within the limit"),
+            (LINEARIZABLE, "each recorded history is linearizable"),
+        ];
+        let declare = |(name, about)| invariant::<Self>(name, about, Watch::empty(), |_, _| Ok(()));
+        properties.map(declare).into()
+    }
 
     fn milestones() -> Vec<Milestone<TestProgram>> {
         vec![Milestone::reported(TEST_DONE, "the body and its clients have returned")]
@@ -94,10 +97,8 @@ impl Program for TestProgram {
 /// Runs in the fresh process of a run, before the first boot. Returns the registry's entry.
 #[doc(hidden)]
 pub fn install_body(body: Body) -> Box<dyn Any> {
-    let mut state = TestState::default();
-    state.body = Some(body);
-    state.hosts.push(NamedHost { name: BODY_HOST_NAME.to_owned(), ..NamedHost::default() });
-    runtime::install(state);
+    let hosts = vec![NamedHost { name: BODY_HOST_NAME.to_owned(), ..NamedHost::default() }];
+    runtime::install(TestState { body: Some(body), hosts, ..TestState::default() });
     seedbed_common::entry::<TestProgram>().constructor()()
 }
 
@@ -132,6 +133,7 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     calls::execute(RunnerCommand::AddHost { host: BODY_HOST, name });
     let body = with_state(|state| {
         state.hosts_max = hosts;
+        state.kept_faults.clone_from(&host.params().kept_faults);
         state.body.expect("the test has installed its body")
     });
 

@@ -90,7 +90,13 @@ impl Sim {
 
     /// Each link has a fault of its own, because a later call may name only some of them.
     #[track_caller]
-    fn set_links(self, setting: LinkSetting, one: &dyn Hosts, other: &dyn Hosts, new: Option<Fault>) {
+    fn set_links(
+        self,
+        setting: LinkSetting,
+        one: &dyn Hosts,
+        other: &dyn Hosts,
+        new: Option<Fault>,
+    ) {
         for one in resolve_all(one) {
             for other in resolve_all(other) {
                 for (from, to) in [(one, other), (other, one)] {

@@ -34,6 +34,8 @@ pub(crate) struct TestState {
     /// Indexed like the kernel's hosts. It has only the hosts that the test has named.
     pub(crate) hosts: Vec<NamedHost>,
     pub(super) hosts_max: usize,
+    /// The numbers of the random faults that shrinking has left. `None` means all.
+    pub(super) kept_faults: Option<Vec<u32>>,
     /// The clients that have not ended, by number.
     pub(super) clients: BTreeMap<u64, RunningClient>,
     pub(super) clients_started: u64,
@@ -101,7 +103,10 @@ pub(crate) enum TestEffect {
     /// Gives the running host another step at this instant.
     NextStep,
     Note(String),
-    Violation { property: &'static str, message: String },
+    Violation {
+        property: &'static str,
+        message: String,
+    },
     GiveUp(Obstacle),
 }
 

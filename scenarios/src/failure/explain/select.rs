@@ -3,8 +3,6 @@
 //! The causal past of a violation is nearly the whole run. So several rules each propose events
 //! with a [`Weight`], and the heaviest events become the steps.
 
-use seedbed_sim::NodeId;
-
 use super::Explanation;
 use super::cited::Citation;
 use super::fields::FieldRanking;
@@ -116,7 +114,8 @@ pub(super) fn explanation(
     let Some(last) = citation.event.or(graph.events.len().checked_sub(1)) else {
         return explanation;
     };
-    let mut names: Vec<String> = point.subject.hosts.iter().map(|host| graph.host_names.of(*host)).collect();
+    let mut names: Vec<String> =
+        point.subject.hosts.iter().map(|host| graph.host_names.of(*host)).collect();
     let line = message.lines().next().unwrap_or_default();
     // A checker cites only operations. If its message has nothing else to follow, take its hosts.
     if names.is_empty() && !citation.operations.is_empty() && identifiers(line).is_empty() {

@@ -55,5 +55,10 @@ pub fn shrink_test(
         }
         tried.push(fewer);
     }
-    ShrunkTest { unit: best, before: original.decisions.len(), after: kept.len(), runs: tried.len() }
+    ShrunkTest {
+        unit: best,
+        before: original.decisions.len(),
+        after: kept.len(),
+        runs: tried.len(),
+    }
 }

@@ -454,13 +454,18 @@ impl FaultInjector {
     }
 
     /// Removes links from the chosen faults. Returns whether any of them was held.
-    pub(super) fn free_links(&mut self, links: Links, is_chosen: fn(&Fault) -> bool, world: &mut World) -> bool {
+    pub(super) fn free_links(
+        &mut self,
+        links: Links,
+        is_chosen: fn(&Fault) -> bool,
+        world: &mut World,
+    ) -> bool {
         let mut any = false;
         let mut links = LinkFilter::new(links);
         for active in self.active.values_mut() {
             active.holds.retain(|_, (id, hold)| {
                 let is_chosen = is_chosen(&hold.fault);
-let Some(held) = hold.fault.links_mut().filter(|_| is_chosen) else { return true };
+                let Some(held) = hold.fault.links_mut().filter(|_| is_chosen) else { return true };
                 any |= world.free_links_of(*id, &mut links);
                 held.extract(&mut links);
                 !held.is_empty()

@@ -61,12 +61,18 @@ impl FaultInjector {
 
     /// Generates the faults that a test starts now. The test may end long before `until`, so fault
     /// `k` of `n` is due within the share `(k / n)^3` of that time.
-    pub(super) fn draw_from_now(&mut self, fault_id: usize, random: &RandomFaults, world: &mut World) {
+    pub(super) fn draw_from_now(
+        &mut self,
+        fault_id: usize,
+        random: &RandomFaults,
+        world: &mut World,
+    ) {
         let mut rng = self.faults[fault_id].rng.clone();
         let count = rng.range(u64::from(random.times.0)..u64::from(random.times.1) + 1);
         for position in 1..=count {
             let (offset, kind, lasts) = draw_one(&mut rng, random, &random.kinds, Nanos::ZERO);
-            let offset = u128::from(offset.0) * u128::from(position).pow(3) / u128::from(count).pow(3);
+            let offset =
+                u128::from(offset.0) * u128::from(position).pow(3) / u128::from(count).pow(3);
             self.commands.draws += 1;
             let number = self.commands.draws;
             if random.only.as_ref().is_none_or(|only| only.contains(&number)) {

@@ -151,6 +151,7 @@ impl RunArgs {
             show: self.show.clone(),
             files: folder.is_some(),
             interrupt: Some(Interrupt(Arc::new(|| STOP.load(Ordering::Relaxed)))),
+            constructor: None,
         }
     }
 

@@ -16,8 +16,8 @@ use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::sweep::{
-    SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings,
-    header_of, run_sweep,
+    SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, header_of,
+    run_sweep,
 };
 use seedbed_scenarios::util::threads::parallel_for;
 use serde_json::{Value, json};
@@ -107,7 +107,8 @@ impl TestSweep {
         let describe = |path: &Path, report: &_| message::describe(&testbed, path, report);
         // One test may sweep several scenarios.
         let is_own = |failure: &Failure| {
-            failure.protocol == unit.protocol && failure.scenario == *unit.for_seed(failure.seed).json
+            failure.protocol == unit.protocol
+                && failure.scenario == *unit.for_seed(failure.seed).json
         };
         if let Some(text) = replay::replay_if_asked(&testbed, &is_own, &describe)? {
             return Ok(text);

@@ -16,7 +16,9 @@ use seedbed_scenarios::util::text::count_of;
 
 use super::message::{FailureText, test_name};
 use super::replay::{print_note, replay_if_asked};
-use super::{ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result, sweep};
+use super::{
+    ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result, sweep,
+};
 use crate::commands::sweep_text;
 use crate::files::save_failure;
 use crate::text::{push_field, seconds};

@@ -32,7 +32,7 @@ pub(super) fn find(process: &Process, name: &str) -> CallResult<ProcFile> {
         Some(rest) => facts_of(process).file(rest),
         None if name == "mounts" => facts_of(process).file(name),
         None => {
-            let (host_name, uptime_ns) = (&process.host.to_string(), process.now());
+            let (host_name, uptime_ns) = (&process.host_name(), process.now());
             MachineFacts { host_name, cpus: CPUS, memory_bytes: MEMORY_BYTES, uptime_ns }.file(name)
         }
     };

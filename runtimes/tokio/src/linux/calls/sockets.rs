@@ -231,6 +231,16 @@ impl Endpoint for HostedSocket {
 /// name without a dot.
 pub(crate) fn resolve(thread: &Thread, name: &str) -> Vec<IpAddr> {
     let process = thread.process;
+    let test = process.run.test.borrow();
+    if let Some(host) = test.find(name) {
+        return vec![address_of(host).into()];
+    }
+    // A test may still add the host, and its `n2` need not be the kernel's.
+    let is_literal = name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok();
+    if test.body.is_some() && !is_literal && !name.contains('.') {
+        return Vec::new();
+    }
+    drop(test);
     if let Some(address) =
         process.io.borrow().sockets.resolve(name).map(IpAddr::V4).or(name.parse().ok())
     {

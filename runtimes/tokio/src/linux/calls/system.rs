@@ -99,7 +99,7 @@ fn change_limit(process: &Process, resource: u32, new: Word, old: Word) -> CallR
 }
 
 fn describe_machine(process: &Process, mut out: Word) -> CallResult {
-    let names = machine::system_names(&process.host.to_string());
+    let names = machine::system_names(&process.host_name());
     out.bytes_mut(names.len())?.copy_from_slice(&names);
     Ok(0)
 }

@@ -1,0 +1,12 @@
+//! Tests of `#[seedbed::test]` and `Sim`.
+
+#![expect(clippy::disallowed_types, reason = "hosted code may read clocks")]
+
+mod assertions;
+mod disks;
+mod hosts;
+#[cfg(has_runtime)]
+mod messages;
+mod network;
+mod support;
+mod verdicts;

@@ -1,0 +1,81 @@
+//! The message of a failed test, its page, and its replay. Each case reads the output of a test in
+//! a second process.
+
+use std::process::Command;
+
+use seedbed::prelude::{json, sweep};
+use seedbed_tokio::{Host, RandomFaults, Result, Sim, programs};
+
+use crate::support::{counter, ms, next_number};
+
+#[seedbed::test(seeds = 20)]
+#[should_panic(expected = "the counter has restarted")]
+async fn forgetful_counter(sim: Sim) {
+    sim.host("server", counter).await;
+    sim.client("alice", next_number()).await.unwrap();
+    sim.inject(RandomFaults::new().count(12..=12));
+    sim.sleep(ms(12_000)).await;
+    sim.heal().await;
+    assert_eq!(sim.client("alice", next_number()).await.unwrap(), 2, "the counter has restarted");
+}
+
+/// Only a second process runs the sweep, because it writes files into the working directory.
+fn sweep_failing_client() {
+    programs!(Fruit { client => compare });
+    async fn compare(_: Host<Fruit>) -> Result {
+        assert_eq!("apples", "pears");
+        Ok(())
+    }
+    let end = json!({ "when": "clients-done", "at_most": "9s" });
+    sweep::<Fruit>(json!({ "nodes": { "client": 1 }, "end": end })).seeds(1).assert_passes();
+}
+
+/// The name of the package in a second process. It keeps the files of the two processes apart.
+const PACKAGE: &str = "second-process";
+
+/// Runs a command line, with this executable in place of `cargo test`.
+fn output_of(line: &str) -> String {
+    let line = line.replace(&format!("cargo test -p {PACKAGE}"), "\"$0\" --nocapture");
+    let output = Command::new("sh")
+        .args(["-c", &line.replace(" --release", "").replace(" -- ", " ")])
+        .arg(std::env::current_exe().unwrap())
+        .current_dir(env!("CARGO_TARGET_TMPDIR"))
+        .envs([("CARGO_PKG_NAME", PACKAGE), ("RUST_BACKTRACE", "0")])
+        .output();
+    String::from_utf8(output.unwrap().stderr).unwrap()
+}
+
+fn field<'a>(message: &'a str, name: &str) -> &'a str {
+    let value = message.lines().find_map(|line| line.strip_prefix(&format!("  {name} ")));
+    value.unwrap_or_else(|| panic!("no `{name}` in {message}")).trim()
+}
+
+#[track_caller]
+fn assert_in_order(message: &str, parts: &[&str]) {
+    let mut rest = message;
+    for part in parts {
+        rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in {message}")).1;
+    }
+}
+
+#[test]
+fn a_failure_is_shrunk_described_and_replayed() {
+    let message = output_of(&format!("cargo test -p {PACKAGE} -- forgetful_counter"));
+    let parts = ["left: 1", "right: 2", "messages.rs:", "server", "the counter listens", "seed"];
+    assert_in_order(&message, &parts);
+    assert_in_order(field(&message, "shrunk"), &["from 12 random faults to 1,"]);
+    let page = std::fs::read_to_string(field(&message, "page").trim_matches('\'')).unwrap();
+    assert!(page.contains(">server<") && !page.contains(">n2<") && !page.contains("cargo run"));
+    let replayed = output_of(&format!("RUST_BACKTRACE=1 {}", field(&message, "replay")));
+    assert_in_order(&replayed, &["replayed exactly", "right: 2", "forgetful_counter", "log lines"]);
+}
+
+#[test]
+fn a_sweep_has_the_whole_message_and_replays() {
+    if std::env::var("CARGO_PKG_NAME").is_ok_and(|name| name == PACKAGE) {
+        return sweep_failing_client();
+    }
+    let message = output_of(&format!("cargo test -p {PACKAGE} -- a_sweep_has_the_whole_message"));
+    assert_in_order(&message, &["apples", "pears", "messages.rs:"]);
+    assert_in_order(&output_of(field(&message, "replay")), &["replayed exactly", "apples"]);
+}

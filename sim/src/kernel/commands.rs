@@ -1,0 +1,36 @@
+//! Lets the code of a hosted test direct the run.
+
+use std::any::Any;
+use std::rc::Rc;
+
+use crate::kernel::Kernel;
+use crate::kernel::core::InternalEvent;
+use crate::util::id::NodeId;
+
+impl Kernel {
+    /// Takes the command behind a [`Stop::Command`](crate::Stop::Command).
+    pub fn take_command(&mut self) -> Rc<dyn Any> {
+        self.core.commands.pop_front().expect("each `Stop::Command` has a command")
+    }
+
+    /// Boots a spare host that has never joined, and treats it like an initial member from now on.
+    /// Ignores any other host.
+    pub fn admit(&mut self, host: NodeId) {
+        let state = &mut self.core.hosts[host.index()];
+        if !state.is_spare || self.joined.contains(&host) {
+            return;
+        }
+        state.is_spare = false;
+        let members = &mut self.core.shared.members;
+        members.insert(members.partition_point(|member| *member < host), host);
+        self.core.push_internal(self.core.now, InternalEvent::Boot { host, after: 0 });
+    }
+
+    /// Tells the caller of [`Context::watch_hosts`](crate::Context::watch_hosts), if there is one.
+    pub(super) fn report_down(&mut self, down: NodeId) {
+        let Some(host) = self.core.host_watcher else { return };
+        self.core.shared.gone_down.push(down);
+        let incarnation = self.incarnation(host);
+        self.core.push_internal(self.core.now, InternalEvent::WokenByPeer { host, incarnation });
+    }
+}
