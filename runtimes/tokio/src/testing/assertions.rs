@@ -3,11 +3,8 @@
 use std::fmt;
 use std::panic::Location;
 
-use seedbed_interface::RunnerCommand;
-
 use super::calls;
 use super::protocol::ALWAYS;
-use super::state::TestEffect;
 use crate::platform::testing::with_state;
 
 /// Like `assert!`, on any host. In a `#[seedbed::test]`, a failure cannot be caught or allowed.
@@ -52,16 +49,5 @@ pub fn fail_always(message: fmt::Arguments<'_>) -> ! {
 
 #[doc(hidden)]
 pub fn note_sometimes(holds: bool, name: &str) {
-    note_goal(format!("`sometimes!` holds for \"{name}\""), holds);
-}
-
-/// Tells the runner of something that at least one seed must achieve.
-pub(super) fn note_goal(goal: String, is_met: bool) {
-    with_state(|state| {
-        let is_news = state.goals.get(&goal).is_none_or(|was_met| is_met && !was_met);
-        if is_news {
-            state.goals.insert(goal.clone(), is_met);
-            state.effects.push(TestEffect::Command(RunnerCommand::Goal { goal, is_met }));
-        }
-    });
+    with_state(|state| state.note_goal(format!("`sometimes!` holds for \"{name}\""), holds));
 }

@@ -148,6 +148,7 @@ fn enqueue(host: NodeId, caller: Caller, task: LocalFuture<()>) -> u64 {
         let number = state.clients_started;
         state.clients.insert(number, RunningClient { host, caller, is_detached: false });
         state.host(host).queue.push(Box::pin(async move {
+            with_state(|state| state.note_client_start(caller, true));
             calls::emit(TestEffect::Note(format!("starts the client of {caller}")));
             let cancellation = pin!(calls::until(Awaited::Client(number)));
             if let Either::Right(_) = select(cancellation, task).await {
@@ -221,7 +222,9 @@ impl<T> Drop for Client<T> {
         }
         // The body may be returning an error of its own, which is the better message. So a
         // verdict on this output waits for the end of the test, where a check needs the slot.
-        if matches!(*self.slot.content(), SlotContent::Full(_)) {
+        if let SlotContent::Full(output) = &*self.slot.content()
+            && !matches!((self.slot.inspect)(output), Inspection::Success)
+        {
             std::mem::forget(self.slot.clone());
         }
     }

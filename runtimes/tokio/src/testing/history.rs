@@ -8,7 +8,6 @@ use seedbed_checkers::linearizable::NAME as LINEARIZABLE;
 use seedbed_checkers::{Budget, Model, OperationId, Outcome, Process, Verdict, linearizable};
 use seedbed_sim::NodeId;
 
-use super::assertions::note_goal;
 use super::calls::{self, with_state};
 use super::sim::{Sim, name_of};
 use super::state::{Caller, TestEffect};
@@ -60,7 +59,8 @@ impl Sim {
         let check = move || {
             checked.check(caller);
             let goal = format!("the history of {caller} has a result that depends on the state");
-            note_goal(goal, checked.lock().has_observation());
+            let is_met = checked.lock().has_observation();
+            with_state(|state| state.note_goal(goal, is_met));
         };
         with_state(|state| state.final_checks.push(Box::new(check)));
         history

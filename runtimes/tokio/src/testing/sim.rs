@@ -61,6 +61,8 @@ impl Sim {
     /// The program begins when the caller next awaits. Await the result to wait for its start-up.
     /// An error fails the run, unless an error of the disk explains it. The host then restarts.
     /// After `Ok`, the tasks that the program has spawned keep running.
+    ///
+    /// For a function with another error type, write `|| async { Ok(serve().await?) }`.
     #[track_caller]
     pub fn host<F>(self, name: impl AsRef<str>, program: impl Fn() -> F + 'static) -> Transition
     where

@@ -43,7 +43,7 @@ pub(crate) struct TestState {
     pub(super) final_checks: Vec<Box<dyn FnOnce()>>,
     /// The fault behind each setting, with its senders and receivers.
     pub(super) link_settings: BTreeMap<(LinkSetting, String), InjectedFault>,
-    /// Whether each condition of `sometimes!` has held.
+    /// Whether the run has met each goal, such as a `sometimes!`.
     pub(super) goals: BTreeMap<String, bool>,
     pub(crate) waiters: Vec<Waiter>,
     /// Whether the condition of a waiter may have become true.
@@ -199,6 +199,21 @@ impl TestState {
         hosts
     }
 
+    /// Tells the runner of something that at least one seed must achieve.
+    pub(super) fn note_goal(&mut self, goal: String, is_met: bool) {
+        let is_news = self.goals.get(&goal).is_none_or(|was_met| is_met && !was_met);
+        if is_news {
+            self.goals.insert(goal.clone(), is_met);
+            self.effects.push(TestEffect::Command(RunnerCommand::Goal { goal, is_met }));
+        }
+    }
+
+    /// A test may crash a client. But one that never starts has tested nothing.
+    pub(super) fn note_client_start(&mut self, caller: Caller, is_starting: bool) {
+        let goal = format!("the client of {caller} starts before its host goes down");
+        self.note_goal(goal, is_starting);
+    }
+
     /// Lets the work begin that this host has added.
     pub(crate) fn release_work_of(&mut self, adder: NodeId) {
         for host in self.hosts.iter_mut().filter(|host| host.held_by == Some(adder)) {
@@ -214,7 +229,13 @@ impl TestState {
         for waiter in self.waiters.extract_if(.., |waiter| waiter.host == host) {
             std::mem::forget(waiter);
         }
-        self.clients.retain(|_, client| client.host != host);
+        for (number, client) in std::mem::take(&mut self.clients) {
+            if client.host != host {
+                self.clients.insert(number, client);
+            } else if !client.is_detached {
+                self.note_client_start(client.caller, false);
+            }
+        }
         self.release_work_of(host);
         self.has_changed = true;
     }

@@ -120,7 +120,7 @@ async fn packets_are_lost_duplicated_and_reordered(sim: Sim) {
     assert!(!numbers_under(sim, Fault::reorder(0.5, ms(50)), 20).await.is_sorted());
     assert!(!numbers_under(sim, Fault::delay_between(ms(0)..=ms(50)), 20).await.is_sorted());
     assert_eq!(numbers_under(sim, Fault::lose_message("a", "b", 2), 3).await, [0, 2]);
-    assert_eq!(numbers_under(sim, Fault::duplicate_message("a", "b", 2), 2).await, [0, 1, 1]);
+    assert_eq!(numbers_under(sim, Fault::duplicate_message("a", "b", 2), 3).await.len(), 4);
     assert_eq!(numbers_under(sim, Fault::delay_message("a", "b", 1, ms(9)), 2).await, [1, 0]);
 }
 

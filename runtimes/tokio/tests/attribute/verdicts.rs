@@ -75,7 +75,7 @@ async fn a_dropped_client_hangs(sim: Sim) {
 #[seedbed::test(seeds = 1)]
 #[should_panic(expected = "alice is down, and cannot run the client")]
 async fn a_client_never_starts(sim: Sim) {
-    add_hosts(sim, &["alice"]);
+    sim.client("alice", async {}).await;
     sim.crash("alice");
     sim.client("alice", async {});
 }
@@ -158,4 +158,11 @@ async fn a_setting_is_misspelt() {}
 #[should_panic(expected = "n1 panicked: n1 and n2")]
 async fn a_message_keeps_the_words_of_the_test(sim: Sim) {
     sim.client("n1", async { panic!("n1 and n2") });
+}
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "starts before its host goes down")]
+async fn a_crash_always_precedes_a_client(sim: Sim) {
+    sim.client("alice", fail_soon::<()>());
+    sim.bounce("alice");
 }

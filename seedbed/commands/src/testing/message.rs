@@ -60,7 +60,10 @@ impl FailureText {
 pub(super) fn describe(testbed: &Testbed, path: &Path, report: &FailureReport) -> String {
     let FailureText { how, log, next_steps, .. } = FailureText::new(testbed, path, report);
     let (failure, seed) = (&report.failure, report.failure.seed);
-    let mut text = format!("seed {seed} violates {}: {}\n", failure.property, failure.message);
+    // The message of a checker begins with its name.
+    let prefix = format!("{}: ", failure.property);
+    let message = failure.message.strip_prefix(&prefix).unwrap_or(&failure.message);
+    let mut text = format!("seed {seed} violates {prefix}{message}\n");
     text.extend([log, how, next_steps]);
     let seeds = format!("{SEEDS}={seed}..{}", seed.saturating_add(1));
     push_field(&mut text, "retest", &test_command(&seeds));
