@@ -49,6 +49,8 @@ impl HostNames {
             return output;
         }
         if let Some(message) = &mut output.record.message {
+            // The hosts of a test have programs, and not handlers.
+            *message = message.trim_start_matches("a handler of ").to_owned();
             self.replace(message, 1);
         }
         let lists = [&mut output.faults_active, &mut output.conditions, &mut output.drawn];

@@ -58,14 +58,15 @@ fn a_violation_panics_with_its_explanation_its_page_and_a_command() {
     greetings().set("network.duplicate", "50%").assert_violates("node-panicked");
     let message = message_of(|| greetings().set("network.duplicate", "50%").assert_passes());
     let explanation = message.lines().next().unwrap();
-    assert!(explanation.contains("greeted twice") && explanation.contains("hello"), "{message}");
+    assert!(explanation.contains("greeted twice"), "{message}");
     let field =
         |name| message.lines().find_map(|line| line.trim().strip_prefix(name)).unwrap().trim();
+    assert!(field("how").contains("hello"), "{message}");
     let page = Path::new(field("page").trim_matches('\''));
     assert!(fs::read_to_string(page).unwrap().contains("greeted twice"));
     let failure = page.with_extension("json");
     assert!(failure.exists() && field("replay").contains(failure.to_str().unwrap()), "{message}");
-    assert!(field("replay").starts_with("cargo run -p seedbed-cli "), "{message}");
+    assert!(field("replay").contains(" cargo test -p seedbed-cli "), "{message}");
     fs::remove_dir_all(page.parent().unwrap()).unwrap();
 }
 
