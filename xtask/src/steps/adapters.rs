@@ -140,7 +140,9 @@ fn the_tokio_guides_show_tested_code() {
     }
     let manifest = without_layout("seedbed/cli/template/tokio/manifest.toml");
     let (_, profile) = manifest.split_once("[profile").unwrap();
-    assert!(without_layout("docs/guides/tokio.md").contains(profile));
+    for path in ["docs/guides/tokio.md", "runtimes/tokio/src/testing/options.rs"] {
+        assert!(without_layout(path).contains(profile), "{path} has other profile lines");
+    }
 }
 
 #[test]

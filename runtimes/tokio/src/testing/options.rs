@@ -7,7 +7,14 @@ use serde_json::{Value, json};
 
 use super::protocol::{TEST_DONE, TestProgram};
 
-const PROFILE_HINT: &str = "[profile.dev.package.\"*\"]\nopt-level = 2";
+/// docs/guides/tokio.md has the measurements.
+const PROFILE_HINT: &str = r#"[profile.dev.package]
+"*" = { debug = false, incremental = false, codegen-units = 1 }
+rand_chacha.opt-level = "s"
+seedbed-linux = { opt-level = "s", debug-assertions = false }
+seedbed-sim = { opt-level = "s", debug-assertions = false }
+seedbed-tokio = { opt-level = "s", debug-assertions = false }
+tokio.opt-level = "s""#;
 const NAME_BYTES_MAX: usize = 120;
 const DEFAULT_WORKER_THREADS: usize = 2;
 

@@ -52,7 +52,7 @@ async fn fill(stream: &TcpStream) -> usize {
 async fn clients_run_concurrently(sim: Sim) {
     sim.host("server", echo).await;
     for number in 0..4 {
-        sim.client(&format!("user-{number}"), round_trip(number));
+        sim.client(format!("user-{number}"), round_trip(number));
     }
     sim.run().await;
 }
