@@ -31,6 +31,8 @@ pub(crate) struct CommandLog {
 impl FaultInjector {
     /// Executes the command for which the kernel has stopped.
     pub(crate) fn on_command(&mut self, world: &mut World) {
+        // The command may end a fault, and the kernel then forgets its effect.
+        self.count_open(world);
         let command = world.take_command();
         match command.downcast_ref().expect("a command for the runner") {
             RunnerCommand::AddHost { host, name } => {

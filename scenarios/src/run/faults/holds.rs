@@ -253,8 +253,8 @@ impl FaultInjector {
             };
             if has_effect {
                 self.count(&firing);
-            } else if host.is_some() {
-                // Outside a core, a disk fault outlasts the heal.
+            } else {
+                // The fault may stay active, as a disk fault outside a core does at the heal.
                 self.open.push((hold, host, firing));
             }
         }
