@@ -21,6 +21,8 @@ impl Kernel {
             return;
         }
         state.is_spare = false;
+        // A member counts as up before its first boot.
+        self.core.up += 1;
         let members = &mut self.core.shared.members;
         members.insert(members.partition_point(|member| *member < host), host);
         self.core.push_internal(self.core.now, InternalEvent::Boot { host, after: 0 });
