@@ -86,6 +86,14 @@ impl TestOptions {
         self.with_disks("file_system", json!(rules))
     }
 
+    /// The longest stall of a thread. The seed stalls threads at system calls, to reveal races. The
+    /// default is `"10ms"`. A test that asserts exact times needs `"0s"`.
+    #[track_caller]
+    pub fn stall_max(mut self, time: &str) -> TestOptions {
+        self.scenario["params"]["stall_max"] = json!(parse_time(time));
+        self
+    }
+
     /// The runtime of each host. The default, `"current_thread"`, has a `LocalSet` for
     /// `spawn_local`. `"multi_thread"` allows `block_in_place` instead.
     #[track_caller]

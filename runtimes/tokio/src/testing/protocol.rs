@@ -41,6 +41,7 @@ pub(super) struct TestProgram {}
 pub(super) struct TestParams {
     limit: Nanos,
     hosts: usize,
+    stall_max: Option<Nanos>,
     /// `None` for the runtime with one thread.
     worker_threads: Option<usize>,
     /// See [`seedbed_interface::KEPT_FAULTS_PARAM`].
@@ -75,6 +76,9 @@ impl Protocol for TestProgram {
 
 impl Program for TestProgram {
     async fn main(host: Host<TestProgram>) -> Result {
+        if let Some(longest) = host.params().stall_max {
+            host.limit_stalls(Duration::from_nanos(longest.0));
+        }
         let main: LocalFuture<Result> = match host.me() {
             BODY_HOST => Box::pin(run_body(host.clone())),
             other => Box::pin(run_work(other)),

@@ -24,10 +24,10 @@ async fn write_and_read(sim: Sim, write: fn(&Cell<u8>) -> seedbed_tokio::Result)
 }
 
 #[seedbed::test(seeds = 1)]
-#[should_panic(expected = "alice failed an `always!`: it is 0ns")]
+#[should_panic(expected = "alice failed an `always!`: it is")]
 async fn an_always_cannot_be_caught(sim: Sim) {
     sim.allow_panic("");
-    let check = async move { always!(sim.elapsed() > ms(1), "it is {:?}", sim.elapsed()) };
+    let check = async move { always!(sim.elapsed() > ms(1000), "it is {:?}", sim.elapsed()) };
     let _ = sim.client("alice", async { tokio::spawn(check).await }).await;
 }
 
@@ -42,13 +42,13 @@ async fn one_seed_satisfies_a_sometimes(sim: Sim) {
 #[seedbed::test(seeds = 2)]
 #[should_panic(expected = "no seed shows that `sometimes!` holds for \"late\"")]
 async fn a_sometimes_never_holds(sim: Sim) {
-    sim.client("alice", async move { sometimes!(sim.elapsed() > ms(1), String::from("late")) });
+    sim.client("alice", async move { sometimes!(sim.elapsed() > ms(1000), String::from("late")) });
 }
 
 #[seedbed::test(seeds = 1)]
 #[should_panic(expected = "no seed shows that `sometimes!` holds for \"late\"")]
 async fn a_sometimes_is_never_executed(sim: Sim) {
-    if sim.elapsed() > ms(1) {
+    if sim.elapsed() > ms(1000) {
         sometimes!(true, "late");
     }
 }

@@ -40,6 +40,18 @@ async fn a_paused_or_slow_host_answers_late(sim: Sim) -> Result {
     Ok(())
 }
 
+#[seedbed::test(seeds = 1)]
+async fn all_hosts_may_be_down_at_once(sim: Sim) {
+    let hosts = ["a", "b", "c"];
+    for host in hosts {
+        sim.host(host, counter).await;
+    }
+    sim.crash(hosts);
+    assert_eq!(hosts.map(|host| sim.is_up(host)), [false; 3]);
+    sim.heal();
+    assert_eq!(hosts.map(|host| sim.is_up(host)), [true; 3]);
+}
+
 #[cfg(unix)]
 #[seedbed::test(seeds = 3)]
 async fn a_stop_runs_the_shutdown_code(sim: Sim) {
@@ -73,7 +85,7 @@ async fn lead(sim: Sim, host: &str) -> i64 {
     sim.client(host, now()).await - now().await
 }
 
-#[seedbed::test(seeds = 1)]
+#[seedbed::test(seeds = 1, stall_max = "0s")]
 async fn clocks_go_wrong(sim: Sim) {
     let hosts = ["ahead", "behind", "fast", "strobe", "frozen", "wall"];
     add_hosts(sim, &hosts);

@@ -45,7 +45,7 @@ async fn numbers_under(sim: Sim, fault: Fault, count: u8) -> Vec<u8> {
     arrivals.iter().map(|(bytes, _)| bytes[0]).collect()
 }
 
-#[seedbed::test(seeds = 2)]
+#[seedbed::test(seeds = 2, stall_max = "0s")]
 async fn partitions_and_repairs_affect_only_their_links(sim: Sim) {
     add_hosts(sim, &["a", "b", "c"]);
     sim.partition("a", ["b", "c"]);
@@ -64,7 +64,7 @@ async fn partitions_and_repairs_affect_only_their_links(sim: Sim) {
     assert!(reaches(sim, "newcomer", "b").await && !reaches(sim, "a", "b").await);
 }
 
-#[seedbed::test(seeds = 2)]
+#[seedbed::test(seeds = 2, stall_max = "0s")]
 async fn each_shape_cuts_its_number_of_links(sim: Sim) {
     let hosts = ["a", "b", "c", "d"];
     add_hosts(sim, &hosts);
@@ -88,7 +88,7 @@ async fn each_shape_cuts_its_number_of_links(sim: Sim) {
     }
 }
 
-#[seedbed::test(seeds = 1)]
+#[seedbed::test(seeds = 1, stall_max = "0s")]
 async fn a_partition_flaps_and_expires(sim: Sim) {
     add_hosts(sim, &["a", "b"]);
     sim.inject(Fault::partition("a", "b").flapping(ms(900), ms(900)).lasting(ms(3500)));
@@ -97,7 +97,7 @@ async fn a_partition_flaps_and_expires(sim: Sim) {
     }
 }
 
-#[seedbed::test(seeds = 2, latency = "1ms")]
+#[seedbed::test(seeds = 2, latency = "1ms", stall_max = "0s")]
 async fn held_packets_arrive_late(sim: Sim) {
     // The clients begin only at the first `await`, so the hold precedes their packets.
     let arrivals = send(sim, "a", "b", 1);
@@ -109,7 +109,7 @@ async fn held_packets_arrive_late(sim: Sim) {
     assert!(send(sim, "a", "b", 1).await[0].1 >= ms(600));
 }
 
-#[seedbed::test(seeds = 2, latency = "1ms")]
+#[seedbed::test(seeds = 2, latency = "1ms", stall_max = "0s")]
 async fn packets_are_lost_duplicated_and_reordered(sim: Sim) {
     add_hosts(sim, &["a", "b"]);
     assert!(numbers_under(sim, Fault::loss(1.0).from("a"), 2).await.is_empty());
@@ -124,7 +124,7 @@ async fn packets_are_lost_duplicated_and_reordered(sim: Sim) {
     assert_eq!(numbers_under(sim, Fault::delay_message("a", "b", 1, ms(9)), 2).await, [1, 0]);
 }
 
-#[seedbed::test(seeds = 2)]
+#[seedbed::test(seeds = 2, stall_max = "0s")]
 async fn packets_are_corrupted_and_misdirected(sim: Sim) {
     let corruption = sim.inject(Fault::corrupt(1.0));
     let arrivals = send(sim, "a", "b", 10).await;
@@ -133,14 +133,14 @@ async fn packets_are_corrupted_and_misdirected(sim: Sim) {
     assert!(numbers_under(sim, Fault::misdirect(1.0), 10).await.is_empty());
 }
 
-#[seedbed::test(seeds = 2, latency = "1ms")]
+#[seedbed::test(seeds = 2, latency = "1ms", stall_max = "0s")]
 async fn a_narrow_link_queues_and_drops(sim: Sim) {
     sim.inject(Fault::bandwidth(8_000).queue(1_000));
     let arrivals = send(sim, "a", "b", 20).await;
     assert!(arrivals.len() < 20 && arrivals[2].1 >= ms(300), "{arrivals:?}");
 }
 
-#[seedbed::test(seeds = 2, latency = "1ms")]
+#[seedbed::test(seeds = 2, latency = "1ms", stall_max = "0s")]
 async fn a_setting_replaces_its_last_value(sim: Sim) {
     add_hosts(sim, &["a", "b", "c"]);
     for extra in [200, 50, 0] {

@@ -98,7 +98,7 @@ async fn a_test_may_give_up_on_clients(sim: Sim) {
     assert!(sim.client("alice", fail_soon::<()>()).await.is_err());
 }
 
-#[seedbed::test(seeds = 3)]
+#[seedbed::test(seeds = 3, stall_max = "0s")]
 #[should_panic(expected = "no seed shows that the fault `random` of runtimes/tokio")]
 async fn random_faults_never_strike(sim: Sim) {
     sim.host("server", counter).await;

@@ -160,7 +160,9 @@ impl EventGraph {
         }
         // The code of a test injects these faults, so no edit of the scenario removes one.
         if !self.host_names.is_empty() {
-            return faults.into_iter().take(REMOVALS_MAX as usize).map(describe).collect();
+            let mut lines = vec!["perhaps only some of the test's faults:".to_owned()];
+            lines.extend(faults.into_iter().take(REMOVALS_MAX as usize).map(describe));
+            return lines;
         }
         let mut lines = Vec::new();
         for (index, fault) in faults.iter().enumerate() {

@@ -1,6 +1,6 @@
 //! Removes random faults from a test whose own code injects them.
 //!
-//! The other reductions do not apply: the test's assertions depend on its hosts and explicit faults.
+//! The other reductions do not apply: assertions depend on the hosts and the explicit faults.
 
 use seedbed_interface::KEPT_FAULTS_PARAM;
 use serde_json::json;

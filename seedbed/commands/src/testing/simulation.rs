@@ -10,7 +10,8 @@ use seedbed_interface::TestDefinition;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::shrink::{ShrunkTest, shrink_test};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
-use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::load::{Runner, Unit};
+use seedbed_scenarios::run::{RunOptions, Verdict};
 use seedbed_scenarios::sweep::trace_failure;
 use seedbed_scenarios::util::text::count_of;
 
@@ -78,6 +79,13 @@ fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
     let describe_replay = |path: &Path, report: &_| describe(&testbed, path, report, "");
     if let Some(text) = replay_if_asked(&testbed, &is_own, &describe_replay)? {
         return Ok(text);
+    }
+    // A sweep goes on after an unknown run. An endless loop would then cost seconds for each seed.
+    if let Some(first) = plan.jobs().next() {
+        let record = testbed.run(unit, first.seed, &RunOptions::default()).record;
+        if let (Verdict::Unknown, Some(reason)) = (record.verdict, record.message) {
+            return Ok(format!("seed {} reached no verdict (unknown): {reason}\n", first.seed));
+        }
     }
     // Hashing an unoptimised executable takes longer than most tests. Only a failure needs it.
     let outcome = sweep(&testbed, &plan, &Build::default(), failure_folder(), Some(1))?;
