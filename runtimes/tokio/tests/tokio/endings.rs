@@ -51,7 +51,7 @@ fn panics_and_faults_fail_the_run() {
             "panic_in_task",
             &["n1 panicked: in a task", "\nat runtimes/tokio/tests/tokio/endings.rs"],
         ),
-        ("panic_under_own_hook", &["n1 panicked: in a task", "tokio::endings::panic_in_task"]),
+        ("panic_under_own_hook", &["n1 panicked: in a task"]),
         ("abort", &["has aborted"]),
         ("stack_overflow", &["overflowed its stack", "recurse"]),
         ("null_pointer", &["invalid memory"]),

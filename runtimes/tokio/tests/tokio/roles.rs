@@ -52,7 +52,7 @@ fn a_run_waits_for_a_slow_client_and_fails_for_a_stuck_one() {
 
 #[test]
 fn a_client_under_a_lasting_fault_is_unknown() {
-    let script = json!([{ "sleep": "1s" }, { "pause": { "select": "client" } }]);
+    let script = json!([{ "wait": "1s" }, { "pause": { "select": "client" } }]);
     assert_verdict(json!({ "nodes": { "client": 1 }, "script": script }), "Unknown clients-done");
 }
 

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use crate::probe::{Probe, Trial, cases};
 
-cases![plain, constructed, resources, environment, idle_workers];
+cases![plain, constructed, resources, environment, c_random, idle_workers];
 
 /// Runs a case on three hosts, and returns the result of the second boot of `n1`.
 pub fn with_crash(case: &str) -> String {
@@ -105,6 +105,22 @@ async fn environment(host: Host<Probe>) -> Result<String> {
     }
     let_others_boot().await;
     Ok(Vec::from_iter(std::env::vars().map(|(name, value)| format!("{name}={value}"))).join(" "))
+}
+
+#[test]
+fn each_boot_has_its_own_generator_in_the_c_library() {
+    let first_of = |seed| unsafe {
+        libc::srand(seed);
+        libc::rand()
+    };
+    assert_eq!(with_crash("c_random"), format!("{} {}", first_of(1), first_of(7)));
+}
+
+async fn c_random(_: Host<Probe>) -> Result<String> {
+    let unseeded = unsafe { libc::rand() };
+    unsafe { libc::srand(7) };
+    let_others_boot().await;
+    Ok(format!("{unseeded} {}", unsafe { libc::rand() }))
 }
 
 /// The workers of all boots wait at the same two addresses, and that of the last boot is last.

@@ -7,7 +7,7 @@
 //! | `traps` | the seccomp filter, and the signal handlers that catch system calls and faults |
 //! | `overrides` | the functions that replace those of the C library |
 //! | `signals` | the signal handlers of hosted code |
-//! | `statics`, `environment` | a copy of the statics and the variables for each boot |
+//! | `statics`, `environment`, `c_random` | a copy of the global state for each boot |
 //! | `startup_heap` | the memory that statics own before `main` |
 //! | `redirects` | replacements for `log::set_logger`, mimalloc and jemalloc |
 //! | `executable` | the symbols and the libraries of the running program |
@@ -17,6 +17,7 @@
 
 #![allow(unsafe_code)]
 
+mod c_random;
 mod cpu;
 mod environment;
 mod executable;
