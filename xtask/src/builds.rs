@@ -104,7 +104,8 @@ impl Starter {
         shell.change_dir(package);
         if !keeps_profile {
             let manifest = shell.read_file("Cargo.toml")?;
-            shell.write_file("Cargo.toml", manifest.split("[profile").next().unwrap_or_default())?;
+            shell
+                .write_file("Cargo.toml", manifest.split("[profile").next().unwrap_or_default())?;
         }
         cmd!(shell, "cargo fetch --quiet").quiet().run()?;
         report(shell, &format!("{label}: first test"), &["test"])?;

@@ -127,9 +127,8 @@ pub fn test_stacks(shell: &Shell) -> Result<()> {
 #[test]
 fn the_tokio_guides_show_tested_code() {
     let shell = crate::shell().unwrap();
-    let without_layout = |path: &str| {
-        Vec::from_iter(shell.read_file(path).unwrap().split_whitespace()).join(" ")
-    };
+    let without_layout =
+        |path: &str| Vec::from_iter(shell.read_file(path).unwrap().split_whitespace()).join(" ");
     let tested = without_layout("runtimes/tokio/tests/guide.rs");
     for path in ["README.md", "docs/guides/tokio.md", "docs/guides/tokio-scenarios.md"] {
         let page = without_layout(path);

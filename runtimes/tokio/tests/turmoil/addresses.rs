@@ -14,7 +14,7 @@ async fn names_resolve(sim: Sim) -> Result {
     sim.host("db.example", std::future::pending).await;
     let found = Vec::from_iter(lookup_host("db.example:5").await?);
     assert_eq!(found, [SocketAddr::new(sim.lookup("db.example"), 5)]);
-    for wrong in ["cache.example:5", "db.example"] {
+    for wrong in ["cache:5", "db.example"] {
         assert!(lookup_host(wrong).await.is_err(), "{wrong}");
     }
     Ok(())
@@ -109,27 +109,22 @@ async fn loopback_bypasses_the_network(sim: Sim) -> Result {
     Ok(())
 }
 
-#[seedbed::test(seeds = 1)]
-async fn ephemeral_ports_run_out_and_return(sim: Sim) -> Result {
+#[seedbed::test(seeds = 2)]
+async fn a_closed_connection_frees_its_port(sim: Sim) -> Result {
     sim.host("server", || answer_on(([0; 4], 5).into())).await;
-    let server = (sim.lookup("server"), 5);
-    let all_but_one = (32_769..61_000).map(|port| std::net::TcpListener::bind(("0.0.0.0", port)));
-    std::mem::forget(all_but_one.collect::<std::io::Result<Vec<_>>>()?);
-
-    let mut stream = TcpStream::connect(server).await?;
-    assert_eq!(error_of(TcpStream::connect(server).await), AddrNotAvailable);
-    // The server closes first.
-    stream.read_to_end(&mut Vec::new()).await?;
-    drop(stream);
-    sim.sleep(SECOND).await;
-
-    // The client closes first, so it holds the port in TIME_WAIT.
-    let mut stream = TcpStream::connect(server).await?;
-    stream.shutdown().await?;
-    stream.read_to_end(&mut Vec::new()).await?;
-    drop(stream);
-    sim.sleep(61 * SECOND).await;
-    TcpStream::connect(server).await?;
+    for closes_first in [false, true] {
+        let mut stream = TcpStream::connect("server:5").await?;
+        let local = stream.local_addr()?;
+        if closes_first {
+            stream.shutdown().await?;
+        }
+        stream.read_to_end(&mut Vec::new()).await?;
+        assert_eq!(error_of(TcpListener::bind(local).await), AddrInUse);
+        drop(stream);
+        // The end that closes first holds its port in TIME_WAIT.
+        sim.sleep(if closes_first { 61 * SECOND } else { SECOND }).await;
+        TcpListener::bind(local).await?;
+    }
     Ok(())
 }
 

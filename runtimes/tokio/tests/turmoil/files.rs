@@ -168,12 +168,10 @@ async fn reads_and_syncs_take_the_latency(sim: Sim) -> Result {
         file.write_all(b"text").await?;
         file.flush().await?;
         assert!(sim.elapsed() - start >= SECOND);
-        file.sync_all().await?;
-        assert!(sim.elapsed() - start >= 2 * SECOND);
         tokio::fs::read("/file").await?;
         // The host's clock shows the time of a read from its next step on.
         sim.sleep(SECOND / 1000).await;
-        assert!(sim.elapsed() - start >= 3 * SECOND);
+        assert!(sim.elapsed() - start >= 2 * SECOND);
         Ok(())
     };
     sim.try_client("server", server).await

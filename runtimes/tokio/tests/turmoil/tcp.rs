@@ -86,24 +86,25 @@ async fn an_abandoned_handshake_is_never_accepted(sim: Sim) -> Result {
 }
 
 #[seedbed::test(seeds = 2, latency = "20ms")]
-async fn faults_stop_data_in_flight(sim: Sim) -> Result {
+async fn a_partition_stops_only_data_that_is_held(sim: Sim) -> Result {
     sim.host("server", echo).await;
     let alice = async move {
         let mut stream = TcpStream::connect("server:7").await?;
-        for round in 0..3 {
-            stream.write_u8(round).await?;
-            // The echo is halfway back.
-            sim.sleep(SECOND * 30 / 1000).await;
-            match round {
-                0 => sim.partition("server", "alice"),
-                1 => sim.partition_oneway("server", "alice"),
-                _ => sim.hold("server", "alice"),
-            }
-            assert!(hangs(stream.read_u8()).await, "round {round}");
-            sim.heal().await;
-            assert_eq!(stream.read_u8().await?, round);
-            sim.sleep(SECOND).await;
+        for partition in [Sim::partition, Sim::partition_oneway] {
+            sim.hold("alice", "server");
+            stream.write_u8(1).await?;
+            assert!(hangs(stream.read_u8()).await);
+            partition(sim, "alice", "server");
+            sim.release("alice", "server");
+            assert!(hangs(stream.read_u8()).await);
+            sim.repair("alice", "server");
+            assert_eq!(stream.read_u8().await?, 1);
         }
+        stream.write_u8(2).await?;
+        // The echo is halfway back.
+        sim.sleep(SECOND * 30 / 1000).await;
+        sim.partition("alice", "server");
+        assert_eq!(stream.read_u8().await?, 2);
         Ok(())
     };
     sim.try_client("alice", alice).await
@@ -194,7 +195,7 @@ async fn a_close_reaches_the_peer(sim: Sim) -> Result {
         assert_eq!(error_of(stream.read_u8().await), ConnectionReset);
         Ok(())
     };
-    converse(sim, async |stream| Ok(stream.readable().await?), alice).await
+    converse(sim, async |stream| Ok(stream.peek(&mut [0]).await.map(drop)?), alice).await
 }
 
 #[seedbed::test(seeds = 2)]

@@ -187,8 +187,10 @@ impl NewArgs {
         let mut files = self.cargo_files(name)?;
         let kind = self.kind();
         for &(path, text) in kind.files {
-            let text =
-                text.replace(kind.example, name).replace("tokio_starter", &name.replace('-', "_")).replace("Registry::new()", &self.registry());
+            let text = text
+                .replace(kind.example, name)
+                .replace("tokio_starter", &name.replace('-', "_"))
+                .replace("Registry::new()", &self.registry());
             files.push((path, text));
         }
         Ok(files)
