@@ -69,9 +69,13 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "runtimes/conformance" => &[],
         "runtimes/describe" => &["sim"],
         "runtimes/tokio" => &["runtimes/common", "protocols/common", "runtimes/describe", "sim"],
-        "runtimes/process" => {
-            &["runtimes/common", "protocols/common", "protocols/interface", "sim"]
-        }
+        "runtimes/process" => &[
+            "runtimes/common",
+            "protocols/common",
+            "protocols/interface",
+            "scenarios/format",
+            "sim",
+        ],
         "runtimes/maelstrom" | "runtimes/server" if is_for_protocols(to) => return Some(true),
         "runtimes/maelstrom" => &["runtimes/process"],
         "runtimes/server" => {

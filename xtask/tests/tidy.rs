@@ -62,10 +62,6 @@ fn simulated_code_has_no_hidden_inputs() {
         if !is_simulated || inside.contains("/tests/") || inside.starts_with("protocols/testing") {
             continue;
         }
-        // It finds real programs for the runner and the process runtime. No node calls it.
-        if inside == "protocols/interface/src/programs.rs" {
-            continue;
-        }
         let text = fs::read_to_string(&path).expect("a source file");
         for word in banned {
             assert!(!text.contains(word), "{inside} mentions {word}");

@@ -8,7 +8,6 @@ mod encode;
 mod inputs;
 pub mod path;
 mod probe;
-pub mod programs;
 mod protocol;
 mod random_kind;
 pub mod ranges;

@@ -2,6 +2,9 @@
 
 use crate::errno::{CallError, CallResult};
 
+/// The missing feature, if a runtime cannot answer a bad address as Linux does.
+pub const BAD_ADDRESS: &str = "an invalid address in a system call";
+
 /// Access to the structures that a call's arguments point to. A bad address gives `EFAULT`.
 pub trait CallerMemory {
     /// Copies bytes from the program.
@@ -9,6 +12,13 @@ pub trait CallerMemory {
 
     /// Copies bytes to the program.
     fn write_bytes(&self, address: u64, bytes: &[u8]) -> CallResult;
+
+    /// Copies bytes that a read has already taken from their source. At a bad address, Linux would
+    /// leave some or all of them there.
+    fn store_input(&self, address: u64, bytes: &[u8]) -> CallResult {
+        let stored = self.write_bytes(address, bytes);
+        stored.map_err(|_| CallError::NotSimulated(BAD_ADDRESS.to_owned()))
+    }
 
     /// Reads a string that ends with a zero byte.
     fn path_at(&self, address: u64) -> CallResult<Vec<u8>>;
@@ -46,4 +56,21 @@ pub(crate) fn word_at(bytes: &[u8], offset: usize) -> CallResult<u64> {
 /// A length that a program has passed as an `int`.
 pub(crate) fn length_of(value: i32) -> CallResult<usize> {
     usize::try_from(value).map_err(|_| CallError::Errno(libc::EINVAL))
+}
+
+/// The address and the length in each `iovec` of an array.
+pub fn read_buffers(
+    memory: &dyn CallerMemory,
+    address: u64,
+    count: u64,
+) -> CallResult<Vec<[u64; 2]>> {
+    if count > libc::UIO_MAXIOV as u64 {
+        return Err(CallError::Errno(libc::EINVAL));
+    }
+    let entries = memory.read_bytes(address, count as usize * size_of::<libc::iovec>())?;
+    let decode = |entry| match word_at(entry, 8)? {
+        length if length > i64::MAX as u64 => Err(CallError::Errno(libc::EINVAL)),
+        length => Ok([word_at(entry, 0)?, length]),
+    };
+    entries.chunks_exact(size_of::<libc::iovec>()).map(decode).collect()
 }

@@ -43,6 +43,7 @@ impl Node for MaelstromHost {
     type Timer = HostTimer;
     type Params = MaelstromParams;
 
+    const CLOCK_TIMER: Option<HostTimer> = Some(HostTimer::WakeUp);
     const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[CHILD_INVARIANT];
 
     fn boot(ctx: &mut HostContext<'_>, params: &MaelstromParams) -> MaelstromHost {

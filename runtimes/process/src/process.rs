@@ -131,6 +131,7 @@ impl Process {
             has_disk: spec.has_disk,
             logs_stdout: spec.logs_stdout,
             seed: ctx.rng().next(),
+            is_daemon: spec.options.daemon,
             cpus: spec.options.cpus,
             memory_bytes: spec.options.memory.0,
             stall_max_ns: spec.options.stall_max.0,

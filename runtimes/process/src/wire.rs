@@ -30,6 +30,7 @@ pub(crate) struct Launch {
     pub(crate) hosts: Vec<(String, Ipv4Addr)>,
     /// Whether the working directory is the simulated disk.
     pub(crate) has_disk: bool,
+    pub(crate) is_daemon: bool,
     /// Whether standard output counts as standard error.
     pub(crate) logs_stdout: bool,
     pub(crate) seed: u64,

@@ -67,6 +67,8 @@ pub(crate) enum HostTimer {
     Diagnosis,
     Stop,
     Kill,
+    /// A deadline on the wall clock may have moved.
+    ClockChange,
 }
 
 /// Ends the run as unknown, because the options do not work.
@@ -292,6 +294,7 @@ impl Node for ServerHost {
     type Params = ServerParams;
 
     const STOP_TIMER: Option<HostTimer> = Some(HostTimer::Stop);
+    const CLOCK_TIMER: Option<HostTimer> = Some(HostTimer::ClockChange);
     const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
     const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] =
         &[CHILD_INVARIANT, (RECOVERS, "after the heal, each server becomes ready again")];
@@ -341,6 +344,10 @@ impl Node for ServerHost {
         match (timer, &mut self.server) {
             (HostTimer::Server, _) => self.step_server(ctx),
             (HostTimer::Client, _) => self.step_client(ctx),
+            (HostTimer::ClockChange, _) => {
+                self.step_server(ctx);
+                self.step_client(ctx);
+            }
             (HostTimer::Timeout(id), _) => {
                 if let Some(Client::Mapped(client)) = &mut self.client {
                     client.give_up(ctx, &mut self.sockets, id);
@@ -395,6 +402,7 @@ impl Node for ServerHost {
             HostTimer::Client => "wake-up of the client",
             HostTimer::Timeout(id) => return format!("timeout of {id}"),
             HostTimer::Diagnosis => "diagnosis",
+            HostTimer::ClockChange => "change of the clock",
             HostTimer::Stop => "SIGTERM",
             HostTimer::Kill => "SIGKILL",
         };

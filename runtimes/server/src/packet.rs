@@ -27,6 +27,10 @@ impl Message for Packet {
         let Payload { source, destination, .. } = &self.payload;
         if destination.ip().is_loopback() || source.ip() == destination.ip() { 1 } else { 0 }
     }
+
+    fn refusal(&self) -> Option<Packet> {
+        Some(Packet { payload: self.payload.refusal()?, text: None })
+    }
 }
 
 impl fmt::Debug for Packet {

@@ -39,6 +39,10 @@ impl<P: Program> Message for Packet<P> {
         assert!(kind < P::KINDS.len(), "`kind_of` has returned {kind}, which is not in `KINDS`");
         kind
     }
+
+    fn refusal(&self) -> Option<Packet<P>> {
+        Some(Packet::new(self.payload.refusal()?, None))
+    }
 }
 
 impl<P> Clone for Packet<P> {

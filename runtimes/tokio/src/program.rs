@@ -105,6 +105,7 @@ macro_rules! hosted {
                 type Message = $crate::Packet<Self>;
                 type Timer = plumbing::HostTimer;
                 const STOP_TIMER: Option<Self::Timer> = Some(plumbing::HostTimer::Stop);
+                const CLOCK_TIMER: Option<Self::Timer> = Some(plumbing::HostTimer::WakeUp);
                 const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] =
                     &[plumbing::EXIT_INVARIANT];
                 const TRANSPORT: kernel::TransportNeeds = kernel::sockets::Sockets::TRANSPORT;

@@ -6,10 +6,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 
-use seedbed_interface::programs::find_in_path;
 use seedbed_sim::{Footprint, VecMap};
 use serde::{Deserialize, Serialize};
 
+use crate::format::programs::find_in_path;
 use crate::util::canonical::{hash_bytes, hash_file, hex};
 
 /// The property of a run that would have started a program without consent. Its verdict is unknown.

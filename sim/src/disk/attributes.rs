@@ -1,8 +1,10 @@
-//! The mode and the times of an inode. The disk only stores them; a runtime gives them a meaning.
+//! The attributes of an inode. The disk only stores them; a runtime gives them a meaning.
 //!
 //! An explicit change, such as `chmod`, is an operation in the journal. The new times after a write
 //! are not. They become durable with a sync of their inode, or with an operation on it that
 //! survives a power failure.
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -50,6 +52,8 @@ pub struct Attributes {
     pub times: FileTimes,
     /// The target of a symbolic link. It never changes, and is durable with the link's name.
     pub target: Vec<u8>,
+    /// The extended attributes by name. They are as durable as the mode.
+    pub extended: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
 /// The attributes of an inode in one tree, or in the journal.
@@ -73,6 +77,7 @@ impl Tree {
     pub(super) fn set_attributes(&mut self, inode: InodeId, new: &StoredAttributes) {
         if let Some(stored) = self.attributes.get_mut(&inode) {
             stored.values.mode = new.values.mode;
+            stored.values.extended.clone_from(&new.values.extended);
             stored.adopt_times(new);
         }
     }
@@ -110,6 +115,9 @@ impl Contents {
     pub(crate) fn change_attributes(&mut self, inode: InodeId, values: Attributes) -> CallResult {
         self.try_change(&self.path_for_faults(inode))?;
         self.fingerprint.entry(OperationTag::Attributes).word(inode.0).word(values.mode.into());
+        for (name, value) in &values.extended {
+            self.fingerprint.bytes(name).bytes(value);
+        }
         let stored = StoredAttributes { values, stamp: self.store.next_stamp() };
         self.change(inode, Change::Attributes(Box::new(stored)));
         Ok(())

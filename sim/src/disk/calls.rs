@@ -282,7 +282,7 @@ impl Contents {
 
     pub(crate) fn allocate_open(&mut self, file: InodeId, range: Range<u64>) -> CallResult {
         self.fingerprint.word(file.0);
-        self.allocate(file, &self.path_for_faults(file), range)
+        self.allocate(file, &self.path_for_faults(file), range, false)
     }
 
     /// Whether `directory` is the one at `prefix`, or lies below it.

@@ -241,7 +241,7 @@ impl Contents {
     fn names_of(&self, sync: &SyncInFlight) -> BTreeMap<InodeId, Box<str>> {
         let (cache, durable) = (&self.cache.names, &self.durable.names);
         let mut names = BTreeMap::new();
-        for &Operation { file, ref change, .. } in self.journal.covered(sync) {
+        for &Operation { file, ref change, is_paged, .. } in self.journal.covered(sync) {
             let last_path = || {
                 let entry = change.entries().last()?;
                 cache.path_of_entry(entry).or_else(|| durable.path_of_entry(entry))
@@ -249,7 +249,8 @@ impl Contents {
             let path = (cache.path_of(file).map(Box::from))
                 .or_else(|| last_path().map(Box::from))
                 .or_else(|| durable.path_of(file).map(Box::from));
-            if let Some(path) = path {
+            // A hosted program can sync a file before it gives that file its first name.
+            if let Some(path) = path.or_else(|| is_paged.then(Box::default)) {
                 names.entry(file).or_insert(path);
             }
         }
@@ -366,6 +367,7 @@ fn clear_rot(fault_state: &mut FaultState, file: InodeId, change: &Change, writt
     match change {
         Change::Write { offset, .. } => fault_state.rot.clear(file, *offset..offset + written),
         Change::Truncate { len } => fault_state.rot.clear(file, *len..u64::MAX),
+        Change::Zero { start, end, .. } => fault_state.rot.clear(file, *start..*end),
         Change::Allocate { .. }
         | Change::Attributes(_)
         | Change::Create(_)

@@ -26,6 +26,26 @@ impl Holes {
         }
     }
 
+    /// Adds a hole anywhere. Does nothing if the range is empty.
+    pub(super) fn insert(&mut self, hole: Range<u64>) {
+        if !hole.is_empty() {
+            self.remove(hole.clone());
+            self.0.insert(self.0.partition_point(|other| other.end <= hole.start), hole);
+        }
+    }
+
+    /// The parts of `range` that lie in no hole, in order.
+    pub(super) fn data_in(&self, range: Range<u64>) -> Vec<Range<u64>> {
+        let (mut parts, mut start) = (Vec::new(), range.start);
+        for hole in self.iter() {
+            parts.push(start..hole.start.min(range.end));
+            start = start.max(hole.end);
+        }
+        parts.push(start..range.end);
+        parts.retain(|part| !part.is_empty());
+        parts
+    }
+
     /// Removes `range` from the holes.
     pub(super) fn remove(&mut self, range: Range<u64>) {
         let first = self.0.partition_point(|hole| hole.end <= range.start);

@@ -34,7 +34,11 @@ impl Contents {
                 Change::Truncate { .. } | Change::Allocate { .. } => format!("resize of {path}"),
                 Change::Create(_) => format!("creation of {}", new_paths[file]),
                 Change::Link(_) => format!("link {}", new_paths[file]),
-                Change::Attributes(_) => format!("mode or times of {path}"),
+                Change::Attributes(_) => format!("attributes of {path}"),
+                Change::Zero { .. } => format!("zeroing of a range of {path}"),
+                Change::Rename(rename) if rename.exchanged.is_some() => {
+                    format!("exchange of {path} and {}", new_paths[file])
+                }
                 Change::Rename(_) => format!("rename of {path} to {}", new_paths[file]),
                 Change::Remove(_) => format!("removal of {path}"),
             };

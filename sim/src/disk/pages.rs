@@ -23,13 +23,17 @@ pub(super) struct PageDependencies {
     sectors: BTreeSet<(InodeId, u64)>,
     /// The lowest length to which each resized file is cut.
     cuts: BTreeMap<InodeId, u64>,
+    /// The ranges of each file that become zeros.
+    zeroed: BTreeMap<InodeId, Vec<Range<u64>>>,
 }
 
 impl PageDependencies {
     pub(super) fn needs(&self, operation: &Operation) -> bool {
         let cut = self.cuts.get(&operation.file);
         let Some(bytes) = operation.change.written_range() else { return cut.is_some() };
+        let mut zeroed = self.zeroed.get(&operation.file).into_iter().flatten();
         cut.is_some_and(|len| bytes.end > *len)
+            || zeroed.any(|range| range.start < bytes.end && bytes.start < range.end)
             || sectors(&bytes).any(|sector| self.sectors.contains(&(operation.file, sector)))
     }
 
@@ -40,6 +44,8 @@ impl PageDependencies {
         let cut = self.cuts.entry(operation.file).or_insert(u64::MAX);
         if let Change::Truncate { len } = operation.change {
             *cut = len.min(*cut);
+        } else if let Change::Zero { start, end, .. } = operation.change {
+            self.zeroed.entry(operation.file).or_default().push(start..end);
         }
     }
 }

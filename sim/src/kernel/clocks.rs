@@ -58,11 +58,21 @@ impl Kernel {
                 self.update_clocks(id);
             }
         }
+        self.report_clock_change(id);
     }
 
     pub(super) fn end_clock_fault(&mut self, id: NodeId, hold: HoldId) {
         self.core.hosts[id.index()].machine.clocks.end_strobe(hold.0);
         self.update_clocks(id);
+        self.report_clock_change(id);
+    }
+
+    fn report_clock_change(&mut self, id: NodeId) {
+        if self.is_up(id)
+            && let Some((timer, digest)) = self.nodes.arm_clock_timer(id)
+        {
+            self.raise_timer(id, timer, digest);
+        }
     }
 
     /// Recomputes the clock rate from the host's configuration and its active faults.

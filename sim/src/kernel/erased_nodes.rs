@@ -41,6 +41,8 @@ pub(crate) trait Nodes {
 
     /// Arms [`crate::Node::STOP_TIMER`], if the protocol has one. Returns its index and digest.
     fn arm_stop_timer(&mut self, host: NodeId) -> Option<(u32, u64)>;
+    /// The same for [`crate::Node::CLOCK_TIMER`].
+    fn arm_clock_timer(&mut self, host: NodeId) -> Option<(u32, u64)>;
 
     /// The node of a running host, for traces.
     fn node(&self, host: NodeId) -> Option<&dyn Any>;
@@ -55,6 +57,8 @@ pub(crate) trait Nodes {
     fn encode(&self, payload: u32) -> Vec<u8>;
     /// Decodes a payload; `None` if the bytes are not a message of the protocol.
     fn decode(&mut self, bytes: &[u8]) -> Option<MessageInfo>;
+    /// Stores the [`crate::Message::refusal`] of a payload.
+    fn refusal(&mut self, payload: u32) -> Option<MessageInfo>;
     /// The payload as text, for traces.
     fn text(&self, payload: u32) -> String;
     /// The tag of a timer as text, for traces.

@@ -148,7 +148,13 @@ impl Kernel {
             return true;
         };
         host.fault_state().awaits_node = true;
-        match &mut host.cold().step {
+        self.raise_timer(id, timer, digest);
+        true
+    }
+
+    /// Lets a timer that the kernel has armed fire as soon as the host is ready.
+    pub(super) fn raise_timer(&mut self, id: NodeId, timer: u32, digest: u64) {
+        match &mut self.core.hosts[id.index()].cold().step {
             // The running step may set or cancel a timer with the same index, and must do so first.
             Some(effects) => {
                 let after = Duration::ZERO;
@@ -156,7 +162,6 @@ impl Kernel {
             }
             None => self.set_timer(id, timer, digest, Duration::ZERO),
         }
-        true
     }
 
     /// Handles `ctx.ready_to_stop()`.

@@ -460,7 +460,7 @@ impl Kernel {
     #[cold]
     pub(super) fn postpone(&mut self, id: NodeId, slot: Slot) {
         if !self.core.hosts[id.index()].is_up {
-            return self.drop_arrival(slot, MessageFate::HostDown);
+            return self.drop_for_down_host(id, slot);
         }
         let limit = self.config.inbox;
         let arrived = self.came_by_network(slot);

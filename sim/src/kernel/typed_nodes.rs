@@ -326,6 +326,10 @@ impl<N: Node> Nodes for TypedNodes<N> {
         Some(arm(&mut self.hosts[host.index()].timers, &N::STOP_TIMER?, false))
     }
 
+    fn arm_clock_timer(&mut self, host: NodeId) -> Option<(u32, u64)> {
+        Some(arm(&mut self.hosts[host.index()].timers, &N::CLOCK_TIMER?, false))
+    }
+
     fn node(&self, host: NodeId) -> Option<&dyn Any> {
         Some(self.hosts.node(host)?)
     }
@@ -356,6 +360,13 @@ impl<N: Node> Nodes for TypedNodes<N> {
         }
         let payload = self.effects.payloads.insert(message);
         let mut info = MessageInfo { payload, kind: 0, size: 0, digest: 0 };
+        measure(&self.effects.payloads, &mut info);
+        Some(info)
+    }
+
+    fn refusal(&mut self, payload: u32) -> Option<MessageInfo> {
+        let refusal = self.effects.payloads.get(payload).refusal()?;
+        let mut info = self.effects.keep(refusal);
         measure(&self.effects.payloads, &mut info);
         Some(info)
     }

@@ -40,6 +40,8 @@ pub enum ConnectionError {
     TimedOut,
     /// An output of this connection waited for a sync that failed.
     Aborted,
+    /// No machine answers for the address of the peer. Only a socket gets this error.
+    Unreachable,
 }
 
 impl fmt::Display for ConnectionError {
@@ -48,6 +50,7 @@ impl fmt::Display for ConnectionError {
             ConnectionError::Refused => "refused",
             ConnectionError::Reset => "reset",
             ConnectionError::TimedOut => "timed out",
+            ConnectionError::Unreachable => "host unreachable",
             ConnectionError::Aborted => "aborted after a failed sync",
         })
     }
@@ -188,6 +191,8 @@ pub(crate) struct End {
     /// Whether the closed end discards incoming messages instead of answering with a reset.
     pub(crate) lingers: bool,
     pub(crate) has_keepalive: bool,
+    /// The limit of [`Sender::window_used`]. Only a socket changes it.
+    pub(crate) window: u64,
     /// Whether the `dead_link` timeout is running.
     pub(crate) is_timing_out: bool,
     /// Incremented when that timeout starts, to detect stale events.
@@ -212,6 +217,7 @@ impl End {
             is_released: false,
             lingers: false,
             has_keepalive: is_stream,
+            window: CONNECTION_WINDOW,
             is_timing_out: false,
             timeout_turn: 0,
             socket_timer: None,
@@ -227,7 +233,7 @@ impl End {
     }
 
     pub(crate) fn is_window_full(&self) -> bool {
-        self.sender.window_used >= CONNECTION_WINDOW
+        self.sender.window_used >= self.window
     }
 
     /// Whether TCP would retransmit or send probes now, and so notice an unreachable peer.
@@ -368,6 +374,12 @@ impl Connections {
             self.ends.remove(self.link(end), end);
         }
         self.slab.remove(id.slot());
+    }
+
+    /// Whether the network reports a peer without power. On a plain link, ARP fails. Many routers
+    /// and clouds stay silent instead, so the connection's random word chooses.
+    pub(crate) fn reports_absent_peer(&self, id: EndId) -> bool {
+        mix(self.slab[id.slot()].word, u64::from(CONTROL_KIND)) & 1 == 1
     }
 
     /// Creates a segment without a message.

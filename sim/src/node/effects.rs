@@ -172,7 +172,7 @@ impl<N: Node> Effects<N> {
     /// Stores a message. Its size and digest are computed after the step, because an enclosing node
     /// may still wrap the message.
     #[inline]
-    pub(super) fn keep(&mut self, message: N::Message) -> MessageInfo {
+    pub(crate) fn keep(&mut self, message: N::Message) -> MessageInfo {
         MessageInfo { payload: self.payloads.insert(message), kind: 0, size: 0, digest: 0 }
     }
 

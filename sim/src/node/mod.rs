@@ -85,6 +85,10 @@ pub trait Node: Sized + Serialize + 'static {
     /// limit. With `None`, a graceful stop runs no further handler.
     const STOP_TIMER: Option<Self::Timer> = None;
 
+    /// The timer that fires when a fault of the host's clocks begins or ends. A runtime for hosted
+    /// code needs it, because a step of the wall clock can end a wait.
+    const CLOCK_TIMER: Option<Self::Timer> = None;
+
     /// The transports that the protocol depends on. Every run provides them, whatever its scenario
     /// says. By default the scenario chooses between datagrams and streams.
     const TRANSPORT: TransportNeeds = TransportNeeds::empty();
@@ -196,6 +200,12 @@ pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
 
     /// The index of this message's kind in [`Message::kinds`].
     fn kind(&self) -> usize;
+
+    /// The answer of a machine that gets this datagram while its process is down. Only a message
+    /// with the [`Payload`](crate::sockets::Payload) of a socket has one.
+    fn refusal(&self) -> Option<Self> {
+        None
+    }
 
     /// Writes the message's content for traces, explanations and pages. Defaults to its `Debug`
     /// output. With `#[message(display)]`, the derive macro uses `Display` instead.

@@ -16,7 +16,12 @@ fn assert_fails(machines: &mut Machines, id: SocketId, after_ms: u64, error: Soc
     machines.wait(after_ms - 50);
     assert_eq!(machines.on(N1, |sockets| sockets.take_error(id)), None);
     machines.wait(100);
-    assert_eq!(machines.on(N1, |sockets| sockets.take_error(id)), Some(error));
+    let found = machines.on(N1, |sockets| sockets.take_error(id));
+    // The seed chooses the error for a peer without power.
+    let may_be_unreachable = error == SocketError::TimedOut && !machines.sim.is_up(N2);
+    if !may_be_unreachable || found != Some(SocketError::HostUnreachable) {
+        assert_eq!(found, Some(error));
+    }
 }
 
 /// A connected socket of n1 with keepalive.

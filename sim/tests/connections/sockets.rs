@@ -17,7 +17,7 @@ fn names_and_addresses_map_to_each_other() {
         assert_eq!(["n0", "n3", "n02", "x"].map(|name| sockets.resolve(name)), [None; 4]);
         assert_eq!(sockets.name_of(second).unwrap(), "n2");
         let socket = sockets.open(SocketKind::Tcp);
-        let unreachable = sockets.connect(socket, address("10.0.0.3:80"));
+        let unreachable = sockets.connect(socket, address("192.0.2.1:80"));
         assert_eq!(unreachable, Err(SocketError::NetworkUnreachable));
         let foreign = sockets.bind(socket, address("10.0.0.2:80"));
         assert_eq!(foreign, Err(SocketError::AddressNotAvailable));

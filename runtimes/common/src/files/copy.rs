@@ -35,16 +35,16 @@ pub trait CopyCaller {
     fn set_position(&mut self, descriptor: i32, position: u64) -> CallResult;
 }
 
-struct CopyEnd {
-    descriptor: i32,
+pub(super) struct CopyEnd {
+    pub(super) descriptor: i32,
     /// The address of the offset, or 0 if the call uses the position.
     pointer: u64,
-    offset: u64,
-    file: CopiedFile,
+    pub(super) offset: u64,
+    pub(super) file: CopiedFile,
 }
 
 impl CopyEnd {
-    fn find(
+    pub(super) fn find(
         descriptor: u64,
         pointer: u64,
         caller: &mut impl CopyCaller,
@@ -54,12 +54,13 @@ impl CopyEnd {
         file.description.require_open()?;
         let offset = match pointer {
             0 => file.description.position,
+            _ if file.kind == libc::S_IFIFO => return super::fail(libc::ESPIPE),
             _ => non_negative(memory.number_at(pointer)? as u64)?,
         };
         Ok(CopyEnd { descriptor: descriptor as i32, pointer, offset, file })
     }
 
-    fn advance(
+    pub(super) fn advance(
         &self,
         count: u64,
         caller: &mut impl CopyCaller,

@@ -10,6 +10,10 @@ use syscalls::Sysno;
 
 use super::{CallerMemory, PAGE_BYTES, fail, non_negative, require};
 use crate::errno::CallResult;
+use crate::memory::read_buffers;
+
+/// No memory of a program lies beyond this address.
+const ADDRESS_MAX: u64 = 1 << 56;
 
 /// The state that `open` creates, and that a descriptor shares with its duplicates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,8 +65,8 @@ impl FileDescription {
             (libc::SEEK_CUR, _) => non_negative(self.position.wrapping_add(start))?,
             (libc::SEEK_END, _) => non_negative(length.wrapping_add(start))?,
             (libc::SEEK_DATA | libc::SEEK_HOLE, _) if start >= length => return fail(libc::ENXIO),
-            (libc::SEEK_DATA, Some(extent)) => extent.start.max(start),
-            (libc::SEEK_DATA, None) => return fail(libc::ENXIO),
+            (libc::SEEK_DATA, Some(extent)) if extent.start < length => extent.start.max(start),
+            (libc::SEEK_DATA, _) => return fail(libc::ENXIO),
             (libc::SEEK_HOLE, Some(extent)) if extent.start <= start => extent.end.min(length),
             (libc::SEEK_HOLE, _) => start,
             _ => return fail(EINVAL),
@@ -80,19 +84,20 @@ pub struct Transfer {
     pub flags: i32,
     /// Whether the buffers suit `O_DIRECT`.
     pub is_aligned: bool,
+    /// Whether the first buffer that is not empty is a null pointer.
+    pub starts_at_null: bool,
 }
 
 impl Transfer {
     /// A transfer through the kernel's own buffer.
     pub fn at(offset: u64) -> Transfer {
-        Transfer { offset: Some(offset), flags: 0, is_aligned: true }
+        Transfer { offset: Some(offset), flags: 0, is_aligned: true, starts_at_null: false }
     }
 
-    /// Decodes one of the calls from `read` to `pwritev2` on this file.
+    /// Decodes one of the calls from `read` to `pwritev2`.
     pub fn decode(
         name: Sysno,
         [_, address, count, offset, _, flags]: [u64; 6],
-        file: &FileDescription,
         memory: &impl CallerMemory,
     ) -> CallResult<Transfer> {
         use Sysno::{pread64, preadv, preadv2, pwrite64, pwritev, pwritev2};
@@ -112,18 +117,19 @@ impl Transfer {
         let flags = if matches!(name, preadv2 | pwritev2) { flags as i32 } else { 0 };
         require(flags & !KNOWN == 0, EOPNOTSUPP)?;
 
-        // The union of the bits of all addresses and lengths.
-        let mut bits = 0;
-        if matches!(name, Sysno::read | Sysno::write | pread64 | pwrite64) {
-            bits = address | count;
-        } else if count > libc::UIO_MAXIOV as u64 {
-            return fail(EINVAL);
-        } else if file.has(libc::O_DIRECT) {
-            for field in 0..2 * count {
-                bits |= memory.number_at(address + 8 * field)? as u64;
-            }
+        let is_vectored = !matches!(name, Sysno::read | Sysno::write | pread64 | pwrite64);
+        let buffers = if is_vectored {
+            read_buffers(memory, address, count)?
+        } else {
+            vec![[address, count]]
+        };
+        for [address, length] in &buffers {
+            require(address.saturating_add(*length) <= ADDRESS_MAX, libc::EFAULT)?;
         }
-        Ok(Transfer { offset, flags, is_aligned: bits.is_multiple_of(SECTOR_BYTES) })
+        let is_aligned =
+            buffers.as_flattened().iter().all(|field| field.is_multiple_of(SECTOR_BYTES));
+        let starts_at_null = matches!(buffers.iter().find(|[_, length]| *length > 0), Some([0, _]));
+        Ok(Transfer { offset, flags, is_aligned, starts_at_null })
     }
 }
 
@@ -150,6 +156,13 @@ pub enum Operation {
 }
 
 impl Operation {
+    /// The bytes that become zeros if the call succeeds.
+    pub(super) fn zeroed_range(&self) -> Option<Range<u64>> {
+        let Operation::Allocate { mode, offset, length } = *self else { return None };
+        let zeroes = mode & (libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE) != 0;
+        zeroes.then(|| offset..offset.saturating_add(length))
+    }
+
     /// Decodes a call whose first argument is a file, apart from reads and writes.
     pub fn decode(name: Sysno, [_, second, third, fourth, ..]: [u64; 6]) -> Option<Operation> {
         const RANGE_FLAGS: u32 = libc::SYNC_FILE_RANGE_WAIT_BEFORE
@@ -196,16 +209,4 @@ pub(super) fn pages_of(bytes: Range<u64>, has_attributes: bool) -> SyncPart {
 
 pub(super) fn round_to_pages(bytes: Range<u64>) -> Range<u64> {
     bytes.start - bytes.start % PAGE_BYTES..bytes.end.next_multiple_of(PAGE_BYTES)
-}
-
-/// The error code for a call that real file systems may lack too, so that callers have a fallback.
-pub fn answer_without_support(name: Sysno) -> Option<i32> {
-    use Sysno::{fgetxattr, flistxattr, fremovexattr, fsetxattr, getxattr, listxattr};
-    use Sysno::{lgetxattr, llistxattr, lremovexattr, lsetxattr, removexattr, setxattr};
-    match name {
-        getxattr | lgetxattr | fgetxattr | setxattr | lsetxattr | fsetxattr | listxattr
-        | llistxattr | flistxattr | removexattr | lremovexattr | fremovexattr => Some(EOPNOTSUPP),
-        Sysno::splice => Some(EINVAL),
-        _ => None,
-    }
 }

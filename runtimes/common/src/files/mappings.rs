@@ -9,7 +9,7 @@ use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 
-use rustix::fs::{SeekFrom, seek};
+use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
 
 use super::file_calls::{FileDescription, Operation, Transfer, pages_of, round_to_pages};
 use super::requests::{DiskReply, DiskRequest};
@@ -57,6 +57,11 @@ impl MappedRange {
             is_shared: access.ends_with('s'),
             is_writable: access.contains('w'),
         })
+    }
+
+    /// Whether any of these addresses shows the file with this real device and inode.
+    pub fn shows(&self, file: [u64; 2], addresses: &Range<u64>) -> bool {
+        self.file == file && !self.offsets_of(addresses).is_empty()
     }
 
     /// The offsets in the file that some of these addresses show.
@@ -173,6 +178,13 @@ impl Mirror {
     }
 }
 
+fn punch_hole(mirror: &File, range: Range<u64>) {
+    if !range.is_empty() {
+        let mode = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+        fallocate(mirror, mode, range.start, range.end - range.start).expect(IN_MEMORY);
+    }
+}
+
 /// Flags such as `O_APPEND` and `O_SYNC` do not apply to a mapping.
 fn plain_description(inode: u64) -> FileDescription {
     FileDescription { inode, flags: libc::O_RDWR, ..FileDescription::default() }
@@ -190,6 +202,9 @@ impl Mappings {
         loop {
             let data = ask(Operation::Seek { offset: next, whence: libc::SEEK_DATA });
             mirror.set_len(data.length).expect(IN_MEMORY);
+            // The mirror may still have data from an earlier mapping.
+            let hole_end = if data.error.is_some() { data.length } else { data.value };
+            punch_hole(mirror, next as u64..hole_end);
             let Ok(DiskReply { value: offset, .. }) = data.checked() else { return Ok(()) };
             let reply = ask(Operation::Read(Transfer::at(offset), CHUNK_BYTES)).checked()?;
             let mut present = vec![0; reply.bytes.len()];
@@ -278,9 +293,17 @@ impl Mappings {
             }
             _ => None,
         };
+        let zeroed = match &request {
+            DiskRequest::File(_, operation) => operation.zeroed_range(),
+            _ => None,
+        };
         let reply = host.ask(request);
         if let Some(mirror) = self.0.get_mut(&reply.file.inode) {
             mirror.set_length(reply.length);
+            if let Some(range) = zeroed.filter(|_| reply.error.is_none()) {
+                punch_hole(&mirror.file, range.clone());
+                mirror.take_changes(range);
+            }
             if let Some(bytes) = written {
                 let (offset, count) = (reply.offset, reply.value);
                 mirror.file.write_all_at(&bytes[..count as usize], offset).expect(IN_MEMORY);

@@ -7,26 +7,30 @@
 //! A host has one user without privileges, who owns all files.
 
 mod copy;
+mod devices;
 mod file_calls;
 mod listing;
 mod locks;
 mod mappings;
 mod path_calls;
 mod requests;
+mod splice;
 mod times;
 mod volume;
+mod xattrs;
 
 pub use copy::{CopiedFile, CopyCaller, SentPart, copy};
-pub use file_calls::{
-    FileDescription, Operation, Transfer, answer_without_support, has_negative_offset,
-};
+pub use devices::{FileControl, open_terminal};
+pub use file_calls::{FileDescription, Operation, Transfer, has_negative_offset};
 pub use listing::{ListedName, Listing};
 pub use locks::{LockKind, RangeLock};
 pub use mappings::{MappedRange, Mappings, MappingsHost};
 pub use path_calls::{Action, LastLink, PathArgument, PathCall, Place, split_path};
 pub use requests::{DiskReply, DiskRequest, DiskSpace, FileStatus, PathRequest, TreeEntry};
+pub use splice::{Splice, SpliceCaller};
 pub use times::{INSTALLED, NewTime, TimeChange, file_time};
 pub use volume::Volume;
+pub use xattrs::{XattrCall, XattrRequest};
 
 use crate::errno::{CallError, CallResult};
 pub use crate::memory::CallerMemory;
@@ -45,6 +49,7 @@ pub const HARMLESS: &[(&str, &str)] = &[
     ("`RWF_HIPRI` of `preadv2` and `pwritev2`", "It only changes how the kernel waits."),
     ("`RWF_NOWAIT` of `preadv2`", "All data counts as cached."),
     ("`MS_ASYNC` and `MS_INVALIDATE` of `msync`", "Linux stores nothing for them either."),
+    ("`SPLICE_F_MOVE`, `SPLICE_F_MORE`, `SPLICE_F_GIFT`", "They are hints for the speed."),
     ("the advice of `fadvise64`, and `readahead`", "They are hints for the cache."),
     ("the flags of `sync_file_range`", "Its manual page promises no durability."),
     ("`AT_NO_AUTOMOUNT` and the `AT_STATX_` flags", "The disk is local, and always mounted."),

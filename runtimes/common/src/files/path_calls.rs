@@ -39,6 +39,13 @@ pub enum Action {
     SetLength(u64),
 }
 
+impl Action {
+    /// Whether this is an `open` with `O_TMPFILE`.
+    pub fn opens_unnamed_file(&self) -> bool {
+        matches!(self, Action::Open { flags, .. } if flags & libc::O_TMPFILE == libc::O_TMPFILE)
+    }
+}
+
 /// The treatment of a symbolic link at the end of a path; see path_resolution(7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LastLink {
@@ -91,7 +98,7 @@ impl PathArgument {
         Ok(PathArgument { last_link: LastLink::Keep, ..Self::read(memory, base, address, 0)? })
     }
 
-    fn open_file(descriptor: u64) -> PathArgument {
+    pub(super) fn open_file(descriptor: u64) -> PathArgument {
         let empty = PathArgument::new(b"", LastLink::Follow);
         PathArgument { base: descriptor as i32, needs_open_file: true, ..empty }
     }
@@ -246,6 +253,7 @@ fn decode_open(
     }
     let has = |wanted: i32| flags & wanted == wanted;
     require(!has(libc::O_CREAT | libc::O_DIRECTORY), EINVAL)?;
+    require(!has(libc::O_TMPFILE) || flags & libc::O_ACCMODE != libc::O_RDONLY, EINVAL)?;
     if has(libc::O_CREAT) && (has(libc::O_EXCL) || path.path.ends_with(b"/")) {
         path.last_link = LastLink::Keep;
     } else if has(libc::O_NOFOLLOW) {

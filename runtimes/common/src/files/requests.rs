@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::file_calls::{FileDescription, Operation};
 use super::path_calls::{Action, Place};
-use super::{NAME_BYTES_MAX, PAGE_BYTES};
+use super::{NAME_BYTES_MAX, PAGE_BYTES, XattrRequest};
 use crate::errno::{CallError, CallResult};
 
 /// A question or an order for the disk.
@@ -16,6 +16,8 @@ pub enum DiskRequest {
     Path(PathRequest),
     /// Executes a call on an open file.
     File(FileDescription, Operation),
+    /// Uses the extended attributes of an inode. The answer is in [`DiskReply::bytes`].
+    Xattr(u64, XattrRequest),
     /// Asks for [`DiskReply::status`] of an inode.
     Status(u64),
     /// Asks for [`DiskReply::space`].
@@ -40,7 +42,7 @@ pub struct PathRequest {
 }
 
 impl PathRequest {
-    /// Whether the call creates an inode if it succeeds.
+    /// Whether the call creates an inode with a name if it succeeds.
     pub fn creates(&self) -> bool {
         let may_create = match self.action {
             Action::Open { flags, .. } => flags & libc::O_CREAT != 0,
@@ -69,8 +71,10 @@ pub struct DiskReply {
     pub offset: u64,
     /// The number of a sync. The call returns only when that has ended, and fails if it fails.
     pub sync: Option<u64>,
-    /// An inode that has lost its last name. It takes space until [`DiskRequest::Release`].
+    /// An inode that now has no name. It takes space until [`DiskRequest::Release`].
     pub orphan: Option<u64>,
+    /// An orphan from `O_TMPFILE` that has got a name. It must not be released.
+    pub adopted: Option<u64>,
     /// The answer to [`DiskRequest::Status`].
     pub status: Option<FileStatus>,
     /// The answer to [`DiskRequest::Space`].

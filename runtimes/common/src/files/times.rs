@@ -80,6 +80,7 @@ impl PathRequest {
         let source_folder = self.source.as_ref().map(|source| source.folder);
         let source = self.source.as_ref().and_then(|source| source.inode);
         let changes: &[(Option<u64>, TimeChange)] = match self.action {
+            _ if self.action.opens_unnamed_file() => &[],
             _ if self.creates() => &[(folder, Content)],
             Action::Open { flags, .. } if flags & libc::O_TRUNC != 0 => &[(file, Content)],
             Action::Open { .. } | Action::Create { .. } => &[],

@@ -11,7 +11,7 @@ use super::{
     not_simulated,
 };
 use crate::errno::{CallError, CallResult};
-use crate::memory::{CallerMemory, int_at, length_of, word_at};
+use crate::memory::{CallerMemory, int_at, length_of, read_buffers, word_at};
 
 /// One request has at most this many bytes of a stream.
 const PART_BYTES: usize = 64 << 10;
@@ -52,12 +52,8 @@ fn buffer_at(address: u64, length: u64) -> Range<u64> {
 }
 
 fn read_vector(memory: &dyn CallerMemory, address: u64, count: u64) -> CallResult<Vec<Range<u64>>> {
-    if count > libc::UIO_MAXIOV as u64 {
-        return fail(libc::EINVAL);
-    }
-    let entries = memory.read_bytes(address, count as usize * size_of::<libc::iovec>())?;
-    let entries = entries.chunks_exact(size_of::<libc::iovec>());
-    entries.map(|entry| Ok(buffer_at(word_at(entry, 0)?, word_at(entry, 8)?))).collect()
+    let buffers = read_buffers(memory, address, count)?.into_iter();
+    Ok(buffers.map(|[address, length]| buffer_at(address, length)).collect())
 }
 
 impl MessageLayout {
@@ -134,7 +130,7 @@ impl MessageLayout {
     fn scatter(&self, memory: &dyn CallerMemory, offset: usize, mut bytes: &[u8]) -> CallResult {
         for piece in self.pieces(offset..offset + bytes.len()) {
             let (own, rest) = bytes.split_at((piece.end - piece.start) as usize);
-            memory.write_bytes(piece.start, own)?;
+            memory.store_input(piece.start, own)?;
             bytes = rest;
         }
         Ok(())
@@ -225,16 +221,25 @@ impl SocketCall<'_> {
         })
     }
 
-    /// Sends bytes that the runtime has read, for `sendfile`.
+    /// Sends bytes that the runtime has read, for `sendfile` or `splice`.
     pub fn send_bytes(&mut self, bytes: &[u8]) -> CallResult<Attempt> {
         if !self.socket.status().socket_type.is_stream() {
-            return not_simulated("`sendfile` to a datagram socket");
+            return not_simulated("`sendfile` or `splice` to a datagram socket");
         }
         let start = self.done;
         self.send_parts(start + bytes.len(), 0, |part| {
             let bytes = bytes[part.start - start..part.end - start].to_vec();
             Ok(Outgoing { bytes, ..Outgoing::default() })
         })
+    }
+
+    /// Receives bytes for `splice`, without a wait.
+    pub fn receive_bytes(&mut self, room: usize, peeks: bool) -> CallResult<Vec<u8>> {
+        if !self.socket.status().socket_type.is_stream() {
+            return not_simulated("`splice` from a datagram socket");
+        }
+        let incoming = Incoming { room, control_room: 0, peeks, reads_errors: false };
+        Ok(self.socket.ask(Request::Receive(incoming))?.bytes)
     }
 
     fn send_parts(

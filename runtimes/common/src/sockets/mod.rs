@@ -64,6 +64,7 @@ fn errno_of(error: SocketError) -> i32 {
         SocketError::AddressInUse => libc::EADDRINUSE,
         SocketError::AddressNotAvailable => libc::EADDRNOTAVAIL,
         SocketError::NetworkUnreachable => libc::ENETUNREACH,
+        SocketError::HostUnreachable => libc::EHOSTUNREACH,
         SocketError::AlreadyConnecting => libc::EALREADY,
         SocketError::AlreadyConnected => libc::EISCONN,
         SocketError::NotConnected => libc::ENOTCONN,

@@ -15,8 +15,8 @@ pub const HARMLESS: &[(&str, &str)] = &[
         "They change only the size and the timing of segments. Each write leaves at once.",
     ),
     (
-        "`SO_SNDBUF`, `TCP_NOTSENT_LOWAT`, `TCP_WINDOW_CLAMP`; `SO_RCVBUF` except for UDP",
-        "A connection has a fixed window. Linux promises no exact amount either.",
+        "`TCP_NOTSENT_LOWAT`, `TCP_WINDOW_CLAMP`; `SO_SNDBUF` for UDP",
+        "They tune the queues of a sender. Linux promises no exact amount either.",
     ),
     (
         "`SO_LINGER` with a time above 0",

@@ -162,7 +162,9 @@ impl Options {
         settings.has_keepalive = self.is_on(SOL_SOCKET, libc::SO_KEEPALIVE);
         settings.may_broadcast = self.is_on(SOL_SOCKET, libc::SO_BROADCAST);
         settings.resets_on_close = self.lingers && self.linger_s == 0;
-        settings.receive_buffer = Some(self.number(SOL_SOCKET, libc::SO_RCVBUF) as usize);
+        let buffer = |name| self.numbers.get(&[SOL_SOCKET, name]).map(|bytes| *bytes as usize);
+        settings.receive_buffer = buffer(libc::SO_RCVBUF);
+        settings.send_buffer = buffer(libc::SO_SNDBUF);
         settings.queues_errors = self.is_on(IPPROTO_IP, libc::IP_RECVERR)
             || self.is_on(IPPROTO_IPV6, libc::IPV6_RECVERR);
         settings.skips_own_host = !self.is_on(IPPROTO_IP, libc::IP_MULTICAST_LOOP);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Shutdown;
 
 use libc::{EAGAIN, ECONNREFUSED, EINVAL, ENOTCONN, EOPNOTSUPP, SOL_SOCKET};
-use seedbed_sim::sockets::{DATAGRAM_BUFFER, Readiness};
+use seedbed_sim::sockets::Readiness;
 
 use super::addresses::encode_unix;
 use super::options::Options;
@@ -83,9 +83,14 @@ impl UnixSocket {
         self.input.iter().map(|message| message.bytes.len() + WRITE_OVERHEAD).sum()
     }
 
-    /// Linux wakes a writer only when three quarters of the buffer are free.
-    fn wakes_writers(&self) -> bool {
-        self.buffer_used() <= DATAGRAM_BUFFER / 4
+    /// Unread messages count against the buffer of their sender.
+    fn send_buffer(&self) -> usize {
+        self.options.number(SOL_SOCKET, libc::SO_SNDBUF) as usize
+    }
+
+    /// Linux wakes a writer only when three quarters of its buffer are free.
+    fn wakes(&self, writer: &UnixSocket) -> bool {
+        self.buffer_used() <= writer.send_buffer() / 4
     }
 
     /// Unlike a stream, a datagram socket reports a pending error before it does anything else.
@@ -364,13 +369,14 @@ impl UnixSockets {
         }
     }
 
-    fn send(&mut self, handle: SocketHandle, message: Outgoing) -> CallResult<usize> {
+    fn send(&mut self, handle: SocketHandle, mut message: Outgoing) -> CallResult<usize> {
         let rights = rights_of(&message.controls)?;
         self.get(handle).report_datagram_error()?;
         let target = self.receiver_of(handle, message.to.as_ref())?;
         let (socket, length) = (self.get(handle), message.bytes.len());
         let is_stream = socket.options.socket_type.is_stream();
-        if !is_stream && length > socket.options.number(SOL_SOCKET, libc::SO_SNDBUF) as usize - 32 {
+        let buffer = socket.send_buffer();
+        if !is_stream && length > buffer - 32 {
             return fail(libc::EMSGSIZE);
         }
         if is_stream && length == 0 {
@@ -380,9 +386,12 @@ impl UnixSockets {
         let sender_name = socket.name.clone();
         let receiver = self.get(target);
         receiver.senders.insert(handle);
-        if receiver.buffer_used() >= DATAGRAM_BUFFER {
+        if receiver.buffer_used() >= buffer {
             return fail(EAGAIN);
         }
+        // Linux splits a stream so that two parts fit into the buffer.
+        let length = if is_stream { length.min(buffer / 2 - 64) } else { length };
+        message.bytes.truncate(length);
         receiver.input.push_back(UnixMessage { bytes: message.bytes, sender_name, rights });
         self.changed.insert(target);
         Ok(length)
@@ -405,7 +414,9 @@ impl UnixSockets {
             };
         }
         let UnixMessage { bytes, sender_name, mut rights } = socket.take_input(incoming)?;
-        if socket.wakes_writers() {
+        let socket = &self.sockets[&handle];
+        let mut writers = socket.senders.iter().filter_map(|writer| self.sockets.get(writer));
+        if writers.all(|writer| socket.wakes(writer)) {
             self.wake_senders(handle);
         }
         let capacity =
@@ -472,7 +483,7 @@ impl UnixSockets {
             Readiness::READABLE,
             has_client || socket.is_read_shut || !socket.input.is_empty(),
         );
-        ready.set(Readiness::WRITABLE, !listens && peer.is_none_or(UnixSocket::wakes_writers));
+        ready.set(Readiness::WRITABLE, !listens && peer.is_none_or(|peer| peer.wakes(socket)));
         ready.set(Readiness::READ_CLOSED, socket.is_read_shut);
         ready.set(Readiness::HUNG_UP, is_fresh || (socket.is_read_shut && socket.is_write_shut));
         ready.set(Readiness::ERROR, socket.is_reset);

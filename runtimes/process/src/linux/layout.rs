@@ -15,7 +15,7 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{self, Path, PathBuf};
 
-use seedbed_interface::programs::{PROJECT_PLACEHOLDER, SYSTEM_PATH, find_in_path, is_executable};
+use seedbed_format::programs::{PROJECT_PLACEHOLDER, SYSTEM_PATH, find_in_path, is_executable};
 
 use super::cannot;
 use crate::wire::{Launch, PROJECT_FOLDER, RealFile};

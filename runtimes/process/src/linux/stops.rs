@@ -180,6 +180,9 @@ impl Supervisor {
         let ended = self.processes.remove(&process).expect("a known process");
         let reason = exit_reason(status);
         let Some(parent) = ended.parent else {
+            if reason == ExitReason::Code(0) && self.hand_over_to_daemon(process) {
+                return self.signal_orphans();
+            }
             self.output.ending = Some(Ending::Exit(reason));
             return;
         };
@@ -192,6 +195,24 @@ impl Supervisor {
         }
         self.reparent_children_of(process);
         self.signal_orphans();
+    }
+
+    /// Makes the only child of the ended main process its successor, if the program is a daemon.
+    fn hand_over_to_daemon(&mut self, ended: Tracee) -> bool {
+        /// A daemon forks once or twice; see daemon(7).
+        const HANDOVERS_MAX: u32 = 2;
+
+        if !self.launch.is_daemon || self.handovers == HANDOVERS_MAX {
+            return false;
+        }
+        // The second fork may precede the first exit. Its child then belongs to the supervisor.
+        let parents = [ended, Tracee::from_argument(1)].map(Some);
+        let mut children =
+            self.processes.values_mut().filter(|child| parents.contains(&child.parent));
+        let (Some(child), None) = (children.next(), children.next()) else { return false };
+        child.parent = None;
+        self.handovers += 1;
+        true
     }
 
     /// The kernel has passed them to the supervisor, or to an ancestor that is a subreaper.

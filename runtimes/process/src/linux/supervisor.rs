@@ -34,7 +34,7 @@ const TURNS_PER_STEP: u32 = 200;
 pub(super) struct TracedProcess {
     /// The descriptor through which the supervisor borrows those of the process.
     pub(super) handle: OwnedFd,
-    /// `None` for the first process.
+    /// `None` for the main process, with which the program ends.
     pub(super) parent: Option<Tracee>,
     /// The thread that has created the process.
     pub(super) creator: Option<Tracee>,
@@ -83,6 +83,8 @@ pub(super) struct Supervisor {
     pub(super) threads: BTreeMap<Tracee, Thread>,
     pub(super) processes: BTreeMap<Tracee, TracedProcess>,
     pub(super) zombies: Vec<Zombie>,
+    /// How often a child has taken the place of the main process.
+    pub(super) handovers: u32,
     pub(super) streams: StandardStreams,
     pub(super) files: FileTable,
     pub(super) data: DataFiles,
@@ -93,6 +95,8 @@ pub(super) struct Supervisor {
     stalls: Stalls,
     /// Whether the current turn may close the last descriptor of a socket or a file.
     pub(super) may_close: bool,
+    /// Whether a Unix socket has had `FIOASYNC`. The real kernel then sends SIGIO by itself.
+    pub(super) has_async_socket: bool,
     /// Whether this step has written to a simulated socket or to standard output.
     pub(super) has_sent: bool,
     /// The answers of CPUID by leaf and subleaf. The instruction is slow in a virtual machine.
@@ -150,6 +154,8 @@ impl Supervisor {
             ipc_times: IpcTimes::default(),
             stalls,
             may_close: false,
+            has_async_socket: false,
+            handovers: 0,
             has_sent: false,
             cpuid_answers: BTreeMap::new(),
             epoch: 0,
@@ -189,7 +195,13 @@ impl Supervisor {
             if self.has_sent && self.is_at_disk_change(thread) {
                 break;
             }
+            let epoch = self.epoch;
             self.take_turn(thread);
+            if self.has_async_socket && self.epoch != epoch {
+                for process in Vec::from_iter(self.processes.keys().copied()) {
+                    self.note_signal_to(process);
+                }
+            }
             if std::mem::take(&mut self.may_close) {
                 self.close_unused_sockets();
                 self.close_removed_files();

@@ -46,6 +46,10 @@ pub(super) enum Wait {
     Change {
         epoch: u64,
     },
+    /// The next turn of any thread, because the awaited call is not traced. `turn` counts them.
+    Turn {
+        turn: u64,
+    },
     /// The end of a sync. No signal interrupts it.
     Sync,
     Nothing,
@@ -132,6 +136,7 @@ impl Thread {
             }
             ThreadState::Blocked(_) if self.may_have_signal => Some(0),
             ThreadState::Blocked(Wait::Change { epoch: seen }) if seen != epoch => Some(0),
+            ThreadState::Blocked(Wait::Turn { turn: seen }) if seen != turn => Some(0),
             ThreadState::Blocked(_) => {
                 self.call.deadline.and_then(|deadline| clock.delay_until(deadline))
             }

@@ -4,8 +4,8 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use seedbed_interface::programs::PROJECT_PLACEHOLDER;
 use seedbed_scenarios::format::nearest_path;
+use seedbed_scenarios::format::programs::PROJECT_PLACEHOLDER;
 use seedbed_scenarios::load::library::ROOT;
 use serde_json::json;
 

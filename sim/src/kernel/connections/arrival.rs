@@ -8,6 +8,9 @@ use crate::network::{ConnectionError, Content, EndId, FinState, Inbound, Phase};
 use crate::node::connections::Listener;
 use crate::util::time::SimTime;
 
+/// ARP gives up after 3 s. A handshake has been retransmitted this often by then.
+const RETRIES_DURING_ARP: u32 = 2;
+
 impl Kernel {
     /// Handles the arrival of the oldest segment that the end `from` has in flight.
     pub(in crate::kernel) fn on_segment_arrival(&mut self, from: EndId, turn: u32) {
@@ -38,7 +41,8 @@ impl Kernel {
 
     /// Whether the sender gets no answer, and must retransmit the segment.
     fn ignores(&self, to: EndId, content: Content) -> bool {
-        let has_power = self.core.hosts[self.core.connections[to].host.index()].has_power;
+        let has_power = self.core.hosts[self.core.connections[to].host.index()].has_power
+            && !self.core.has_unused_address(to);
         match content {
             // These segments need no answer. Without power the end is closed, and discards them.
             Content::Ack | Content::Reset => false,
@@ -63,6 +67,12 @@ impl Kernel {
         }
         let failures = end.sender.ignored;
         end.sender.ignored += 1;
+        if end.phase == Phase::Connecting
+            && failures >= RETRIES_DURING_ARP
+            && self.core.is_unreachable(from)
+        {
+            return self.fail(from, ConnectionError::Unreachable);
+        }
         // `update_timeouts` sets the deadline.
         self.core.back_off(from, failures, SimTime::MAX);
     }

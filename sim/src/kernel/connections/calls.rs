@@ -4,8 +4,9 @@ use std::net::SocketAddrV4;
 
 use crate::disk::SyncId;
 use crate::kernel::Kernel;
+use crate::kernel::core::Slot;
 use crate::kernel::messages::InFlight;
-use crate::kernel::trace::TraceEvent;
+use crate::kernel::trace::{MessageFate, TraceEvent};
 use crate::network::{ConnectionError, ConnectionId, Content, EndId, GatedOutputs, Phase, host_at};
 use crate::node::connections::NetworkCall;
 use crate::node::effects::MessageInfo;
@@ -58,6 +59,7 @@ impl Kernel {
             | NetworkCall::Abort(connection)
             | NetworkCall::SetReading { connection, .. }
             | NetworkCall::SetTimers { connection, .. }
+            | NetworkCall::SetWindow { connection, .. }
             | NetworkCall::SetKeepalive { connection, .. } => connection,
         };
         // The node may use a connection in the step that reports its failure.
@@ -83,6 +85,7 @@ impl Kernel {
             NetworkCall::SetTimers { timers, .. } => {
                 return self.core.set_socket_timers(id, timers);
             }
+            NetworkCall::SetWindow { bytes, .. } => return self.set_window(id, bytes),
             NetworkCall::SetKeepalive { is_on, .. } => {
                 end.has_keepalive = is_on;
                 return self.core.update_timeouts(id);
@@ -105,8 +108,8 @@ impl Kernel {
         local: SocketAddrV4,
         peer: SocketAddrV4,
     ) {
-        let to = host_at(*peer.ip(), host, self.core.hosts.len());
-        let to = to.expect("the context has checked the address");
+        // A request for an unused address stays on its host, which ignores it.
+        let to = host_at(*peer.ip(), host, self.core.hosts.len()).unwrap_or(host);
         let word = self.draw_word(host, to);
         self.core.network.contacts.add(host, to);
         let connections = &mut self.core.connections;
@@ -146,6 +149,29 @@ impl Kernel {
         match gate {
             None => self.release_output(HeldOutput::Datagram(slot)),
             Some(sync) => self.hold_output(from, HeldOutput::Datagram(slot), sync),
+        }
+    }
+
+    /// Drops an event for a host that is down. A machine with power still refuses a datagram.
+    pub(in crate::kernel) fn drop_for_down_host(&mut self, host: NodeId, event: Slot) {
+        let mut answer = None;
+        if let Slot::Message(slot) = event
+            && self.core.hosts[host.index()].has_power
+        {
+            let message = *self.core.messages.get(slot);
+            if message.on_network && !message.is_of_client() {
+                let refusal = self.nodes.refusal(message.payload);
+                answer = refusal.map(|refusal| self.store_message(host, message.from, refusal));
+            }
+        }
+        self.drop_arrival(event, MessageFate::HostDown);
+        // No node sends the answer, so invariants and crash points do not see it leave.
+        if let Some(slot) = answer {
+            let message = self.core.messages.get_mut(slot);
+            message.on_network = true;
+            let InFlight { kind, size, .. } = *message;
+            self.core.count_sent(kind, size);
+            self.route_datagram(slot);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent};
-use crate::network::{Awaited, ConnectionError, EndId, Phase, TcpTimers};
+use crate::network::{Awaited, ConnectionError, EndId, Phase, TcpTimers, host_at};
 
 impl Kernel {
     /// Probes the peer, or fails the end at its deadline.
@@ -15,7 +15,13 @@ impl Kernel {
         if is_quiet && self.core.is_probe_reset(id) {
             self.fail(id, ConnectionError::Reset);
         } else if self.core.now >= timer.deadline(awaited, self.core.network.timeouts) {
-            self.fail(id, ConnectionError::TimedOut);
+            // An open connection survives the report of an absent peer, but ends with that error.
+            let error = if self.core.is_unreachable(id) {
+                ConnectionError::Unreachable
+            } else {
+                ConnectionError::TimedOut
+            };
+            self.fail(id, error);
         } else {
             self.core.schedule_socket_timer(id);
         }
@@ -45,6 +51,20 @@ impl Kernel {
 }
 
 impl Core {
+    /// Whether the end stands for an address that no host has.
+    pub(super) fn has_unused_address(&self, id: EndId) -> bool {
+        let end = &self.connections[id];
+        end.is_socket() && host_at(*end.address.ip(), end.host, self.hosts.len()).is_none()
+    }
+
+    /// Whether the end is a socket that learns that no machine has the address of its peer.
+    pub(super) fn is_unreachable(&self, id: EndId) -> bool {
+        let end = &self.connections[id];
+        let lacks_power = !self.hosts[end.peer.index()].has_power;
+        let is_reported = end.is_socket() && self.connections.reports_absent_peer(id);
+        (lacks_power && is_reported) || self.has_unused_address(id.peer())
+    }
+
     pub(super) fn set_socket_timers(&mut self, id: EndId, options: TcpTimers) {
         if let Some(timer) = &mut self.connections[id].socket_timer {
             timer.options = options;

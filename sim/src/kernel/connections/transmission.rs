@@ -7,8 +7,7 @@ use crate::kernel::core::{Core, InternalEvent};
 use crate::kernel::messages::InFlight;
 use crate::kernel::trace::MessageFate;
 use crate::network::{
-    CONNECTION_WINDOW, Cargo, Content, Delivery, EndId, LossStreak, Packet, Phase, Segment,
-    SocketTimer,
+    Cargo, Content, Delivery, EndId, LossStreak, Packet, Phase, Segment, SocketTimer,
 };
 use crate::util::id::NodeId;
 use crate::util::time::SimTime;
@@ -146,6 +145,14 @@ impl Kernel {
         }
     }
 
+    pub(super) fn set_window(&mut self, id: EndId, bytes: u64) {
+        self.core.connections[id].window = bytes;
+        // The peer may have read half of a smaller window already.
+        self.core.report_reads(id.peer());
+        self.flush(id);
+        self.core.update_timeouts(id);
+    }
+
     /// Handles the peer's report that it has read `bytes`.
     pub(in crate::kernel) fn on_window_update(&mut self, id: EndId, bytes: u64) {
         let connections = &mut self.core.connections;
@@ -262,7 +269,8 @@ impl Core {
     /// send queue, because that queue may itself wait for the peer's window.
     pub(super) fn report_reads(&mut self, id: EndId) {
         let end = &self.connections[id];
-        let is_due = end.phase == Phase::Open && end.receiver.unreported >= CONNECTION_WINDOW / 2;
+        let window = self.connections[id.peer()].window;
+        let is_due = end.phase == Phase::Open && end.receiver.unreported >= window.div_ceil(2);
         if !is_due || self.is_blocked(id) {
             return;
         }

@@ -192,8 +192,7 @@ impl<N: Node> Context<'_, N> {
 
     pub(crate) fn connect_from(&mut self, local: SocketAddrV4, peer: SocketAddrV4) -> ConnectionId {
         assert_declared::<N>(TransportNeeds::CONNECTIONS, "CONNECTIONS");
-        let to = host_at(*peer.ip(), self.me, self.shared.roles.len());
-        let to = to.expect("the caller has checked the address");
+        let to = host_at(*peer.ip(), self.me, self.shared.roles.len()).unwrap_or(self.me);
         let owner = self.directory.to_owned();
         let connection = self.machine.connections_mut().insert(owner, to, local, peer);
         self.push_call(NetworkCall::Connect { connection, local, peer });

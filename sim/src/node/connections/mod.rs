@@ -97,6 +97,13 @@ pub enum NetworkCall<M> {
         /// The options of the socket.
         timers: TcpTimers,
     },
+    /// Change the window of a socket's outgoing direction.
+    SetWindow {
+        /// The connection.
+        connection: ConnectionId,
+        /// The bytes that may be in flight or unread.
+        bytes: u64,
+    },
     /// Switch keepalive on or off.
     SetKeepalive {
         /// The connection.
@@ -113,6 +120,7 @@ impl<M> NetworkCall<M> {
             self,
             NetworkCall::SetReading { .. }
                 | NetworkCall::SetTimers { .. }
+                | NetworkCall::SetWindow { .. }
                 | NetworkCall::SetKeepalive { .. }
         )
     }
@@ -141,6 +149,7 @@ impl<M> NetworkCall<M> {
             Call::Abort(connection) => Call::Abort(connection),
             Call::SetReading { connection, is_on } => Call::SetReading { connection, is_on },
             Call::SetTimers { connection, timers } => Call::SetTimers { connection, timers },
+            Call::SetWindow { connection, bytes } => Call::SetWindow { connection, bytes },
             Call::SetKeepalive { connection, is_on } => Call::SetKeepalive { connection, is_on },
         }
     }

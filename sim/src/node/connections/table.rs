@@ -41,6 +41,8 @@ pub(crate) struct Handle {
     pub(super) owner: String,
     /// The bytes that the node has sent, and that the peer has not reported as read.
     pub(super) window_used: u64,
+    /// The limit of `window_used`.
+    pub(crate) window: u64,
     pub(super) is_shut_down: bool,
 }
 
@@ -68,6 +70,7 @@ impl ConnectionTable {
             peer,
             owner,
             window_used: 0,
+            window: CONNECTION_WINDOW,
             is_shut_down,
         };
         self.handles.insert(id, handle);
@@ -96,7 +99,7 @@ impl ConnectionTable {
 
     pub(crate) fn room(&self, id: ConnectionId) -> u64 {
         let writable = self.handles.get(&id).filter(|handle| !handle.is_shut_down);
-        writable.map_or(0, |handle| CONNECTION_WINDOW.saturating_sub(handle.window_used))
+        writable.map_or(0, |handle| handle.window.saturating_sub(handle.window_used))
     }
 
     /// Counts `bytes` against the window.

@@ -74,9 +74,9 @@ impl Inodes {
         })
     }
 
-    /// The ranges of a file that take no space, in order.
-    pub fn holes(&self, file: u64) -> Vec<Range<u64>> {
-        self.inspect(|contents| contents.holes(InodeId(file)))
+    /// The parts of a range that take space, in order. Reserved ones may lie beyond the file's end.
+    pub fn allocated_ranges(&self, file: u64, within: Range<u64>) -> Vec<Range<u64>> {
+        self.inspect(|contents| contents.allocated_ranges(InodeId(file), within))
     }
 
     /// The space that all files take.
@@ -104,7 +104,7 @@ impl Inodes {
         self.inspect(|contents| contents.touch(InodeId(inode), times));
     }
 
-    /// Sets the mode and the times. They are durable after a sync of [`SyncPart::Everything`].
+    /// Replaces the attributes. They are durable after a sync of [`SyncPart::Everything`].
     pub fn change_attributes(&self, inode: u64, attributes: Attributes) -> DiskResult {
         self.0.mount.call(DiskOperation::Write, "", |contents| {
             contents.change_attributes(InodeId(inode), attributes)
@@ -128,7 +128,22 @@ impl Inodes {
         })
     }
 
-    /// Gives a file another name.
+    /// Creates a file without a name, which has one [hold](Inodes::hold).
+    pub fn create_unnamed(&self, directory: u64) -> DiskResult<u64> {
+        self.0.mount.call(DiskOperation::Open, "", |contents| {
+            Ok(contents.create_unnamed(InodeId(directory))?.0)
+        })
+    }
+
+    /// Swaps the inodes of two names, each given with its directory. A crash keeps both changes or
+    /// neither. Neither name may lie below the other.
+    pub fn exchange(&self, names: [(u64, &str); 2]) -> DiskResult {
+        let names = names.map(|(directory, name)| (InodeId(directory), name));
+        self.0.mount.call(DiskOperation::Rename, "", |contents| contents.exchange(names))
+    }
+
+    /// Gives a file a name. The file must have one already, or come from
+    /// [`Inodes::create_unnamed`].
     pub fn link(&self, directory: u64, name: &str, file: u64) -> DiskResult {
         self.0.mount.call(DiskOperation::Open, name, |contents| {
             contents.link_in(InodeId(directory), name, InodeId(file))
@@ -161,6 +176,20 @@ impl Inodes {
     pub fn allocate(&self, file: u64, range: Range<u64>) -> DiskResult {
         self.0.mount.call(DiskOperation::Allocate, "", |contents| {
             contents.allocate_open(InodeId(file), range)
+        })
+    }
+
+    /// Like [`Inodes::allocate`], but the file keeps its length.
+    pub fn reserve(&self, file: u64, range: Range<u64>) -> DiskResult {
+        self.0
+            .mount
+            .call(DiskOperation::Allocate, "", |contents| contents.reserve(InodeId(file), range))
+    }
+
+    /// Replaces the existing bytes in a range by zeros. The change is as durable as a new length.
+    pub fn zero(&self, file: u64, range: Range<u64>, frees_space: bool) -> DiskResult {
+        self.0.mount.call(DiskOperation::Allocate, "", |contents| {
+            contents.zero(InodeId(file), range, frees_space)
         })
     }
 

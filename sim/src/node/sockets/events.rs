@@ -21,6 +21,7 @@ pub(super) enum Action {
     Connect { socket: SocketId, local: SocketAddrV4, peer: SocketAddrV4 },
     Write { socket: SocketId, payload: Payload },
     SetTimers { socket: SocketId, timers: TcpTimers, has_keepalive: bool },
+    SetWindow { socket: SocketId, bytes: u64 },
     Shutdown(SocketId),
     Close(SocketId),
     Abort(SocketId),
@@ -123,7 +124,7 @@ impl Sockets {
         let id = self.insert(Socket { settings, ..Socket::new(handle.local, state) });
         self.connections.insert(id, connection);
         self.by_connection.insert(connection, id);
-        self.report_timers(id, &SocketSettings::default());
+        self.report_settings(id, &SocketSettings::default());
         if let SocketState::Listening(backlog) = &mut self.socket_mut(listener).state {
             backlog.waiting.push_back(id);
         }
@@ -180,6 +181,14 @@ impl Sockets {
                 if let Some(&connection) = self.connections.get(&socket) {
                     ctx.push_call(NetworkCall::SetTimers { connection, timers });
                     ctx.set_keepalive(connection, has_keepalive);
+                }
+            }
+            Action::SetWindow { socket, bytes } => {
+                if let Some(&connection) = self.connections.get(&socket)
+                    && let Some(handle) = ctx.machine.connections_mut().handle_mut(connection)
+                {
+                    handle.window = bytes;
+                    ctx.push_call(NetworkCall::SetWindow { connection, bytes });
                 }
             }
             Action::Shutdown(socket) => ctx.shutdown(self.connections[&socket]),
@@ -251,8 +260,9 @@ impl Sockets {
             (SocketState::Stream(stream), Some(&connection)) => {
                 // A message is larger than its payload, so the window fills a little sooner.
                 stream.room = stream.room.min(ctx.room(connection));
-                if stream.is_reading != stream.wants_input() {
-                    stream.is_reading = stream.wants_input();
+                let wants_input = stream.wants_input(socket.settings.receive_buffer);
+                if stream.is_reading != wants_input {
+                    stream.is_reading = wants_input;
                     ctx.set_reading(connection, stream.is_reading);
                 }
                 if let Some(handle) = ctx.machine.connections_mut().handle_mut(connection) {

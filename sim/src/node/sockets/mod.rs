@@ -263,7 +263,7 @@ impl Sockets {
         }
         socket.state = SocketState::Stream(ByteStream::connecting(peer));
         self.actions.push(Action::Connect { socket: id, local, peer });
-        self.report_timers(id, &SocketSettings::default());
+        self.report_settings(id, &SocketSettings::default());
         Ok(())
     }
 

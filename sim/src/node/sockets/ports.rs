@@ -181,8 +181,9 @@ impl Sockets {
             to.set_ip(Ipv4Addr::LOCALHOST);
         }
         let (socket, ip) = (self.socket(id), *to.ip());
+        let has_route = ip.is_loopback() || ip.octets()[0] == NETWORK_BROADCAST.octets()[0];
         match socket.kind() {
-            SocketKind::Tcp if is_for_many(ip) || self.host_at(ip).is_none() => {
+            SocketKind::Tcp if is_for_many(ip) || !has_route => {
                 Err(SocketError::NetworkUnreachable)
             }
             SocketKind::Udp if is_broadcast(ip) && !socket.settings.may_broadcast => {

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use super::events::Action;
 use super::{IpVersions, SocketId, SocketState, Sockets, TcpTimers};
+use crate::network::CONNECTION_WINDOW;
 
 /// The options of a socket. An accepted socket inherits them from its listener.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,8 +26,10 @@ pub struct SocketSettings {
     pub may_broadcast: bool,
     /// `IP_RECVERR`: refused datagrams return to the socket, even if it is not connected.
     pub queues_errors: bool,
-    /// `SO_RCVBUF` of a UDP socket. The default is [`DATAGRAM_BUFFER`](super::DATAGRAM_BUFFER).
+    /// `SO_RCVBUF`. The default for UDP is [`DATAGRAM_BUFFER`](super::DATAGRAM_BUFFER).
     pub receive_buffer: Option<usize>,
+    /// `SO_SNDBUF` of a TCP socket. It replaces [`CONNECTION_WINDOW`].
+    pub send_buffer: Option<usize>,
     /// The multicast groups that the socket has joined.
     pub groups: Vec<GroupMembership>,
     /// `IP_MULTICAST_IF`, as the address of the interface.
@@ -35,6 +38,12 @@ pub struct SocketSettings {
     pub skips_own_host: bool,
     /// `IP_MULTICAST_ALL` is off, so the groups of the host's other sockets do not count.
     pub wants_only_own_groups: bool,
+}
+
+impl SocketSettings {
+    fn window(&self) -> u64 {
+        self.send_buffer.map_or(CONNECTION_WINDOW, |bytes| bytes.max(1) as u64)
+    }
 }
 
 /// A multicast group on one of the two interfaces of a host.
@@ -58,16 +67,27 @@ impl Sockets {
         let before = socket.settings.clone();
         change(&mut socket.settings);
         if let SocketState::Stream(_) = socket.state {
-            self.report_timers(id, &before);
+            self.report_settings(id, &before);
             self.touched.insert(id);
         }
     }
 
-    /// Passes the timers of a stream to the kernel, if they differ from those that it knows.
-    pub(super) fn report_timers(&mut self, socket: SocketId, known: &SocketSettings) {
+    /// Passes the options of a stream to the kernel, if they differ from those that it knows.
+    pub(super) fn report_settings(&mut self, socket: SocketId, known: &SocketSettings) {
         let SocketSettings { timers, has_keepalive, .. } = *self.settings(socket);
         if timers != known.timers || has_keepalive != known.has_keepalive {
             self.actions.push(Action::SetTimers { socket, timers, has_keepalive });
+        }
+        let bytes = self.settings(socket).window();
+        if bytes != known.window()
+            && let Ok(stream) = self.stream_mut(socket)
+        {
+            let was_full = stream.room == 0;
+            stream.room = (stream.room + bytes).saturating_sub(known.window());
+            if was_full && stream.room > 0 {
+                self.changed.insert(socket);
+            }
+            self.actions.push(Action::SetWindow { socket, bytes });
         }
     }
 }

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::network::ConnectionError;
 
-/// A stream stops taking messages from the kernel while it has this many unread bytes.
+/// By default, a stream stops taking messages from the kernel while it has this many unread bytes.
 const RECEIVE_BUFFER: usize = 64 << 10;
 
 /// The most bytes in one message. A longer write arrives in parts.
@@ -105,8 +105,8 @@ impl ByteStream {
         self.phase != StreamPhase::Open || !self.input.is_empty()
     }
 
-    pub(super) fn wants_input(&self) -> bool {
-        self.input.len() < RECEIVE_BUFFER
+    pub(super) fn wants_input(&self, buffer: Option<usize>) -> bool {
+        self.input.len() < buffer.unwrap_or(RECEIVE_BUFFER)
     }
 
     /// Linux resets a connection that receives data after both directions were shut down.

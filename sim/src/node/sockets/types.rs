@@ -37,6 +37,19 @@ pub struct Payload {
     pub bytes: Vec<u8>,
 }
 
+impl Payload {
+    /// The answer of a closed port, if the sender would notice it.
+    pub fn refusal(&self) -> Option<Payload> {
+        let is_for_one = !super::is_for_many(*self.destination.ip());
+        (is_for_one && self.header.role == DatagramRole::Refusable).then(|| Payload {
+            source: self.destination,
+            destination: self.source,
+            header: DatagramHeader { role: DatagramRole::Refusal, ..self.header },
+            bytes: self.bytes.clone(),
+        })
+    }
+}
+
 /// The fields of a datagram's IP header that programs can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatagramHeader {
@@ -99,6 +112,8 @@ pub enum SocketError {
     AddressNotAvailable,
     /// `ENETUNREACH`
     NetworkUnreachable,
+    /// `EHOSTUNREACH`
+    HostUnreachable,
     /// `EALREADY`
     AlreadyConnecting,
     /// `EISCONN`
@@ -135,6 +150,7 @@ impl SocketError {
             SocketError::AddressInUse => ErrorKind::AddrInUse,
             SocketError::AddressNotAvailable => ErrorKind::AddrNotAvailable,
             SocketError::NetworkUnreachable => ErrorKind::NetworkUnreachable,
+            SocketError::HostUnreachable => ErrorKind::HostUnreachable,
             SocketError::NotConnected => ErrorKind::NotConnected,
             SocketError::ConnectionRefused => ErrorKind::ConnectionRefused,
             SocketError::ConnectionReset => ErrorKind::ConnectionReset,
@@ -158,6 +174,7 @@ impl From<ConnectionError> for SocketError {
             ConnectionError::Refused => SocketError::ConnectionRefused,
             ConnectionError::Reset => SocketError::ConnectionReset,
             ConnectionError::TimedOut => SocketError::TimedOut,
+            ConnectionError::Unreachable => SocketError::HostUnreachable,
             ConnectionError::Aborted => SocketError::ConnectionAborted,
         }
     }

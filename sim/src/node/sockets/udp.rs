@@ -190,7 +190,7 @@ impl Sockets {
 
     /// Handles a message from [`Node::on_message`](crate::Node::on_message). The datagram is
     /// dropped if no socket wants it, or if the socket's buffer is full.
-    pub fn on_datagram(&mut self, mut datagram: Payload) {
+    pub fn on_datagram(&mut self, datagram: Payload) {
         let Payload { source, destination, .. } = datagram;
         let listens_to_source = |id: &SocketId| self.remote_of(*id).is_none_or(|to| to == source);
         let receivers = self.receivers_at(SocketKind::Udp, destination).filter(listens_to_source);
@@ -207,9 +207,8 @@ impl Sockets {
         }
         if let Some(id) = receiver {
             self.deliver(id, datagram);
-        } else if datagram.header.role == DatagramRole::Refusable {
-            datagram.header.role = DatagramRole::Refusal;
-            self.send_to_one(Payload { source: destination, destination: source, ..datagram });
+        } else if let Some(refusal) = datagram.refusal() {
+            self.send_to_one(refusal);
         }
     }
 

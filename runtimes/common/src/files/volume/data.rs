@@ -1,6 +1,9 @@
 //! The calls on an open file.
 
+use std::ops::Range;
+
 use libc::{EBADF, EINVAL, EOPNOTSUPP};
+use libc::{FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE};
 use seedbed_sim::DiskErrorKind;
 use seedbed_sim::disk::{PROGRAM_FILE_BYTES_MAX, SECTOR_BYTES, SyncPart};
 
@@ -8,7 +11,7 @@ use super::Volume;
 use crate::errno::{CallError, CallResult};
 use crate::files::file_calls::pages_of;
 use crate::files::{DiskReply, FileDescription, Operation, PAGE_BYTES, TimeChange, Transfer};
-use crate::files::{non_negative, require};
+use crate::files::{fail, non_negative, require};
 
 const EXT4_FILE_BYTES_MAX: u64 = (1 << 44) - PAGE_BYTES;
 
@@ -50,11 +53,7 @@ impl Volume {
             Operation::Allocate { mode, offset, length } => {
                 let end = non_negative(offset)? + non_negative(length)?;
                 require(length > 0, EINVAL)?;
-                require(file.can_write(), EBADF)?;
-                // Some real file systems lack the other modes too.
-                require(mode == 0, EOPNOTSUPP)?;
-                require_possible_length(end)?;
-                self.inodes.allocate(file.inode, offset..end)?;
+                self.allocate(&file, mode, offset..end)?;
                 self.touch(file.inode, TimeChange::Content);
             }
             Operation::Sync(part) => self.start_sync(part, reply)?,
@@ -74,11 +73,60 @@ impl Volume {
         Ok(self.inodes.set_len(file, length)?)
     }
 
+    /// Executes `fallocate`.
+    fn allocate(&self, file: &FileDescription, mode: i32, range: Range<u64>) -> CallResult {
+        let (inode, keeps_length) = (file.inode, mode & FALLOC_FL_KEEP_SIZE != 0);
+        let operation = mode & !FALLOC_FL_KEEP_SIZE;
+        match operation {
+            0 | FALLOC_FL_ZERO_RANGE => {}
+            FALLOC_FL_PUNCH_HOLE if keeps_length => {}
+            libc::FALLOC_FL_COLLAPSE_RANGE | libc::FALLOC_FL_INSERT_RANGE => {
+                return Err(CallError::NotSimulated("`fallocate` to shift a range".to_owned()));
+            }
+            _ => return fail(EOPNOTSUPP),
+        }
+        require(file.can_write(), EBADF)?;
+        require(range.end <= EXT4_FILE_BYTES_MAX, libc::EFBIG)?;
+        self.drop_privileges(inode)?;
+        if operation == FALLOC_FL_PUNCH_HOLE {
+            return self.zero(inode, range, true);
+        }
+        require_possible_length(range.end)?;
+        let old_bytes = range.start..range.end.min(self.length(inode));
+        if keeps_length {
+            self.inodes.reserve(inode, range)?;
+        } else {
+            self.inodes.allocate(inode, range)?;
+        }
+        if operation == FALLOC_FL_ZERO_RANGE {
+            self.zero(inode, old_bytes, false)?;
+        }
+        Ok(())
+    }
+
+    /// Whole pages change in the journal. The parts of pages at both ends are ordinary writes.
+    fn zero(&self, file: u64, range: Range<u64>, frees_space: bool) -> CallResult {
+        let length = self.length(file);
+        let start = range.start.next_multiple_of(PAGE_BYTES).min(range.end);
+        let end = (range.end - range.end % PAGE_BYTES).max(start);
+        for edge in [range.start..start.min(length), end..range.end.min(length)] {
+            for part in self.inodes.allocated_ranges(file, edge) {
+                self.inodes.write(file, part.start, &vec![0; (part.end - part.start) as usize])?;
+            }
+        }
+        if start < end.min(length) {
+            self.inodes.zero(file, start..end, frees_space)?;
+        }
+        Ok(())
+    }
+
     fn read(&self, transfer: Transfer, length: u64, reply: &mut DiskReply) -> CallResult {
         let file = reply.file;
         require(file.can_read(), EBADF)?;
         let offset = transfer.offset.unwrap_or(file.position);
+        non_negative(offset.saturating_add(length))?;
         if length > 0 && offset < self.length(file.inode) {
+            require(!transfer.starts_at_null, libc::EFAULT)?;
             require_alignment(&file, transfer, offset)?;
         }
         reply.bytes = self.inodes.read(file.inode, offset, length)?;

@@ -3,7 +3,9 @@
 mod data;
 mod names;
 mod spelling;
+mod xattrs;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
@@ -28,6 +30,8 @@ pub struct Volume {
     now: FileTime,
     trouble: Option<DiskTrouble>,
     has_failed_sync: bool,
+    /// The files from `O_TMPFILE` that may get their first name.
+    linkable: BTreeSet<u64>,
 }
 
 impl Volume {
@@ -38,6 +42,7 @@ impl Volume {
             now: INSTALLED.changed,
             trouble: None,
             has_failed_sync: false,
+            linkable: BTreeSet::new(),
         }
     }
 
@@ -58,7 +63,14 @@ impl Volume {
             DiskRequest::Status(inode) => reply.status = Some(self.status(inode)),
             DiskRequest::Space => reply.space = Some(self.space()),
             DiskRequest::Tree => self.list_tree(self.root(), Vec::new(), &mut reply.tree),
-            DiskRequest::Release(inode) => self.inodes.release(inode),
+            DiskRequest::Xattr(inode, request) => match self.use_xattrs(inode, request) {
+                Ok(bytes) => reply.bytes = bytes,
+                Err(error) => reply.error = Some(error),
+            },
+            DiskRequest::Release(inode) => {
+                self.linkable.remove(&inode);
+                self.inodes.release(inode);
+            }
         }
         reply.length = self.length(reply.file.inode);
         let shows_fault = match &reply.error {
@@ -94,7 +106,7 @@ impl Volume {
     }
 
     fn install(&self, inode: u64, mode: u32) -> Attributes {
-        let attributes = Attributes { mode, times: INSTALLED, target: Vec::new() };
+        let attributes = Attributes { mode, times: INSTALLED, ..Attributes::default() };
         self.inodes.initialize_attributes(inode, attributes.clone());
         attributes
     }
@@ -159,7 +171,7 @@ impl Volume {
 
     /// The answer to `stat`.
     pub fn status(&self, inode: u64) -> FileStatus {
-        let Attributes { mode, times, target } = self.attributes(inode);
+        let Attributes { mode, times, target, .. } = self.attributes(inode);
         let (length, space) = match mode & S_IFMT {
             S_IFDIR => (PAGE_BYTES, PAGE_BYTES),
             S_IFLNK => (target.len() as u64, 0),
@@ -172,21 +184,15 @@ impl Volume {
         FileStatus { inode, mode, links, length, blocks: space / SECTOR_BYTES, times }
     }
 
-    /// The runs of pages that have data, in order.
+    /// The runs of pages that take space, in order.
     fn extents(&self, file: u64) -> Vec<Range<u64>> {
-        let mut holes = self.inodes.holes(file);
-        holes.push(self.length(file)..u64::MAX);
         let mut extents: Vec<Range<u64>> = Vec::new();
-        let mut start = 0;
-        for hole in holes {
-            if start < hole.start {
-                let pages = round_to_pages(start..hole.start);
-                match extents.last_mut() {
-                    Some(last) if last.end >= pages.start => last.end = pages.end,
-                    _ => extents.push(pages),
-                }
+        for bytes in self.inodes.allocated_ranges(file, 0..u64::MAX) {
+            let pages = round_to_pages(bytes);
+            match extents.last_mut() {
+                Some(last) if last.end >= pages.start => last.end = pages.end,
+                _ => extents.push(pages),
             }
-            start = hole.end;
         }
         extents
     }

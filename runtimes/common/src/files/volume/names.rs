@@ -8,7 +8,7 @@ use seedbed_sim::disk::Attributes;
 use super::Volume;
 use super::data::wrapped;
 use super::spelling::to_disk;
-use crate::errno::CallResult;
+use crate::errno::{CallError, CallResult};
 use crate::files::{Action, DiskReply, FileDescription, INSTALLED, PathRequest, Place, TimeChange};
 use crate::files::{fail, require};
 
@@ -18,19 +18,25 @@ fn is_entry(place: &Place) -> bool {
 }
 
 impl Volume {
-    pub(super) fn use_path(&self, request: &PathRequest, reply: &mut DiskReply) -> CallResult {
+    pub(super) fn use_path(&mut self, request: &PathRequest, reply: &mut DiskReply) -> CallResult {
         let PathRequest { action, place, source, umask } = request;
         let source = || source.as_ref().expect("the call has two paths");
         reply.file.inode = place.inode.unwrap_or_default();
         match *action {
+            Action::Open { flags, mode } if action.opens_unnamed_file() => {
+                let inode = self.create_unnamed(place, flags, mode & !umask)?;
+                reply.file = FileDescription { inode, flags, ..FileDescription::default() };
+                reply.orphan = Some(inode);
+            }
             Action::Open { flags, mode } => reply.file = self.open(place, flags, mode & !umask)?,
             Action::Create { mode, ref target } => {
                 let mode = if mode & S_IFMT == S_IFLNK { mode } else { mode & !umask };
                 reply.file.inode = self.create(place, mode, target)?;
             }
-            Action::Link => self.link(source(), place)?,
+            Action::Link => reply.adopted = self.link(source(), place)?,
             Action::RemoveFile => reply.orphan = self.remove_file(place)?,
             Action::RemoveFolder => reply.orphan = self.remove_folder(place)?,
+            Action::Rename { flags: libc::RENAME_EXCHANGE } => self.exchange(source(), place)?,
             Action::Rename { flags } => reply.orphan = self.rename(source(), place, flags)?,
             Action::SetMode(permissions) => {
                 let inode = self.existing(place)?;
@@ -73,8 +79,6 @@ impl Volume {
         file.inode = self.existing(place)?;
         let kind = self.kind(file.inode);
         require(kind == S_IFDIR || !file.has(libc::O_DIRECTORY), ENOTDIR)?;
-        // Some file systems lack this too, so callers create a named file instead.
-        require(!file.has(libc::O_TMPFILE), libc::EOPNOTSUPP)?;
         if file.has(libc::O_PATH) {
             return Ok(file);
         }
@@ -109,17 +113,40 @@ impl Volume {
             mode |= self.attributes(place.folder).mode & libc::S_ISGID;
         }
         let inode = self.inodes.create(place.folder, &to_disk(&place.name), is_folder)?;
-        let times = TimeChange::Creation.apply(INSTALLED, self.now);
-        let attributes = Attributes { mode, times, target: target.to_vec() };
-        self.inodes.initialize_attributes(inode, attributes);
+        self.initialize(inode, mode, target);
         Ok(inode)
     }
 
-    fn link(&self, source: &Place, place: &Place) -> CallResult {
+    fn initialize(&self, inode: u64, mode: u32, target: &[u8]) {
+        let (times, target) = (TimeChange::Creation.apply(INSTALLED, self.now), target.to_vec());
+        let attributes = Attributes { mode, times, target, ..Attributes::default() };
+        self.inodes.initialize_attributes(inode, attributes);
+    }
+
+    fn create_unnamed(&mut self, place: &Place, flags: i32, permissions: u32) -> CallResult<u64> {
+        let folder = self.existing(place)?;
+        require(self.kind(folder) == S_IFDIR, ENOTDIR)?;
+        self.require_access(folder, W_OK | libc::X_OK)?;
+        let inode = self.inodes.create_unnamed(folder)?;
+        self.initialize(inode, S_IFREG | permissions, b"");
+        if flags & libc::O_EXCL == 0 {
+            self.linkable.insert(inode);
+        }
+        Ok(inode)
+    }
+
+    /// Returns the file if this is its first name.
+    fn link(&mut self, source: &Place, place: &Place) -> CallResult<Option<u64>> {
         let file = self.existing(source)?;
         self.require_free(place, false)?;
         require(self.kind(file) != S_IFDIR, libc::EPERM)?;
-        Ok(self.inodes.link(place.folder, &to_disk(&place.name), file)?)
+        require(self.inodes.links(file) > 0 || self.linkable.contains(&file), ENOENT)?;
+        self.inodes.link(place.folder, &to_disk(&place.name), file)?;
+        let adopted = self.linkable.take(&file);
+        if adopted.is_some() {
+            self.inodes.release(file);
+        }
+        Ok(adopted)
     }
 
     /// The path of a name that the caller may change.
@@ -161,7 +188,9 @@ impl Volume {
     }
 
     fn rename(&self, source: &Place, place: &Place, flags: u32) -> CallResult<Option<u64>> {
-        // As on a file system without the other flags.
+        if flags & !libc::RENAME_NOREPLACE == libc::RENAME_WHITEOUT {
+            return Err(CallError::NotSimulated("`RENAME_WHITEOUT`".to_owned()));
+        }
         require(flags & !libc::RENAME_NOREPLACE == 0, EINVAL)?;
         let replaces = flags == 0;
         require(is_entry(source), EBUSY)?;
@@ -183,6 +212,24 @@ impl Volume {
             self.require_access(inode, W_OK)?;
         }
         self.unlink(place, || self.inodes.files().rename(from, to))
+    }
+
+    fn exchange(&self, one: &Place, other: &Place) -> CallResult {
+        require(is_entry(one) && is_entry(other), EBUSY)?;
+        require(one.inode.is_some() && other.inode.is_some(), ENOENT)?;
+        let inodes = [self.existing(one)?, self.existing(other)?];
+        require(!self.encloses(one, other) && !self.encloses(other, one), EINVAL)?;
+        if one.inode == other.inode {
+            return Ok(());
+        }
+        for (place, inode) in [one, other].into_iter().zip(inodes) {
+            self.require_access(place.folder, W_OK)?;
+            if self.kind(inode) == S_IFDIR && one.folder != other.folder {
+                self.require_access(inode, W_OK)?;
+            }
+        }
+        let [first, second] = [one, other].map(|place| to_disk(&place.name));
+        Ok(self.inodes.exchange([(one.folder, &first), (other.folder, &second)])?)
     }
 
     /// Whether `inner` lies anywhere below the folder at `outer`.

@@ -54,8 +54,8 @@ impl FileTable {
     }
 }
 
-/// Resolves a path that is relative to the descriptor `folder`, or to the working directory.
-pub(super) fn absolute(call: &Call, folder: i32, path: PathBuf) -> nix::Result<PathBuf> {
+/// The name of a file in the footprint. It keeps its links, so that a changed link shows too.
+fn absolute(call: &Call, folder: i32, path: PathBuf) -> nix::Result<PathBuf> {
     if path.is_absolute() {
         return Ok(path);
     }

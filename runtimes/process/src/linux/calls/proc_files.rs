@@ -11,11 +11,11 @@ use nix::errno::Errno;
 use nix::libc;
 use procfs_core::FromRead;
 use procfs_core::process::Stat;
+use seedbed_linux::memory::CallerMemory;
 use seedbed_linux::proc_files::{MachineFacts, ProcessFacts};
 use syscalls::Sysno;
 
-use super::files::absolute;
-use super::real_files::resolve_links;
+use super::disk::canonical_path;
 use super::stand_ins::HANDOVER_FILE;
 use super::{Call, CallResult, Outcome};
 use crate::linux::clock::process_clock;
@@ -155,8 +155,9 @@ impl Supervisor {
             Sysno::readlinkat => (first as i32, second, third, fourth as i32),
             _ => return None,
         };
-        let path = absolute(call, folder, call.thread.read_path(path).ok()?).ok()?;
-        let link = resolve_links(call, &path, false).filter(|link| link.starts_with("/proc"))?;
+        let path = call.thread.path_at(path).ok()?;
+        let link =
+            canonical_path(call, folder, &path, false).filter(|link| link.starts_with("/proc"))?;
         let target = fs::read_link(&link).ok().filter(|target| target.is_relative() && room > 0)?;
         let file = fs::metadata(link).ok()?;
         let kind = target.to_str()?.strip_suffix(&format!(":[{}]", file.ino()))?;

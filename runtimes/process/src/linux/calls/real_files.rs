@@ -12,11 +12,11 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::{Whence, lseek};
-use seedbed_linux::files::{ListedName, Listing};
+use seedbed_linux::files::{ListedName, Listing, open_terminal};
 use seedbed_sim::rng::{hash_name, mix};
 use syscalls::Sysno;
 
-use super::files::absolute;
+use super::disk::canonical_path;
 use super::{Call, CallResult, Outcome, skip_call};
 use crate::linux::clock::WALL_CLOCK_AT_START_S;
 use crate::linux::layout::{PARENT_MOUNT, PARENTS_FOLDER, is_compiled_python};
@@ -64,40 +64,9 @@ impl FileArgument {
     fn resolve(&self, call: &Call) -> Option<PathBuf> {
         let path =
             if self.path == 0 { PathBuf::new() } else { call.thread.read_path(self.path).ok()? };
-        if path.as_os_str().is_empty() {
-            return Some(absolute(call, self.folder, path).ok()?.components().collect());
-        }
-        let follows_link = self.follows_link || path.as_os_str().as_bytes().ends_with(b"/");
-        resolve_links(call, &absolute(call, self.folder, path).ok()?, follows_link)
+        let path = path.as_os_str().as_bytes();
+        canonical_path(call, self.folder, path, self.follows_link || path.ends_with(b"/"))
     }
-}
-
-/// Like `canonicalize`, but `/proc/self` is the caller, and not the supervisor.
-pub(super) fn resolve_links(call: &Call, path: &Path, follows_last: bool) -> Option<PathBuf> {
-    const LINKS_MAX: u32 = 40;
-
-    let mut rest = Vec::from_iter(path.iter().rev().map(OsString::from));
-    let mut resolved = PathBuf::new();
-    let mut links_left = LINKS_MAX;
-    while let Some(part) = rest.pop() {
-        if part == ".." {
-            resolved.pop();
-            continue;
-        }
-        resolved.push(part);
-        if resolved == Path::new("/proc/self") {
-            resolved.set_file_name(call.process.0.to_string());
-        } else if resolved == Path::new("/proc/thread-self") {
-            resolved = call.thread.proc_file("");
-        } else if (follows_last || !rest.is_empty())
-            && let Ok(target) = resolved.read_link()
-        {
-            links_left = links_left.checked_sub(1)?;
-            resolved.pop();
-            rest.extend(target.iter().rev().filter(|part| *part != ".").map(OsString::from));
-        }
-    }
-    Some(resolved)
 }
 
 /// Whether a resolved path belongs to the project or its parents. Installed Python packages keep
@@ -128,6 +97,11 @@ impl Supervisor {
         let path = FileArgument::of(call)?.resolve(call)?;
         if path.starts_with("/proc") {
             return self.use_proc_file(call, &path);
+        }
+        if matches!(call.name, Sysno::open | Sysno::openat)
+            && let Some(error) = open_terminal(path.as_os_str().as_bytes())
+        {
+            return Some(self.fail_call(error));
         }
         if !is_in_project(&path) {
             return None;

@@ -251,7 +251,7 @@ impl Supervisor {
                 self.report_remaining_sleep(call, self.clock.until(deadline)).and(Err(Errno::EINTR))
             }
             // The real call would use the near end or another file, so it must not run.
-            None if self.is_on_socket(call) || self.has_lost_descriptor(call) => {
+            None if self.waits_for_simulated_stream(call) || self.has_lost_descriptor(call) => {
                 let harmless = Registers { orig_rax: Sysno::getpid.id() as u64, ..call.registers };
                 self.execute(call, Some(harmless));
                 let rax = -RESTART_IF_WANTED as u64;

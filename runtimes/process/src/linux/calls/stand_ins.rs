@@ -18,7 +18,7 @@ use syscalls::Sysno;
 
 use super::polling::readiness;
 use super::signals::SignalSets;
-use super::transfer::{buffers_of, scatter};
+use super::transfer::buffers_of;
 use super::{Call, CallResult, Outcome};
 use crate::linux::image::{SCRATCH_ADDRESS, SCRATCH_BYTES};
 use crate::linux::native::signals;
@@ -251,7 +251,7 @@ impl Supervisor {
         if bytes.is_empty() {
             return self.wait_for_descriptor(call, &self.borrow(call, call.arguments[0])?);
         }
-        scatter(call, &buffers, 0, &bytes)?;
+        self.scatter(call, &buffers, &bytes)?;
         Ok(Outcome::Return(bytes.len() as i64))
     }
 

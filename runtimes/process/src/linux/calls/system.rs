@@ -29,6 +29,7 @@ impl Supervisor {
         let value = |value: u64| Ok(Outcome::Return(value as i64));
         Some(match call.name {
             Sysno::getrandom if !are_random_flags(third as u32) => Err(Errno::EINVAL),
+            Sysno::getrandom if first == 0 && second > 0 => Err(Errno::EFAULT),
             Sysno::getrandom => {
                 let length = second.min(TRANSFER_BYTES_MAX);
                 thread.write(first, &self.random_bytes(length as usize)).and(value(length))

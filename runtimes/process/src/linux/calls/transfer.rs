@@ -9,7 +9,7 @@ use nix::libc;
 use nix::poll::PollFlags;
 use nix::sys::stat::{FileStat, fstat, makedev};
 use nix::unistd::{dup, read, write};
-use seedbed_linux::files::TimeChange;
+use seedbed_linux::files::{CallerMemory, TimeChange};
 use seedbed_linux::sockets::flags_of_call;
 use syscalls::Sysno;
 
@@ -76,7 +76,10 @@ pub(super) fn is_nonblocking(call: &Call, descriptor: &OwnedFd) -> nix::Result<b
 }
 
 /// Runs a call of the supervisor itself on a program's stream.
-fn without_blocking<T>(stream: &OwnedFd, call: impl FnOnce() -> nix::Result<T>) -> nix::Result<T> {
+pub(super) fn without_blocking<T>(
+    stream: &OwnedFd,
+    call: impl FnOnce() -> nix::Result<T>,
+) -> nix::Result<T> {
     let flags = flags_of(stream)?;
     fcntl(stream, FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK))?;
     let result = call();
@@ -100,24 +103,22 @@ pub(super) fn gather(call: &Call, buffers: &[Buffer], part: Range<u64>) -> nix::
     Ok(bytes)
 }
 
-/// Copies `bytes` into the buffers, after their first `skipped` bytes.
-pub(super) fn scatter(
-    call: &Call,
-    buffers: &[Buffer],
-    mut skipped: u64,
-    mut bytes: &[u8],
-) -> nix::Result<()> {
-    for Buffer { address, length } in buffers {
-        let start = skipped.min(*length);
-        skipped -= start;
-        let (piece, rest) = bytes.split_at(bytes.len().min((length - start) as usize));
-        call.thread.write(address + start, piece)?;
-        bytes = rest;
-    }
-    Ok(())
-}
-
 impl Supervisor {
+    /// Copies the bytes of a read into its buffers.
+    pub(super) fn scatter(
+        &mut self,
+        call: &Call,
+        buffers: &[Buffer],
+        mut bytes: &[u8],
+    ) -> nix::Result<()> {
+        for Buffer { address, length } in buffers {
+            let (piece, rest) = bytes.split_at(bytes.len().min(*length as usize));
+            self.file_result(call.thread.store_input(*address, piece))?;
+            bytes = rest;
+        }
+        Ok(())
+    }
+
     pub(super) fn transfer_call(&mut self, call: &Call) -> Option<CallResult> {
         Some(match call.name {
             name if READS.contains(&name) => self.read(call),
@@ -145,7 +146,8 @@ impl Supervisor {
         if RANDOM_DEVICES.contains(&file.st_rdev) {
             let mut total = 0;
             for Buffer { address, length } in buffers_of(call)? {
-                call.thread.write(address, &self.random_bytes(length as usize))?;
+                let bytes = self.random_bytes(length as usize);
+                self.file_result(call.thread.write_bytes(address, &bytes))?;
                 total += length;
             }
             return Ok(Outcome::Return(total as i64));
@@ -178,7 +180,7 @@ impl Supervisor {
             Err(Errno::EAGAIN) => return self.wait_for_descriptor(call, descriptor),
             count => count?,
         };
-        scatter(call, &buffers, 0, &bytes[..count])?;
+        self.scatter(call, &buffers, &bytes[..count])?;
         Ok(Outcome::Return(count as i64))
     }
 
@@ -208,18 +210,26 @@ impl Supervisor {
         if self.data.has(&file) {
             return self.write_data(call, &descriptor, &file, bytes);
         }
-        match self.streams.output_of(&file) {
+        if self.capture_output(&file, &bytes) {
+            Ok(Outcome::Return(bytes.len() as i64))
+        } else if is_stream(&file) {
+            self.write_to_stream(call, &descriptor, &bytes)
+        } else {
+            self.execute_and_touch(call, &file, TimeChange::Content)
+        }
+    }
+
+    /// Takes the bytes, unless the file is neither the standard output nor the standard error.
+    pub(super) fn capture_output(&mut self, file: &FileStat, bytes: &[u8]) -> bool {
+        match self.streams.output_of(file) {
             Some(OutputStream::Stdout) if !self.launch.logs_stdout => {
-                self.output.stdout.extend(&bytes);
+                self.output.stdout.extend(bytes);
                 self.has_sent = true;
             }
-            Some(_) => self.output.stderr.extend(&bytes),
-            None if !is_stream(&file) => {
-                return self.execute_and_touch(call, &file, TimeChange::Content);
-            }
-            None => return self.write_to_stream(call, &descriptor, &bytes),
+            Some(_) => self.output.stderr.extend(bytes),
+            None => return false,
         }
-        Ok(Outcome::Return(bytes.len() as i64))
+        true
     }
 
     fn write_to_stream(&mut self, call: &Call, descriptor: &OwnedFd, bytes: &[u8]) -> CallResult {

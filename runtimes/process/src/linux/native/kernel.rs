@@ -173,3 +173,11 @@ pub(in crate::linux) fn semaphore_value(set: i32, index: u16) -> nix::Result<i32
     // SAFETY: With this command, the call takes only numbers.
     Errno::result(unsafe { libc::semctl(set, index.into(), libc::GETVAL) })
 }
+
+/// Copies up to `length` bytes from one pipe to another, without taking them and without a wait.
+pub(in crate::linux) fn tee(from: &OwnedFd, to: &OwnedFd, length: usize) -> nix::Result<usize> {
+    let (from, to) = (from.as_raw_fd(), to.as_raw_fd());
+    // SAFETY: The call takes only numbers.
+    let count = unsafe { libc::tee(from, to, length, libc::SPLICE_F_NONBLOCK) };
+    Ok(Errno::result(count)? as usize)
+}

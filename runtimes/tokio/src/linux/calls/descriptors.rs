@@ -1,10 +1,13 @@
 //! The calls that apply to every kind of descriptor.
 
+use seedbed_linux::files::FileControl;
 use seedbed_sim::{LogLevel, LogLine};
 
-use super::io::{DescriptionId, Io, Object};
-use super::{CallResult, Errno, not_simulated, pipes, sockets};
-use crate::linux::native::memory::{IoVector, Word};
+use super::files::description_of;
+use super::io::{Description, DescriptionId, Io, Object};
+use super::status::status_of;
+use super::{CallResult, Errno, not_simulated, pipes, signals, sockets};
+use crate::linux::native::memory::{HostedMemory, IoVector, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
 
@@ -25,7 +28,7 @@ pub(super) fn dispatch(
         libc::SYS_close => process.find(fd).and_then(|_| process.io.borrow_mut().close(fd)),
         libc::SYS_dup => duplicate(process, fd),
         libc::SYS_fcntl => control(process, fd, second.int(), third),
-        libc::SYS_ioctl => control_device(process, fd, second.size() as u32, third),
+        libc::SYS_ioctl => control_device(process, all),
         libc::SYS_pipe2 => pipes::open_pipe(process, all[0], second.int()),
         _ => return None,
     })
@@ -48,7 +51,7 @@ pub(super) fn blocking<T>(
         drop(io);
 
         if may_wait {
-            super::signals::check_restartable(thread)?;
+            signals::check_restartable(thread)?;
             thread.wait_for(Wait::Io, None);
         } else if !thread.count_poll() {
             return Err(Errno(libc::EAGAIN));
@@ -81,7 +84,7 @@ pub(super) fn read(thread: &Thread, fd: i32, buffer: &mut [u8]) -> CallResult {
     let id = thread.process.find(fd)?;
     let attempt = |io: &mut Io| match io.object(id)? {
         Object::Socket(_) => not_simulated("this way to read a socket"),
-        Object::Pipe(_) => io.read_pipe(id, buffer),
+        Object::Pipe(_) => io.read_pipe(id, buffer, false),
         Object::Counter(_) | Object::Timer => io.read_count(id, buffer),
         Object::Null => Ok(0),
         Object::Zero => {
@@ -99,7 +102,18 @@ pub(super) fn read(thread: &Thread, fd: i32, buffer: &mut [u8]) -> CallResult {
 
 pub(super) fn write(thread: &Thread, fd: i32, bytes: &[u8]) -> CallResult {
     let id = thread.process.find(fd)?;
-    let attempt = |io: &mut Io, bytes: &[u8]| match io.object(id)? {
+    let attempt = |io: &mut Io, bytes: &[u8]| try_write(thread, io, id, bytes);
+    thread.process.keeping_open(id, || write_fully(thread, id, bytes, attempt))
+}
+
+/// Writes the bytes that fit without a wait.
+pub(super) fn try_write(
+    thread: &Thread,
+    io: &mut Io,
+    id: DescriptionId,
+    bytes: &[u8],
+) -> CallResult {
+    let result = match io.object(id)? {
         Object::Socket(_) => not_simulated("this way to write to a socket"),
         Object::Pipe(_) => io.write_pipe(id, bytes),
         Object::Counter(_) => io.add_to_counter(id, bytes),
@@ -110,7 +124,10 @@ pub(super) fn write(thread: &Thread, fd: i32, bytes: &[u8]) -> CallResult {
         Object::Null | Object::Zero | Object::Random => Ok(bytes.len()),
         Object::File(_) | Object::Epoll | Object::Timer => Err(Errno(libc::EINVAL)),
     };
-    thread.process.keeping_open(id, || write_fully(thread, id, bytes, attempt))
+    if result == Err(Errno(libc::EPIPE)) {
+        signals::send(thread.process, Some(thread), libc::SIGPIPE)?;
+    }
+    result
 }
 
 /// Turns each complete line into a log line.
@@ -167,6 +184,19 @@ fn duplicate(process: &'static Process, fd: i32) -> CallResult {
     process.duplicate(process.find(fd)?)
 }
 
+impl Description {
+    /// The answer to `F_GETFL`.
+    pub(super) fn status_flags(&self) -> i32 {
+        let mode = match &self.object {
+            Object::File(file) => file.status_flags(),
+            Object::Pipe(end) if end.can_read => libc::O_RDONLY,
+            Object::Pipe(_) | Object::Console(_) => libc::O_WRONLY,
+            _ => libc::O_RDWR,
+        };
+        mode & !libc::O_NONBLOCK | if self.is_nonblocking { libc::O_NONBLOCK } else { 0 }
+    }
+}
+
 fn control(process: &'static Process, fd: i32, command: i32, argument: Word) -> CallResult {
     if matches!(command, libc::F_DUPFD | libc::F_DUPFD_CLOEXEC) {
         return duplicate(process, fd);
@@ -178,14 +208,7 @@ fn control(process: &'static Process, fd: i32, command: i32, argument: Word) -> 
         libc::F_GETFD => {
             return Ok(if io.inheritable.contains(&fd) { 0 } else { libc::FD_CLOEXEC as usize });
         }
-        libc::F_GETFL => {
-            let mode = match &description.object {
-                Object::File(file) => file.status_flags(),
-                _ => libc::O_RDWR,
-            };
-            let nonblocking = if description.is_nonblocking { libc::O_NONBLOCK } else { 0 };
-            return Ok((mode & !libc::O_NONBLOCK | nonblocking) as usize);
-        }
+        libc::F_GETFL => return Ok(description.status_flags() as usize),
         libc::F_SETFL if argument.int() & libc::O_ASYNC != 0 => not_simulated("`O_ASYNC`"),
         libc::F_SETFL => {
             if let Object::File(file) = &mut description.object {
@@ -200,15 +223,23 @@ fn control(process: &'static Process, fd: i32, command: i32, argument: Word) -> 
     Ok(0)
 }
 
-fn control_device(process: &Process, fd: i32, request: u32, argument: Word) -> CallResult {
-    let id = process.find(fd)?;
-    match request.into() {
-        libc::FIONBIO => {
-            process.io.borrow_mut().get(id)?.is_nonblocking = argument.read::<i32>()? != 0
+fn control_device(process: &Process, all: &[Word; 6]) -> CallResult {
+    let (fd, request, argument) = (all[0].int(), all[1].int(), all[2]);
+    let (id, file) = (process.find(fd)?, description_of(process, fd)?);
+    if let Some(file) = file {
+        file.require_open()?;
+    }
+    let status = status_of(process, fd)?;
+    match FileControl::answer(all.map(Word::bits), status.mode & libc::S_IFMT, &HostedMemory)? {
+        FileControl::ChangeDescriptor if request == libc::FIONBIO as i32 => {
+            process.io.borrow_mut().get(id)?.is_nonblocking = argument.read::<i32>()? != 0;
         }
-        libc::FIOCLEX | libc::FIONCLEX => {}
-        libc::TCGETS | libc::TIOCGWINSZ => return Err(Errno(libc::ENOTTY)),
-        _ => not_simulated(&format!("the request {request:#x} of `ioctl`")),
+        // `exec_flags` records the other changes.
+        FileControl::ChangeDescriptor | FileControl::Done => {}
+        FileControl::CountUnread => argument.write(match file {
+            Some(file) => status.length.wrapping_sub(file.position) as i32,
+            None => process.io.borrow_mut().unread_in_pipe(id)? as i32,
+        })?,
     }
     Ok(0)
 }

@@ -1,6 +1,6 @@
 //! The state of a process that concerns its disk.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_linux::errno::{CallError, CallResult as RuleResult};
 use seedbed_linux::exits::DiskTrouble;
@@ -27,6 +27,8 @@ pub(super) struct DiskState {
     pub(super) working_directory: Target,
     pub(super) umask: u32,
     pub(super) locks: BTreeMap<Target, LockTable>,
+    /// The descriptions through which a thread waits for a lock.
+    pub(super) lock_waiters: BTreeSet<DescriptionId>,
     /// Decides the order of listings. The first listing generates it.
     pub(super) listing_salt: Option<u64>,
     /// The inodes without a name. They take space until the process no longer uses them.
@@ -45,6 +47,7 @@ impl DiskState {
             mappings: Mappings::default(),
             umask: 0o022,
             locks: BTreeMap::new(),
+            lock_waiters: BTreeSet::new(),
             listing_salt: None,
             orphans: Vec::new(),
         }
@@ -72,14 +75,17 @@ impl MappingsHost for DiskAccess<'_> {
     }
 
     fn mapped_ranges(&self) -> Vec<MappedRange> {
-        let maps = std::fs::read("/proc/self/maps").expect("the machine has `/proc`");
-        let mut ranges = MappedRange::parse_all(&maps);
+        let mut ranges = mapped_ranges();
         // The filter passes `mprotect`, so each mapping can become writable at any time.
         for range in &mut ranges {
             range.is_writable = true;
         }
         ranges
     }
+}
+
+pub(super) fn mapped_ranges() -> Vec<MappedRange> {
+    MappedRange::parse_all(&std::fs::read("/proc/self/maps").expect("the machine has `/proc`"))
 }
 
 impl From<CallError> for Errno {
@@ -133,9 +139,13 @@ impl Process {
     /// Even a failed request may have changed the open file, so the caller checks the reply.
     pub(super) fn ask_disk(&self, request: DiskRequest) -> DiskReply {
         let (mut io, wall_ns) = (self.io.borrow_mut(), self.wall_clock());
+        // A file from `O_TMPFILE` has no descriptor yet.
+        let is_new =
+            matches!(&request, DiskRequest::Path(path) if path.action.opens_unnamed_file());
         let reply = io.disk.with_mappings(wall_ns, |mappings, host| mappings.ask(request, host));
-        if let Some(orphan) = reply.orphan {
-            io.disk.orphans.push(orphan);
+        io.disk.orphans.retain(|orphan| Some(*orphan) != reply.adopted);
+        io.disk.orphans.extend(reply.orphan);
+        if reply.orphan.is_some() && !is_new {
             io.free_orphans(wall_ns);
         }
         reply
@@ -159,9 +169,11 @@ impl Process {
     /// Passes a thread's stores on to the disk, before the outputs of its turn take effect.
     pub(crate) fn flush_mappings(&self) {
         // A thread that has ended the whole run may still borrow the descriptors.
-        if self.io.try_borrow_mut().is_ok()
-            && let Err(CallError::NotSimulated(feature)) =
-                self.with_mappings(|mappings, host| mappings.flush(host))
+        let Ok(mut io) = self.io.try_borrow_mut() else { return };
+        io.wake_lock_waiters();
+        drop(io);
+        if let Err(CallError::NotSimulated(feature)) =
+            self.with_mappings(|mappings, host| mappings.flush(host))
         {
             self.end(Ending::not_simulated(&feature));
         }

@@ -3,9 +3,8 @@
 use std::io::{Cursor, Read, Seek, SeekFrom};
 
 use libc::{EBADF, EINVAL, ESPIPE};
-use seedbed_linux::errno::CallResult as RuleResult;
-use seedbed_linux::files::{CopiedFile, CopyCaller, DiskReply, DiskRequest, FileDescription};
-use seedbed_linux::files::{Operation, Transfer, answer_without_support, copy};
+use seedbed_linux::files::{DiskReply, DiskRequest, FileDescription};
+use seedbed_linux::files::{Operation, Transfer};
 use syscalls::Sysno;
 
 use super::descriptors::{self, gather, scatter};
@@ -14,7 +13,7 @@ use super::io::{DescriptionId, Io, Object};
 use super::locate::Target;
 use super::proc_files::ProcFile;
 use super::status::{self, status_of};
-use super::{CallResult, Errno, locks, mappings, not_simulated};
+use super::{CallResult, Errno, copy, locks, mappings, not_simulated};
 use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::Thread;
@@ -37,7 +36,7 @@ pub(super) fn dispatch(
     }
     Some(match name {
         _ if READS.contains(&name) || WRITES.contains(&name) => match description_of(process, fd) {
-            Ok(Some(file)) => transfer(thread, name, *all, &file),
+            Ok(Some(_)) => transfer(thread, name, *all),
             Ok(None) => transfer_on_other(thread, name, all)?,
             Err(error) => Err(error),
         },
@@ -65,11 +64,10 @@ pub(super) fn dispatch(
             let _ = reply.and_then(|reply| wait_for_syncs(thread, reply.sync.as_slice()));
             Ok(0)
         }
-        Sysno::copy_file_range | Sysno::sendfile => {
-            let count = copy(name, arguments, &mut Copier(thread), &HostedMemory);
-            count.map(|count| count as usize).map_err(Errno::from)
+        Sysno::copy_file_range | Sysno::sendfile | Sysno::splice => {
+            copy::execute(thread, name, arguments)
         }
-        _ => Err(Errno(answer_without_support(name)?)),
+        _ => return None,
     })
 }
 
@@ -114,7 +112,7 @@ pub(super) fn description_of(process: &Process, fd: i32) -> CallResult<Option<Fi
     Ok(process.io.borrow_mut().file(id).ok().map(|file| file.description))
 }
 
-fn operate(process: &Process, fd: i32, operation: Operation) -> CallResult<DiskReply> {
+pub(super) fn operate(process: &Process, fd: i32, operation: Operation) -> CallResult<DiskReply> {
     let id = process.find(fd)?;
     let file = match (process.io.borrow_mut().object(id)?, &operation) {
         (Object::File(file), _) => file.clone(),
@@ -175,10 +173,10 @@ fn use_read_only(
     Ok(reply)
 }
 
-fn transfer(thread: &Thread, name: Sysno, all: [Word; 6], file: &FileDescription) -> CallResult {
+fn transfer(thread: &Thread, name: Sysno, all: [Word; 6]) -> CallResult {
     let [fd, mut buffers, count, ..] = all;
     let (fd, count) = (fd.int(), count.size());
-    let transfer = Transfer::decode(name, all.map(Word::bits), file, &HostedMemory)?;
+    let transfer = Transfer::decode(name, all.map(Word::bits), &HostedMemory)?;
     let read = |buffer: &mut [u8]| {
         let operation = Operation::Read(transfer, buffer.len() as u64);
         let bytes = operate(thread.process, fd, operation)?.bytes;
@@ -187,7 +185,12 @@ fn transfer(thread: &Thread, name: Sysno, all: [Word; 6], file: &FileDescription
     };
     let write = |bytes| operate_and_wait(thread, fd, Operation::Write(transfer, bytes));
     match name {
-        Sysno::read | Sysno::pread64 => read(buffers.bytes_mut(count)?),
+        Sysno::read | Sysno::pread64 => {
+            // A read touches only as much of its buffer as it fills.
+            let bytes = operate(thread.process, fd, Operation::Read(transfer, count as u64))?.bytes;
+            buffers.bytes_mut(bytes.len())?.copy_from_slice(&bytes);
+            Ok(bytes.len())
+        }
         Sysno::write | Sysno::pwrite64 => write(buffers.bytes(count)?.to_vec()),
         _ if READS.contains(&name) => scatter(buffers, count, read),
         _ => write(gather(buffers, count)?),
@@ -203,10 +206,9 @@ fn transfer_on_other(thread: &'static Thread, name: Sysno, all: &[Word; 6]) -> O
         Sysno::pwritev | Sysno::pwritev2 => libc::SYS_writev,
         _ => return None,
     };
-    let no_file = FileDescription::default();
     let is_device =
         status_of(thread.process, all[0].int()).ok()?.mode & libc::S_IFMT == libc::S_IFCHR;
-    match Transfer::decode(name, all.map(Word::bits), &no_file, &HostedMemory) {
+    match Transfer::decode(name, all.map(Word::bits), &HostedMemory) {
         Err(error) => Some(Err(error.into())),
         Ok(_) if is_device => descriptors::dispatch(thread, plain, all),
         Ok(Transfer { offset: Some(_), .. }) => Some(Err(Errno(ESPIPE))),
@@ -218,29 +220,4 @@ fn transfer_on_other(thread: &'static Thread, name: Sysno, all: &[Word; 6]) -> O
 /// Acts like `pread`.
 pub(super) fn read_at(process: &Process, fd: i32, offset: u64, length: u64) -> CallResult<Vec<u8>> {
     Ok(operate(process, fd, Operation::Read(Transfer::at(offset), length))?.bytes)
-}
-
-pub(super) struct Copier<'a>(pub(super) &'a Thread);
-
-impl CopyCaller for Copier<'_> {
-    fn describe(&mut self, fd: i32) -> RuleResult<CopiedFile> {
-        let status = status_of(self.0.process, fd)?;
-        let stream = FileDescription { flags: libc::O_RDWR, ..FileDescription::default() };
-        let description = description_of(self.0.process, fd)?.unwrap_or(stream);
-        let kind = status.mode & libc::S_IFMT;
-        Ok(CopiedFile { description, device: 0, kind, length: status.length })
-    }
-
-    fn read_at(&mut self, fd: i32, offset: u64, length: u64) -> RuleResult<Vec<u8>> {
-        Ok(read_at(self.0.process, fd, offset, length)?)
-    }
-
-    fn write_at(&mut self, fd: i32, offset: u64, bytes: Vec<u8>) -> RuleResult<u64> {
-        Ok(operate_and_wait(self.0, fd, Operation::Write(Transfer::at(offset), bytes))? as u64)
-    }
-
-    fn set_position(&mut self, fd: i32, position: u64) -> RuleResult {
-        let seek = Operation::Seek { offset: position as i64, whence: libc::SEEK_SET };
-        Ok(operate(self.0.process, fd, seek).map(drop)?)
-    }
 }

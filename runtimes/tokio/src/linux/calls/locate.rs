@@ -6,6 +6,7 @@
 //! |---|---|
 //! | [`SYSTEM_FOLDERS`] | the real files, read-only |
 //! | `/dev/null`, `/dev/zero`, `/dev/random`, `/dev/urandom` | simulated devices |
+//! | `/dev/stdin`, `/dev/stdout`, `/dev/stderr` | no input, and the log |
 //! | `/proc/self/fd/N`, `/dev/fd/N` | the open files |
 //! | the rest of `/proc` | generated texts |
 
@@ -13,7 +14,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use seedbed_linux::files::{PathArgument, Place, SYMBOLIC_LINKS_MAX};
+use seedbed_linux::files::{PathArgument, Place, SYMBOLIC_LINKS_MAX, open_terminal};
 
 use super::io::Object;
 use super::proc_files::{self, ProcFile};
@@ -99,8 +100,15 @@ fn outside_disk(process: &Process, path: &[u8]) -> Option<CallResult<Location>> 
     if let Ok(name) = path.strip_prefix("/proc") {
         return Some(proc_files::find(process, &name.to_string_lossy()).map(Location::Proc));
     }
+    if let Some(error) = open_terminal(path.as_os_str().as_bytes()) {
+        return Some(Err(error.into()));
+    }
+    if path.starts_with("/dev/shm") || path.starts_with("/dev/full") {
+        not_simulated(&format!("`{}`", path.display()));
+    }
     Some(Ok(match path.as_os_str().as_bytes() {
-        b"/dev/null" => Location::Device(Object::Null),
+        b"/dev/stdout" | b"/dev/stderr" => Location::Device(Object::Console(Vec::new())),
+        b"/dev/null" | b"/dev/stdin" => Location::Device(Object::Null),
         b"/dev/zero" => Location::Device(Object::Zero),
         b"/dev/random" | b"/dev/urandom" => Location::Device(Object::Random),
         _ if SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder)) => Location::System(path),

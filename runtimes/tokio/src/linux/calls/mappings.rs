@@ -2,17 +2,19 @@
 
 use std::fs::File;
 use std::os::fd::AsRawFd;
+use std::os::unix::fs::{FileExt, MetadataExt};
 
 use rustix::fs::{MemfdFlags, memfd_create};
 use seedbed_linux::files::{FileDescription, Mappings, MappingsHost};
 
 use super::disk::wait_for_syncs;
 use super::files::{OpenFile, read_at};
-use super::io::{FIRST_DESCRIPTOR, Object};
+use super::io::{DescriptionId, FIRST_DESCRIPTOR, Object};
 use super::locate::Target;
+use super::locks::MappedDescription;
 use super::status::status_of;
 use super::{CallResult, Errno, not_simulated, paths};
-use crate::linux::native::memory::{Word, map_for_file, map_mirror, page_bytes};
+use crate::linux::native::memory::{Word, map_mirror, page_bytes};
 use crate::linux::process::Process;
 use crate::linux::thread::Thread;
 
@@ -39,7 +41,7 @@ pub(super) fn map(process: &Process, all: [Word; 6]) -> CallResult {
             return Err(Errno(libc::ENODEV));
         }
         if is_shared && matches!(target, Target::Disk(_)) {
-            return map_shared(process, *description, all);
+            return map_shared(process, id, *description, all);
         }
     }
 
@@ -51,27 +53,57 @@ pub(super) fn map(process: &Process, all: [Word; 6]) -> CallResult {
         Some(_) => read_at(process, fd, offset, (len as u64).next_multiple_of(page_bytes()))?,
         None => Vec::new(),
     };
-    map_for_file(len, &bytes, protection.int())
+    let copy = file_in_memory()?;
+    copy.set_len(len as u64).map_err(|_| Errno(libc::ENOMEM))?;
+    copy.write_all_at(&bytes, 0)?;
+    map_real_file(process, id, all, &copy, 0)
 }
 
-fn map_shared(process: &Process, file: FileDescription, all: [Word; 6]) -> CallResult {
+fn file_in_memory() -> std::io::Result<File> {
+    Ok(memfd_create("mirror", MemfdFlags::CLOEXEC)?.into())
+}
+
+fn map_real_file(
+    process: &Process,
+    id: DescriptionId,
+    all: [Word; 6],
+    real: &File,
+    offset: u64,
+) -> CallResult {
+    if real.as_raw_fd() >= FIRST_DESCRIPTOR {
+        not_simulated("shared mappings of about 250 files at once");
+    }
+    let (start, status) = (map_mirror(all, real, offset)?, real.metadata()?);
+    let addresses = start as u64..start as u64 + all[1].bits().next_multiple_of(page_bytes());
+    let mapping = MappedDescription { id, file: [status.dev(), status.ino()], addresses };
+    process.io.borrow_mut().note_mapping(mapping);
+    Ok(start)
+}
+
+fn map_shared(
+    process: &Process,
+    id: DescriptionId,
+    file: FileDescription,
+    all: [Word; 6],
+) -> CallResult {
     if process.io.borrow().disk.mappings.mirror(file.inode).is_none() {
         close_mirrors_of_earlier_boots(process);
         let path = paths::path_of(process, Target::Disk(file.inode));
         let name = path.map_or("a removed file".into(), |path| path.escape_ascii().to_string());
-        let mirror = memfd_create("mirror", MemfdFlags::CLOEXEC).map_err(std::io::Error::from)?;
-        process.with_mappings(|all, host| all.add(file.inode, mirror.into(), name, host))?;
+        let mirror = file_in_memory()?;
+        process.with_mappings(|all, host| all.add(file.inode, mirror, name, host))?;
     }
-    let mappings = &mut process.io.borrow_mut().disk.mappings;
-    mappings.share(file, true);
-    let mirror = mappings.mirror(file.inode).expect("the file has a mirror");
+    let mut io = process.io.borrow_mut();
+    io.disk.mappings.share(file, true);
+    let mirror = io.disk.mappings.mirror(file.inode).expect("the file has a mirror");
     // With a read-only descriptor, the real kernel refuses a later `mprotect`.
-    let read_only = File::open(format!("/proc/self/fd/{}", mirror.as_raw_fd()))?;
-    let mirror = if file.can_write() { mirror } else { &read_only };
-    if mirror.as_raw_fd() >= FIRST_DESCRIPTOR {
-        not_simulated("shared mappings of about 250 files at once");
-    }
-    map_mirror(all, mirror)
+    let mirror = if file.can_write() {
+        mirror.try_clone()?
+    } else {
+        File::open(format!("/proc/self/fd/{}", mirror.as_raw_fd()))?
+    };
+    drop(io);
+    map_real_file(process, id, all, &mirror, all[5].bits())
 }
 
 /// A crash frees nothing, and each mirror has a real descriptor.

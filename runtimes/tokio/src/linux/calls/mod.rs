@@ -4,6 +4,7 @@
 //! that [`dispatch`] does not list ends the run as unknown. To add one, list it there, and compare
 //! it with the real system in `runtimes/conformance`.
 
+mod copy;
 mod descriptors;
 mod disk;
 mod exec_flags;
@@ -76,9 +77,6 @@ pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
         }
         let result = dispatch(thread, number, arguments)
             .and_then(|result| exec_flags::record(thread.process, number, arguments, result));
-        if number == libc::SYS_splice {
-            thread.process.refusals.borrow_mut().push("splice".to_owned());
-        }
         sockets::await_local_delivery(thread);
         signals::deliver(thread);
         if may_switch {

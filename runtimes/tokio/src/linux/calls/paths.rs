@@ -4,7 +4,7 @@ use std::os::unix::ffi::OsStringExt;
 
 use libc::{AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW, EINVAL, ENOENT, ENOTDIR, S_IFDIR};
 use seedbed_linux::files::{Action, DiskReply, DiskRequest, FileDescription, LastLink};
-use seedbed_linux::files::{PathArgument, PathCall, PathRequest, Place};
+use seedbed_linux::files::{PathArgument, PathCall, PathRequest, Place, XattrCall};
 use syscalls::Sysno;
 
 use super::files::{OpenFile, description_of};
@@ -43,6 +43,9 @@ pub(super) fn dispatch(
         }
         _ => {
             let (name, arguments) = (Sysno::new(number as usize)?, all.map(Word::bits));
+            if let Some(call) = XattrCall::decode(name, arguments, &HostedMemory).transpose() {
+                return Some(call.map_err(Errno::from).and_then(|call| use_xattrs(process, &call)));
+            }
             let call = PathCall::decode(name, arguments, &HostedMemory).transpose()?;
             call.map_err(Errno::from).and_then(|call| execute(process, &call))
         }
@@ -74,12 +77,30 @@ fn on_disk(process: &Process, call: &PathCall) -> CallResult<DiskReply> {
     Ok(process.ask_disk(DiskRequest::Path(request)).checked()?)
 }
 
-fn execute(process: &'static Process, call: &PathCall) -> CallResult {
-    if call.path.needs_open_file
-        && let Some(file) = description_of(process, call.path.base)?
+fn require_open_base(process: &Process, path: &PathArgument) -> CallResult<()> {
+    if path.needs_open_file
+        && let Some(file) = description_of(process, path.base)?
     {
         file.require_open()?;
     }
+    Ok(())
+}
+
+fn use_xattrs(process: &Process, call: &XattrCall) -> CallResult {
+    require_open_base(process, &call.path)?;
+    let answer = match locate(process, &call.path)? {
+        Location::Disk(place) => {
+            let inode = process.io.borrow().disk.volume.existing(&place)?;
+            process.ask_disk(DiskRequest::Xattr(inode, call.request.clone())).checked()?.bytes
+        }
+        Location::System(path) if !path.exists() => return Err(Errno(ENOENT)),
+        _ => call.request.answer_outside_disk()?,
+    };
+    Ok(call.finish(&answer, &HostedMemory)?)
+}
+
+fn execute(process: &'static Process, call: &PathCall) -> CallResult {
+    require_open_base(process, &call.path)?;
     let Action::Open { flags, .. } = call.action else { return on_disk(process, call).map(|_| 0) };
     let only_reads = flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) == 0;
     let object = match locate(process, &call.path)? {

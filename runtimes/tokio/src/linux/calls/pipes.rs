@@ -13,15 +13,19 @@ use crate::linux::process::Process;
 
 /// The capacity of a pipe on Linux.
 const PIPE_BYTES: usize = 64 << 10;
+/// No inode on the disk has such a number.
+const FIRST_INODE: u64 = 1 << 40;
 
 #[derive(Default)]
 pub(super) struct PipeEnd {
+    /// The number that `stat` reports for both ends.
+    pub(super) inode: u64,
     /// `None` once the other end is closed.
     peer: Option<DescriptionId>,
     input: VecDeque<u8>,
     /// Whether the other end has finished writing.
     is_at_eof: bool,
-    can_read: bool,
+    pub(super) can_read: bool,
     can_write: bool,
 }
 
@@ -37,8 +41,11 @@ pub(super) fn open_pipe(process: &'static Process, out: Word, flags: i32) -> Cal
     let [first, second] =
         [reader, writer].map(|end| process.open(Object::Pipe(end), is_nonblocking));
     let mut io = process.io.borrow_mut();
-    io.pipe_end(first)?.peer = Some(second);
-    io.pipe_end(second)?.peer = Some(first);
+    for (own, peer) in [(first, second), (second, first)] {
+        let end = io.pipe_end(own)?;
+        end.peer = Some(peer);
+        end.inode = FIRST_INODE + first.descriptor() as u64;
+    }
     out.write([first, second].map(|id| id.descriptor() as i32))?;
     Ok(0)
 }
@@ -51,7 +58,20 @@ impl Io {
         }
     }
 
-    pub(super) fn read_pipe(&mut self, id: DescriptionId, buffer: &mut [u8]) -> CallResult {
+    /// The bytes in a pipe, for either of its ends.
+    pub(super) fn unread_in_pipe(&mut self, id: DescriptionId) -> CallResult {
+        let Ok(end) = self.pipe_end(id) else { return Ok(0) };
+        let reader = end.peer.filter(|_| end.can_write).unwrap_or(id);
+        Ok(self.pipe_end(reader)?.input.len())
+    }
+
+    /// With `peeks`, the bytes stay in the pipe.
+    pub(super) fn read_pipe(
+        &mut self,
+        id: DescriptionId,
+        buffer: &mut [u8],
+        peeks: bool,
+    ) -> CallResult {
         let end = self.pipe_end(id)?;
         if !end.can_read {
             return Err(Errno(libc::EBADF));
@@ -60,8 +80,12 @@ impl Io {
             return Err(Errno(libc::EAGAIN));
         }
         // A short read tells tokio that the pipe is empty, so it must not stop at the ring's seam.
-        end.input.make_contiguous();
-        let count = end.input.read(buffer).expect("reading from memory cannot fail");
+        let mut input: &[u8] = end.input.make_contiguous();
+        let count = input.read(buffer).expect("reading from memory cannot fail");
+        if peeks {
+            return Ok(count);
+        }
+        end.input.drain(..count);
         if let Some(peer) = end.peer {
             self.signal(peer);
         }

@@ -11,7 +11,7 @@ use seedbed_linux::sockets::{
 };
 use seedbed_sim::sockets::address_of;
 
-use super::files::Copier;
+use super::copy::Copier;
 use super::io::{DescriptionId, Io, Object};
 use super::{CallResult, Errno, fail_call, not_simulated, paths, signals};
 use crate::linux::native::memory::{HostedMemory, Word};
@@ -112,11 +112,11 @@ impl Io {
 }
 
 fn send_file(
-    thread: &Thread,
+    thread: &'static Thread,
     call: &mut SocketCall<'_>,
     arguments: [u64; 6],
 ) -> errno::CallResult<Attempt> {
-    let files = &mut Copier(thread);
+    let files = &mut Copier::new(thread);
     while let Some(part) = SentPart::read(arguments, call.done, files, &HostedMemory)? {
         let start = call.done;
         let attempt = call.send_bytes(&part.bytes)?;
@@ -128,6 +128,51 @@ fn send_file(
     Ok(Attempt::Done(call.done))
 }
 
+/// Repeats an attempt while it waits. The attempt records its progress, which a signal returns.
+pub(super) fn repeat_attempt(
+    thread: &Thread,
+    mut attempt: impl FnMut(&mut usize) -> errno::CallResult<Attempt>,
+) -> CallResult {
+    let (process, start) = (thread.process, thread.process.now());
+    let (mut done, mut has_slept) = (0, false);
+    loop {
+        match attempt(&mut done) {
+            Ok(Attempt::Done(result)) => return Ok(result),
+            Ok(Attempt::Waits { timeout_ns, expired }) => {
+                let deadline = timeout_ns.map(|timeout| start.saturating_add(timeout));
+                if deadline.is_some_and(|deadline| process.now() >= deadline) {
+                    return expired.or_else(fail_call);
+                }
+                match (done, deadline) {
+                    (0, None) => signals::check_restartable(thread)?,
+                    (0, Some(_)) => signals::check(thread)?,
+                    (done, _) if signals::check(thread).is_err() => return Ok(done),
+                    _ => {}
+                }
+                thread.wait_for(Wait::Io, deadline);
+            }
+            // An event during the sleep must not be lost on an edge-triggered reader.
+            Err(CallError::Errno(libc::EAGAIN)) if !has_slept && thread.count_poll() => {
+                has_slept = true
+            }
+            Err(error) => return fail_call(error),
+        }
+    }
+}
+
+/// Runs a part of a call without a wait. Returns `None` if the description is not a socket.
+pub(super) fn with_socket<T>(
+    thread: &'static Thread,
+    id: DescriptionId,
+    action: impl FnOnce(&mut SocketCall<'_>) -> T,
+) -> Option<T> {
+    let Ok(&mut Object::Socket(handle)) = thread.process.io.borrow_mut().object(id) else {
+        return None;
+    };
+    let socket = &mut HostedSocket { thread, id, handle };
+    Some(action(&mut SocketCall { memory: &HostedMemory, socket, is_nonblocking: true, done: 0 }))
+}
+
 /// The socket of one call.
 struct HostedSocket {
     thread: &'static Thread,
@@ -137,38 +182,17 @@ struct HostedSocket {
 
 impl HostedSocket {
     fn run(&mut self, number: i64, arguments: [u64; 6]) -> CallResult {
-        let (thread, process) = (self.thread, self.thread.process);
-        let (start, is_nonblocking) =
-            (process.now(), process.io.borrow_mut().get(self.id)?.is_nonblocking);
+        let thread = self.thread;
+        let is_nonblocking = thread.process.io.borrow_mut().get(self.id)?.is_nonblocking;
         let mut call = SocketCall { memory: &HostedMemory, socket: self, is_nonblocking, done: 0 };
-        let mut has_slept = false;
-        loop {
+        repeat_attempt(thread, |done| {
             let attempt = match number {
                 SENDFILE => send_file(thread, &mut call, arguments),
                 _ => call.attempt(number, arguments),
             };
-            match attempt {
-                Ok(Attempt::Done(result)) => return Ok(result),
-                Ok(Attempt::Waits { timeout_ns, expired }) => {
-                    let deadline = timeout_ns.map(|timeout| start.saturating_add(timeout));
-                    if deadline.is_some_and(|deadline| process.now() >= deadline) {
-                        return expired.or_else(fail_call);
-                    }
-                    match (call.done, deadline) {
-                        (0, None) => signals::check_restartable(thread)?,
-                        (0, Some(_)) => signals::check(thread)?,
-                        (done, _) if signals::check(thread).is_err() => return Ok(done),
-                        _ => {}
-                    }
-                    thread.wait_for(Wait::Io, deadline);
-                }
-                // An event during the sleep must not be lost on an edge-triggered reader.
-                Err(CallError::Errno(libc::EAGAIN)) if !has_slept && thread.count_poll() => {
-                    has_slept = true
-                }
-                Err(error) => return fail_call(error),
-            }
-        }
+            *done = call.done;
+            attempt
+        })
     }
 
     fn answer(&self, request: Request) -> errno::CallResult<Reply> {

@@ -53,7 +53,8 @@ pub(super) fn status_of(process: &Process, fd: i32) -> CallResult<FileStatus> {
     let target = match process.io.borrow_mut().object(id)? {
         Object::File(file) => file.target.clone(),
         Object::Socket(..) => return Ok(special(libc::S_IFSOCK)),
-        Object::Pipe(_) | Object::Console(_) => return Ok(special(libc::S_IFIFO)),
+        Object::Pipe(end) => return Ok(FileStatus { inode: end.inode, ..special(libc::S_IFIFO) }),
+        Object::Console(_) => return Ok(special(libc::S_IFIFO)),
         _ => return Ok(special(libc::S_IFCHR)),
     };
     status_of_location(process, target.into())

@@ -162,24 +162,13 @@ pub(super) fn map_anonymous(address: usize, len: usize, flags: i32) -> Option<us
     (start != libc::MAP_FAILED).then_some(start as usize)
 }
 
-/// Returns new memory for a private `mmap` of a file. The hosted code unmaps it.
-pub(crate) fn map_for_file(len: usize, content: &[u8], protection: i32) -> CallResult {
-    let len = len.max(content.len());
-    let start = map_anonymous(0, len, 0).ok_or(Errno(libc::ENOMEM))?;
-    Word(start).bytes_mut(content.len())?.copy_from_slice(content);
-    // SAFETY: No other code knows this memory yet.
-    match unsafe { libc::mprotect(start as _, len, protection) } {
-        0 => Ok(start),
-        _ => Err(Errno(libc::EINVAL)),
-    }
-}
-
-/// Executes a shared `mmap` with these arguments, but for the file's mirror.
-pub(crate) fn map_mirror(arguments: [Word; 6], mirror: &File) -> CallResult {
-    let [address, len, protection, flags, _, offset] = arguments;
-    let (flags, fd) = (flags.int() | libc::MAP_SHARED_VALIDATE, mirror.as_raw_fd());
+/// Executes an `mmap` with these arguments, but for a real file in memory.
+pub(crate) fn map_mirror(arguments: [Word; 6], mirror: &File, offset: u64) -> CallResult {
+    let [address, len, protection, flags, ..] = arguments;
+    // The filter passes only this bit. It turns `MAP_SHARED` into `MAP_SHARED_VALIDATE`.
+    let (flags, fd) = (flags.int() | libc::MAP_PRIVATE, mirror.as_raw_fd());
     // SAFETY: The caller of the system call has asked for a mapping at this place.
-    match unsafe { libc::mmap(address.0 as _, len.0, protection.int(), flags, fd, offset.0 as _) } {
+    match unsafe { libc::mmap(address.0 as _, len.0, protection.int(), flags, fd, offset as _) } {
         libc::MAP_FAILED => Err(std::io::Error::last_os_error().into()),
         start => Ok(start as usize),
     }

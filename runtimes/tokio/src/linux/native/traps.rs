@@ -41,6 +41,7 @@ const SIMULATOR_CALLS: &[i64] = &[
     libc::SYS_clock_gettime,
     libc::SYS_close,
     libc::SYS_exit_group,
+    libc::SYS_fallocate,
     libc::SYS_fcntl,
     libc::SYS_fstat,
     libc::SYS_ftruncate,
@@ -204,11 +205,16 @@ extern "C" fn on_system_call(_: c_int, _: *mut siginfo_t, context: *mut c_void) 
 /// Ends the hosted thread. In any other code, the fault repeats and ends the process.
 extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, _: *mut c_void) {
     let Some(thread) = Thread::current() else { return };
+    let is_in_call = Mode::current() == Mode::Simulator;
     Mode::Simulator.enter();
     // SAFETY: The kernel passes the address of each of these faults.
     let address = unsafe { (*info).si_addr() } as usize;
     let problem = match signal {
         _ if fiber::is_in_guard(address) => "a thread has overflowed its stack",
+        // Linux would fail the call with `EFAULT`, but its handler cannot go on.
+        libc::SIGSEGV | libc::SIGBUS if is_in_call => {
+            thread.end_process(Ending::not_simulated(seedbed_linux::memory::BAD_ADDRESS))
+        }
         libc::SIGSEGV | libc::SIGBUS => "a thread has accessed invalid memory",
         _ => "a thread has executed an invalid instruction",
     };

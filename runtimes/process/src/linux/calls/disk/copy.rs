@@ -1,4 +1,4 @@
-//! Copies between two files, of which each may be on the simulated disk.
+//! Copies between two descriptors, of which each may be a file on the simulated disk.
 
 use std::os::fd::OwnedFd;
 
@@ -6,8 +6,10 @@ use nix::sys::stat::{FileStat, fstat};
 use nix::sys::uio::{pread, pwrite};
 use nix::unistd::{Whence, lseek};
 use seedbed_linux::errno::CallResult as RuleResult;
-use seedbed_linux::files::{CopiedFile, CopyCaller, Operation, TimeChange, Transfer, copy};
-use syscalls::Sysno;
+use seedbed_linux::files::{
+    CopiedFile, CopyCaller, Operation, Splice, SpliceCaller, TimeChange, Transfer, copy,
+};
+use seedbed_linux::sockets::Attempt;
 
 use super::data::real_description;
 use super::{as_rule, kind_of};
@@ -66,24 +68,46 @@ impl CopyCaller for Copier<'_> {
     }
 }
 
+impl SpliceCaller for Copier<'_> {
+    fn receive(&mut self, number: i32, length: usize, peeks: bool) -> RuleResult<Vec<u8>> {
+        self.with_file(number, |copier, stream, file| {
+            copier.supervisor.receive_spliced(copier.call, stream, file, length, peeks)
+        })
+    }
+
+    fn send(&mut self, number: i32, bytes: &[u8]) -> RuleResult<usize> {
+        self.with_file(number, |copier, stream, file| {
+            copier.supervisor.send_spliced(copier.call, stream, file, bytes)
+        })
+    }
+
+    fn timeout_ns(&mut self, number: i32, sends: bool) -> RuleResult<Option<u64>> {
+        self.with_file(number, |copier, socket, file| {
+            copier.supervisor.timeout_of_socket(socket, file, sends)
+        })
+    }
+}
+
 impl Supervisor {
     pub(in crate::linux::calls) fn copier<'a>(&'a mut self, call: &'a Call) -> impl CopyCaller {
         Copier { supervisor: self, call, sync: None }
     }
 
     pub(super) fn copy_between_files(&mut self, call: &Call) -> CallResult {
-        // The call fails with `EINVAL`. Linux allows it, so a program without a fallback is not to
-        // blame.
-        if call.name == Sysno::sendfile
-            && kind_of(&fstat(self.borrow(call, call.arguments[0])?)?) != nix::libc::S_IFREG
-        {
-            self.output.refused_calls.push("sendfile to a pipe or a device".to_owned());
-        }
+        let Call { name, arguments, thread, .. } = *call;
         let mut copier = Copier { supervisor: self, call, sync: None };
-        let result = copy(call.name, call.arguments, &mut copier, &call.thread);
+        let result =
+            Splice::decode(name, arguments, &mut copier, &thread).and_then(|splice| match splice {
+                Some(splice) => splice.attempt(&mut copier, &thread),
+                None => Ok(Attempt::Done(copy(name, arguments, &mut copier, &thread)? as usize)),
+            });
         let sync = copier.sync;
-        let count = self.file_result(result)?;
-        self.return_after_syncs(call, count, sync.as_slice())
+        match result {
+            Ok(Attempt::Done(count)) => {
+                self.return_after_syncs(call, count as u64, sync.as_slice())
+            }
+            other => self.conclude_attempt(call, other),
+        }
     }
 
     /// Acts like `pread`, for a regular file on any mount.

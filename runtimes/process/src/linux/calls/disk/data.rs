@@ -11,7 +11,7 @@ use seedbed_linux::files::{TimeChange, Transfer};
 use syscalls::Sysno;
 
 use super::kind_of;
-use crate::linux::calls::transfer::{buffers_of, flags_of, scatter};
+use crate::linux::calls::transfer::{buffers_of, flags_of};
 use crate::linux::calls::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::native::file_tag;
 use crate::linux::queries::FinishedSync;
@@ -108,9 +108,9 @@ impl Supervisor {
         }
     }
 
-    fn transfer_of(&mut self, call: &Call, file: &DataFile<'_>) -> nix::Result<Transfer> {
+    fn transfer_of(&mut self, call: &Call) -> nix::Result<Transfer> {
         let Call { name, arguments, thread, .. } = *call;
-        self.file_result(Transfer::decode(name, arguments, &file.description, &thread))
+        self.file_result(Transfer::decode(name, arguments, &thread))
     }
 
     pub(in crate::linux::calls) fn read_data(
@@ -120,10 +120,10 @@ impl Supervisor {
         file: &FileStat,
     ) -> CallResult {
         let file = self.data_file(descriptor, file)?;
-        let (transfer, buffers) = (self.transfer_of(call, &file)?, buffers_of(call)?);
+        let (transfer, buffers) = (self.transfer_of(call)?, buffers_of(call)?);
         let length = buffers.iter().map(|buffer| buffer.length).sum();
         let bytes = self.operate(&file, Operation::Read(transfer, length))?.bytes;
-        scatter(call, &buffers, 0, &bytes)?;
+        self.scatter(call, &buffers, &bytes)?;
         Ok(Outcome::Return(bytes.len() as i64))
     }
 
@@ -135,7 +135,7 @@ impl Supervisor {
         bytes: Vec<u8>,
     ) -> CallResult {
         let file = self.data_file(descriptor, file)?;
-        let transfer = self.transfer_of(call, &file)?;
+        let transfer = self.transfer_of(call)?;
         let reply = self.operate(&file, Operation::Write(transfer, bytes))?;
         self.return_after_syncs(call, reply.value, reply.sync.as_slice())
     }

@@ -87,6 +87,29 @@ impl Located {
     }
 }
 
+/// The absolute path without links that a path means. Its last names need not exist.
+pub(in crate::linux::calls) fn canonical_path(
+    call: &Call,
+    base: i32,
+    path: &[u8],
+    follows: bool,
+) -> Option<PathBuf> {
+    let [folder, last] = split_path(path);
+    let (mut resolved, name) = match PathWalk::start(call, base, path, follows) {
+        Ok(found) => (own_path(&found.anchor).read_link().ok()?, found.name),
+        Err(Errno::ENOENT) if folder.len() < path.len() => {
+            (canonical_path(call, base, folder, true)?, last.to_vec())
+        }
+        Err(_) => return None,
+    };
+    match &name[..] {
+        b"" | b"." => {}
+        b".." => _ = resolved.pop(),
+        name => resolved.push(OsStr::from_bytes(name)),
+    }
+    Some(resolved)
+}
+
 /// One lookup. The real kernel may not follow links for the supervisor, because any of them may
 /// lead through `/proc/self`. The walk holds descriptors, because a folder may have no usable path.
 struct PathWalk<'a> {

@@ -1,4 +1,4 @@
-//! `flock` and `fcntl`. The real kernel keeps the locks, but the supervisor does the waiting.
+//! `flock`, `fcntl` and `ioctl`. The real kernel keeps the locks, but the supervisor waits.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
@@ -9,15 +9,16 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::libc;
 use nix::sys::stat::{FileStat, fstat};
-use seedbed_linux::files::{LockKind, RangeLock};
+use seedbed_linux::files::{FileControl, LockKind, RangeLock};
 use syscalls::Sysno;
 
 use super::data::real_description;
+use super::kind_of;
 use crate::linux::calls::transfer::flags_of;
-use crate::linux::calls::{Call, CallResult, Outcome};
+use crate::linux::calls::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::native::{file_tag, kernel};
 use crate::linux::supervisor::Supervisor;
-use crate::linux::thread::ThreadState;
+use crate::linux::thread::{ThreadState, Wait};
 use crate::linux::tracee::{Registers, Tracee};
 
 /// The flag of `F_NOTIFY` that selects no event.
@@ -76,9 +77,32 @@ impl Supervisor {
             _ => return self.pass_with_change(),
         };
         match attempt {
-            Err(TryLockError::WouldBlock) => Ok(Outcome::Block(self.any_change())),
+            Err(TryLockError::WouldBlock) => Ok(self.wait_for_release(call, &fstat(&file)?)),
             // The real call now succeeds at once, or reports the same error.
             Ok(()) | Err(TryLockError::Error(_)) => self.pass_with_change(),
+        }
+    }
+
+    /// A mapping keeps its open file, and so the locks of that file. `munmap` does not stop.
+    fn wait_for_release(&self, call: &Call, file: &FileStat) -> Outcome {
+        let was_mapped =
+            matches!(self.threads[&call.thread].state, ThreadState::Blocked(Wait::Turn { .. }));
+        if was_mapped || self.is_mapped(file) {
+            return Outcome::Block(Wait::Turn { turn: self.turn });
+        }
+        Outcome::Block(self.any_change())
+    }
+
+    /// Handles `ioctl`, unless the descriptor is a socket.
+    pub(super) fn control_device(&mut self, call: &Call) -> CallResult {
+        let descriptor = self.borrow(call, call.arguments[0])?;
+        if flags_of(&descriptor)?.contains(OFlag::O_PATH) {
+            return Err(Errno::EBADF);
+        }
+        let kind = kind_of(&fstat(descriptor)?);
+        match self.file_result(FileControl::answer(call.arguments, kind, &call.thread))? {
+            FileControl::Done => SUCCESS,
+            FileControl::ChangeDescriptor | FileControl::CountUnread => Ok(Outcome::Pass),
         }
     }
 
@@ -111,19 +135,21 @@ impl Supervisor {
         if let Some(request) = self.lock_request(call.thread)
             && request.lock.kind != LockKind::Unlocked
         {
+            let mut conflict = request.lock.encode(0);
+            fcntl(&request.descriptor, FcntlArg::F_OFD_GETLK(&mut conflict))?;
+            let has_conflict = i32::from(conflict.l_type) != libc::F_UNLCK;
             let must_wait = if call.arguments[1] as i32 == libc::F_OFD_SETLKW {
-                let mut conflict = request.lock.encode(0);
-                fcntl(&request.descriptor, FcntlArg::F_OFD_GETLK(&mut conflict))?;
-                i32::from(conflict.l_type) != libc::F_UNLCK
+                has_conflict
             } else {
                 let obstacles = self.obstacles(call.process, &request);
                 if self.closes_cycle(call.process, &obstacles) {
                     return Err(Errno::EDEADLK);
                 }
-                !obstacles.is_empty()
+                // No descriptor shows the lock of an open file that is only mapped.
+                !obstacles.is_empty() || (has_conflict && conflict.l_pid == -1)
             };
             if must_wait {
-                return Ok(Outcome::Block(self.any_change()));
+                return Ok(self.wait_for_release(call, &request.file));
             }
         }
         self.pass_with_change()

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::stat::fstat;
+use nix::sys::stat::{FileStat, fstat};
 use seedbed_linux::files::{DiskReply, DiskRequest, MappedRange, Mappings, MappingsHost};
 use seedbed_linux::files::{PathArgument, file_time};
 use seedbed_sim::disk::FileTime;
@@ -60,6 +60,11 @@ impl Supervisor {
         let now = file_time(self.clock.read(libc::CLOCK_REALTIME));
         let mut access = DiskAccess { node: &mut self.node, processes: &self.processes, now };
         action(&mut self.data.mappings, &mut access)
+    }
+
+    pub(super) fn is_mapped(&self, file: &FileStat) -> bool {
+        let mut ranges = self.processes.keys().flat_map(|process| ranges_of(*process));
+        ranges.any(|range| range.shows([file.st_dev, file.st_ino], &(0..u64::MAX)))
     }
 
     pub(super) fn ask_disk(&mut self, request: DiskRequest) -> DiskReply {

@@ -18,6 +18,7 @@ mod mirror;
 mod names;
 mod outside;
 mod status;
+mod xattrs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -32,10 +33,11 @@ use nix::libc;
 use nix::sys::stat::{FileStat, fstat};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use seedbed_linux::errno::{CallError, CallResult as RuleResult};
-use seedbed_linux::files::{CallerMemory, Mappings, Operation, PathCall, answer_without_support};
+use seedbed_linux::files::{CallerMemory, Mappings, Operation, PathCall, XattrCall};
 use seedbed_sim::disk::FileTimes;
 use syscalls::Sysno;
 
+pub(super) use self::locate::canonical_path;
 use super::transfer::WRITES;
 use super::{Call, CallResult};
 use crate::linux::native::kernel;
@@ -135,18 +137,21 @@ impl Supervisor {
         if let Some(operation) = Operation::decode(call.name, call.arguments) {
             return Some(self.use_descriptor(call, operation));
         }
-        if let Some(code) = answer_without_support(call.name) {
-            // Most real files allow this call, so a program without a fallback is not to blame.
-            if call.name == Sysno::splice {
-                self.output.refused_calls.push("splice".to_owned());
-            }
-            return Some(Err(Errno::from_raw(code)));
+        if let Some(decoded) =
+            XattrCall::decode(call.name, call.arguments, &call.thread).transpose()
+        {
+            return Some(
+                self.file_result(decoded).and_then(|decoded| self.use_xattrs(call, &decoded)),
+            );
         }
         Some(match call.name {
             Sysno::preadv2 | Sysno::pwritev2 => self.transfer_with_flags(call),
-            Sysno::copy_file_range | Sysno::sendfile => self.copy_between_files(call),
+            Sysno::copy_file_range | Sysno::sendfile | Sysno::splice => {
+                self.copy_between_files(call)
+            }
             Sysno::sync => self.sync_all(call),
             Sysno::fcntl => self.control_file(call),
+            Sysno::ioctl => self.control_device(call),
             Sysno::flock => self.lock_whole_file(call),
             Sysno::getdents64 => self.list_folder(call),
             Sysno::statfs | Sysno::fstatfs => self.describe_file_system(call),
@@ -165,9 +170,11 @@ impl Supervisor {
         let name = Sysno::new(orig_rax as usize);
         let Some(name) = name.filter(|_| thread.state == ThreadState::AtCall) else { return false };
         if !WRITES.contains(&name) && !OTHER_CHANGES.contains(&name) {
-            let with_path = PathCall::decode(name, [rdi, rsi, rdx, r10, r8, r9], &id);
-            return matches!(with_path, Ok(Some(_)))
-                || matches!(name, Sysno::sync | Sysno::copy_file_range);
+            let arguments = [rdi, rsi, rdx, r10, r8, r9];
+            let on_xattrs = XattrCall::decode(name, arguments, &id);
+            return matches!(PathCall::decode(name, arguments, &id), Ok(Some(_)))
+                || matches!(on_xattrs, Ok(Some(call)) if call.request.is_change())
+                || matches!(name, Sysno::sync | Sysno::copy_file_range | Sysno::splice);
         }
         let process = &self.processes[&thread.process].handle;
         let descriptor = kernel::borrow_descriptor(process, rdi as i32);
@@ -180,7 +187,7 @@ impl Supervisor {
     }
 
     /// Ends the run as unknown. The program never sees the returned error.
-    fn lack(&mut self, feature: &str) -> Errno {
+    pub(super) fn lack(&mut self, feature: &str) -> Errno {
         self.refuse(feature).expect_err("the call fails")
     }
 }

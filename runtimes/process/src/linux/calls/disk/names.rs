@@ -5,14 +5,17 @@ use std::fs;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
-use nix::sys::stat::FileStat;
-use seedbed_linux::files::{Action, DiskRequest, PathCall, PathRequest, Place, TimeChange};
+use nix::sys::resource::Resource;
+use nix::sys::stat::{FileStat, fstat};
+use seedbed_linux::files::{
+    Action, DiskRequest, PathArgument, PathCall, PathRequest, Place, TimeChange,
+};
 
 use super::locate::Located;
 use super::{errno_of, kind_of};
 use crate::linux::calls::transfer::flags_of;
 use crate::linux::calls::{Call, CallResult, Outcome};
-use crate::linux::native::file_tag;
+use crate::linux::native::{file_tag, kernel};
 use crate::linux::supervisor::Supervisor;
 
 /// A [`PathCall`] whose paths the real kernel has resolved.
@@ -68,6 +71,12 @@ fn umask_of(call: &Call) -> nix::Result<u32> {
     Ok(digits.and_then(|digits| u32::from_str_radix(digits, 8).ok()).expect("Linux 4.7 has it"))
 }
 
+fn has_free_descriptor(call: &Call) -> nix::Result<bool> {
+    let [limit, _] = kernel::exchange_limit(call.process.0, Resource::RLIMIT_NOFILE, None)?;
+    // The last number is nearly always free.
+    Ok((0..limit).rev().any(|number| !call.thread.proc_file(&format!("fd/{number}")).is_symlink()))
+}
+
 impl Supervisor {
     /// Returns `None` for a call without a path, and for an `open` outside the writable mounts.
     pub(super) fn path_call(&mut self, call: &Call) -> nix::Result<Option<Outcome>> {
@@ -86,12 +95,17 @@ impl Supervisor {
         }
     }
 
-    fn use_paths(&mut self, call: &Call, decoded: &PathCall) -> nix::Result<Option<Outcome>> {
-        if decoded.path.needs_open_file
-            && flags_of(&self.borrow(call, decoded.path.base as u64)?)?.contains(OFlag::O_PATH)
+    pub(super) fn require_open_base(&self, call: &Call, path: &PathArgument) -> nix::Result<()> {
+        if path.needs_open_file
+            && flags_of(&self.borrow(call, path.base as u64)?)?.contains(OFlag::O_PATH)
         {
             return Err(Errno::EBADF);
         }
+        Ok(())
+    }
+
+    fn use_paths(&mut self, call: &Call, decoded: &PathCall) -> nix::Result<Option<Outcome>> {
+        self.require_open_base(call, &decoded.path)?;
         let located = LocatedCall::new(call, decoded).ok();
         if let Some(located) = &located {
             self.check_target(decoded, &located.target)?;
@@ -132,10 +146,8 @@ impl Supervisor {
             let mut changes = request.time_changes();
             if request.creates() {
                 changes.push((located.target.look_up()?.st_ino, TimeChange::Creation));
-            } else if let Action::Open { flags, .. } = request.action
-                && flags & libc::O_TMPFILE == libc::O_TMPFILE
-            {
-                let file = nix::sys::stat::fstat(self.borrow(call, result as u64)?)?;
+            } else if request.action.opens_unnamed_file() {
+                let file = fstat(self.borrow(call, result as u64)?)?;
                 changes.push((file.st_ino, TimeChange::Creation));
             }
             for (inode, change) in changes {
@@ -148,8 +160,14 @@ impl Supervisor {
     fn on_disk(&mut self, call: &Call, located: &LocatedCall) -> CallResult {
         let mut request = located.request(|file| self.inode_on_disk(file))?;
         let (creates, changes) = (request.creates(), !request.time_changes().is_empty());
-        if creates {
+        let is_unnamed = request.action.opens_unnamed_file();
+        if creates || is_unnamed {
             request.umask = umask_of(call)?;
+        }
+        // The disk must not change if the real call will find no descriptor.
+        let opens = matches!(request.action, Action::Open { .. });
+        if opens && (changes || is_unnamed) && !has_free_descriptor(call)? {
+            return Err(Errno::EMFILE);
         }
         let reply = self.ask_disk(DiskRequest::Path(request)).checked();
         let reply = self.file_result(reply)?;
@@ -158,12 +176,18 @@ impl Supervisor {
         if result < 0 {
             // The mirror rejects `O_DIRECT` before Linux 6.6.
             let error = Errno::from_raw(-result as i32);
-            if changes || error == Errno::EINVAL {
+            if changes || is_unnamed || error == Errno::EINVAL {
                 let (name, file) = (call.name, located.target.name.escape_ascii());
                 self.lack(&format!("`{name}` for `{file}` with the result {error:?}"));
             }
         } else if creates {
             self.data.inodes.insert(located.target.look_up()?.st_ino, reply.file.inode);
+        } else if is_unnamed {
+            let file = fstat(self.borrow(call, result as u64)?)?;
+            self.data.inodes.insert(file.st_ino, reply.file.inode);
+            self.data.removed.push(file);
+        } else if let Some(inode) = reply.adopted {
+            self.data.removed.retain(|file| self.data.inodes[&file.st_ino] != inode);
         } else if reply.orphan.is_some() {
             self.data.removed.extend(located.target.file);
             self.close_removed_files();

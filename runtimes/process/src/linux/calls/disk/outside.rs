@@ -40,7 +40,7 @@ impl Supervisor {
             return Err(Errno::EACCES);
         }
         // Any user may write there, and the files outlast a reboot. A tmpfs would lose them.
-        let changed_folder = if flags & libc::O_TMPFILE == libc::O_TMPFILE {
+        let changed_folder = if call.action.opens_unnamed_file() {
             target.file
         } else {
             target.folder.filter(|_| flags & libc::O_CREAT != 0)

@@ -11,13 +11,13 @@ use nix::libc;
 use nix::poll::PollFlags;
 use nix::sys::socket::{self, SockType, UnixAddr, getsockopt, sockopt};
 use nix::sys::stat::fstat;
+use nix::sys::time::TimeValLike;
 use seedbed_linux::errno::{self, CallError};
 use seedbed_linux::memory::CallerMemory;
 use seedbed_linux::sockets::{MessageLayout, RawAddress, automatic_name, flags_of_call};
 use syscalls::Sysno;
 
 use crate::linux::calls::polling::readiness;
-use crate::linux::calls::time::{Fraction, join_time};
 use crate::linux::calls::transfer::{TRANSFER_BYTES_MAX, flags_of, is_nonblocking};
 use crate::linux::calls::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::clock::Timeout;
@@ -35,8 +35,19 @@ fn sends(call: &Call) -> bool {
     [connect, sendfile, sendmmsg, sendmsg, sendto, write, writev].contains(&call.name)
 }
 
-fn is_stream(socket: &OwnedFd) -> bool {
+pub(super) fn is_stream(socket: &OwnedFd) -> bool {
     getsockopt(socket, sockopt::SockType) == Ok(SockType::Stream)
+}
+
+/// `SO_SNDTIMEO` if the call `sends`, or else `SO_RCVTIMEO`.
+pub(super) fn timeout_ns(socket: &OwnedFd, sends: bool) -> nix::Result<Option<u64>> {
+    let time = if sends {
+        getsockopt(socket, sockopt::SendTimeout)?
+    } else {
+        getsockopt(socket, sockopt::ReceiveTimeout)?
+    };
+    let time_ns = (time.num_microseconds() as u64).saturating_mul(1_000);
+    Ok((time_ns > 0).then_some(time_ns))
 }
 
 fn batch_length(call: &Call) -> u64 {
@@ -95,6 +106,10 @@ impl Supervisor {
             Sysno::bind => return self.bind_locally(call, socket),
             Sysno::setsockopt => return self.set_local_option(call),
             Sysno::listen | Sysno::shutdown => return self.pass_with_change(),
+            Sysno::ioctl if call.arguments[1] as u32 == libc::FIOASYNC as u32 => {
+                self.has_async_socket = true;
+                return Ok(Outcome::Pass);
+            }
             Sysno::getsockname | Sysno::getpeername | Sysno::getsockopt | Sysno::ioctl => {
                 return Ok(Outcome::Pass);
             }
@@ -193,17 +208,7 @@ impl Supervisor {
         if is_nonblocking(call, socket)? {
             return expired;
         }
-        let time = if sends(call) {
-            getsockopt(socket, sockopt::SendTimeout)?
-        } else {
-            getsockopt(socket, sockopt::ReceiveTimeout)?
-        };
-        let timeout =
-            match join_time([time.tv_sec() as u64, time.tv_usec() as u64], Fraction::Microseconds)?
-            {
-                0 => Timeout::Never,
-                time_ns => Timeout::After(time_ns),
-            };
+        let timeout = timeout_ns(socket, sends(call))?.map_or(Timeout::Never, Timeout::After);
         self.block(call, self.any_change(), timeout, expired)
     }
 

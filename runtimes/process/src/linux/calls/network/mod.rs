@@ -3,6 +3,7 @@
 mod local;
 mod mirrors;
 mod send_file;
+mod splice;
 
 use std::os::fd::OwnedFd;
 
@@ -105,8 +106,7 @@ impl Supervisor {
     pub(super) fn network_call(&mut self, call: &Call) -> Option<CallResult> {
         let on_other = match call.name {
             Sysno::socket | Sysno::socketpair => return Some(self.open_socket(call)),
-            Sysno::ioctl => Some(Ok(Outcome::Pass)),
-            Sysno::sendfile => None,
+            Sysno::ioctl | Sysno::sendfile => None,
             _ if SOCKET_CALLS.contains(&call.number()) => Some(Err(Errno::ENOTSOCK)),
             _ => return None,
         };
@@ -231,6 +231,15 @@ impl Supervisor {
             return Ok(Outcome::Executed(result));
         }
         self.thread(call.thread).call.transferred = done;
+        self.conclude_attempt(call, result)
+    }
+
+    /// Returns the result of an attempt, or blocks its call.
+    pub(super) fn conclude_attempt(
+        &mut self,
+        call: &Call,
+        result: errno::CallResult<Attempt>,
+    ) -> CallResult {
         match result {
             Ok(Attempt::Done(value)) => Ok(Outcome::Return(value as i64)),
             Ok(Attempt::Waits { timeout_ns, expired }) => {
@@ -253,9 +262,10 @@ impl Supervisor {
         response
     }
 
-    /// Whether the call waits on a socket.
-    pub(super) fn is_on_socket(&self, call: &Call) -> bool {
+    /// Whether the call waits, and the real kernel cannot execute it.
+    pub(super) fn waits_for_simulated_stream(&self, call: &Call) -> bool {
         self.threads[&call.thread].awaited_socket.is_some()
+            || matches!(call.name, Sysno::splice | Sysno::sendfile)
     }
 
     pub(in crate::linux) fn on_socket_events(&mut self, changed: &[SocketStatus]) {

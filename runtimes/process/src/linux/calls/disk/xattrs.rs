@@ -1,0 +1,45 @@
+//! Extended attributes. Only the simulated disk has them, and not its mirror.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+
+use nix::errno::Errno;
+use nix::libc;
+use seedbed_linux::files::{DiskRequest, XattrCall, XattrRequest};
+
+use super::locate::Located;
+use super::{errno_of, kind_of};
+use crate::linux::calls::{Call, CallResult, Outcome};
+use crate::linux::supervisor::Supervisor;
+
+impl Supervisor {
+    pub(super) fn use_xattrs(&mut self, call: &Call, decoded: &XattrCall) -> CallResult {
+        self.require_open_base(call, &decoded.path)?;
+        let (found, request) = (Located::find(call, &decoded.path)?, &decoded.request);
+        let file = found.file.ok_or(Errno::ENOENT)?;
+        if found.has_trailing_slash && kind_of(&file) != libc::S_IFDIR {
+            return Err(Errno::ENOTDIR);
+        }
+        let answer = if self.data.device == Some(file.st_dev) {
+            let inode = self.inode_on_disk(&file)?;
+            let reply = self.ask_disk(DiskRequest::Xattr(inode, request.clone()));
+            reply.checked().map(|reply| reply.bytes)
+        } else {
+            // `/tmp` takes attributes on most real machines, so a program may rely on that.
+            if matches!(request, XattrRequest::Set { name, .. } if name.starts_with(b"user.")) {
+                self.output.refused_calls.push("setxattr outside the data folder".to_owned());
+            }
+            request.answer_outside_disk()
+        };
+        let length =
+            self.file_result(answer.and_then(|bytes| decoded.finish(&bytes, &call.thread)))?;
+        // An access control list can set the mode.
+        if request.is_change()
+            && let Some(status) = self.status_on_disk([file.st_dev, file.st_ino])
+        {
+            let permissions = Permissions::from_mode(status.mode);
+            fs::set_permissions(found.path(), permissions).map_err(errno_of)?;
+        }
+        Ok(Outcome::Return(length as i64))
+    }
+}
