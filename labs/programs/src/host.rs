@@ -132,6 +132,7 @@ impl<A: LabAdapter> Node for LabProgram<A> {
     type Service = A::Service;
     type Message = ProgramMessage;
     type Timer = WakeUp;
+    const CLOCK_TIMER: Option<WakeUp> = Some(WakeUp);
     type Params = ProgramParams;
 
     const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[CHILD_INVARIANT];

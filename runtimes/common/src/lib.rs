@@ -15,6 +15,8 @@ pub mod exits;
     any(target_arch = "x86_64", target_arch = "aarch64")
 ))]
 pub mod files;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod futex;
 pub mod machine;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod memory;
@@ -28,3 +30,5 @@ pub mod signals;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod sockets;
 pub mod stalls;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub mod time;

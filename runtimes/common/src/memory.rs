@@ -59,7 +59,7 @@ pub(crate) fn length_of(value: i32) -> CallResult<usize> {
 }
 
 /// The address and the length in each `iovec` of an array.
-pub fn read_buffers(
+pub(crate) fn read_buffers(
     memory: &dyn CallerMemory,
     address: u64,
     count: u64,

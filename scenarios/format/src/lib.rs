@@ -44,6 +44,7 @@ pub mod network;
 mod notation;
 pub mod placement;
 mod position;
+pub mod programs;
 mod renamed;
 pub mod schema;
 pub mod script;

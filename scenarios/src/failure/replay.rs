@@ -93,20 +93,29 @@ pub const OTHER_SEEDS: usize = 200;
 /// The same for a run of external programs, which takes seconds.
 const OTHER_SEEDS_OF_PROGRAMS: usize = 10;
 
-/// Runs the seeds that follow the failure's seed. Stops when one violates the same property.
+/// The number of seeds that [`try_other_seeds`] runs at most.
+#[must_use]
+pub fn other_seed_count(failure: &Failure) -> usize {
+    if failure.external.is_some() { OTHER_SEEDS_OF_PROGRAMS } else { OTHER_SEEDS }
+}
+
+/// Runs the seeds that follow the failure's seed, and calls `on_run` after each. Stops when one
+/// violates the same property.
 #[must_use]
 pub fn try_other_seeds(
     failure: &Failure,
     unit: &Unit,
     runs: &dyn Runner,
     jobs: usize,
+    on_run: &(dyn Fn(&RunRecord) + Sync),
 ) -> Vec<RunRecord> {
-    let count = if failure.external.is_some() { OTHER_SEEDS_OF_PROGRAMS } else { OTHER_SEEDS };
+    let count = other_seed_count(failure);
     let (results, found) = (vec![OnceLock::new(); count], AtomicBool::new(false));
     parallel_for(jobs, count, &|index| {
         let seed = failure.seed.wrapping_add(index as u64 + 1);
         let record =
             results[index].get_or_init(|| runs.run(unit, seed, &RunOptions::default()).record);
+        on_run(record);
         found.fetch_or(record.violates(&failure.property), Ordering::Relaxed);
         !found.load(Ordering::Relaxed)
     });

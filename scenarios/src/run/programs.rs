@@ -86,7 +86,8 @@ impl ExternalInputs {
     /// Whether a file of the programs has another content now. `footprint` is that of a new run.
     #[must_use]
     pub fn has_changed_program(&self, footprint: &Footprint) -> bool {
-        hash_program_files(footprint).iter().any(|(name, now)| {
+        let hashes = hash_program_files(footprint);
+        hashes.iter().filter(|(name, _)| !is_interpreter(name)).any(|(name, now)| {
             self.files.get(name).is_some_and(|before| before.split('@').next() != Some(now))
         })
     }
@@ -126,6 +127,17 @@ impl ExternalInputs {
         }
         changes
     }
+}
+
+/// Whether a command only runs the program under test. Another machine has another build of it,
+/// which changes a run but fixes nothing.
+fn is_interpreter(command: &str) -> bool {
+    const INTERPRETERS: &str =
+        "bash bb bun deno dotnet elixir env erl escript java lua node perl php pypy python ruby sh";
+    let name = command.rsplit_once("/bin/").filter(|_| command.starts_with('/'));
+    let name = name.map_or(command, |(_, name)| name);
+    let name = name.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
+    INTERPRETERS.split(' ').any(|interpreter| interpreter == name)
 }
 
 /// The hash of each file that belongs to the programs of a run, by name.
@@ -189,6 +201,18 @@ mod tests {
         for program in [path("other"), path("missing"), "node".to_owned(), "./python3".to_owned()] {
             let error = allowed.check([&program]).unwrap_err();
             assert!(error.ends_with(&format!("add `--allow-run {program}`")), "{error}");
+        }
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn another_interpreter_is_no_change_of_the_program() {
+        for (command, is_changed) in [("sh", false), ("/bin/sh", false), ("ls", true)] {
+            let files = [(command.to_owned(), "another hash".to_owned())].into_iter().collect();
+            let inputs = ExternalInputs { files, ..ExternalInputs::default() };
+            let program_files = [command.to_owned()].into();
+            let footprint = Footprint { program_files, ..Footprint::default() };
+            assert_eq!(inputs.has_changed_program(&footprint), is_changed, "{command}");
         }
     }
 

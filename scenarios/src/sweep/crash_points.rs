@@ -54,6 +54,8 @@ pub struct CrashRound {
 pub struct RoundResult {
     /// The number of cases that ran.
     pub tried: u64,
+    /// The number of cases that passed, and were not vacuous.
+    pub passed: u64,
     /// The cases without a verdict, earliest point first.
     pub unknown: Vec<(CrashCase, RunRecord)>,
     /// The failing cases, earliest point first.
@@ -151,6 +153,7 @@ impl<'a> CrashPoints<'a> {
             let output = self.run(case);
             let mut result = result.lock().unwrap_or_else(PoisonError::into_inner);
             result.tried += 1;
+            result.passed += u64::from(output.record.verdict == Verdict::Pass);
             match (output.record.verdict, &case[..]) {
                 (Verdict::Fail, _) => result.failures.push((case.clone(), output.record)),
                 (Verdict::Unknown, _) => result.unknown.push((case.clone(), output.record)),
@@ -197,7 +200,13 @@ impl<'a> CrashPoints<'a> {
         let unit = self.runner.prepare(&scenario, &self.unit.protocol).expect("a valid scenario");
         let points = case.iter().map(|crash| {
             let lost = crash.only.iter().flatten().map(|number| format!("-lost{number}"));
-            format!("-{}-{}{}", crash.host, crash.point, String::from_iter(lost))
+            // Two models can fail at one point in different ways, and each needs its own file.
+            let model = match crash.lose {
+                CrashLoss::Nothing => "-kept",
+                CrashLoss::Torn => "-torn",
+                _ => "",
+            };
+            format!("-{}-{}{model}{}", crash.host, crash.point, String::from_iter(lost))
         });
         Unit { file_stem: self.unit.file_stem.clone() + &points.collect::<String>(), ..unit }
     }

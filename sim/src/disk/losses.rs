@@ -8,7 +8,7 @@ use super::inode::InodeId;
 use super::journal::{Change, Operation};
 use super::names::EntryName;
 
-/// The text names at most this many different losses.
+/// The text names this many different losses. It never omits the first lost rename.
 const LOSSES_MAX: usize = 3;
 
 impl Contents {
@@ -18,7 +18,14 @@ impl Contents {
         // The path that each file had at the time of the operation, unless it is the durable one.
         let mut new_paths: BTreeMap<InodeId, String> = BTreeMap::new();
         let mut losses: Vec<String> = Vec::new();
-        for (Operation { file, change, .. }, &fate) in operations.iter().copied().zip(fates) {
+        let is_lost_rename = |(operation, fate): (&&Operation, &Fate)| {
+            matches!(operation.change, Change::Rename(_)) && *fate != crash::KEPT
+        };
+        let first_rename = operations.iter().zip(fates).find(|pair| is_lost_rename(*pair));
+        let first_rename = first_rename.map(|(operation, _)| operation.number);
+        let mut is_abridged = false;
+        for (Operation { number, file, change, .. }, &fate) in operations.iter().copied().zip(fates)
+        {
             let durable_path = || self.durable.names.path_of(*file).map(str::to_owned);
             let path = new_paths.get(file).cloned().or_else(durable_path);
             let path = path.unwrap_or_else(|| "a removed file".to_owned());
@@ -45,12 +52,16 @@ impl Contents {
             if losses.contains(&loss) {
                 continue;
             }
-            if losses.len() == LOSSES_MAX {
-                losses.push("…".to_owned());
+            if losses.len() < LOSSES_MAX || Some(*number) == first_rename {
+                losses.push(loss);
+                continue;
+            }
+            is_abridged = true;
+            if Some(*number) > first_rename {
                 break;
             }
-            losses.push(loss);
         }
+        losses.extend(is_abridged.then(|| "…".to_owned()));
         losses.join(", ")
     }
 

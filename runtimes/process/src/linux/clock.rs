@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use nix::libc;
 use seedbed_linux::machine::UPTIME_AT_START_NS;
 pub(super) use seedbed_linux::machine::{SECOND_NS, WALL_CLOCK_AT_START_S};
+use seedbed_linux::time::Clocks;
 
 use super::native::clock_page::{self, ClockPage};
 use super::sandbox::CLOCK_FILE;
@@ -28,32 +29,6 @@ pub(super) fn process_clock(process: Tracee) -> i32 {
 /// The same for one thread.
 pub(super) fn thread_clock(thread: Tracee) -> i32 {
     process_clock(thread) | 0b100
-}
-
-/// The limit that a program sets for a wait.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Timeout {
-    Never,
-    /// A number of nanoseconds.
-    After(u64),
-    /// A reading of the clock with this id.
-    At {
-        clock: i32,
-        time_ns: u64,
-    },
-}
-
-/// The time at which a wait ends. A step of the wall clock moves a deadline on that clock.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Deadline {
-    clock: i32,
-    time_ns: u64,
-}
-
-impl Deadline {
-    pub(super) fn later_by(self, time_ns: u64) -> Deadline {
-        Deadline { time_ns: self.time_ns.saturating_add(time_ns), ..self }
-    }
 }
 
 /// Time passes during a step only through system calls and reads of a clock.
@@ -112,42 +87,10 @@ impl Clock {
             Some(offset) => self.now().saturating_add(offset),
         }
     }
+}
 
-    /// The deadline of a wait that begins now. `None` if it has no limit.
-    pub(super) fn deadline(&self, timeout: Timeout) -> Option<Deadline> {
-        match timeout {
-            Timeout::Never => None,
-            Timeout::After(time_ns) => {
-                let clock = libc::CLOCK_MONOTONIC;
-                Some(Deadline { clock, time_ns: self.read(clock) }.later_by(time_ns))
-            }
-            Timeout::At { clock, time_ns } => Some(Deadline { clock, time_ns }),
-        }
-    }
-
-    /// The limit of a sleep or timer. A step of the wall clock moves only an absolute one.
-    pub(super) fn timeout_on(&self, clock: i32, time_ns: u64, is_absolute: bool) -> Timeout {
-        if is_absolute {
-            Timeout::At { clock, time_ns }
-        } else if clock < 0 {
-            Timeout::At { clock, time_ns: self.read(clock).saturating_add(time_ns) }
-        } else {
-            Timeout::After(time_ns)
-        }
-    }
-
-    /// The idle time after which a deadline is due. `None` for a CPU clock, which then stops.
-    pub(super) fn delay_until(&self, deadline: Deadline) -> Option<u64> {
-        Some(self.until(deadline)).filter(|left_ns| *left_ns == 0 || deadline.clock >= 0)
-    }
-
-    /// The time since a deadline. `None` if it lies in the future.
-    pub(super) fn since(&self, deadline: Deadline) -> Option<u64> {
-        self.read(deadline.clock).checked_sub(deadline.time_ns)
-    }
-
-    /// The time that is left until a deadline.
-    pub(super) fn until(&self, deadline: Deadline) -> u64 {
-        deadline.time_ns.saturating_sub(self.read(deadline.clock))
+impl Clocks for Clock {
+    fn time_on(&self, clock: i32) -> u64 {
+        self.read(clock)
     }
 }

@@ -5,9 +5,10 @@ use std::os::fd::OwnedFd;
 use std::cell::Cell;
 
 use seedbed_linux::scheduling::ThreadSettings;
+use seedbed_linux::time::Deadline;
 
 use super::calls::FutexKey;
-use super::clock::{Clock, Deadline};
+use super::clock::Clock;
 use super::tracee::{Registers, Tracee};
 use super::usage::CpuSample;
 
@@ -138,7 +139,7 @@ impl Thread {
             ThreadState::Blocked(Wait::Change { epoch: seen }) if seen != epoch => Some(0),
             ThreadState::Blocked(Wait::Turn { turn: seen }) if seen != turn => Some(0),
             ThreadState::Blocked(_) => {
-                self.call.deadline.and_then(|deadline| clock.delay_until(deadline))
+                self.call.deadline.and_then(|deadline| deadline.delay_ns(clock))
             }
         }
     }

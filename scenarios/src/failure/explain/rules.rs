@@ -1,6 +1,6 @@
 //! The rules that propose the steps of an explanation.
 
-use super::graph::Trigger;
+use super::graph::{Event, Trigger};
 use super::select::{Selection, Weight};
 use super::symptom::Symptom;
 use super::topic::is_alike;
@@ -189,6 +189,32 @@ impl Selection<'_> {
                 self.propose(Weight::Helpful, arrival);
             }
         }
+    }
+
+    /// Puts a proposed power failure first if it has undone a rename. Returns whether the failure
+    /// needs so few faults that the explanation needs no further steps.
+    pub(super) fn lost_rename(&mut self) -> bool {
+        let graph = self.graph;
+        let undoes_rename = |index: &usize| {
+            let Event { trigger, text, .. } = &graph.events[*index];
+            *trigger == Trigger::PowerFailure && text.contains("rename of ")
+        };
+        let latest = self.proposals.iter().map(|proposal| proposal.1).filter(undoes_rename).max();
+        let Some(crash) = latest.filter(|_| !self.is_solved) else { return false };
+        let (time, name) = (seconds(self.time(crash)), graph.actor(crash));
+        let losses = &graph.events[crash].text;
+        let finding =
+            format!("At {time}, {name} loses power before a rename is durable ({losses}).");
+        self.findings.retain(|finding| !finding.contains(&format!(", {name} restarts")));
+        self.findings.insert(0, finding);
+        self.propose(Weight::Decisive, crash);
+        // Most steps of a hosted program are timers that show nothing.
+        self.proposals.retain(|(weight, index)| {
+            let Event { trigger, notes, changes, .. } = &graph.events[*index];
+            let is_blank = *trigger == Trigger::Timer && notes.is_empty() && changes.is_empty();
+            *weight <= Weight::Essential || !is_blank
+        });
+        graph.needed_sources() <= 2
     }
 
     /// Adds the latest stalls of threads on these hosts. A race needs no fault, so a stall may be

@@ -209,9 +209,11 @@ impl<'a> Selection<'a> {
 
     /// Fills the explanation with events that concern the topic, and adds the state of `lanes`.
     fn conclude(&mut self, lanes: &[usize]) {
-        self.stalls(lanes);
-        let room = if self.is_solved { PATTERN_STEPS_MAX } else { STEPS_MAX };
-        self.follow(lanes, self.last, room.saturating_sub(self.chosen().len()));
+        if !self.lost_rename() {
+            self.stalls(lanes);
+            let room = if self.is_solved { PATTERN_STEPS_MAX } else { STEPS_MAX };
+            self.follow(lanes, self.last, room.saturating_sub(self.chosen().len()));
+        }
         // A host that only passes requests on has no state worth showing, so add the hosts on which
         // the topic last changed.
         let changed = self.chosen().into_iter().rev().filter(|index| self.changes_topic(*index));

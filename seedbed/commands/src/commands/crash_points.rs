@@ -67,6 +67,8 @@ struct PointCounts {
     points: u64,
     skipped: u64,
     tried: u64,
+    #[serde(skip)]
+    pass: u64,
     fail: u64,
     unknown: u64,
     is_complete: bool,
@@ -109,6 +111,7 @@ impl CrashPointArgs {
             counts.points += cases.len() as u64;
             counts.skipped += skipped;
             counts.tried += result.tried;
+            counts.pass += result.passed;
             unknown.extend(result.unknown);
             failures.extend(result.failures);
             round = result.recoveries;
@@ -142,6 +145,9 @@ impl PointCounts {
         if self.unknown > 0 {
             text += &format!(", {} unknown", self.unknown);
         }
+        if self.tried > 0 && self.pass + self.fail + self.unknown == 0 {
+            text += ", but every run is vacuous";
+        }
         text
     }
 
@@ -150,7 +156,7 @@ impl PointCounts {
             Exit::Violated
         } else if self.points == 0 {
             Exit::NothingRan
-        } else if self.is_complete && self.unknown == 0 {
+        } else if self.is_complete && self.unknown == 0 && self.pass > 0 {
             Exit::Success
         } else {
             Exit::Unproven

@@ -30,7 +30,7 @@ pub(super) fn execute(
         let conclusion = if is_ready { "can" } else { "cannot" };
         let text =
             format!("{}\nThis machine {conclusion} run external programs.\n", table(&probes));
-        if cfg!(target_os = "linux") { format!("{text}\n{SETTINGS}") } else { text }
+        if cfg!(target_os = "linux") && !is_ready { format!("{text}\n{SETTINGS}") } else { text }
     };
     console.print_result(|| json!({ "ready": is_ready, "probes": probes }), text);
     Ok(if is_ready { Exit::Success } else { Exit::Internal })

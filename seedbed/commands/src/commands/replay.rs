@@ -6,7 +6,7 @@ use clap::Args;
 use seedbed_reports::compare::verdict_name;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::replay::{
-    RepeatedRun, Replay, may_be_fixed, replay_failure, run_twice, try_other_seeds,
+    RepeatedRun, Replay, may_be_fixed, other_seed_count, replay_failure, run_twice, try_other_seeds,
 };
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::{Runner, Unit};
@@ -20,6 +20,7 @@ use crate::flags::{
     JobsFlag, NamedRun, OUTPUT, OneRunArgs, OutputFlags, StoredFailure, TraceFlags, with_note,
 };
 use crate::pages::write_pages;
+use crate::progress::new_bar;
 use crate::text::describe_checks;
 use crate::text::{failure_block, failure_command, indented, push_field};
 use crate::{CommandError, Console, Exit, Testbed};
@@ -147,7 +148,21 @@ impl ReplayArgs {
         testbed: &Testbed,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let records = try_other_seeds(failure, unit, testbed, self.jobs.get());
+        let total = other_seed_count(failure) as u64;
+        let bar = new_bar(console, Some(total), "other seeds {wide_bar} {pos}/{len} eta {eta}");
+        // A run of a program takes seconds, so a log gets a line for each.
+        let prints_lines = failure.external.is_some() && console.progress && !console.bars;
+        let records = try_other_seeds(failure, unit, testbed, self.jobs.get(), &|record| {
+            bar.inc(1);
+            if prints_lines {
+                let (done, verdict) = (bar.position(), verdict_name(record.verdict));
+                console.print_stderr(&format!(
+                    "other seed {done} of {total}: {verdict}
+"
+                ));
+            }
+        });
+        drop(bar);
         if let Some(found) = records.last().filter(|record| record.violates(&failure.property)) {
             let (_, report) = trace_failure(testbed, unit, found.seed, &testbed.build()?);
             let path = save_failure(Path::new("failures"), &unit.file_stem, &report.failure)?;

@@ -30,11 +30,10 @@ A test in `runtimes/conformance` makes every call under both runtimes, and gener
 
 | treatment | meaning |
 |---|---|
-| simulated | seedbed answers or supervises the call. It may still refuse a rare flag. |
+| simulated | seedbed answers or supervises the call. A rare flag may make the run unknown. |
 | passed through | The real kernel executes the call unchanged. |
 | `ENOSYS`, `EPERM` | The call [always fails](#calls-that-always-fail), as on many real machines. |
-| `EOPNOTSUPP`, `EINVAL` | The call always fails, as on a file system without the feature. |
-| refused | The run ends at once as unknown, with the reason `not-simulated`. |
+| unknown | The run ends at once as unknown, with the reason `not-simulated`. |
 ";
 
 type Treatments = BTreeMap<Sysno, Treatment>;
@@ -97,7 +96,7 @@ impl fmt::Display for Treatment {
             Treatment::Simulated => f.write_str("simulated"),
             Treatment::PassedThrough => f.write_str("passed through"),
             Treatment::Fails(errno) => write!(f, "`{errno:?}`"),
-            Treatment::Refused => f.write_str("refused"),
+            Treatment::Unknown => f.write_str("unknown"),
         }
     }
 }

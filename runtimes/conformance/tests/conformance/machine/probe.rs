@@ -55,15 +55,15 @@ const SIMULATED_OTHERWISE: &[Sysno] = &[
 /// These calls work only in code that the kernel has set up, and no filter stops them there.
 const KERNEL_RETURNS: [Sysno; 3] = [Sysno::rt_sigreturn, Sysno::uprobe, Sysno::uretprobe];
 
-/// A runtime may refuse the probe of these calls, because 0 is an unusual command.
-const REFUSED_PROBES: &[Sysno] = &[Sysno::ioctl, Sysno::prctl];
+/// The probe of these calls may end as unknown, because 0 is an unusual command.
+const UNKNOWN_PROBES: &[Sysno] = &[Sysno::ioctl, Sysno::prctl];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Treatment {
     Simulated,
     PassedThrough,
     Fails(Errno),
-    Refused,
+    Unknown,
 }
 
 /// Makes the calls of its input, with a file or 0 as their arguments. It never runs natively.
@@ -115,16 +115,12 @@ pub fn probe_all(runtime: Runtime) -> BTreeMap<Sysno, Treatment> {
 fn classify(runtime: Runtime, call: Sysno, run: &TrialRun) -> Treatment {
     let prefix = format!("{call} returns ");
     let result = run.entries.iter().find_map(|entry| entry.text.strip_prefix(&prefix));
-    let fixed_answer = match seedbed_linux::files::answer_without_support(call) {
-        Some(code) => CallError::Errno(code),
-        None => answer_unhandled(Some(call.name())),
-    };
-    match (fixed_answer, result) {
+    match (answer_unhandled(Some(call.name())), result) {
         (CallError::Errno(code), Some(result)) if result == (-code).to_string() => {
             Treatment::Fails(Errno::from_raw(code))
         }
-        (_, None) if run.is_not_simulated() && !REFUSED_PROBES.contains(&call) => {
-            Treatment::Refused
+        (_, None) if run.is_not_simulated() && !UNKNOWN_PROBES.contains(&call) => {
+            Treatment::Unknown
         }
         (_, None) => Treatment::Simulated,
         (_, Some(result)) => {

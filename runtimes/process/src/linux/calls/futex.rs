@@ -3,9 +3,10 @@
 use nix::errno::Errno;
 use nix::libc;
 use procfs_core::process::MMPermissions;
+use seedbed_linux::futex::{ALL_BITS, FutexCall};
+use seedbed_linux::time::Timeout;
 use syscalls::Sysno;
 
-use super::time::{Fraction, as_absolute, read_timeout};
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::{ThreadState, Wait};
@@ -49,68 +50,55 @@ impl Supervisor {
         if call.name != Sysno::futex {
             return None;
         }
-        let [address, operation, count, _, _, bits] = call.arguments;
-        let mut wake = |bits: u32, count: u32| {
-            Ok(Outcome::Return(
-                self.wake_futex(FutexKey::of(call, address), bits, count as usize) as i64
-            ))
-        };
-        Some(match operation as i32 & libc::FUTEX_CMD_MASK {
-            _ if address % 4 != 0 => Err(Errno::EINVAL),
-            libc::FUTEX_WAKE_BITSET | libc::FUTEX_WAIT_BITSET if bits as u32 == 0 => {
-                Err(Errno::EINVAL)
+        let key = || FutexKey::of(call, call.arguments[0]);
+        let count = match FutexCall::decode(&call.thread, call.arguments) {
+            Ok(FutexCall::Wait { expected, bits, timeout }) => {
+                return Some(self.wait_on_futex(call, expected, bits, timeout));
             }
-            libc::FUTEX_WAKE => wake(u32::MAX, count as u32),
-            libc::FUTEX_WAKE_BITSET => wake(bits as u32, count as u32),
-            libc::FUTEX_REQUEUE => self.requeue_waiters(call, None),
-            libc::FUTEX_CMP_REQUEUE => self.requeue_waiters(call, Some(bits as u32)),
-            libc::FUTEX_WAIT => self.wait_on_futex(call, None),
-            libc::FUTEX_WAIT_BITSET => self.wait_on_futex(call, Some(bits as u32)),
-            other => self.refuse(&format!("futex operation {other}")),
-        })
+            Ok(FutexCall::Wake { count, bits }) => self.wake_futex(key(), bits, count as usize),
+            Ok(FutexCall::Requeue { wake_count, move_count, target }) => {
+                let (source, target) = (key(), FutexKey::of(call, target));
+                self.wake_futex(source, ALL_BITS, wake_count as usize)
+                    + self.move_waiters(source, target, move_count as usize)
+            }
+            Err(error) => return Some(self.fail_call(error)),
+        };
+        Some(Ok(Outcome::Return(count as i64)))
     }
 
-    /// With `bits`, the timeout of the call is absolute.
-    fn wait_on_futex(&mut self, call: &Call, bits: Option<u32>) -> CallResult {
-        let [address, operation, expected, timeout, ..] = call.arguments;
-        let thread = self.thread(call.thread);
+    fn wait_on_futex(
+        &mut self,
+        call: &Call,
+        expected: u32,
+        bits: u32,
+        timeout: Timeout,
+    ) -> CallResult {
+        let (thread, address) = (self.thread(call.thread), call.arguments[0]);
         if thread.call.is_woken {
             return SUCCESS;
         }
         let wait = match thread.state {
             ThreadState::Blocked(wait) => wait,
-            _ if u32::from_le_bytes(call.thread.read_array(address)?) != expected as u32 => {
+            _ if u32::from_le_bytes(call.thread.read_array(address)?) != expected => {
                 return Err(Errno::EAGAIN);
             }
-            _ => Wait::Futex { key: FutexKey::of(call, address), bits: bits.unwrap_or(u32::MAX) },
+            _ => Wait::Futex { key: FutexKey::of(call, address), bits },
         };
-        let mut timeout = read_timeout(call.thread, timeout, Fraction::Nanoseconds)?;
-        if bits.is_some() {
-            let uses_wall_clock = operation as i32 & libc::FUTEX_CLOCK_REALTIME != 0;
-            let clock = if uses_wall_clock { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
-            timeout = as_absolute(timeout, clock);
-        }
         self.block(call, wait, timeout, Err(Errno::ETIMEDOUT))
     }
 
-    /// Wakes some waiters, and moves others to a second futex.
-    fn requeue_waiters(&mut self, call: &Call, expected: Option<u32>) -> CallResult {
-        let [address, _, wake_count, move_count, target, _] = call.arguments;
-        let value = u32::from_le_bytes(call.thread.read_array(address)?);
-        if expected.is_some_and(|expected| expected != value) {
-            return Err(Errno::EAGAIN);
-        }
-        let (source, target) = (FutexKey::of(call, address), FutexKey::of(call, target));
-        let mut count = self.wake_futex(source, u32::MAX, wake_count as u32 as usize);
+    /// Moves up to `limit` waiters to a second futex. Returns their number.
+    fn move_waiters(&mut self, source: FutexKey, target: FutexKey, limit: usize) -> usize {
+        let mut count = 0;
         let keys = self.threads.values_mut().filter_map(|thread| match &mut thread.state {
             ThreadState::Blocked(Wait::Futex { key, .. }) if *key == source => Some(key),
             _ => None,
         });
-        for key in keys.take(move_count as u32 as usize) {
+        for key in keys.take(limit) {
             *key = target;
             count += 1;
         }
-        Ok(Outcome::Return(count as i64))
+        count
     }
 
     /// Wakes the waiters for the robust mutexes of a thread that has ended. The kernel has marked

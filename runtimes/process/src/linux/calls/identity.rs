@@ -3,10 +3,10 @@
 use nix::errno::Errno;
 use nix::libc;
 use seedbed_linux::machine::{TICK_NS, may_assume_ids};
+use seedbed_linux::time::{Fraction, split_time};
 use syscalls::Sysno;
 
 use super::processes::USAGE_BYTES;
-use super::time::{Fraction, split_time};
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::clock::{process_clock, thread_clock};
 use crate::linux::supervisor::Supervisor;

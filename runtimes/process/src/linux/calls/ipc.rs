@@ -8,9 +8,10 @@ use std::mem::offset_of;
 
 use nix::errno::Errno;
 use nix::libc;
+use seedbed_linux::time::Fraction;
 use syscalls::Sysno;
 
-use super::time::{Fraction, read_timeout};
+use super::time::read_timeout;
 use super::{Call, CallResult, Outcome};
 use crate::linux::clock::SECOND_NS;
 use crate::linux::native::kernel;

@@ -35,6 +35,7 @@ use nix::unistd::dup;
 use seedbed_linux::catalog;
 use seedbed_linux::errno::CallError;
 use seedbed_linux::stalls::StallPoint;
+use seedbed_linux::time::Timeout;
 use syscalls::Sysno;
 
 pub(super) use disk::DataFiles;
@@ -46,7 +47,6 @@ pub(super) use stand_ins::StandIns;
 pub(super) use streams::StandardStreams;
 pub(super) use timers::Timers;
 
-use super::clock::Timeout;
 use super::native::kernel;
 use super::supervisor::Supervisor;
 use super::thread::{ThreadState, Wait};
@@ -299,16 +299,16 @@ impl Supervisor {
     ) -> CallResult {
         let mut progress = self.thread(call.thread).call;
         if !progress.has_blocked {
-            progress.deadline = self.clock.deadline(timeout);
+            progress.deadline = timeout.deadline(&self.clock);
             if let Some(deadline) = &mut progress.deadline
-                && self.clock.until(*deadline) > 0
+                && deadline.left_ns(&self.clock) > 0
             {
                 *deadline = deadline.later_by(self.rng.below(self.launch.timer_slack_ns));
             }
             self.thread(call.thread).call = progress;
         }
         match progress.deadline {
-            Some(deadline) if self.clock.until(deadline) == 0 => expired,
+            Some(deadline) if deadline.is_due(&self.clock) => expired,
             _ => Ok(Outcome::Block(wait)),
         }
     }

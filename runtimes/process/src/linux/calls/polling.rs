@@ -7,11 +7,11 @@ use nix::poll::{PollFlags, PollTimeout};
 use nix::sys::epoll::{Epoll, EpollEvent};
 use nix::sys::stat::fstat;
 use seedbed_linux::polling::{self, Selection};
+use seedbed_linux::time::{Fraction, Timeout, split_time};
 use syscalls::Sysno;
 
-use super::time::{Fraction, read_timeout, split_time};
+use super::time::read_timeout;
 use super::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::clock::Timeout;
 use crate::linux::native::kernel;
 use crate::linux::supervisor::Supervisor;
 
@@ -24,21 +24,16 @@ pub(super) fn readiness(descriptor: &OwnedFd, wanted: PollFlags) -> PollFlags {
     PollFlags::from_bits_retain(kernel::events_of(descriptor)) & (wanted | errors)
 }
 
-fn milliseconds(argument: u64) -> Timeout {
-    match u64::try_from(argument as i32) {
-        Ok(count) => Timeout::After(count * 1_000_000),
-        Err(_) => Timeout::Never,
-    }
-}
-
 impl Supervisor {
     pub(super) fn polling_call(&mut self, call: &Call) -> Option<CallResult> {
         let [_, _, third, fourth, fifth, _] = call.arguments;
         let nanoseconds = |address| read_timeout(call.thread, address, Fraction::Nanoseconds);
         Some(match call.name {
-            Sysno::epoll_wait | Sysno::epoll_pwait => self.epoll_wait(call, milliseconds(fourth)),
+            Sysno::epoll_wait | Sysno::epoll_pwait => {
+                self.epoll_wait(call, Timeout::from_milliseconds(fourth as i32))
+            }
             Sysno::epoll_pwait2 => nanoseconds(fourth).and_then(|time| self.epoll_wait(call, time)),
-            Sysno::poll => self.poll(call, milliseconds(third)),
+            Sysno::poll => self.poll(call, Timeout::from_milliseconds(third as i32)),
             Sysno::ppoll => self.count_down(call, third, Fraction::Nanoseconds, Self::poll),
             Sysno::pselect6 => self.count_down(call, fifth, Fraction::Nanoseconds, Self::select),
             Sysno::select => self.count_down(call, fifth, Fraction::Microseconds, Self::select),
@@ -86,7 +81,7 @@ impl Supervisor {
             && let (Timeout::After(limit_ns), Some(deadline)) = (timeout, thread.call.deadline)
         {
             // The deadline includes the timer slack. Linux ignores a timeout in read-only memory.
-            let left_ns = self.clock.until(deadline).min(limit_ns);
+            let left_ns = deadline.left_ns(&self.clock).min(limit_ns);
             let _ = call.thread.write_words(address, split_time(left_ns, unit));
         }
         outcome

@@ -13,10 +13,11 @@ use nix::libc;
 use nix::unistd::getpgid;
 use seedbed_linux::exits::ExitReason;
 use seedbed_linux::signals::{IGNORED_BY_DEFAULT, STOPPING, bit};
+use seedbed_linux::time::Fraction;
 use syscalls::Sysno;
 
 use super::processes::process_of_descriptor;
-use super::time::{Fraction, read_timeout};
+use super::time::read_timeout;
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::native::kernel;
 use crate::linux::native::signals::SignalInfo;
@@ -247,9 +248,9 @@ impl Supervisor {
         }
         Some(match progress.deadline {
             _ if progress.transferred > 0 => Ok(Outcome::Return(progress.transferred as i64)),
-            Some(deadline) => {
-                self.report_remaining_sleep(call, self.clock.until(deadline)).and(Err(Errno::EINTR))
-            }
+            Some(deadline) => self
+                .report_remaining_sleep(call, deadline.left_ns(&self.clock))
+                .and(Err(Errno::EINTR)),
             // The real call would use the near end or another file, so it must not run.
             None if self.waits_for_simulated_stream(call) || self.has_lost_descriptor(call) => {
                 let harmless = Registers { orig_rax: Sysno::getpid.id() as u64, ..call.registers };

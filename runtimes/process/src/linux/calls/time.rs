@@ -2,11 +2,13 @@
 
 use nix::errno::Errno;
 use nix::libc;
+use seedbed_linux::errno::CallError;
 use seedbed_linux::machine::ClockKind;
+use seedbed_linux::time::{Fraction, Timeout, split_time};
 use syscalls::Sysno;
 
 use super::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::clock::{SECOND_NS, Timeout, process_clock, thread_clock};
+use crate::linux::clock::{SECOND_NS, process_clock, thread_clock};
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::Wait;
 use crate::linux::tracee::Tracee;
@@ -14,40 +16,16 @@ use crate::linux::tracee::Tracee;
 /// On average, a program reads a clock this often between two stops.
 const READS_PER_STOP: u64 = 32;
 
-/// The unit of the second field in a `timespec` or a `timeval`.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Fraction {
-    Nanoseconds = 1,
-    Microseconds = 1_000,
-}
-
-/// Converts a `timespec` or a `timeval` to nanoseconds.
-pub(super) fn join_time([seconds, fraction]: [u64; 2], unit: Fraction) -> nix::Result<u64> {
-    let fraction_ns = fraction.saturating_mul(unit as u64);
-    if (seconds as i64) < 0 || fraction_ns >= SECOND_NS {
-        return Err(Errno::EINVAL);
-    }
-    Ok(seconds.saturating_mul(SECOND_NS).saturating_add(fraction_ns))
-}
-
-/// Converts nanoseconds to a `timespec` or a `timeval`.
-pub(super) fn split_time(time_ns: u64, unit: Fraction) -> [u64; 2] {
-    [time_ns / SECOND_NS, time_ns % SECOND_NS / unit as u64]
-}
-
 /// Reads a relative timeout. A null pointer means no limit.
 pub(super) fn read_timeout(thread: Tracee, address: u64, unit: Fraction) -> nix::Result<Timeout> {
-    if address == 0 {
-        return Ok(Timeout::Never);
-    }
-    Ok(Timeout::After(join_time(thread.read_words(address)?, unit)?))
+    Timeout::read(&thread, address, unit).map_err(errno_of)
 }
 
-/// Turns a relative timeout into a reading of `clock`.
-pub(super) fn as_absolute(timeout: Timeout, clock: i32) -> Timeout {
-    match timeout {
-        Timeout::After(time_ns) => Timeout::At { clock, time_ns },
-        other => other,
+/// Converts the error of a rule that only checks arguments.
+pub(super) fn errno_of(error: CallError) -> Errno {
+    match error {
+        CallError::Errno(code) => Errno::from_raw(code),
+        CallError::NotSimulated(feature) => unreachable!("the rule does not need {feature}"),
     }
 }
 
@@ -74,12 +52,10 @@ impl Supervisor {
             Sysno::clock_getres => self
                 .resolve_clock(call, first)
                 .and_then(|_| call.thread.write_words(second, [0, 1]).and(SUCCESS)),
-            Sysno::nanosleep => self.sleep(call, first, libc::CLOCK_MONOTONIC, false),
-            Sysno::clock_nanosleep => {
-                let is_absolute = second as i32 & libc::TIMER_ABSTIME != 0;
-                self.resolve_clock(call, first)
-                    .and_then(|clock| self.sleep(call, third, clock, is_absolute))
-            }
+            Sysno::nanosleep => self.sleep(call, first, libc::CLOCK_MONOTONIC, 0),
+            Sysno::clock_nanosleep => self
+                .resolve_clock(call, first)
+                .and_then(|clock| self.sleep(call, third, clock, second as i32)),
             Sysno::sched_yield => SUCCESS,
             _ => return None,
         })
@@ -102,10 +78,9 @@ impl Supervisor {
     }
 
     /// Sleeps for the time at `address`, or until the clock shows that time.
-    fn sleep(&mut self, call: &Call, address: u64, clock: i32, is_absolute: bool) -> CallResult {
-        let time_ns = join_time(call.thread.read_words(address)?, Fraction::Nanoseconds)?;
-        // Linux applies the timer slack even to a sleep of 0, so a loop around it lets time pass.
-        let timeout = self.clock.timeout_on(clock, time_ns.max(1), is_absolute);
+    fn sleep(&mut self, call: &Call, address: u64, clock: i32, flags: i32) -> CallResult {
+        let timeout = Timeout::of_sleep(&call.thread, &self.clock, clock, flags, address)
+            .map_err(errno_of)?;
         self.block(call, Wait::Nothing, timeout, SUCCESS)
     }
 

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use nix::errno::Errno;
 use nix::libc;
+use seedbed_linux::time::{Fraction, TimerChange, TimerSchedule};
 use syscalls::Sysno;
 
 use super::stand_ins::{StandInId, StandInKind};
-use super::time::{Fraction, join_time, split_time};
+use super::time::errno_of;
 use super::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::clock::{Clock, Deadline, SECOND_NS, Timeout, process_clock};
+use crate::linux::clock::{Clock, process_clock};
 use crate::linux::native::signals::{self, SignalInfo};
 use crate::linux::supervisor::Supervisor;
 use crate::linux::tracee::Tracee;
@@ -33,35 +34,17 @@ struct TimerSignal {
     thread: Option<Tracee>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Timer {
-    clock: i32,
-    /// `None` while the timer is disarmed.
-    deadline: Option<Deadline>,
-    /// 0 for a timer that fires once.
-    interval_ns: u64,
+    schedule: TimerSchedule,
     signal: Option<TimerSignal>,
     /// The expirations since its latest signal that have sent none.
     overruns: i32,
 }
 
 impl Timer {
-    /// The interval and the remaining time, as an `itimerspec` or an `itimerval`.
-    fn setting(&self, clock: &Clock, unit: Fraction) -> [u64; 4] {
-        // A remaining time of 0 would mean that the timer is disarmed.
-        let left_ns = self.deadline.map_or(0, |deadline| clock.until(deadline).max(unit as u64));
-        let [first, second] = split_time(self.interval_ns, unit);
-        let [third, fourth] = split_time(left_ns, unit);
-        [first, second, third, fourth]
-    }
-
-    /// Returns the number of expirations that are due, and sets the next deadline.
-    fn expire(&mut self, clock: &Clock) -> Option<u64> {
-        let deadline = self.deadline?;
-        let count = 1 + clock.since(deadline)?.checked_div(self.interval_ns).unwrap_or(0);
-        let next = deadline.later_by(count.saturating_mul(self.interval_ns));
-        self.deadline = (self.interval_ns > 0).then_some(next);
-        Some(count)
+    fn new(schedule: TimerSchedule) -> Timer {
+        Timer { schedule, signal: None, overruns: 0 }
     }
 }
 
@@ -75,7 +58,7 @@ pub(in crate::linux) struct Timers {
 impl Timers {
     /// The time until the next timer fires.
     pub(in crate::linux) fn delay_ns(&self, clock: &Clock) -> Option<u64> {
-        self.all.values().filter_map(|timer| clock.delay_until(timer.deadline?)).min()
+        self.all.values().filter_map(|timer| timer.schedule.deadline()?.delay_ns(clock)).min()
     }
 
     pub(in crate::linux) fn forget_process(&mut self, owner: Tracee) {
@@ -102,32 +85,21 @@ impl Timers {
             TimerName::Interval { process, .. } => process_clock(process),
             _ => return self.all.get_mut(&name).ok_or(Errno::EINVAL),
         };
-        Ok(self.all.entry(name).or_insert(Timer { clock, ..Timer::default() }))
+        Ok(self.all.entry(name).or_insert(Timer::new(TimerSchedule::new(clock))))
     }
-}
-
-/// The arguments of a call that sets or reads a timer.
-#[derive(Clone, Copy)]
-struct TimerChange {
-    is_absolute: bool,
-    /// The addresses of the new setting and for the old one. Either may be null.
-    new: u64,
-    old: u64,
 }
 
 impl Supervisor {
     pub(super) fn timer_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, fourth, ..] = call.arguments;
         let posix = TimerName::Posix { process: call.process, id: first as i32 };
-        let is_absolute = second as i32 & libc::TIMER_ABSTIME != 0;
-        let set = TimerChange { is_absolute, new: third, old: fourth };
-        let get = TimerChange { is_absolute: false, new: 0, old: second };
+        let set = TimerChange { flags: second as i32, new: third, ..TimerChange::reading(fourth) };
+        let get = TimerChange::reading(second);
         Some(match call.name {
             Sysno::timerfd_create => self.create_descriptor_timer(call),
-            Sysno::timerfd_settime => match second as i32 & !libc::TFD_TIMER_ABSTIME {
-                0 => self.change_descriptor_timer(call, set),
-                libc::TFD_TIMER_CANCEL_ON_SET => self.refuse("TFD_TIMER_CANCEL_ON_SET"),
-                _ => Err(Errno::EINVAL),
+            Sysno::timerfd_settime => match TimerChange::of_descriptor(call.arguments) {
+                Ok(change) => self.change_descriptor_timer(call, change),
+                Err(error) => self.fail_call(error),
             },
             Sysno::timerfd_gettime => self.change_descriptor_timer(call, get),
             Sysno::timer_create => self.create_posix_timer(call),
@@ -148,12 +120,10 @@ impl Supervisor {
 
     fn create_descriptor_timer(&mut self, call: &Call) -> CallResult {
         let [clock, flags, ..] = call.arguments.map(|argument| argument as i32);
-        if ![libc::CLOCK_REALTIME, libc::CLOCK_MONOTONIC, libc::CLOCK_BOOTTIME].contains(&clock) {
-            return Err(Errno::EINVAL);
-        }
+        let schedule = TimerSchedule::of_descriptor(clock, flags).map_err(errno_of)?;
         let (id, outcome) =
             self.create_stand_in(call, flags, StandInKind::Timer { expirations: 0 })?;
-        self.timers.all.insert(TimerName::Descriptor(id), Timer { clock, ..Timer::default() });
+        self.timers.all.insert(TimerName::Descriptor(id), Timer::new(schedule));
         Ok(outcome)
     }
 
@@ -166,7 +136,7 @@ impl Supervisor {
         };
         self.timers.posix_ids_used += 1;
         let name = TimerName::Posix { process: call.process, id };
-        self.timers.all.insert(name, Timer { clock, signal, ..Timer::default() });
+        self.timers.all.insert(name, Timer { signal, ..Timer::new(TimerSchedule::new(clock)) });
         call.thread.write(id_address, &id.to_le_bytes()).and(SUCCESS)
     }
 
@@ -202,49 +172,31 @@ impl Supervisor {
             libc::ITIMER_PROF => libc::SIGPROF,
             _ => return Err(Errno::EINVAL),
         };
+        let change = TimerChange { unit: Fraction::Microseconds, ..change };
         self.change_timer(call, TimerName::Interval { process: call.process, signal }, change)
     }
 
     fn change_timer(&mut self, call: &Call, name: TimerName, change: TimerChange) -> CallResult {
-        let unit = match name {
-            TimerName::Interval { .. } => Fraction::Microseconds,
-            _ => Fraction::Nanoseconds,
-        };
         let timer = self.timers.find(name)?;
-        let old = timer.setting(&self.clock, unit);
+        timer.schedule.change(&call.thread, &self.clock, change).map_err(errno_of)?;
         if change.new != 0 {
-            let [first, second, third, fourth] = call.thread.read_words(change.new)?;
-            let timeout = match join_time([third, fourth], unit)? {
-                0 => Timeout::Never,
-                time_ns => self.clock.timeout_on(timer.clock, time_ns, change.is_absolute),
-            };
-            timer.interval_ns = join_time([first, second], unit)?;
-            timer.deadline = self.clock.deadline(timeout);
             timer.overruns = 0;
         }
-        call.thread.write_words(change.old, old).and(SUCCESS)
+        SUCCESS
     }
 
     fn set_alarm(&mut self, call: &Call) -> CallResult {
         let name = TimerName::Interval { process: call.process, signal: libc::SIGALRM };
         let timer = self.timers.find(name)?;
-        // Linux rounds to the nearest second, but never to 0.
-        let round = |deadline| {
-            (self.clock.until(deadline).saturating_add(SECOND_NS / 2) / SECOND_NS).max(1)
-        };
-        let seconds_left = timer.deadline.map_or(0, round);
-        timer.interval_ns = 0;
-        timer.deadline = self.clock.deadline(match u64::from(call.arguments[0] as u32) {
-            0 => Timeout::Never,
-            seconds => Timeout::After(seconds * SECOND_NS),
-        });
+        let seconds_left = timer.schedule.set_alarm(&self.clock, call.arguments[0] as u32);
         Ok(Outcome::Return(seconds_left as i64))
     }
 
     /// Fires the timers that are due.
     pub(in crate::linux) fn fire_timers(&mut self) {
         let timers = self.timers.all.iter_mut();
-        let due = timers.filter_map(|(name, timer)| Some((*name, timer.expire(&self.clock)?)));
+        let due =
+            timers.filter_map(|(name, timer)| Some((*name, timer.schedule.expire(&self.clock)?)));
         let mut has_descriptor_fired = false;
         for (name, count) in Vec::from_iter(due) {
             match name {

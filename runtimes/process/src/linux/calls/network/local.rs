@@ -15,12 +15,12 @@ use nix::sys::time::TimeValLike;
 use seedbed_linux::errno::{self, CallError};
 use seedbed_linux::memory::CallerMemory;
 use seedbed_linux::sockets::{MessageLayout, RawAddress, automatic_name, flags_of_call};
+use seedbed_linux::time::Timeout;
 use syscalls::Sysno;
 
 use crate::linux::calls::polling::readiness;
 use crate::linux::calls::transfer::{TRANSFER_BYTES_MAX, flags_of, is_nonblocking};
 use crate::linux::calls::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::clock::Timeout;
 use crate::linux::supervisor::Supervisor;
 use crate::linux::tracee::Registers;
 

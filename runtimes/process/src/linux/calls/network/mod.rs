@@ -15,12 +15,12 @@ use seedbed_linux::sockets::{
     Attempt, DESCRIPTOR_FLAGS, DESCRIPTOR_REQUESTS, Domain, Endpoint, Reply, Request, SOCKET_CALLS,
     SocketCall, SocketStatus, SocketType, control_interface,
 };
+use seedbed_linux::time::Timeout;
 use syscalls::Sysno;
 
 pub(in crate::linux) use self::mirrors::SocketMirrors;
 use super::transfer::is_nonblocking;
 use super::{Call, CallResult, Outcome, SUCCESS};
-use crate::linux::clock::Timeout;
 use crate::linux::native::kernel;
 use crate::linux::queries::{SocketQuery, SocketResponse};
 use crate::linux::supervisor::Supervisor;
