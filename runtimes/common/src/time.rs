@@ -76,8 +76,7 @@ impl Timeout {
         flags: i32,
         address: u64,
     ) -> CallResult<Timeout> {
-        // Linux applies the timer slack even to a sleep of 0, so a loop around it lets time pass.
-        let time_ns = read_time(memory, address, Fraction::Nanoseconds)?.max(1);
+        let time_ns = read_time(memory, address, Fraction::Nanoseconds)?;
         Ok(Timeout::on_clock(clocks, clock, flags, time_ns))
     }
 

@@ -56,8 +56,8 @@ options! {
         /// time. All threads together get 20 times as much in each simulated second.
         #[range("100ms..24h", usual = "1s..10min")]
         pub cpu_limit: Nanos = Nanos::from_secs(5),
-        /// Whether the program moves to the background. When its first process exits with 0, the
-        /// oldest remaining process takes its place.
+        /// Whether the program moves to the background. When its first process exits with 0, its
+        /// only child takes its place.
         pub daemon: bool = false,
     }
 }

@@ -6,8 +6,9 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
-use seedbed_linux::machine::{SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
+use seedbed_linux::machine::{ClockKind, SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
 use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls, ThreadStall};
+use seedbed_linux::time::Clocks;
 use seedbed_sim::{Context, LogLine, Node, NodeId, OpId, Rng};
 
 use super::calls::Io;
@@ -115,7 +116,7 @@ impl Process {
         self.monotonic_ns.set(UPTIME_AT_START_NS + ctx.monotonic_clock().as_nanos() as u64);
         self.wall_ns.set(WALL_CLOCK_AT_START_NS.saturating_add(ctx.wall_clock().nanos()));
         self.io.borrow_mut().sockets.begin_step(ctx);
-        self.io.borrow_mut().fire_timers(self.now());
+        self.io.borrow_mut().fire_timers(self);
     }
 
     /// The monotonic clock, in nanoseconds.
@@ -220,7 +221,7 @@ impl Process {
 
     fn pick_ready_thread(&self) -> Option<&'static Thread> {
         let threads = self.threads.borrow();
-        let is_due = |thread: &Thread| thread.deadline.get().is_some_and(|at| at <= self.now());
+        let is_due = |thread: &Thread| thread.deadline.get().is_some_and(|at| at.is_due(self));
         let mut ready =
             threads.iter().filter(|thread| thread.wait.get() == Wait::Nothing || is_due(thread));
         let chosen = match ready.clone().count() {
@@ -240,7 +241,9 @@ impl Process {
     pub(super) fn next_deadline(&self) -> Option<u64> {
         let threads = self.threads.borrow();
         let deadlines = threads.iter().filter_map(|thread| thread.deadline.get());
-        deadlines.chain(self.io.borrow().next_timer()).min()
+        let io = self.io.borrow();
+        let delay_ns = deadlines.chain(io.timer_deadlines()).map(|at| at.left_ns(self)).min()?;
+        Some(self.now().saturating_add(delay_ns))
     }
 
     pub(super) fn random_below(&self, bound: u64) -> u64 {
@@ -275,5 +278,15 @@ impl Process {
 
     pub(super) fn take_ending(&self) -> Option<Ending> {
         self.ending.take()
+    }
+}
+
+impl Clocks for Process {
+    fn time_on(&self, clock: i32) -> u64 {
+        match ClockKind::of(clock) {
+            Some(ClockKind::Wall) => self.wall_clock(),
+            Some(ClockKind::Process(_) | ClockKind::Thread(_)) => self.cpu_time_ns.get(),
+            Some(ClockKind::Monotonic) | None => self.now(),
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use seedbed_linux::exits::ExitReason;
 use seedbed_linux::scheduling::ThreadSettings;
 use seedbed_linux::stalls::{StallPoint, ThreadStall};
+use seedbed_linux::time::Deadline;
 use syscalls::Sysno;
 
 use super::calls::signals;
@@ -55,8 +56,8 @@ pub(super) struct Thread {
     pub(super) name: Cell<[u8; NAME_BYTES]>,
     pub(super) settings: Cell<ThreadSettings>,
     pub(super) wait: Cell<Wait>,
-    /// The monotonic time at which the wait ends, in nanoseconds.
-    pub(super) deadline: Cell<Option<u64>>,
+    /// The time at which the wait ends.
+    pub(super) deadline: Cell<Option<Deadline>>,
     /// `None` while the thread runs, and after its end.
     fiber: Cell<Option<Fiber>>,
     /// The value of `pthread_self`.
@@ -167,8 +168,13 @@ impl Thread {
         signals::deliver(self);
     }
 
-    /// Suspends the thread until the event or the deadline. A signal may end the wait earlier.
+    /// Like [`Thread::wait_until`], with a reading of the monotonic clock.
     pub(super) fn wait_for(&self, event: Wait, deadline: Option<u64>) {
+        self.wait_until(event, deadline.map(Deadline::monotonic));
+    }
+
+    /// Suspends the thread until the event or the deadline. A signal may end the wait earlier.
+    pub(super) fn wait_until(&self, event: Wait, deadline: Option<Deadline>) {
         // A handler may cause the event, so the caller must look again.
         if matches!(event, Wait::Io | Wait::Join) && signals::deliver(self) {
             return;

@@ -156,10 +156,7 @@ impl ReplayArgs {
             bar.inc(1);
             if prints_lines {
                 let (done, verdict) = (bar.position(), verdict_name(record.verdict));
-                console.print_stderr(&format!(
-                    "other seed {done} of {total}: {verdict}
-"
-                ));
+                console.print_stderr(&format!("other seed {done} of {total}: {verdict}\n"));
             }
         });
         drop(bar);

@@ -21,6 +21,8 @@ const SLOTS: usize = 3;
 /// No path or link leads out of the subject's folder.
 const PLAIN_PATHS: &[&str] = &["file", "new", "dir", "dir/file", "dir/new", "link"];
 const ODD_PATHS: &[&str] = &["", "file/", "new/", "dir/", "link/", "new/new", "dir/.", "./file"];
+const ALLOCATION_MODES: &[i32] =
+    &[0, FALLOC_FL_KEEP_SIZE, FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE];
 const OPEN_FLAGS: &[i32] = &[O_EXCL, O_TRUNC, O_APPEND, O_NOFOLLOW, O_DSYNC, O_PATH, O_CLOEXEC];
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -54,7 +56,7 @@ enum DescriptorCall {
     Write { byte: u8, length: usize, offset: Option<i64> },
     Seek { offset: i64, whence: i32 },
     Truncate { length: i64 },
-    Allocate { offset: i64, length: i64 },
+    Allocate { mode: i32, offset: i64, length: i64 },
     Sync,
     Stat,
     GetFlags,
@@ -78,7 +80,7 @@ fn path_calls() -> impl Strategy<Value = PathCall> {
         6 => (0..SLOTS, select(modes), some_of(OPEN_FLAGS, 2))
             .prop_map(|(slot, mode, flags)| Open { slot, flags: mode | flags }),
         5 => select(vec![Mkdir, Rmdir, Unlink, Readlink, List]),
-        3 => (paths(), 0..=RENAME_NOREPLACE).prop_map(|(to, flags)| Rename { to, flags }),
+        3 => (paths(), 0..=RENAME_EXCHANGE).prop_map(|(to, flags)| Rename { to, flags }),
         1 => paths().prop_map(|to| Link { to }),
         1 => paths().prop_map(|target| Symlink { target }),
         2 => some_of(&[AT_SYMLINK_NOFOLLOW], 1).prop_map(|flags| Stat { flags }),
@@ -100,7 +102,8 @@ fn descriptor_calls() -> impl Strategy<Value = DescriptorCall> {
             .prop_map(|(byte, (length, offset))| Write { byte, length, offset }),
         2 => (offsets(), SEEK_SET..=SEEK_END).prop_map(|(offset, whence)| Seek { offset, whence }),
         1 => offsets().prop_map(|length| Truncate { length }),
-        1 => (offsets(), offsets()).prop_map(|(offset, length)| Allocate { offset, length }),
+        1 => (select(ALLOCATION_MODES), offsets(), offsets())
+            .prop_map(|(mode, offset, length)| Allocate { mode, offset, length }),
         1 => some_of(&[O_APPEND, O_NONBLOCK], 2).prop_map(|flags| SetFlags { flags }),
         1 => select(vec![LOCK_SH, LOCK_EX, LOCK_UN]).prop_map(|operation| Flock { operation }),
         2 => lock
@@ -230,7 +233,7 @@ impl DescriptorCall {
                 Seek { .. } if is_folder(fd) => Ok("depends on the file system".to_owned()),
                 Seek { offset, whence } => checked(lseek(fd, offset, whence)),
                 Truncate { length } => checked(ftruncate(fd, length)),
-                Allocate { offset, length } => checked(fallocate(fd, 0, offset, length)),
+                Allocate { mode, offset, length } => checked(fallocate(fd, mode, offset, length)),
                 Sync => checked(fsync(fd)),
                 Stat => describe_status(|status| fstat(fd, status)),
                 GetFlags => Ok(format!("{:o} {}", fcntl(fd, F_GETFL), fcntl(fd, F_GETFD))),

@@ -34,7 +34,7 @@ verdict_subjects![
 /// This offset is beyond the largest unit (2 MiB) in which Linux writes a file back.
 const FAR: usize = 4 << 20;
 
-fn durable_file(path: &str, content: &[u8]) -> io::Result<File> {
+pub fn durable_file(path: &str, content: &[u8]) -> io::Result<File> {
     let file = file_with(path, content)?;
     file.sync_all()?;
     File::open(".")?.sync_all()?;
@@ -60,7 +60,7 @@ fn show_both_ends(log: &mut Transcript, _: &Path) -> io::Result<()> {
     show_bytes(log, [0, FAR])
 }
 
-fn show_content(log: &mut Transcript, _: &Path) -> io::Result<()> {
+pub fn show_content(log: &mut Transcript, _: &Path) -> io::Result<()> {
     log.text(fs::read_to_string("data")?.replace('\0', "0"));
     Ok(())
 }

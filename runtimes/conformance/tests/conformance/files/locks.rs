@@ -9,12 +9,13 @@ use std::time::Duration;
 use libc::{F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_RDLCK, F_SETLK, F_SETLKW, F_UNLCK, F_WRLCK};
 use nix::errno::Errno;
 
-use super::support::{file_with, open};
+use super::support::{PAGE, file_with, map, open};
 use crate::harness::Transcript;
 
 subjects![
     any_close_releases_the_locks_of_a_process,
     a_thread_waits_for_a_lock,
+    a_lock_lasts_until_its_file_is_unmapped,
     a_process_waits_for_a_lock_and_sees_a_deadlock,
 ];
 
@@ -50,6 +51,19 @@ fn a_thread_waits_for_a_lock(log: &mut Transcript, _: &Path) -> io::Result<()> {
         lock(&holder, F_OFD_SETLK, F_UNLCK, [7, 1])?;
         log.value(waiter.join().unwrap());
     }
+    Ok(())
+}
+
+fn a_lock_lasts_until_its_file_is_unmapped(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    let (holder, file) = (file_with("lock", b"text")?, File::open("lock")?);
+    holder.lock()?;
+    let mapping = map(&holder, PAGE, libc::PROT_READ)?;
+    drop(holder);
+    let waiter = std::thread::spawn(move || file.lock());
+    std::thread::sleep(Duration::from_millis(50));
+    log.value(waiter.is_finished());
+    unsafe { libc::munmap(mapping, PAGE) };
+    log.result(waiter.join().unwrap());
     Ok(())
 }
 

@@ -3,8 +3,11 @@
 mod attributes;
 mod basics;
 mod crashes;
+mod extensions;
 mod locks;
+mod misuse;
 mod open_files;
 mod pipes;
+mod splice;
 mod support;
 mod transfers;

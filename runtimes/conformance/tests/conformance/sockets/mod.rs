@@ -2,9 +2,11 @@
 
 mod addresses;
 mod basics;
+mod buffers;
 mod messages;
 mod options;
-mod raw;
+pub mod raw;
 mod readiness;
 mod traffic;
 mod unix;
+mod unreachable;

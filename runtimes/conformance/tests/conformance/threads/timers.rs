@@ -4,10 +4,12 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::os::fd::{AsRawFd, FromRawFd};
 use std::path::Path;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 use std::{mem, ptr, thread};
 
-use libc::{CLOCK_MONOTONIC, CLOCK_PROCESS_CPUTIME_ID, itimerspec, timespec};
+use libc::{
+    CLOCK_MONOTONIC, CLOCK_PROCESS_CPUTIME_ID, CLOCK_REALTIME, TIMER_ABSTIME, itimerspec, timespec,
+};
 use serde_json::json;
 
 use crate::harness::{Runtime, Transcript, Trial};
@@ -16,9 +18,10 @@ subjects![
     a_sleep_uses_no_cpu_time,
     a_timer_of_cpu_time_ignores_a_sleep,
     a_timer_queues_one_signal_with_its_value,
-    a_timerfd_works_through_a_duplicate
+    a_timerfd_works_through_a_duplicate,
+    invalid_timers_and_futexes,
 ];
-verdict_subjects![a_deadline_follows_the_wall_clock_back];
+verdict_subjects![a_deadline_follows_the_wall_clock];
 
 fn milliseconds(count: i64) -> timespec {
     timespec { tv_sec: 0, tv_nsec: count * 1_000_000 }
@@ -86,18 +89,64 @@ fn a_timerfd_works_through_a_duplicate(log: &mut Transcript, _: &Path) -> io::Re
     Ok(())
 }
 
-fn a_deadline_follows_the_wall_clock_back(runtime: Runtime) {
-    let trial = Trial::new(runtime, |log, _| {
-        let seconds = || UNIX_EPOCH.elapsed().unwrap().as_secs() as i64;
-        let deadline = timespec { tv_sec: seconds() + 10, tv_nsec: 0 };
-        unsafe {
+fn invalid_timers_and_futexes(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    let (valid, invalid, words) = (milliseconds(1), milliseconds(1_000), [0_u32; 2]);
+    for (offset, operation, value, time, bits) in [
+        (0, libc::FUTEX_WAIT, 0, valid, 0),
+        (0, libc::FUTEX_WAIT, 1, valid, 0),
+        (0, libc::FUTEX_WAIT, 1, invalid, 0),
+        (1, libc::FUTEX_WAKE, 1, valid, 0),
+        (0, libc::FUTEX_WAIT_BITSET, 0, valid, 0),
+        (0, libc::FUTEX_WAIT_BITSET, 0, valid, -1),
+        (0, libc::FUTEX_WAKE | libc::FUTEX_CLOCK_REALTIME, 1, valid, 0),
+    ] {
+        let word = words.as_ptr().wrapping_byte_add(offset);
+        log.call(unsafe { libc::syscall(libc::SYS_futex, word, operation, value, &time, 0, bits) });
+    }
+    unsafe {
+        log.call(libc::ppoll(ptr::null_mut(), 0, &invalid, ptr::null()));
+        log.call(libc::timerfd_create(CLOCK_PROCESS_CPUTIME_ID, 0));
+        log.call(libc::timerfd_create(CLOCK_MONOTONIC, 1));
+        let (timer, mut setting) = (libc::timerfd_create(CLOCK_MONOTONIC, 0), mem::zeroed());
+        for (flags, period) in [(0, valid), (8, valid), (0, invalid)] {
+            log.call(libc::timerfd_settime(timer, flags, &every(period), ptr::null_mut()));
+        }
+        log.call(libc::timerfd_gettime(timer, &mut setting));
+        log.value(setting.it_interval.tv_nsec);
+    }
+    Ok(())
+}
+
+/// Waits in the way that its input names, until the wall clock has advanced by 100 s.
+fn wait_for_the_wall_clock(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    let (start, now) = (Instant::now(), UNIX_EPOCH.elapsed().unwrap());
+    let end = timespec { tv_sec: now.as_secs() as i64 + 100, tv_nsec: now.subsec_nanos().into() };
+    match &*log.input {
+        "futex" => unsafe {
             let mut semaphore = mem::zeroed();
             libc::sem_init(&mut semaphore, 0, 0);
-            log.call(libc::sem_timedwait(&mut semaphore, &deadline));
+            libc::sem_timedwait(&mut semaphore, &end);
+        },
+        "sleep" => unsafe {
+            libc::clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &end, ptr::null_mut());
+        },
+        _ => unsafe {
+            let timer = libc::timerfd_create(CLOCK_REALTIME, 0);
+            let setting = itimerspec { it_interval: milliseconds(0), it_value: end };
+            libc::timerfd_settime(timer, TIMER_ABSTIME, &setting, ptr::null_mut());
+            File::from_raw_fd(timer).read_exact(&mut [0; 8])?;
+        },
+    }
+    log.text(start.elapsed().as_secs_f64().round());
+    Ok(())
+}
+
+fn a_deadline_follows_the_wall_clock(runtime: Runtime) {
+    for wait in ["futex", "sleep", "timerfd"] {
+        for (by, seconds) in [("-30s", "130"), ("30s", "70")] {
+            let step = json!([{ "clock_step": { "at": "5s", "select": "n1", "by": by } }]);
+            let trial = Trial::new(runtime, wait_for_the_wall_clock).input(wait).faults(step);
+            assert_eq!(trial.run(0).texts(), [seconds], "{wait}");
         }
-        log.value(seconds() >= deadline.tv_sec);
-        Ok(())
-    });
-    let step = json!([{ "clock_step": { "at": "5s", "select": "n1", "by": "-30s" } }]);
-    assert_eq!(trial.faults(step).run(0).texts(), ["Err(ETIMEDOUT)", "true"]);
+    }
 }

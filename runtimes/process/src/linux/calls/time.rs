@@ -81,6 +81,8 @@ impl Supervisor {
     fn sleep(&mut self, call: &Call, address: u64, clock: i32, flags: i32) -> CallResult {
         let timeout = Timeout::of_sleep(&call.thread, &self.clock, clock, flags, address)
             .map_err(errno_of)?;
+        // Linux applies the timer slack even to a sleep of 0, so a loop around it lets time pass.
+        let timeout = if timeout == Timeout::After(0) { Timeout::After(1) } else { timeout };
         self.block(call, Wait::Nothing, timeout, SUCCESS)
     }
 

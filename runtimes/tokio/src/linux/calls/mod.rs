@@ -51,7 +51,7 @@ fn not_simulated(feature: &str) -> ! {
 }
 
 /// Applies the error of a shared rule.
-fn fail_call(error: CallError) -> CallResult {
+fn fail_call<T>(error: CallError) -> CallResult<T> {
     match error {
         CallError::Errno(code) => Err(Errno(code)),
         CallError::NotSimulated(feature) => not_simulated(&feature),

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use libc::{EPOLLET, EPOLLIN, EPOLLONESHOT, EPOLLOUT, epoll_event};
 use seedbed_linux::polling::{self, ALWAYS_REPORTED, Selection};
+use seedbed_linux::time::{Deadline, Timeout, TimerChange, TimerSchedule};
 
 use super::io::{DescriptionId, Io, Object};
-use super::waiting::{deadline_on, nanoseconds, timespec_of};
+use super::waiting::{read_timeout, timespec_of};
 use super::{CallResult, Errno, fail_call, not_simulated, system};
 use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
@@ -25,7 +26,9 @@ pub(super) fn dispatch(
         }
         libc::SYS_ppoll if !fourth.is_null() => not_simulated("`ppoll` with a signal mask"),
         libc::SYS_epoll_pwait => wait(thread, first, second, third, milliseconds(fourth)),
-        libc::SYS_epoll_pwait2 => wait(thread, first, second, third, optional_timeout(fourth)),
+        libc::SYS_epoll_pwait2 => {
+            read_timeout(fourth).and_then(|timeout| wait(thread, first, second, third, timeout))
+        }
         libc::SYS_epoll_ctl => change_interest(process, first.int(), second.int(), third, fourth),
         libc::SYS_pselect6 => select(thread, all),
         libc::SYS_epoll_create1 if first.int() & !libc::EPOLL_CLOEXEC != 0 => {
@@ -38,31 +41,28 @@ pub(super) fn dispatch(
         }
         // This is `pause` on aarch64.
         libc::SYS_ppoll if second.size() == 0 && third.is_null() => system::pause(thread),
-        libc::SYS_ppoll => poll(thread, first, second.size(), optional_timeout(third)),
+        libc::SYS_ppoll => {
+            read_timeout(third).and_then(|timeout| poll(thread, first, second.size(), timeout))
+        }
         libc::SYS_eventfd2 => {
             let is_semaphore = second.int() & libc::EFD_SEMAPHORE != 0;
             let counter = EventCounter { count: (first.size() as u32).into(), is_semaphore };
             let is_nonblocking = second.int() & libc::EFD_NONBLOCK != 0;
             Ok(process.open(Object::Counter(counter), is_nonblocking).descriptor())
         }
-        libc::SYS_timerfd_create => {
-            let id = process.open(Object::Timer, second.int() & libc::TFD_NONBLOCK != 0);
-            let timer = Timer { clock: first.int(), ..Timer::default() };
-            process.io.borrow_mut().timers.insert(id, timer);
-            Ok(id.descriptor())
+        libc::SYS_timerfd_create => create_timer(process, first.int(), second.int()),
+        libc::SYS_timerfd_settime => TimerChange::of_descriptor(all.map(|word| word.size() as u64))
+            .or_else(fail_call)
+            .and_then(|change| change_timer(process, first.int(), change)),
+        libc::SYS_timerfd_gettime => {
+            change_timer(process, first.int(), TimerChange::reading(second.size() as u64))
         }
-        libc::SYS_timerfd_settime => set_timer(process, first.int(), second.int(), third, fourth),
         _ => return None,
     })
 }
 
-/// A timeout in nanoseconds. A negative argument means none.
-pub(super) fn milliseconds(argument: Word) -> Option<u64> {
-    u64::try_from(argument.int()).ok().map(|count| count * 1_000_000)
-}
-
-fn optional_timeout(argument: Word) -> Option<u64> {
-    argument.read_optional().map(nanoseconds)
+pub(super) fn milliseconds(argument: Word) -> Timeout {
+    Timeout::from_milliseconds(argument.int())
 }
 
 /// An epoll instance tells the duplicates of a descriptor apart.
@@ -127,13 +127,9 @@ pub(super) struct EventCounter {
     is_semaphore: bool,
 }
 
-/// The state of a `timerfd`. Times are monotonic, in nanoseconds.
-#[derive(Default)]
+/// The state of a `timerfd`.
 pub(super) struct Timer {
-    clock: i32,
-    deadline: Option<u64>,
-    /// 0 for a timer that fires once.
-    interval: u64,
+    schedule: TimerSchedule,
     expirations: u64,
 }
 
@@ -201,20 +197,15 @@ impl Io {
         Ok(bytes.len())
     }
 
-    pub(crate) fn next_timer(&self) -> Option<u64> {
-        self.timers.values().filter_map(|timer| timer.deadline).min()
+    pub(crate) fn timer_deadlines(&self) -> impl Iterator<Item = Deadline> {
+        self.timers.values().filter_map(|timer| timer.schedule.deadline())
     }
 
-    pub(crate) fn fire_timers(&mut self, now: u64) {
+    pub(crate) fn fire_timers(&mut self, process: &Process) {
         let mut fired = Vec::new();
         for (id, timer) in &mut self.timers {
-            let Some(deadline) = timer.deadline.filter(|deadline| *deadline <= now) else {
-                continue;
-            };
-            let count = 1 + (now - deadline).checked_div(timer.interval).unwrap_or(0);
+            let Some(count) = timer.schedule.expire(process) else { continue };
             timer.expirations += count;
-            timer.deadline =
-                (timer.interval > 0).then(|| deadline.saturating_add(count * timer.interval));
             fired.push(*id);
         }
         for id in fired {
@@ -258,19 +249,19 @@ fn change_interest(
 /// Calls `look` after each change of a descriptor, until it finds something or the time is up.
 fn until_ready(
     thread: &Thread,
-    timeout: Option<u64>,
+    timeout: Timeout,
     mut look: impl FnMut() -> CallResult,
 ) -> CallResult {
-    let deadline = timeout.map(|timeout| thread.process.now().saturating_add(timeout));
+    let deadline = timeout.deadline(thread.process);
     // An event loop passes here in each turn, so this also catches one that is always ready.
     thread.count_poll();
     loop {
         let count = look()?;
-        if count > 0 || deadline.is_some_and(|deadline| thread.process.now() >= deadline) {
+        if count > 0 || deadline.is_some_and(|deadline| deadline.is_due(thread.process)) {
             return Ok(count);
         }
         super::signals::check(thread)?;
-        thread.wait_for(Wait::Io, deadline);
+        thread.wait_until(Wait::Io, deadline);
     }
 }
 
@@ -280,7 +271,7 @@ pub(super) fn wait(
     epoll: Word,
     out: Word,
     capacity: Word,
-    timeout: Option<u64>,
+    timeout: Timeout,
 ) -> CallResult {
     let id = thread.process.find(epoll.int())?;
     let capacity = usize::try_from(capacity.int()).ok().filter(|capacity| *capacity > 0);
@@ -289,12 +280,7 @@ pub(super) fn wait(
     thread.process.keeping_open(id, || until_ready(thread, timeout, take_events))
 }
 
-pub(super) fn poll(
-    thread: &Thread,
-    entries: Word,
-    count: usize,
-    timeout: Option<u64>,
-) -> CallResult {
+pub(super) fn poll(thread: &Thread, entries: Word, count: usize, timeout: Timeout) -> CallResult {
     until_ready(thread, timeout, || {
         let events_of = |fd| events_of(thread.process, fd);
         polling::poll(&HostedMemory, entries.size() as u64, count as u32, events_of)
@@ -313,7 +299,7 @@ fn select(thread: &Thread, all: &[Word; 6]) -> CallResult {
     if mask.read_optional::<usize>().is_some_and(|pointer| pointer != 0) {
         not_simulated("`pselect` with a signal mask");
     }
-    let (start, timeout) = (process.now(), optional_timeout(time));
+    let (start, timeout) = (process.now(), read_timeout(time)?);
     let arguments = all.map(|word| word.size() as u64);
     let mut selection = Selection::default();
     let result = until_ready(thread, timeout, || {
@@ -323,31 +309,28 @@ fn select(thread: &Thread, all: &[Word; 6]) -> CallResult {
         }
         Ok(selection.count)
     });
-    if let Some(timeout @ 1..) = timeout {
+    if let Timeout::After(timeout @ 1..) = timeout {
         time.write(timespec_of(timeout.saturating_sub(process.now() - start)))?;
     }
     let count = result?;
     selection.store(&HostedMemory).and(Ok(count)).or_else(fail_call)
 }
 
-fn set_timer(process: &Process, fd: i32, flags: i32, setting: Word, old: Word) -> CallResult {
-    if flags & libc::TFD_TIMER_CANCEL_ON_SET != 0 {
-        super::not_simulated("TFD_TIMER_CANCEL_ON_SET");
-    }
-    let (id, setting) = (process.find(fd)?, setting.read::<libc::itimerspec>()?);
+fn create_timer(process: &'static Process, clock: i32, flags: i32) -> CallResult {
+    let schedule = TimerSchedule::of_descriptor(clock, flags).or_else(fail_call)?;
+    let id = process.open(Object::Timer, flags & libc::TFD_NONBLOCK != 0);
+    process.io.borrow_mut().timers.insert(id, Timer { schedule, expirations: 0 });
+    Ok(id.descriptor())
+}
+
+fn change_timer(process: &Process, fd: i32, change: TimerChange) -> CallResult {
+    let id = process.find(fd)?;
     let mut io = process.io.borrow_mut();
     let timer = io.timers.get_mut(&id).ok_or(Errno(libc::EINVAL))?;
-    let left = timer.deadline.map_or(0, |deadline| deadline - process.now());
-    let (it_interval, it_value) = (timespec_of(timer.interval), timespec_of(left));
-    old.write_optional(libc::itimerspec { it_interval, it_value });
-
-    timer.deadline = match nanoseconds(setting.it_value) {
-        0 => None,
-        at if flags & libc::TFD_TIMER_ABSTIME != 0 => Some(deadline_on(process, timer.clock, at)),
-        after => Some(process.now().saturating_add(after)),
-    };
-    timer.interval = nanoseconds(setting.it_interval);
-    timer.expirations = 0;
-    io.fire_timers(process.now());
+    timer.schedule.change(&HostedMemory, process, change).or_else(fail_call)?;
+    if change.new != 0 {
+        timer.expirations = 0;
+    }
+    io.fire_timers(process);
     Ok(0)
 }

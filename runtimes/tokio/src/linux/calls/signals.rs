@@ -9,7 +9,7 @@ use seedbed_linux::exits::ExitReason;
 use seedbed_linux::machine::USER_ID;
 use seedbed_linux::signals::{IGNORED_BY_DEFAULT, STOPPING, bit};
 
-use super::waiting::nanoseconds;
+use super::waiting::read_timeout;
 use super::{CallResult, Errno, not_simulated};
 use crate::linux::ending::Ending;
 use crate::linux::native::memory::Word;
@@ -252,8 +252,7 @@ pub(super) fn suspend(thread: &Thread, mask: u64) -> CallResult {
 
 fn wait_for_signal(thread: &Thread, set: Word, info: Word, timeout: Word) -> CallResult {
     let (process, wanted) = (thread.process, set.read::<u64>()? & !UNBLOCKABLE);
-    let deadline =
-        timeout.read_optional().map(|time| process.now().saturating_add(nanoseconds(time)));
+    let deadline = read_timeout(timeout)?.deadline(process);
     thread.count_poll();
     loop {
         if let Some(pending) = take(thread, wanted) {
@@ -261,9 +260,9 @@ fn wait_for_signal(thread: &Thread, set: Word, info: Word, timeout: Word) -> Cal
             return Ok(pending.signal as usize);
         }
         check(thread)?;
-        if deadline.is_some_and(|deadline| deadline <= process.now()) {
+        if deadline.is_some_and(|deadline| deadline.is_due(process)) {
             return Err(Errno(libc::EAGAIN));
         }
-        thread.wait_for(Wait::Signal, deadline);
+        thread.wait_until(Wait::Signal, deadline);
     }
 }

@@ -1,19 +1,18 @@
 //! Clocks, sleeps and futexes.
 
 use libc::{CLOCK_REALTIME, timespec};
-use seedbed_linux::machine::ClockKind;
+use seedbed_linux::futex::{ALL_BITS, FutexCall};
+use seedbed_linux::machine::{ClockKind, SECOND_NS};
+use seedbed_linux::time::{Clocks, Deadline, Fraction, Timeout, is_cpu_clock, split_time};
 
-use super::{CallResult, Errno, not_simulated, signals};
+use super::{CallResult, Errno, fail_call, not_simulated, signals};
 use crate::linux::ending::Ending;
-use crate::linux::native::memory::{Word, is_static};
-use crate::linux::process::Process;
+use crate::linux::native::memory::{HostedMemory, Word, is_static};
 use crate::linux::thread::{Thread, Wait};
-
-const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
 
 /// A thread that waits this long for a lock in a static ends the run. The owner has probably
 /// crashed, and a real restart would have freed the lock.
-const STATIC_WAIT_MAX_NS: u64 = 5 * NANOSECONDS_PER_SECOND;
+const STATIC_WAIT_MAX_NS: u64 = 5 * SECOND_NS;
 const STATIC_RETRY_NS: u64 = 1_000_000;
 
 pub(super) fn dispatch(
@@ -29,10 +28,7 @@ pub(super) fn dispatch(
             Err(Errno(libc::EINVAL))
         }
         libc::SYS_clock_gettime => second.write(read_clock(thread, first.int())).map(|()| 0),
-        libc::SYS_futex if has_partial_bitset(second.int(), all[5].int()) => {
-            not_simulated("a futex with a bit set")
-        }
-        libc::SYS_futex => futex(thread, first, second.int(), third.int() as u32, fourth),
+        libc::SYS_futex => futex(thread, all),
         libc::SYS_gettimeofday => {
             let now = read_clock(thread, CLOCK_REALTIME);
             first.write_optional(libc::timeval { tv_sec: now.tv_sec, tv_usec: now.tv_nsec / 1000 });
@@ -54,102 +50,60 @@ pub(super) fn dispatch(
     })
 }
 
-pub(super) fn nanoseconds(time: timespec) -> u64 {
-    let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
-    seconds.saturating_mul(NANOSECONDS_PER_SECOND).saturating_add(time.tv_nsec as u64)
+/// Reads a relative timeout. A null pointer means no limit.
+pub(super) fn read_timeout(time: Word) -> CallResult<Timeout> {
+    Timeout::read(&HostedMemory, time.size() as u64, Fraction::Nanoseconds).or_else(fail_call)
 }
 
-pub(super) fn timespec_of(nanoseconds: u64) -> timespec {
-    timespec {
-        tv_sec: (nanoseconds / NANOSECONDS_PER_SECOND) as i64,
-        tv_nsec: (nanoseconds % NANOSECONDS_PER_SECOND) as i64,
-    }
-}
-
-fn time_on(process: &Process, clock: i32) -> u64 {
-    match ClockKind::of(clock) {
-        Some(ClockKind::Wall) => process.wall_clock(),
-        Some(ClockKind::Process(_) | ClockKind::Thread(_)) => process.cpu_time_ns.get(),
-        Some(ClockKind::Monotonic) | None => process.now(),
-    }
-}
-
-/// The monotonic time at which a clock will show `time`, unless it jumps meanwhile.
-pub(super) fn deadline_on(process: &Process, clock: i32, time: u64) -> u64 {
-    process.now().saturating_add(time.saturating_sub(time_on(process, clock)))
+pub(super) fn timespec_of(time_ns: u64) -> timespec {
+    let [tv_sec, tv_nsec] = split_time(time_ns, Fraction::Nanoseconds).map(|part| part as i64);
+    timespec { tv_sec, tv_nsec }
 }
 
 fn read_clock(thread: &Thread, clock: i32) -> timespec {
     thread.count_clock_read();
-    timespec_of(time_on(thread.process, clock))
+    timespec_of(thread.process.time_on(clock))
 }
 
 fn sleep(thread: &Thread, clock: i32, flags: i32, time: Word, left: Word) -> CallResult {
-    let time: timespec = time.read()?;
-    if time.tv_sec < 0 || time.tv_nsec as u64 >= NANOSECONDS_PER_SECOND {
-        return Err(Errno(libc::EINVAL));
-    }
-    if !matches!(ClockKind::of(clock), Some(ClockKind::Wall | ClockKind::Monotonic)) {
+    let process = thread.process;
+    let timeout = Timeout::of_sleep(&HostedMemory, process, clock, flags, time.size() as u64);
+    let deadline = timeout.or_else(fail_call)?.deadline(process).expect("a sleep has a limit");
+    if is_cpu_clock(clock) {
         not_simulated("a sleep on a clock of CPU time");
     }
-    let (process, time) = (thread.process, nanoseconds(time));
-    let start = process.now();
-    // A step of the wall clock moves an absolute deadline.
-    let deadline = || match flags & libc::TIMER_ABSTIME {
-        0 => start.saturating_add(time),
-        _ => deadline_on(process, clock, time),
-    };
     thread.count_poll();
     while signals::check(thread).is_ok() {
-        thread.wait_for(Wait::Signal, Some(deadline()));
-        if process.now() >= deadline() {
+        thread.wait_until(Wait::Signal, Some(deadline));
+        if deadline.is_due(process) {
             return Ok(0);
         }
     }
     if flags & libc::TIMER_ABSTIME == 0 {
-        left.write_optional(timespec_of(deadline().saturating_sub(process.now())));
+        left.write_optional(timespec_of(deadline.left_ns(process)));
     }
     Err(Errno(libc::EINTR))
 }
 
-fn has_partial_bitset(operation: i32, bits: i32) -> bool {
-    let command = operation & libc::FUTEX_CMD_MASK;
-    matches!(command, libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET) && bits != -1
-}
-
-fn futex(
-    thread: &'static Thread,
-    word: Word,
-    operation: i32,
-    value: u32,
-    time: Word,
-) -> CallResult {
-    let process = thread.process;
-    let time = || time.read_optional().map(nanoseconds);
-    let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
-    let deadline = match operation & libc::FUTEX_CMD_MASK {
-        libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => return Ok(wake(thread, word.size(), value)),
-        libc::FUTEX_WAIT => time().map(|after| process.now().saturating_add(after)),
-        libc::FUTEX_WAIT_BITSET => {
-            let clock = if is_wall { CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
-            time().map(|at| deadline_on(process, clock, at))
+fn futex(thread: &'static Thread, all: &[Word; 6]) -> CallResult {
+    let (word, arguments) = (all[0], all.map(|word| word.size() as u64));
+    match FutexCall::decode(&HostedMemory, arguments).or_else(fail_call)? {
+        FutexCall::Wake { count, bits: ALL_BITS } => Ok(wake(thread, word.size(), count)),
+        FutexCall::Wait { expected, bits: ALL_BITS, timeout } => {
+            let deadline = timeout.deadline(thread.process);
+            // Threads that only wake each other must let time pass, too.
+            thread.count_poll();
+            if word.read::<u32>()? != expected {
+                return Err(Errno(libc::EAGAIN));
+            }
+            wait(thread, word.size(), deadline)
         }
-        other => not_simulated(&format!("the operation {other} of `futex`")),
-    };
-    // Threads that only wake each other must let time pass, too.
-    thread.count_poll();
-    if word.read::<u32>()? != value {
-        return Err(Errno(libc::EAGAIN));
-    }
-    let is_early = || is_wall && time().is_some_and(|at| process.wall_clock() < at);
-    match wait(thread, word.size(), deadline) {
-        // The wall clock has stepped back. A spurious wake-up makes the caller wait again.
-        Err(Errno(libc::ETIMEDOUT)) if is_early() => Ok(0),
-        result => result,
+        FutexCall::Wake { .. } | FutexCall::Wait { .. } => not_simulated("a futex with a bit set"),
+        FutexCall::Requeue { .. } => not_simulated("`FUTEX_REQUEUE`"),
     }
 }
 
-fn wait(thread: &'static Thread, address: usize, deadline: Option<u64>) -> CallResult {
+fn wait(thread: &'static Thread, address: usize, deadline: Option<Deadline>) -> CallResult {
     signals::check(thread)?;
     // A stalled thread of another host may hold the lock, and it could not wake this thread. A
     // spurious wake-up makes the caller try again.
@@ -160,7 +114,8 @@ fn wait(thread: &'static Thread, address: usize, deadline: Option<u64>) -> CallR
     let futexes = &thread.process.run.futexes;
     let limit = is_static(address).then(|| thread.process.now() + STATIC_WAIT_MAX_NS);
     futexes.borrow_mut().entry(address).or_default().push(thread);
-    thread.wait_for(Wait::Futex, deadline.or(limit));
+    let end = deadline.or(limit.map(Deadline::monotonic));
+    thread.wait_until(Wait::Futex, end);
 
     // A thread that is still listed has not been woken.
     let mut futexes = futexes.borrow_mut();
@@ -173,7 +128,7 @@ fn wait(thread: &'static Thread, address: usize, deadline: Option<u64>) -> CallR
         futexes.remove(&address);
     }
     drop(futexes);
-    if deadline.or(limit).is_none_or(|end| thread.process.now() < end) {
+    if end.is_none_or(|end| !end.is_due(thread.process)) {
         // A signal has ended the wait. Another thread may have taken it meanwhile.
         return signals::check_restartable(thread).map(|()| 0);
     }

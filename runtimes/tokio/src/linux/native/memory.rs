@@ -37,7 +37,7 @@ macro_rules! plain {
 }
 
 plain!(u8, u16, i32, u32, u64, usize, IoVector);
-plain!(libc::epoll_event, libc::flock, libc::itimerspec, libc::rlimit, libc::rusage);
+plain!(libc::epoll_event, libc::flock, libc::rlimit, libc::rusage);
 plain!(libc::stat, libc::statx, libc::timespec, libc::timeval);
 
 // SAFETY: An array has only the bits of its items.
