@@ -30,6 +30,11 @@ pub const GAPS: &[Gap] = &[
     gap(Tokio, "files::misuse::a_pipe_that_sends_signals", "`FIOASYNC` on a pipe"),
     gap(Process, "files::misuse::a_pseudo_terminal", "pseudo-terminals"),
     gap(Tokio, "files::misuse::a_pseudo_terminal", "pseudo-terminals"),
+    gap(
+        Tokio,
+        "files::misuse::a_creation_without_a_free_descriptor",
+        "a lower limit of descriptors",
+    ),
     // Sockets.
     gap(Process, "sockets::messages::urgent_data", "urgent data of TCP"),
     gap(Tokio, "sockets::messages::urgent_data", "urgent data of TCP"),

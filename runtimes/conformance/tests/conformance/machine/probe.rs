@@ -20,6 +20,7 @@ const FILE_CALLS: &[Sysno] = &[
     Sysno::fchmod,
     Sysno::fchown,
     Sysno::fdatasync,
+    Sysno::flistxattr,
     Sysno::ftruncate,
     Sysno::futimesat,
     Sysno::pwritev,
