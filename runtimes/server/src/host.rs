@@ -294,7 +294,7 @@ impl Node for ServerHost {
     type Params = ServerParams;
 
     const STOP_TIMER: Option<HostTimer> = Some(HostTimer::Stop);
-    const CLOCK_TIMER: Option<HostTimer> = Some(HostTimer::ClockChange);
+    const WAKE_TIMER: Option<HostTimer> = Some(HostTimer::ClockChange);
     const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
     const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] =
         &[CHILD_INVARIANT, (RECOVERS, "after the heal, each server becomes ready again")];

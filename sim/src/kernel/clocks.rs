@@ -69,7 +69,7 @@ impl Kernel {
 
     fn report_clock_change(&mut self, id: NodeId) {
         if self.is_up(id)
-            && let Some((timer, digest)) = self.nodes.arm_clock_timer(id)
+            && let Some((timer, digest)) = self.nodes.arm_wake_timer(id)
         {
             self.raise_timer(id, timer, digest);
         }

@@ -36,13 +36,16 @@ pub(crate) trait Nodes {
         core: &mut Core,
     );
 
+    /// Fires [`crate::Node::WAKE_TIMER`].
+    fn woken_by_peer(&mut self, host: NodeId, core: &mut Core);
+
     /// Takes the effects of a handler that has panicked.
     fn take_effects(&mut self) -> Vec<RawEffect>;
 
     /// Arms [`crate::Node::STOP_TIMER`], if the protocol has one. Returns its index and digest.
     fn arm_stop_timer(&mut self, host: NodeId) -> Option<(u32, u64)>;
-    /// The same for [`crate::Node::CLOCK_TIMER`].
-    fn arm_clock_timer(&mut self, host: NodeId) -> Option<(u32, u64)>;
+    /// The same for [`crate::Node::WAKE_TIMER`].
+    fn arm_wake_timer(&mut self, host: NodeId) -> Option<(u32, u64)>;
 
     /// The node of a running host, for traces.
     fn node(&self, host: NodeId) -> Option<&dyn Any>;

@@ -291,6 +291,12 @@ impl<N: Node> Nodes for TypedNodes<N> {
         self.step(host, core, |node, ctx| node.on_timer(ctx, tag));
     }
 
+    fn woken_by_peer(&mut self, host: NodeId, core: &mut Core) {
+        if let Some(tag) = N::WAKE_TIMER {
+            self.step(host, core, |node, ctx| node.on_timer(ctx, tag));
+        }
+    }
+
     fn request(&mut self, host: NodeId, id: OpId, operation: &Value, core: &mut Core) {
         let operation = operation.get::<Op<N>>().clone();
         self.step(host, core, |node, ctx| node.on_request(ctx, id, operation));
@@ -326,8 +332,8 @@ impl<N: Node> Nodes for TypedNodes<N> {
         Some(arm(&mut self.hosts[host.index()].timers, &N::STOP_TIMER?, false))
     }
 
-    fn arm_clock_timer(&mut self, host: NodeId) -> Option<(u32, u64)> {
-        Some(arm(&mut self.hosts[host.index()].timers, &N::CLOCK_TIMER?, false))
+    fn arm_wake_timer(&mut self, host: NodeId) -> Option<(u32, u64)> {
+        Some(arm(&mut self.hosts[host.index()].timers, &N::WAKE_TIMER?, false))
     }
 
     fn node(&self, host: NodeId) -> Option<&dyn Any> {

@@ -85,9 +85,9 @@ pub trait Node: Sized + Serialize + 'static {
     /// limit. With `None`, a graceful stop runs no further handler.
     const STOP_TIMER: Option<Self::Timer> = None;
 
-    /// The timer that fires when a fault of the host's clocks begins or ends. A runtime for hosted
-    /// code needs it, because a step of the wall clock can end a wait.
-    const CLOCK_TIMER: Option<Self::Timer> = None;
+    /// The timer that fires when another host calls [`Context::wake`], and when a fault of the
+    /// host's clocks begins or ends. Only a runtime for hosted code sets this.
+    const WAKE_TIMER: Option<Self::Timer> = None;
 
     /// The transports that the protocol depends on. Every run provides them, whatever its scenario
     /// says. By default the scenario chooses between datagrams and streams.

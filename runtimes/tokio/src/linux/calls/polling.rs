@@ -8,7 +8,7 @@ use seedbed_linux::time::{Deadline, Timeout, TimerChange, TimerSchedule};
 
 use super::io::{DescriptionId, Io, Object};
 use super::waiting::{read_timeout, timespec_of};
-use super::{CallResult, Errno, fail_call, not_simulated, system};
+use super::{CallResult, Errno, fail_call, not_simulated, signals};
 use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
@@ -40,7 +40,7 @@ pub(super) fn dispatch(
             Ok(id.descriptor())
         }
         // This is `pause` on aarch64.
-        libc::SYS_ppoll if second.size() == 0 && third.is_null() => system::pause(thread),
+        libc::SYS_ppoll if second.size() == 0 && third.is_null() => signals::pause(thread),
         libc::SYS_ppoll => {
             read_timeout(third).and_then(|timeout| poll(thread, first, second.size(), timeout))
         }
@@ -260,7 +260,7 @@ fn until_ready(
         if count > 0 || deadline.is_some_and(|deadline| deadline.is_due(thread.process)) {
             return Ok(count);
         }
-        super::signals::check(thread)?;
+        signals::check(thread)?;
         thread.wait_until(Wait::Io, deadline);
     }
 }
