@@ -13,6 +13,7 @@ mod random_kind;
 pub mod ranges;
 pub mod schema;
 mod snapshot;
+mod test_commands;
 pub mod timing;
 mod tolerance;
 pub mod units;
@@ -31,4 +32,5 @@ pub use protocol::{
 };
 pub use random_kind::RandomKind;
 pub use snapshot::{Part, PartKey, Snapshot};
+pub use test_commands::{FaultCommand, KEPT_FAULTS_PARAM, RunnerCommand, TestDefinition};
 pub use tolerance::{FaultClass, Tolerance};

@@ -6,7 +6,7 @@ use seedbed_sim::{LogLevel, LogLine};
 use super::files::description_of;
 use super::io::{Description, DescriptionId, Io, Object};
 use super::status::status_of;
-use super::{CallResult, Errno, not_simulated, pipes, signals, sockets};
+use super::{CallResult, Errno, not_simulated, pipes, signals};
 use crate::linux::native::memory::{HostedMemory, IoVector, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
