@@ -110,6 +110,8 @@ fn only_its_options_save_a_socket_from_hanging_for_15_minutes() {
         }
         for mut stream in [limited, idle, plain] {
             let error = stream.read(&mut [0]).unwrap_err().kind();
+            // The seed chooses whether ARP notices the missing host.
+            let error = error.to_string().replace("host unreachable", "timed out");
             say(format!("{error} at {:.0}", start.elapsed().as_secs_f64()));
         }
     });
