@@ -56,6 +56,9 @@ options! {
         /// time. All threads together get 20 times as much in each simulated second.
         #[range("100ms..24h", usual = "1s..10min")]
         pub cpu_limit: Nanos = Nanos::from_secs(5),
+        /// Whether the program moves to the background. When its first process exits with 0, its
+        /// only child takes its place.
+        pub daemon: bool = false,
     }
 }
 
@@ -131,6 +134,7 @@ impl Process {
             has_disk: spec.has_disk,
             logs_stdout: spec.logs_stdout,
             seed: ctx.rng().next(),
+            is_daemon: spec.options.daemon,
             cpus: spec.options.cpus,
             memory_bytes: spec.options.memory.0,
             stall_max_ns: spec.options.stall_max.0,

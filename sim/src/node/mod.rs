@@ -85,8 +85,8 @@ pub trait Node: Sized + Serialize + 'static {
     /// limit. With `None`, a graceful stop runs no further handler.
     const STOP_TIMER: Option<Self::Timer> = None;
 
-    /// The timer that fires when another host calls [`Context::wake`]. Only a runtime for hosted
-    /// code sets this.
+    /// The timer that fires when another host calls [`Context::wake`], and when a fault of the
+    /// host's clocks begins or ends. Only a runtime for hosted code sets this.
     const WAKE_TIMER: Option<Self::Timer> = None;
 
     /// The transports that the protocol depends on. Every run provides them, whatever its scenario
@@ -200,6 +200,12 @@ pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
 
     /// The index of this message's kind in [`Message::kinds`].
     fn kind(&self) -> usize;
+
+    /// The answer of a machine that gets this datagram while its process is down. Only a message
+    /// with the [`Payload`](crate::sockets::Payload) of a socket has one.
+    fn refusal(&self) -> Option<Self> {
+        None
+    }
 
     /// Writes the message's content for traces, explanations and pages. Defaults to its `Debug`
     /// output. With `#[message(display)]`, the derive macro uses `Display` instead.

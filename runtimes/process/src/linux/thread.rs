@@ -5,9 +5,10 @@ use std::os::fd::OwnedFd;
 use std::cell::Cell;
 
 use seedbed_linux::scheduling::ThreadSettings;
+use seedbed_linux::time::Deadline;
 
 use super::calls::FutexKey;
-use super::clock::{Clock, Deadline};
+use super::clock::Clock;
 use super::tracee::{Registers, Tracee};
 use super::usage::CpuSample;
 
@@ -45,6 +46,10 @@ pub(super) enum Wait {
     /// Any change that may make a descriptor ready or a child waitable. `epoch` counts these.
     Change {
         epoch: u64,
+    },
+    /// The next turn of any thread, because the awaited call is not traced. `turn` counts them.
+    Turn {
+        turn: u64,
     },
     /// The end of a sync. No signal interrupts it.
     Sync,
@@ -132,8 +137,9 @@ impl Thread {
             }
             ThreadState::Blocked(_) if self.may_have_signal => Some(0),
             ThreadState::Blocked(Wait::Change { epoch: seen }) if seen != epoch => Some(0),
+            ThreadState::Blocked(Wait::Turn { turn: seen }) if seen != turn => Some(0),
             ThreadState::Blocked(_) => {
-                self.call.deadline.and_then(|deadline| clock.delay_until(deadline))
+                self.call.deadline.and_then(|deadline| deadline.delay_ns(clock))
             }
         }
     }
