@@ -24,6 +24,7 @@ pub async fn serve(address: SocketAddr, identity: Identity) -> Result {
 /// A client with a timeout of 5 s.
 pub fn client(trusted: &[u8]) -> reqwest::Result<Client> {
     // Only the first client of a process installs the provider.
+    #[allow(deprecated, reason = "ring lacks post-quantum algorithms, but builds quickly")]
     let _ = rustls::crypto::ring::default_provider().install_default();
     let builder = Client::builder().tls_certs_only([Certificate::from_der(trusted)?]);
     builder.no_proxy().timeout(Duration::from_secs(5)).build()
