@@ -16,7 +16,7 @@ const PART_BYTES: u64 = 64 << 10;
 const FLAGS: u32 =
     libc::SPLICE_F_MOVE | libc::SPLICE_F_NONBLOCK | libc::SPLICE_F_MORE | libc::SPLICE_F_GIFT;
 
-/// The pipes, sockets and devices of the caller. Each method fails with `EAGAIN` instead of waiting.
+/// The pipes, sockets and devices of the caller. A method fails with `EAGAIN` instead of waiting.
 pub trait SpliceCaller: CopyCaller {
     /// Acts like `read`. With `peeks`, the bytes stay in their source.
     fn receive(&mut self, descriptor: i32, length: usize, peeks: bool) -> CallResult<Vec<u8>>;
