@@ -1,6 +1,6 @@
 //! Names, ports and interfaces, for both TCP and UDP.
 
-use std::io::ErrorKind::{AddrInUse, AddrNotAvailable, ConnectionRefused, NetworkUnreachable};
+use std::io::ErrorKind::{AddrInUse, AddrNotAvailable, ConnectionRefused, HostUnreachable};
 use std::net::{IpAddr, SocketAddr};
 
 use seedbed_tokio::{Result, Sim};
@@ -43,7 +43,7 @@ async fn an_address_without_a_host_is_unusable() -> Result {
     let unused = "10.9.9.9:5";
     assert_eq!(error_of(TcpListener::bind(unused).await), AddrNotAvailable);
     assert_eq!(error_of(UdpSocket::bind(unused).await), AddrNotAvailable);
-    assert_eq!(error_of(TcpStream::connect(unused).await), NetworkUnreachable);
+    assert_eq!(error_of(TcpStream::connect(unused).await), HostUnreachable);
     assert!(!answers_udp(unused.parse()?).await?);
     Ok(())
 }
