@@ -6,6 +6,7 @@
 //! plots/     chooses the plots and builds their figures
 //! figure/    the data model of a plot, and its CSV form
 //! draw/      draws a figure with plotters, as SVG or PNG
+//! viewer/    the interactive view of a run, and its data
 //! failure/   the page and the picture of one failure
 //! sweep/     the page of a sweep
 //! timeline/  the page of a history that is not linearizable
@@ -27,6 +28,7 @@ pub mod plots;
 pub mod results;
 pub mod sweep;
 mod timeline;
+pub mod viewer;
 
 pub use columns::align_columns;
 pub use files::{PlotFiles, plot, plot_panels};

@@ -3,12 +3,12 @@
 use seedbed_scenarios::failure::explain::ExplainedRun;
 use seedbed_scenarios::util::text::seconds;
 
-use super::DIAGRAM_CSS;
-use super::scene::Scene;
 use super::sheet::{FONT, Sheet};
 use super::still::{self, MARGIN, RIGHT, WIDTH};
 use crate::font::{shortened, text_width, wrapped};
 use crate::html::BASE_CSS;
+use crate::viewer::DIAGRAM_CSS;
+use crate::viewer::scene::Scene;
 
 /// A class of `diagram.css`, its font size, and whether it is bold.
 type Typeface = (&'static str, f64, bool);

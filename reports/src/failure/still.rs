@@ -2,9 +2,9 @@
 
 use seedbed_scenarios::util::text::count_of;
 
-use super::scene::{Band, Scene, arrow_markup};
 use super::sheet::{FONT, Sheet};
 use crate::font::{shortened, text_width};
+use crate::viewer::scene::{Band, Scene, Symbol};
 
 pub(super) const WIDTH: f64 = 800.0;
 pub(super) const MARGIN: f64 = 16.0;
@@ -234,7 +234,11 @@ impl Still<'_> {
 
     fn legend(&mut self, mut y: f64, omitted: usize) -> f64 {
         let mut x = MARGIN;
-        for (sample, name) in self.scene.legend(true) {
+        for (Symbol { class, tip }, name) in self.scene.legend(true) {
+            let sample = match tip {
+                Some(tip) => arrow_markup(&class, tip, (0.0, 7.0), (30.0, 7.0)),
+                None => format!(r#"<rect class="{class}" x="1" y="5" width="29" height="4"/>"#),
+            };
             let width = 38.0 + text_width(name, FONT, false);
             if x + width > RIGHT {
                 (x, y) = (MARGIN, y + 18.0);
@@ -254,4 +258,21 @@ impl Still<'_> {
         self.sheet.text("note", MARGIN, y + 18.0, &note);
         y + 30.0
     }
+}
+
+/// The SVG of an arrow. A late message gets a ring near the receiver's lane.
+fn arrow_markup(class: &str, tip: &str, from: (f64, f64), (x, y): (f64, f64)) -> String {
+    let length = libm::hypot(x - from.0, y - from.1);
+    let angle = libm::atan2(y - from.1, x - from.0).to_degrees();
+    let ring = match class.ends_with("late") {
+        true => format!(
+            r#"<circle cx="-{:.0}" r="4.5"/>"#,
+            length * (20.0 / (y - from.1).abs()).min(0.5)
+        ),
+        false => String::new(),
+    };
+    format!(
+        "<g class=\"arrow {class}\" transform=\"translate({x:.1} {y:.1})rotate({angle:.2})\">\
+         <line x2=\"-{length:.0}\"/><path d=\"{tip}\"/>{ring}</g>\n"
+    )
 }

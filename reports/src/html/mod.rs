@@ -7,8 +7,8 @@ use seedbed_scenarios::run::CheckReport;
 pub(crate) const BASE_CSS: &str = include_str!("base.css");
 
 /// Allows inline content only, so a page cannot make a request.
-const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; \
-                      img-src data:; base-uri 'none'; form-action 'none'";
+const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; \
+                      script-src 'unsafe-inline' data:; base-uri 'none'; form-action 'none'";
 
 /// A self-contained page.
 pub(crate) fn document(title: &str, extra_css: &str, body: &Markup) -> String {

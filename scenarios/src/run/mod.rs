@@ -64,6 +64,7 @@ pub use trace::recording::{
     Change, FaultInterval, FaultSource, Omission, Recording, Success, TraceKind, TraceLevel,
     TraceLine,
 };
+pub use trace::spans::{CutLinks, TimerSpan};
 pub use trace::window::TraceWindow;
 pub use verdict::limits::{INTERRUPTED, Interrupt};
 

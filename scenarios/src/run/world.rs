@@ -157,6 +157,14 @@ impl World {
         if let Some(lines) = &mut self.fault_hosts {
             lines.push(hosts.to_vec());
         }
+        self.trace_cuts();
+    }
+
+    /// Records the links that are cut now, if the run has a full trace.
+    pub(crate) fn trace_cuts(&self) {
+        if let (Some(recorder), Some(_)) = (&self.recorder, &self.fault_hosts) {
+            recorder.borrow_mut().spans.record_cuts(self, &self.hosts);
+        }
     }
 
     /// Runs until the kernel stops, but not past `until`. Pauses between events to close the bins

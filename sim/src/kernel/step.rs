@@ -303,6 +303,9 @@ impl Kernel {
             }
             RawEffect::CancelTimer { timer } => {
                 self.core.hosts[id.index()].timers[timer as usize].armed = false;
+                if let Some(tracer) = &mut self.core.tracer {
+                    tracer.timer_cancelled(id, timer, self.core.now);
+                }
             }
             RawEffect::Work { timer, digest, time } => {
                 let takes = self.time_for_work(id, time);

@@ -21,6 +21,9 @@ pub trait Tracer {
     /// Called after each event, with a function that returns the node of a running host.
     fn inspect<'a>(&mut self, _node_of: &dyn Fn(NodeId) -> Option<&'a dyn Any>) {}
 
+    /// Called when a node cancels the timer with this index. A cancellation has no entry.
+    fn timer_cancelled(&mut self, _host: NodeId, _timer: u32, _now: SimTime) {}
+
     /// If false, the kernel skips notes and log lines. It also leaves the texts of messages and
     /// operations empty.
     fn wants_text(&self) -> bool {

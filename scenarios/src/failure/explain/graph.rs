@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::envelope::UsualValues;
 use crate::format::FaultKind;
-use crate::run::{Change, FaultSource, Omission, Status};
+use crate::run::{Change, CutLinks, FaultSource, Omission, Status, TimerSpan};
 
 /// Everything that happened in a run.
 #[derive(Clone, Debug, Default)]
@@ -30,6 +30,10 @@ pub struct EventGraph {
     pub end_ns: u64,
     /// The idle stretch of which the graph has only a few events, if any.
     pub omission: Option<Omission>,
+    /// The timers, in the order in which they were set.
+    pub timers: Vec<TimerSpan>,
+    /// The cut links after each change.
+    pub cuts: Vec<CutLinks>,
 }
 
 /// A host or a client.
@@ -199,6 +203,8 @@ impl Fate {
 /// A message between two lanes.
 #[derive(Clone, Debug, Default)]
 pub struct Message {
+    /// Its number in the trace. The request of an operator has none.
+    pub number: Option<u64>,
     /// The sender's lane.
     pub from: usize,
     /// The receiver's lane.

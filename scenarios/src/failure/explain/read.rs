@@ -41,7 +41,11 @@ impl EventGraph {
             builder.add(line);
         }
         let mut graph = builder.graph;
-        graph.omission = output.recording.as_ref().and_then(|recording| recording.omission.clone());
+        if let Some(recording) = &output.recording {
+            graph.omission.clone_from(&recording.omission);
+            graph.timers.clone_from(&recording.timers);
+            graph.cuts.clone_from(&recording.cuts);
+        }
         graph.mark_snapshots(0);
         if let Some(end) = graph.omission.as_ref().map(|omission| omission.events.end) {
             graph.mark_snapshots(end);
@@ -112,6 +116,7 @@ impl GraphBuilder {
     /// Records that the message of this line has the given index.
     fn number(&mut self, index: usize, line: &TraceLine) {
         self.messages.push(index);
+        self.graph.messages[index].number = line.message;
         assert_eq!(line.message, Some(self.messages.len() as u64), "message numbers have no gaps");
     }
 

@@ -388,6 +388,7 @@ impl FaultInjector {
                 world.finish_clients(&core);
             }
         }
+        world.trace_cuts();
         self.mark(FaultKind::Heal, world);
     }
 }

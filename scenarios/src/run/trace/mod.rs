@@ -3,5 +3,6 @@
 pub(crate) mod changes;
 mod line;
 pub(crate) mod recording;
+pub(crate) mod spans;
 pub(crate) mod tracer;
 pub(crate) mod window;

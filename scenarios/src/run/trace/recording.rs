@@ -8,6 +8,7 @@ use seedbed_sim::{MessageFate, NodeId, OpId, OutcomeKind};
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 
+use super::spans::{CutLinks, TimerSpan};
 use crate::format::FaultKind;
 use crate::util::text::{count_of, seconds};
 
@@ -37,6 +38,10 @@ pub struct Recording {
     pub idle: Range<u64>,
     /// The events that `lines` omits, if any.
     pub omission: Option<Omission>,
+    /// The timers, in the order in which they were set.
+    pub timers: Vec<TimerSpan>,
+    /// The cut links after each change.
+    pub cuts: Vec<CutLinks>,
 }
 
 /// The end of a successful operation.

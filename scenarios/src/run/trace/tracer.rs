@@ -7,11 +7,12 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use seedbed_interface::{AnyProtocol, Snapshot, Status};
-use seedbed_sim::{NodeId, OutcomeKind, TraceEntry, TraceEvent, Tracer, VecMap};
+use seedbed_sim::{NodeId, OutcomeKind, SimTime, TraceEntry, TraceEvent, Tracer, VecMap};
 
 use super::changes::{ITEMS_MAX, diff};
 use super::line::line_of;
 use super::recording::{Omission, Recording, Success, TraceKind, TraceLevel, TraceLine};
+use super::spans::SpanRecorder;
 use crate::run::RunOptions;
 
 /// Collects a [`Recording`]. Shared, because the simulation owns its tracer.
@@ -23,6 +24,7 @@ pub(crate) struct Recorder {
     /// The last event that made progress, as [`Recording::idle`] defines it.
     last_progress: u64,
     recording: Recording,
+    pub(crate) spans: SpanRecorder,
     /// The number of messages so far.
     messages: u64,
     /// The number and the sending event of each message in flight.
@@ -94,6 +96,10 @@ impl Tracer for SharedRecorder {
         }
     }
 
+    fn timer_cancelled(&mut self, host: NodeId, timer: u32, now: SimTime) {
+        self.0.borrow_mut().spans.end_timer(host, timer, now.nanos());
+    }
+
     fn wants_text(&self) -> bool {
         self.0.borrow().level == TraceLevel::Full
     }
@@ -108,6 +114,7 @@ impl Recorder {
             omitted: options.omitted.clone(),
             last_progress: 0,
             recording: Recording::default(),
+            spans: SpanRecorder::default(),
             messages: 0,
             in_flight: Vec::new(),
             nodes: Vec::new(),
@@ -138,7 +145,9 @@ impl Recorder {
         if self.level != TraceLevel::Full {
             return;
         }
-        if !self.omit(entry) {
+        let is_omitted = self.omit(entry);
+        self.spans.record(entry, is_omitted);
+        if !is_omitted {
             self.add_line(entry);
         }
         if let Some(host) = entry.host {
@@ -365,6 +374,8 @@ impl Recorder {
 
     pub(crate) fn finish(&mut self) -> Recording {
         self.end_idle_stretch(self.recording.digests.len() as u64);
+        self.recording.timers = take(&mut self.spans.timers);
+        self.recording.cuts = take(&mut self.spans.cuts);
         take(&mut self.recording)
     }
 }

@@ -8,6 +8,7 @@ use seedbed_scenarios::failure::explain::{
 };
 use seedbed_scenarios::run::{RoleKind, Status};
 use seedbed_scenarios::util::text::abridge;
+use serde::Serialize;
 
 use super::timeline::Timeline;
 
@@ -20,7 +21,7 @@ const COLOURS: usize = 5;
 const FAULT_ROWS_MAX: usize = 4;
 
 // Paths for an arrow that points right and ends at the origin.
-pub(super) const HEAD: &str = "M-1 0l-6-2.5v5z";
+const HEAD: &str = "M-1 0l-6-2.5v5z";
 const DOUBLE_HEAD: &str = "M-1 0l-6-3v6zm-8 0l-6-3v6z";
 const CROSS: &str = "M-9-4l8 8m0-8l-8 8";
 const BARRIER: &str = "M0-6v12";
@@ -28,7 +29,7 @@ const DIAMOND: &str = "M0 0l-5-4-5 4 5 4z";
 const OPEN_HEAD: &str = "M0 0l-5-4M0 0l-5 4";
 
 /// A bar in the diagram. It shows a client operation, a fault, or a host's status.
-pub(super) struct Band {
+pub(crate) struct Band {
     /// The lane index. For a fault, the index of its row above the lanes.
     pub lane: usize,
     pub from_ns: u64,
@@ -38,7 +39,7 @@ pub(super) struct Band {
 }
 
 /// A message.
-pub(super) struct Arrow {
+pub(crate) struct Arrow {
     pub from_ns: u64,
     pub until_ns: u64,
     pub class: String,
@@ -50,7 +51,23 @@ pub(super) struct Arrow {
     pub labels: Vec<String>,
 }
 
-pub(super) struct Scene<'a> {
+/// A symbol of the legend.
+#[derive(Serialize)]
+pub(crate) struct Symbol {
+    pub class: String,
+    /// The SVG path of the arrowhead. `None` for the bar of a fault.
+    pub tip: Option<&'static str>,
+}
+
+/// The role or the outage of a host, from one event until its next phase.
+pub(crate) struct HostPhase<'a> {
+    pub event: usize,
+    pub class: &'static str,
+    pub name: &'a str,
+    pub term: Option<u64>,
+}
+
+pub(crate) struct Scene<'a> {
     pub graph: &'a EventGraph,
     pub explanation: &'a Explanation,
     pub timeline: Timeline,
@@ -198,10 +215,10 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// The legend entries: a symbol of 34 by 14 pixels and its meaning. If `is_still` is true,
+    /// The legend entries: a symbol and its meaning. If `is_still` is true,
     /// returns only the symbols that occur in the decisive stretch.
-    pub fn legend(&self, is_still: bool) -> Vec<(String, &str)> {
-        let arrow = |class: &str, tip| arrow_markup(class, tip, (0.0, 7.0), (30.0, 7.0));
+    pub fn legend(&self, is_still: bool) -> Vec<(Symbol, &str)> {
+        let arrow = |class: &str, tip| Symbol { class: class.to_owned(), tip: Some(tip) };
         let mut legend = Vec::new();
         for (colour, kind) in self.coloured.iter().enumerate() {
             legend.push((arrow(&format!("told kind{colour}"), HEAD), *kind));
@@ -228,29 +245,11 @@ impl<'a> Scene<'a> {
         for (class, name) in [("needed", "needed fault"), ("unneeded", other)] {
             let mut faults = self.faults.iter().filter(|fault| fault.class == class);
             if faults.any(|fault| !is_still || self.timeline.shows(fault.from_ns, fault.until_ns)) {
-                let size = r#"x="1" y="5" width="29" height="4""#;
-                legend.push((format!(r#"<rect class="fault {class}" {size}/>"#), name));
+                legend.push((Symbol { class: format!("fault {class}"), tip: None }, name));
             }
         }
         legend
     }
-}
-
-/// The SVG of an arrow. A late message gets a ring near the receiver's lane.
-pub(super) fn arrow_markup(class: &str, tip: &str, from: (f64, f64), (x, y): (f64, f64)) -> String {
-    let length = libm::hypot(x - from.0, y - from.1);
-    let angle = libm::atan2(y - from.1, x - from.0).to_degrees();
-    let ring = match class.ends_with("late") {
-        true => format!(
-            r#"<circle cx="-{:.0}" r="4.5"/>"#,
-            length * (20.0 / (y - from.1).abs()).min(0.5)
-        ),
-        false => String::new(),
-    };
-    format!(
-        "<g class=\"arrow {class}\" transform=\"translate({x:.1} {y:.1})rotate({angle:.2})\">\
-         <line x2=\"-{length:.0}\"/><path d=\"{tip}\"/>{ring}</g>\n"
-    )
 }
 
 /// The arrowhead of a message, and its meaning.
@@ -316,13 +315,14 @@ fn shown_lanes(graph: &EventGraph, explanation: &Explanation) -> Vec<usize> {
     lanes
 }
 
-/// The bands of a host, from its first boot.
-fn statuses(graph: &EventGraph, lane: usize) -> Vec<Band> {
-    let (mut bands, default) = (Vec::<Band>::new(), Status::default());
-    let (mut status, mut outage) = (&default, None);
-    for event in graph.lanes[lane].events.iter().map(|index| &graph.events[*index]) {
+/// The phases of a host, from its first boot.
+pub(super) fn phases(graph: &EventGraph, lane: usize) -> Vec<HostPhase<'_>> {
+    let mut phases = Vec::new();
+    let (mut status, mut outage) = (None::<&Status>, None);
+    for index in &graph.lanes[lane].events {
+        let event = &graph.events[*index];
         match event.trigger {
-            Trigger::Boot | Trigger::Restart => (status, outage) = (&default, None),
+            Trigger::Boot | Trigger::Restart => (status, outage) = (None, None),
             Trigger::PowerFailure => outage = Some(("down", "no power")),
             Trigger::Reboot => outage = Some(("down", "rebooting")),
             Trigger::ProcessCrash => outage = Some(("down", "process crashed")),
@@ -332,16 +332,29 @@ fn statuses(graph: &EventGraph, lane: usize) -> Vec<Band> {
             _ if event.status.is_none() => continue,
             _ => {}
         }
-        status = event.status.as_deref().unwrap_or(status);
+        status = event.status.as_deref().or(status);
         let role = graph.lanes[lane].role.as_deref().unwrap_or_default();
-        let name = if status.name.is_empty() { role } else { &status.name };
-        let (class, name) = outage.unwrap_or(match status.kind {
+        let name =
+            status.map(|status| &*status.name).filter(|name| !name.is_empty()).unwrap_or(role);
+        let kind = status.map(|status| status.kind).unwrap_or_default();
+        let (class, name) = outage.unwrap_or(match kind {
             RoleKind::Follower => ("idle", name),
             RoleKind::Candidate => ("trying", name),
             RoleKind::Leader => ("leading", name),
         });
+        let term = status.and_then(|status| status.epoch).filter(|_| outage.is_none());
+        phases.push(HostPhase { event: *index, class, name, term });
+    }
+    phases
+}
+
+/// The bands of a host.
+fn statuses(graph: &EventGraph, lane: usize) -> Vec<Band> {
+    let mut bands = Vec::<Band>::new();
+    for HostPhase { event, class, name, term } in phases(graph, lane) {
+        let event = &graph.events[event];
         let initial: String = name.chars().take(1).flat_map(char::to_uppercase).collect();
-        let labels = match status.epoch.filter(|_| outage.is_none()) {
+        let labels = match term {
             Some(term) => vec![
                 format!("{name}, term {term}"),
                 format!("{name} {term}"),

@@ -1,24 +1,19 @@
-//! Packs a run for the page's script as deflated, base64-encoded JSON. `data.js` unpacks it.
+//! Packs a run for the viewer as JSON. `data.js` unpacks it.
 //!
 //! Long lists become tables, stored by column. Numbers are delta-encoded. A text column stores each
 //! distinct text once and refers to it by index. A missing index is -1.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::io::Write as _;
-use std::ops::Range;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
-use flate2::Compression;
-use flate2::write::ZlibEncoder;
-use seedbed_scenarios::failure::explain::Trigger;
+use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, Explanation, Trigger};
 use serde_json::{Value, json};
 
-use super::scene::{Band, Scene};
+use super::scene::{Band, Scene, phases};
+use super::summary::RunSummary;
 
-/// Higher levels take twice the time and save a tenth of the size.
-const DEFLATE_LEVEL: Compression = Compression::new(2);
+/// JavaScript rounds larger numbers. A timer on a frozen clock has such a deadline.
+const EXACT_MAX: u64 = 1 << 52;
 
 /// Writes columns as `[table, column, differences, texts]`.
 #[derive(Default)]
@@ -82,6 +77,7 @@ impl Packer {
         self.indices("cause", &|row| events[row].cause);
         self.numbers("isPast", &|row| explanation.past[row].into());
         self.numbers("isSnapshot", &|row| events[row].is_snapshot.into());
+        self.numbers("written", &|row| events[row].written as u64);
         self.texts("sentence", &|row| graph.sentence(row));
         self.texts("notes", &|row| events[row].notes.join("\n"));
         self.texts("kind", &|row| match events[row].received {
@@ -115,6 +111,7 @@ impl Packer {
     fn messages(&mut self, Scene { graph, arrows, .. }: &Scene<'_>) {
         let messages = &graph.messages;
         self.table("messages", messages.len());
+        self.numbers("number", &|row| messages[row].number.unwrap_or(0));
         self.indices("from", &|row| Some(messages[row].from));
         self.indices("to", &|row| Some(messages[row].to));
         self.indices("producer", &|row| Some(messages[row].producer));
@@ -130,17 +127,61 @@ impl Packer {
         self.texts("tip", &|row| arrows[row].tip.to_owned());
         self.texts("labels", &|row| arrows[row].labels.join("\n"));
         self.numbers("isStub", &|row| arrows[row].is_stub.into());
+        self.numbers("isLost", &|row| messages[row].fate.is_loss().into());
+    }
+
+    fn phases(&mut self, graph: &EventGraph) {
+        let all: Vec<_> = (0..graph.lanes.len()).flat_map(|lane| phases(graph, lane)).collect();
+        self.table("phases", all.len());
+        self.indices("event", &|row| Some(all[row].event));
+        self.texts("style", &|row| all[row].class.to_owned());
+        self.texts("name", &|row| all[row].name.to_owned());
+        self.texts("term", &|row| all[row].term.map(|term| term.to_string()).unwrap_or_default());
+    }
+
+    fn timers(&mut self, EventGraph { timers, end_ns, .. }: &EventGraph) {
+        self.table("timers", timers.len());
+        self.indices("lane", &|row| Some(timers[row].host));
+        self.texts("name", &|row| timers[row].name.clone());
+        self.numbers("start", &|row| timers[row].from_ns);
+        self.numbers("due", &|row| timers[row].due_ns.min(EXACT_MAX));
+        self.numbers("end", &|row| timers[row].until_ns.unwrap_or(end_ns + 1));
+    }
+
+    fn operations(&mut self, EventGraph { operations, .. }: &EventGraph) {
+        self.table("operations", operations.len());
+        self.indices("invoked", &|row| Some(operations[row].invoked));
+        self.indices("ended", &|row| operations[row].ended);
+        self.indices("message", &|row| operations[row].messages.first().copied());
+        self.texts("request", &|row| operations[row].request.clone());
+        self.texts("outcome", &|row| operations[row].outcome_name().to_owned());
+        self.texts("result", &|row| operations[row].result.clone());
+    }
+
+    fn steps(&mut self, Explanation { steps, .. }: &Explanation) {
+        self.table("steps", steps.len());
+        self.indices("event", &|row| Some(steps[row].event));
+        self.numbers("isDecisive", &|row| steps[row].is_decisive.into());
+        self.texts("text", &|row| steps[row].text.clone());
+        self.texts("details", &|row| steps[row].details.join("\n"));
     }
 }
 
-/// Packs a scene. `states` is the range of events that have recorded state changes.
-pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
+/// Packs a run and its scene.
+pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
     let Scene { graph, explanation, timeline, .. } = scene;
+    let waits = explanation.waits.iter();
+    let waits = waits.map(|wait| json!({ "from": wait.from, "to": wait.to, "text": wait.text }));
     let head = json!({
+        "summary": RunSummary::new(explained),
+        "waits": waits.collect::<Value>(),
+        "cited": explanation.operations,
+        "cuts": graph.cuts,
+        "legend": scene.legend(false),
         "end": graph.end_ns,
         "violation": explanation.violation,
         "violationTime": (!explanation.is_tour).then_some(explanation.time_ns),
-        "states": [states.start, states.end],
+        "states": [explained.states.start, explained.states.end],
         "knots": { "times": timeline.times_ns, "positions": timeline.positions },
         "faultRows": scene.fault_rows,
         "labelled": scene.labelled(),
@@ -151,9 +192,10 @@ pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
     packer.numbers("isClient", &|row| graph.lanes[row].is_client.into());
     packer.numbers("isShown", &|row| scene.lanes.contains(&row).into());
     packer.numbers("isTold", &|row| explanation.lanes.contains(&row).into());
-    packer.table("steps", explanation.steps.len());
-    packer.indices("event", &|row| Some(explanation.steps[row].event));
-    packer.numbers("isDecisive", &|row| explanation.steps[row].is_decisive.into());
+    packer.steps(explanation);
+    packer.phases(graph);
+    packer.timers(graph);
+    packer.operations(graph);
     packer.bands("bands", &scene.bands);
     packer.bands("faults", &scene.faults);
     packer.bands("shades", &scene.shades);
@@ -161,8 +203,5 @@ pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
     packer.log(scene);
     packer.messages(scene);
     packer.json.push(']');
-    let mut deflater = ZlibEncoder::new(Vec::new(), DEFLATE_LEVEL);
-    let deflated = deflater.write_all(packer.json.as_bytes()).and_then(|()| deflater.finish());
-    // `atob` needs no padding.
-    STANDARD_NO_PAD.encode(deflated.expect("writing into memory cannot fail"))
+    packer.json
 }

@@ -10,7 +10,7 @@ const TAIL: f64 = 0.12;
 /// A piecewise linear map from times to positions. The decisive stretch spans positions 0 to 1.
 ///
 /// Invariant: both lists increase strictly, and have the same length of at least 2.
-pub(super) struct Timeline {
+pub(crate) struct Timeline {
     pub times_ns: Vec<f64>,
     pub positions: Vec<f64>,
 }

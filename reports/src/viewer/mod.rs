@@ -1,0 +1,42 @@
+//! The viewer of a run. The playground and the page of a failure both use it.
+//!
+//! ```text
+//! scene, timeline   the content of the space-time diagram, without pixels
+//! summary           the verdict and the explanation, as texts
+//! pack              all of these and the events -> the JSON that `assets/data.js` reads
+//! assets/           Preact components and their styles; `viewer.js` is the root
+//! ```
+
+mod pack;
+pub(crate) mod scene;
+pub(crate) mod summary;
+mod timeline;
+
+use seedbed_scenarios::failure::explain::ExplainedRun;
+
+pub(crate) use self::pack::pack;
+use self::scene::Scene;
+use crate::html::BASE_CSS;
+
+/// The styles of both the static and the interactive diagram.
+pub(crate) const DIAGRAM_CSS: &str = include_str!("assets/diagram.css");
+
+macro_rules! asset {
+    ($name:literal) => {
+        ($name, include_str!(concat!("assets/", $name)))
+    };
+}
+
+/// The name and the text of each file of the viewer. A server offers them in one folder.
+pub const ASSETS: &[(&str, &str)] = &[
+    ("base.css", BASE_CSS),
+    ("diagram.css", DIAGRAM_CSS),
+    asset!("preact.LICENSE.txt"),
+    asset!("preact.js"),
+];
+
+/// A passing or failing run as the JSON that the viewer reads.
+#[must_use]
+pub fn run_data(explained: &ExplainedRun) -> String {
+    pack(explained, &Scene::new(explained))
+}
