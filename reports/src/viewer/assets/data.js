@@ -1,0 +1,157 @@
+// Reads the data of pack.rs, and answers questions about one moment of the run.
+// Times are virtual nanoseconds. A moment is a time, and the index of the last event until then.
+
+export const TONES = 8;
+export const seconds = (time, digits = 6) => `${(time / 1e9).toFixed(digits)}s`;
+export const clamp = (value, low, high) => Math.max(low, Math.min(high, value));
+
+export function duration(time) {
+  const [size, unit] = time >= 1e9 ? [1e9, "s"] : [1e6, "ms"];
+  return `${Number((time / size).toPrecision(3))} ${unit}`;
+}
+
+export function readRun([head, ...columns]) {
+  const run = { ...head };
+  for (const [table, name, differences, texts] of columns) {
+    const rows = (run[table] ??= differences.map((_, index) => ({ index })));
+    let value = 0;
+    for (let index = 0; index < rows.length; index++) {
+      value += differences[index];
+      rows[index][name] = texts ? texts[value] : value;
+    }
+  }
+  run.hosts = run.lanes.filter((lane) => !lane.isClient);
+  linkMessages(run);
+  linkEvents(run);
+  return run;
+}
+
+function linkMessages(run) {
+  const latencies = [];
+  // A request and its reply share a tone. The order of appearance keeps tones stable after a click.
+  run.families = new Map();
+  for (const message of run.messages) {
+    message.start = run.events[message.sent].time;
+    message.isReply = message.kind.endsWith("reply");
+    const family = message.kind.replace(/-(reply|request)$/, "");
+    if (!run.families.has(family)) run.families.set(family, run.families.size % TONES);
+    message.tone = run.families.get(family);
+    (run.events[message.producer].produced ??= []).push(message);
+    if (message.handled < 0) continue;
+    message.end = run.events[message.handled].time;
+    run.events[message.handled].received = message;
+    if (message.end > message.start) latencies.push(message.end - message.start);
+  }
+  run.latency = Float64Array.from(latencies).sort()[latencies.length >> 1] ?? 1e7;
+}
+
+function linkEvents(run) {
+  for (const lane of run.lanes) Object.assign(lane, { changes: [], phases: [], timers: [] });
+  for (const change of run.changes) {
+    const event = run.events[change.event];
+    (event.changes ??= []).push(change);
+    run.lanes[event.lane].changes.push(change);
+  }
+  for (const phase of run.phases) {
+    const event = run.events[phase.event];
+    event.isNotable = event.time > 0;
+    run.lanes[event.lane].phases.push(phase);
+  }
+  for (const { ended } of run.operations) {
+    if (ended >= 0) run.events[ended].isNotable = true;
+  }
+  for (const timer of run.timers) run.lanes[timer.lane].timers.push(timer);
+  for (const line of run.log) (run.events[line.event].log ??= []).push(line);
+  run.notable = run.events.filter((event) => event.isNotable || event.written);
+}
+
+// The length of the prefix whose items pass the test.
+export function prefixLength(items, passes) {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (passes(items[middle])) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+export const lastOfPrefix = (items, passes) => items[prefixLength(items, passes) - 1];
+export const momentOf = (event) => ({ time: event.time, event: event.index });
+
+export function momentAt(run, time) {
+  return { time, event: prefixLength(run.events, (event) => event.time <= time) - 1 };
+}
+
+export function violationMoment(run) {
+  if (run.violationTime === null) return undefined;
+  const event = run.events[run.violation];
+  return event ? momentOf(event) : momentAt(run, run.violationTime);
+}
+
+export const isViolated = (run, { time }) => time >= (violationMoment(run)?.time ?? Infinity);
+
+const UNSTARTED = { style: "down", name: "not started", term: "" };
+
+export function phaseAt(host, moment) {
+  return lastOfPrefix(host.phases, (phase) => phase.event <= moment.event) ?? UNSTARTED;
+}
+
+export function describePhase({ name, term }) {
+  return [name, term && `term ${term}`].filter(Boolean).join(", ");
+}
+
+// The running timers, earliest deadline first.
+export function timersAt(host, { time }) {
+  const running = host.timers.filter((timer) => timer.start <= time && time < timer.end);
+  return running.sort((one, other) => one.due - other.due);
+}
+
+export function isInFlight(message, moment) {
+  if (message.sent > moment.event) return false;
+  if (message.isLost) return moment.time < message.end;
+  return message.handled < 0 || message.handled > moment.event;
+}
+
+const NO_CUTS = { links: [] };
+
+// The cut links, as the number of them and a test for the link between two lanes.
+export function cutsAt(run, { time }) {
+  const cuts = lastOfPrefix(run.cuts, (change) => change.from_ns <= time) ?? NO_CUTS;
+  if (!cuts.lookup) {
+    const keys = new Set(cuts.links.map(String));
+    cuts.lookup = { count: keys.size, has: (from, to) => keys.has(`${from},${to}`) };
+  }
+  return cuts.lookup;
+}
+
+// The fields of a lane after the event with this index.
+export function stateAfter(lane, index) {
+  const state = new Map();
+  for (const change of lane.changes) {
+    if (change.event > index) break;
+    if (change.isRemoved) state.delete(change.path);
+    else state.set(change.path, change.value);
+  }
+  return state;
+}
+
+export function searchText(event) {
+  return (event.searchText ??= [
+    event.sentence, event.notes, event.received?.text,
+    ...(event.produced ?? []).map((message) => `${message.kind} ${message.text} ${message.fate}`),
+    ...(event.log ?? []).map((line) => `${line.level} ${line.text}`),
+    ...(event.changes ?? []).map((change) => `${change.path} ${change.value}`),
+  ].join(" ").toLowerCase());
+}
+
+// Outside the knots, the map continues with its mean slope.
+export function interpolate(from, to, value) {
+  let low = 0;
+  let high = from.length - 1;
+  if (value > from[low] && value < from[high]) {
+    high = from.findIndex((knot) => knot >= value);
+    low = high - 1;
+  }
+  return to[low] + ((value - from[low]) / (from[high] - from[low])) * (to[high] - to[low]);
+}

@@ -1,0 +1,85 @@
+// Starts the page of a failure. It reads the runs from the documents that page.rs wrote.
+
+import { useClock } from "./clock.js";
+import { momentOf, readRun, violationMoment } from "./data.js";
+import { html, render, useEffect } from "./preact.js";
+import { CopyButton, Fold } from "./ui.js";
+import { Viewer } from "./viewer.js";
+
+const articles = [...document.querySelectorAll("article")];
+
+async function unpack(base64) {
+  const binary = atob(base64);
+  const bytes = new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
+  const stream = new Response(bytes).body.pipeThrough(new DecompressionStream("deflate"));
+  return readRun(await new Response(stream).json());
+}
+
+// A page that lies beside its failure file knows the folder of that file.
+function withFolder(command) {
+  if (location.protocol !== "file:") return command;
+  const [, folder, name] = decodeURIComponent(location.pathname).match(/^(.*\/)(.*?)(\.html)?$/);
+  const quoted = /^[\w./-]*$/.test(folder) ? folder : `'${folder.replaceAll("'", "'\\''")}'`;
+  const [head, ...tail] = command.split(` failures/${name}.`);
+  // Inside another quoted word, the folder's quotes would end the quoting.
+  const isSafe = tail.length === 1 && !head.includes("'");
+  return isSafe ? `${head} ${quoted}${name}.${tail[0]}` : command;
+}
+
+function Command({ code }) {
+  const command = withFolder(code.textContent);
+  return html`
+    <p class="command row">
+      ${code.dataset.purpose}<code>${command}</code><${CopyButton} text=${() => command}>Copy<//>
+    </p>`;
+}
+
+function firstMoment(run, address) {
+  const number = parseInt(address.get("event"));
+  // Events that one fault causes share a number, so the address also names the host.
+  const named = run.events.filter((event) => event.number === number);
+  const event = named.find(({ lane }) => run.lanes[lane].name === address.get("host")) ?? named[0];
+  return event ? momentOf(event) : violationMoment(run) ?? { time: 0 };
+}
+
+function FailurePage({ run, article, start }) {
+  const clock = useClock(run, { start });
+  const event = run.events[clock.moment.event];
+  useEffect(() => {
+    if (!event || clock.isPlaying) return undefined;
+    const moment = new URLSearchParams({ event: event.number, host: run.lanes[event.lane].name });
+    // A missed deadline lies after its last event, so the address of the violation names no event.
+    const isAtViolation = event.index === violationMoment(run)?.event;
+    const hash = `#${article.dataset.anchor}${isAtViolation ? "" : `&${moment}`}`;
+    // Browsers reject rapid changes of the address, as from a key that is held down.
+    const timer = setTimeout(() => history.replaceState(null, "", hash), 100);
+    return () => clearTimeout(timer);
+  }, [event, clock.isPlaying]);
+  const tab = ({ dataset }) => dataset === article.dataset
+    ? html`<span>${dataset.name}</span>`
+    : html`<a href="#${dataset.anchor}">${dataset.name}</a>`;
+  const commands = [...article.querySelectorAll("[data-purpose]")];
+  return html`
+    <header class="row">
+      <b class="brand">seedbed</b>
+      <span>${run.summary.scenario}, seed ${run.summary.seed}</span>
+      <nav class="row trailing">${articles.map(tab)}</nav>
+    </header>
+    <${Viewer} run=${run} clock=${clock}>
+      <${Fold} id="commands" title="Commands">
+        ${commands.map((code) => html`<${Command} code=${code} />`)}
+      <//>
+    <//>`;
+}
+
+async function openAddress() {
+  const address = new URLSearchParams(location.hash.slice(1));
+  const article = articles.find(({ dataset }) => address.has(dataset.anchor)) ?? articles[0];
+  const run = await unpack(article.querySelector("script").text);
+  const page = { run, article, start: firstMoment(run, address) };
+  document.body.classList.add("live");
+  render(html`<${FailurePage} key=${run} ...${page} />`, document.getElementById("app"));
+}
+
+addEventListener("hashchange", openAddress);
+await openAddress();

@@ -1,0 +1,69 @@
+// Shows one run. The page of a failure uses it as it is, and the playground fills its slots.
+
+import { Cluster } from "./cluster.js";
+import { isViolated } from "./data.js";
+import { Cause, Details, Steps, Verdict } from "./explanation.js";
+import { Explorer } from "./explorer.js";
+import { Menu } from "./menu.js";
+import { LatestChanges, Requests, StatePanel } from "./panels.js";
+import { html, useMemo, useRef, useState } from "./preact.js";
+import { Transport } from "./transport.js";
+import { Fold } from "./ui.js";
+
+// The slots:
+// - `toolbar` stands above the cluster, `cards` beside it, and `children` among the folded parts.
+// - `actionsFor(subject, close)` returns the controls in a menu. Without it, the run is read-only.
+export function Viewer({ run, clock, toolbar, cards, actionsFor, children }) {
+  const { moment, select } = clock;
+  const [menu, setMenu] = useState();
+  function openMenu(subject, anchor) {
+    clock.setHeld(true);
+    setMenu({ subject, anchor });
+  }
+  function closeMenu() {
+    clock.setHeld(false);
+    setMenu(undefined);
+  }
+  // The playground explains a violation once time has reached it. The steps then lead back in time.
+  const reached = useRef();
+  if (isViolated(run, moment)) reached.current = run;
+  const isExplained = run.violationTime !== null && (!actionsFor || reached.current === run);
+
+  // These parts change with each event, but not with each frame.
+  const [event, selected] = [run.events[moment.event], menu?.subject.host?.name];
+  const shared = { run, moment, event, select, selected };
+  const parts = useMemo(() => ({
+    state: html`<${StatePanel} ...${shared} />`,
+    story: isExplained
+      ? html`<${Steps} ...${shared} />`
+      : html`<${Requests} ...${shared} /><${LatestChanges} ...${shared} />`,
+    explorer: html`<${Explorer} ...${shared} />`,
+  }), [run, event, selected, isExplained]);
+  return html`
+    <main>
+      <div class="screen">
+        ${isExplained && html`<${Cause} run=${run} />`}
+        <section class="card scene">
+          ${toolbar}
+          <${Cluster} run=${run} moment=${moment} onPick=${openMenu} />
+        </section>
+        <aside>${parts.state}${parts.story}${cards}</aside>
+      </div>
+      <div class="folds">
+        <${Fold} id="explorer" title="Space-time diagram">${parts.explorer}<//>
+        <${Details} run=${run} />
+        ${children}
+      </div>
+    </main>
+    <footer>
+      <div class="status">
+        <${Verdict} run=${run} clock=${clock} />
+        <p id="sentence">${!clock.isPlaying && event?.sentence}</p>
+      </div>
+      <${Transport} run=${run} clock=${clock} canGrow=${Boolean(actionsFor)} />
+    </footer>
+    ${menu && html`
+      <${Menu} run=${run} moment=${moment} ...${menu} onClose=${closeMenu}>
+        ${actionsFor?.(menu.subject, closeMenu)}
+      <//>`}`;
+}

@@ -1,0 +1,84 @@
+// The dialog for the planted bug, the seed and the options. Each change restarts the run.
+
+import { html, useState } from "./preact.js";
+import { Dialog } from "./ui.js";
+
+// Doc comments mark code with backticks.
+export const prose = (text) =>
+  text?.split("`").map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
+
+const format = (value) => (typeof value === "string" ? value : JSON.stringify(value ?? undefined));
+
+// An empty field means the default. A text such as `150ms` needs no quotes.
+function parse(text) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text.trim() || null;
+  }
+}
+
+function OptionInput({ option, onChange }) {
+  const { path, schema } = option;
+  const value = option.value ?? option.default;
+  if (typeof value === "boolean") {
+    return html`
+      <input name=${path} type="checkbox" defaultChecked=${value}
+        onChange=${({ target }) => onChange(target.checked)} />`;
+  }
+  const choices = schema?.enum ?? schema?.oneOf?.flatMap((choice) => choice.enum ?? choice.const);
+  const onInput = ({ target }) => onChange(parse(target.value));
+  if (choices?.includes(value) && choices.every((choice) => typeof choice === "string")) {
+    return html`
+      <select name=${path} onChange=${onInput}>
+        ${choices.map((name) => html`<option defaultSelected=${name === value}>${name}</option>`)}
+      </select>`;
+  }
+  return html`
+    <input name=${path} defaultValue=${format(option.value)} placeholder=${format(option.default)}
+      onInput=${onInput} />`;
+}
+
+const Setting = ({ name, about, children }) =>
+  html`<label class="setting"><b>${name}</b>${children}<small>${prose(about)}</small></label>`;
+
+// The dialog stays open until the engine accepts the changes, so that a mistake can be corrected.
+export function OptionsDialog({ session, onClose }) {
+  const { bugs, bug, options, seed } = session.answer;
+  const [edits, setEdits] = useState({});
+  const set = (path, value) => setEdits((old) => ({ ...old, [path]: { set: { path, value } } }));
+  const planted = edits["params.bug"] ? edits["params.bug"].set.value : bug;
+  const about = bugs.find(({ name }) => name === planted)?.about;
+  function submit(event) {
+    event.preventDefault();
+    session.edit(Object.values(edits));
+  }
+  return html`
+    <${Dialog} id="options" title="Options and bugs" onClose=${onClose}>
+      <form onSubmit=${submit}>
+        ${bugs.length > 0 && html`
+          <${Setting} name="planted bug" about=${about ?? "A known mistake, for you to expose."}>
+            <select name="bug" value=${planted ?? ""}
+              onChange=${({ target }) => set("params.bug", target.value || null)}>
+              <option value="">none</option>
+              ${bugs.map(({ name }) => html`<option>${name}</option>`)}
+            </select>
+          <//>`}
+        <${Setting} name="seed" about="Decides all random choices, such as latencies and timeouts.">
+          <input name="seed" defaultValue=${seed} inputmode="numeric"
+            onInput=${({ target }) => setEdits({ ...edits, seed: { seed: target.value } })} />
+        <//>
+        ${options.map((option) => html`
+          <${Setting} name=${option.name} about=${option.about}>
+            <${OptionInput} option=${option} onChange=${(value) => set(option.path, value)} />
+          <//>`)}
+        <div class="row apply">
+          ${session.notice?.isError && html`<pre role="alert">${session.notice.text}</pre>`}
+          <span class="muted">A change restarts the run, without your clicks.</span>
+          <button class="primary trailing" disabled=${!Object.keys(edits).length}>
+            Apply and restart
+          </button>
+        </div>
+      </form>
+    <//>`;
+}

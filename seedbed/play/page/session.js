@@ -1,0 +1,109 @@
+// The state of the playground: the engine's latest answer, the address, and undo and redo.
+// A link holds a whole scenario with its seed, so the history is a list of links.
+
+import { readRun } from "./data.js";
+import { ask } from "./engine.js";
+
+const RESTARTED = "The run has restarted from time 0, without your clicks. Undo brings them back.";
+
+function sourceOfAddress() {
+  const address = new URLSearchParams(location.hash.slice(1));
+  if (address.has("run")) return { link: address.get("run") };
+  const kind = ["protocol", "scenario", "challenge"].find((name) => address.has(name));
+  if (kind) return { [kind]: address.get(kind) };
+  // The engine reports any other text as a damaged link.
+  return location.hash ? { link: location.hash.slice(1) } : "start";
+}
+
+async function play(open, edit) {
+  const answer = await ask({ play: { open, edit } });
+  if (answer.error !== undefined) throw new Error(answer.error);
+  return answer;
+}
+
+export class Session {
+  answer;
+  run;
+  // The number of runs that were opened or restarted. Each gets a new viewer.
+  starts = 0;
+  // The moment to which the viewer goes after a click, an undo or a redo.
+  jump;
+  // The text of the last error or restart.
+  notice;
+  pending = 0;
+  // Each entry has a `link`. If a click separates it from the next one, it has that `time`.
+  undoable = [];
+  redoable = [];
+  onChange = () => {};
+  #queue = Promise.resolve();
+
+  // Each task starts from the answer of the one before, so fast clicks are all kept.
+  #enqueue(task) {
+    this.pending++;
+    this.onChange();
+    this.#queue = this.#queue.then(task).catch((error) => {
+      this.notice = { text: error.message, isError: true };
+    }).then(() => {
+      this.pending--;
+      this.onChange();
+    });
+  }
+
+  #show(answer) {
+    this.run = readRun(answer.run);
+    this.answer = answer;
+    document.title = `${answer.protocol} · seedbed playground`;
+    if (answer.link) history.replaceState(null, "", `#run=${answer.link}`);
+  }
+
+  // Without a `time`, the answer has another past than the current run.
+  #replace(answer, time, earlier) {
+    if (this.answer) earlier.push({ link: this.answer.link, time });
+    this.#show(answer);
+    this.notice = answer.restarted ? { text: RESTARTED } : undefined;
+    this.jump = time === undefined ? undefined : { time };
+    if (!this.jump) this.starts++;
+  }
+
+  #commit(answer, time) {
+    this.#replace(answer, time, this.undoable);
+    this.redoable.length = 0;
+  }
+
+  #travel(from, to) {
+    this.#enqueue(async () => {
+      if (!from.length) return;
+      const { link, time } = from.at(-1);
+      // A read-only run has no link. Only the command line can name it.
+      this.#replace(await play(link ? { link } : "start"), time, to);
+      from.pop();
+    });
+  }
+
+  open = (source) => this.#enqueue(async () => this.#commit(await play(source)));
+  openAddress = () => this.open(sourceOfAddress());
+  undo = () => this.#travel(this.undoable, this.redoable);
+  redo = () => this.#travel(this.redoable, this.undoable);
+
+  // Applies edits as one step of the history. Edits that restart the run have no `time`.
+  edit(edits, time) {
+    this.#enqueue(async () => {
+      let answer = this.answer;
+      for (const edit of edits) answer = await play({ link: answer.link }, edit);
+      const dropped = this.answer.clicks.filter((click) => click.at_ns > time).length;
+      this.#commit(answer, time);
+      if (dropped) this.notice = { text: "This click replaced your later ones. Undo restores them." };
+    });
+  }
+
+  extend(time) {
+    this.#enqueue(async () => {
+      this.#show(await play({ link: this.answer.link }, { extend: { at_ns: time } }));
+    });
+  }
+
+  dismiss = () => {
+    this.notice = undefined;
+    this.onChange();
+  };
+}
