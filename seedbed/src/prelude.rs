@@ -11,6 +11,7 @@
 //! | your own client API | [`service!`], [`TestableService`], [`WorkloadKind`] |
 //! | properties of client histories | [`CheckKind`] |
 //! | states that a run should reach | [`Milestone`] |
+//! | a picture of its state | [`Protocol::view`], [`Picture`], [`Tile`] |
 //! | bugs that test your checks | [`bugs!`], [`planted!`] |
 //! | a node that contains another protocol | [`Embeds`], [`Embedded`] |
 //! | an adapter for another crate | [`Foreign`], [`message_kinds!`], [`journal::JournalFile`] |
@@ -25,8 +26,8 @@ pub use seedbed_common::parts::journal;
 pub use seedbed_common::units::{self, Nanos};
 pub use seedbed_common::{
     BugInfo, Call, CheckKind, ClientState, FaultClass, Measure, OperationMix, OptionsError,
-    Protocol, RoleKind, Schema, Selector, Status, TestableService, Tolerance, WorkloadKind,
-    WorkloadPlan, bugs, options, planted, service, workload_options,
+    Picture, Protocol, RoleKind, Schema, Selector, ShapeKind, Status, TestableService, Tile,
+    Tolerance, WorkloadKind, WorkloadPlan, bugs, options, planted, service, workload_options,
 };
 #[doc(no_inline)]
 pub use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, Json, json};
-use seedbed_common::{Protocol, Schema, Status, TestableService, Tolerance, options};
+use seedbed_common::{Picture, Protocol, Schema, Status, TestableService, Tolerance, options};
 use seedbed_labs::raft::Report;
 use seedbed_labs::raft::service::{RaftEvent, generated_servers};
 use seedbed_process::exits::CHILD_INVARIANT;
@@ -201,6 +201,12 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
 
     fn status(&self) -> Status {
         self.status.as_ref().map(Report::status).unwrap_or_default()
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        if let Some(report) = &self.status {
+            report.draw(picture);
+        }
     }
 
     fn generated_fields(params: &ProgramParams) -> Declaration {

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use seedbed_common::generate::Declaration;
-use seedbed_common::{Protocol, Schema, Status};
+use seedbed_common::{Picture, Protocol, Schema, Status};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 
@@ -144,6 +144,10 @@ impl<R: Raft, S: Store> Protocol for KvLab<R, S> {
 
     fn status(&self) -> Status {
         self.raft.report().status()
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.raft.report().draw(picture);
     }
 
     fn generated_fields(_: &LabParams) -> Declaration {

@@ -1,7 +1,7 @@
 //! The protocol `raft-lab`.
 
 use seedbed_common::generate::Declaration;
-use seedbed_common::{Protocol, Schema, Status, Tolerance};
+use seedbed_common::{Picture, Protocol, Schema, Status, Tolerance};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 
@@ -70,6 +70,10 @@ impl<R: Raft> Protocol for RaftLab<R> {
 
     fn status(&self) -> Status {
         self.runner.report().status()
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.runner.report().draw(picture);
     }
 
     fn generated_fields(_: &LabParams) -> Declaration {

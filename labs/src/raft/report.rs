@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use seedbed_common::{RoleKind, Status};
+use seedbed_common::{Picture, RoleKind, Status, Tile, words};
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -67,6 +67,21 @@ impl Report {
             Role::Leader => ("leader", RoleKind::Leader),
         };
         Status { name: name.into(), epoch: Some(self.term), kind }
+    }
+
+    /// Draws the term, the vote and the log.
+    pub fn draw(&self, picture: &mut Picture) {
+        picture.badge("term", Tile::new(self.term).color(self.term));
+        picture.badge("voted for", Tile::new(words::or_none(self.voted_for)));
+        let indexes = self.snapshot_index.max(1)..self.last_index().saturating_add(1);
+        let log = picture.row("log: term of each entry", indexes, |index| {
+            let tile = match self.term_at(index) {
+                Some(term) => Tile::new(term).color(term),
+                None => Tile::new("snapshot"),
+            };
+            Some(tile.done_if(index <= self.commit_index))
+        });
+        log.mark("commit index", self.commit_index.saturating_add(1));
     }
 }
 

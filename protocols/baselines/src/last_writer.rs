@@ -16,7 +16,7 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_common::units::Nanos;
-use seedbed_common::{FaultClass, Protocol, Schema, Tolerance, options, words};
+use seedbed_common::{FaultClass, Picture, Protocol, Schema, Tolerance, options, words};
 use seedbed_services::kv::{Keys, Kv, KvOp, KvRet, Text, VersionedValue};
 use seedbed_sim::{Context, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
@@ -227,5 +227,9 @@ impl Protocol for LastWriterWins {
     /// A crash loses the writes that only one host knows.
     fn generated_fields(_: &LastWriterWinsParams) -> Declaration {
         Declaration::new().without_faults([RandomKind::Crash])
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.keys.draw(picture);
     }
 }

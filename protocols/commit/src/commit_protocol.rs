@@ -4,7 +4,7 @@ use std::fmt::{Debug, Display};
 use std::time::Duration;
 
 use seedbed_common::options::Options;
-use seedbed_common::{BugInfo, Status, Tolerance};
+use seedbed_common::{BugInfo, Picture, Status, Tolerance};
 use seedbed_sim::{DiskResult, Invariant, Message, NodeId, OpId};
 use serde::Serialize;
 
@@ -54,6 +54,9 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
 
     /// The host's status while it coordinates a transaction.
     fn coordinator_status(&self) -> Option<Status>;
+
+    /// Draws the transactions that the host coordinates.
+    fn draw_coordinator(&self, _picture: &mut Picture) {}
 
     /// Restores the state from a record that is not a participant's.
     fn replay(site: &mut Site<Self>, record: Record);

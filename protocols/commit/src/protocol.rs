@@ -1,10 +1,13 @@
 //! Describes the commit protocols to the scenario runner.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::options::Options;
-use seedbed_common::{BugInfo, Measure, Protocol, RoleKind, Schema, Status, Tolerance};
+use seedbed_common::{
+    BugInfo, Measure, Picture, Protocol, RoleKind, Schema, Status, Tile, Tolerance,
+};
 use seedbed_sim::{Invariant, Milestone};
 
 use crate::coordinator::COORDINATOR;
@@ -57,6 +60,24 @@ impl<P: CommitProtocol> Protocol for Site<P> {
             Some(Stage::PreCommitted) => ("pre-committed", RoleKind::Candidate),
         };
         Status { name: name.into(), epoch: None, kind }
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        let active = self.active.iter().map(|active| {
+            let tile = match active.stage {
+                Stage::Blocked => Tile::new("blocked"),
+                Stage::Working => Tile::new("working"),
+                Stage::Prepared => Tile::new("prepared").pending(),
+                Stage::PreCommitted => Tile::new("pre-committed").pending(),
+            };
+            (active.transaction.id, tile.note(format_args!("key {}", active.transaction.key)))
+        });
+        // The map is sorted by client, but the picture needs the latest outcomes of all clients.
+        let mut finished: Vec<_> = self.outcomes.iter().collect();
+        finished.sort_by_key(|(id, _)| Reverse(id.number));
+        let finished = finished.into_iter().map(|(id, decision)| (*id, decision.tile()));
+        picture.table("transactions at the participants", active.chain(finished));
+        self.protocol.draw_coordinator(picture);
     }
 
     fn bugs() -> &'static [BugInfo] {

@@ -40,7 +40,7 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_common::units::Nanos;
-use seedbed_common::{BugInfo, RoleKind, Status, options, planted};
+use seedbed_common::{BugInfo, Picture, RoleKind, Status, Tile, options, planted, words};
 use seedbed_services_extra::atomic_commit::{Decision, Vote};
 use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
@@ -208,6 +208,18 @@ impl CommitProtocol for TwoPhase {
             EntryState::Decided(_) => "coordinator in phase 2",
         };
         Some(Status { name: name.into(), epoch: None, kind: RoleKind::Leader })
+    }
+
+    fn draw_coordinator(&self, picture: &mut Picture) {
+        let tiles = self.entries.iter().map(|(id, entry)| {
+            let tile = match entry.state {
+                EntryState::Working => return (id, Tile::new("working")),
+                EntryState::Voting => Tile::new("voting").pending(),
+                EntryState::Decided(decision) => decision.tile(),
+            };
+            (id, tile.note(format_args!("awaits {}", words::list(&entry.missing))))
+        });
+        picture.table("transactions at the coordinator", tiles);
     }
 
     fn replay(site: &mut Site<Self>, record: Record) {

@@ -30,8 +30,8 @@ pub use protocol::service::{
 pub use protocol::{Protocol, Selector};
 pub use seedbed_interface::{
     AnyProtocol, Backlog, BugInfo, CLIENTS_FINISHED, Content, FaultClass, FileRange, HostInfo,
-    InitialFile, InputFile, OptionsError, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Status,
-    Tolerance, units,
+    InitialFile, InputFile, OptionsError, Picture, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Shape,
+    ShapeKind, Status, Tile, TileState, Tolerance, units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

@@ -84,7 +84,9 @@ mod siblings;
 use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, json};
-use seedbed_common::{AnyProtocol, Measure, OptionsError, Protocol, Schema, Tolerance, entry};
+use seedbed_common::{
+    AnyProtocol, Measure, OptionsError, Picture, Protocol, Schema, Tile, Tolerance, entry, words,
+};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::generated_load;
 use seedbed_sim::{Invariant, Milestone};
@@ -197,5 +199,12 @@ impl Protocol for Dynamo {
             return Declaration::one_of([fields, cart]);
         }
         fields
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.storage.draw(picture, |siblings| {
+            let dots = words::list(siblings.versions.keys().map(siblings::describe_dot));
+            Tile::new(words::list(siblings.versions.values())).note(dots)
+        });
     }
 }

@@ -7,6 +7,7 @@ pub mod decode;
 mod encode;
 mod inputs;
 pub mod path;
+mod picture;
 mod probe;
 pub mod programs;
 mod protocol;
@@ -24,6 +25,7 @@ pub use decode::{DecodeError, DecodeErrorKind, decode};
 pub use encode::encode;
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
+pub use picture::{Picture, Shape, ShapeKind, Tile, TileState};
 pub use probe::Probe;
 pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,

@@ -18,7 +18,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::{
-    Backlog, Declaration, DecodeError, DecodeErrorKind, FaultClass, InputFile, Snapshot, Tolerance,
+    Backlog, Declaration, DecodeError, DecodeErrorKind, FaultClass, InputFile, Picture, Snapshot,
+    Tolerance,
 };
 
 /// A name used in scenario files, and its one-line description.
@@ -63,6 +64,8 @@ pub trait AnyProtocol: Sync {
     fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun>;
     /// The status of one of its nodes.
     fn status(&self, node: &dyn Any) -> Status;
+    /// Draws the state of one of its nodes.
+    fn view(&self, node: &dyn Any, picture: &mut Picture);
     /// Copies the state of one of its nodes into a snapshot.
     fn snapshot(&self, node: &dyn Any, into: &mut Snapshot);
     /// The state of one of its nodes; see [`Snapshot::readable`](crate::Snapshot::readable).
@@ -330,6 +333,8 @@ pub trait AnyService: Sync {
     fn check_ret(&self, ret: &Json) -> Result<(), Box<DecodeError>>;
     /// The hosts that an operation names.
     fn hosts_named(&self, op: &Value) -> Vec<NodeId>;
+    /// Adds a delivered item to the default picture of its host.
+    fn view(&self, item: &dyn Any, picture: &mut Picture);
     /// For replicated logs: the index (from 1) and operation of a delivered item.
     fn committed(&self, item: &dyn Any) -> Option<(u64, Json)>;
     /// For replicated logs: the log index that a host skips to when it delivers this item, such as

@@ -93,6 +93,7 @@ mod node;
 mod params;
 mod protocol;
 mod record;
+mod view;
 mod wire;
 
 use seedbed_common::{AnyProtocol, entry};

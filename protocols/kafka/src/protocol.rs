@@ -5,8 +5,8 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, between, json, maybe, one_of};
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    Backlog, BugInfo, FaultClass, Measure, OptionsError, Protocol, RoleKind, Schema, Selector,
-    Status, Tolerance,
+    Backlog, BugInfo, FaultClass, Measure, OptionsError, Picture, Protocol, RoleKind, Schema,
+    Selector, Status, Tolerance,
 };
 use seedbed_raft::{Raft, multi, reported_milestones};
 use seedbed_sim::{Invariant, Milestone, NodeId, View};
@@ -109,6 +109,10 @@ impl Protocol for Kafka {
         } else {
             Status { name: "follower".into(), epoch, kind: RoleKind::Follower }
         }
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        crate::view::draw(self, picture);
     }
 
     fn bugs() -> &'static [BugInfo] {

@@ -8,7 +8,7 @@ use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
     Backlog, BugInfo, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile, Measure,
-    OptionsError, Protocol, RoleKind, Schema, Status, Tolerance,
+    OptionsError, Picture, Protocol, RoleKind, Schema, Status, Tolerance,
 };
 use seedbed_services::files::{self, FileSystem};
 use seedbed_sim::{Invariant, Milestone, NodeId, View, lift};
@@ -74,6 +74,15 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             Some(_) => ("busy", RoleKind::Candidate),
         };
         Status { name: name.into(), epoch: None, kind }
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        if let Some(coordinator) = self.coordinator() {
+            coordinator.draw(picture);
+        }
+        if let Some(worker) = self.worker() {
+            worker.draw(picture);
+        }
     }
 
     fn roles() -> &'static [(&'static str, &'static str)] {

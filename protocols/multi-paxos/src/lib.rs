@@ -104,8 +104,8 @@ use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Backlog, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status,
-    Tolerance, entry, options,
+    AnyProtocol, Backlog, Measure, OptionsError, Picture, Protocol, RoleKind, Schema, Selector,
+    Status, Tile, Tolerance, entry, options,
 };
 use seedbed_sim::{Invariant, Milestone, View};
 use serde::{Deserialize, Serialize};
@@ -270,6 +270,23 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         };
         let ballot = self.leadership.as_ref().map_or(self.promised, |own| own.ballot);
         Status { name: name.into(), epoch: Some(ballot.round), kind }
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        picture.badge("promised", self.promised.tile());
+        let applied = self.replica.applied;
+        let last = self.votes.keys().next_back().max(self.decisions.keys().next_back());
+        let slots = picture.row("slots", 1..last.unwrap_or(&applied) + 1, |slot| {
+            if let Some(command) = self.decisions.get(&slot) {
+                return Some(Tile::new("chosen").note(command).done());
+            }
+            if slot <= applied {
+                return Some(Tile::new("chosen").note("snapshot").done());
+            }
+            let vote = self.votes.get(&slot)?;
+            Some(vote.ballot.tile().note(&vote.value).pending())
+        });
+        slots.mark("applied", applied + 1);
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {

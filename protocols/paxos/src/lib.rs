@@ -62,9 +62,12 @@ mod message;
 mod node;
 mod proposer;
 pub mod safety;
+mod view;
 
 use seedbed_common::units::Nanos;
-use seedbed_common::{AnyProtocol, Protocol, RoleKind, Schema, Status, Tolerance, entry, options};
+use seedbed_common::{
+    AnyProtocol, Picture, Protocol, RoleKind, Schema, Status, Tolerance, entry, options,
+};
 use seedbed_sim::{Invariant, Milestone};
 
 use crate::proposer::Phase;
@@ -121,6 +124,10 @@ impl Protocol for Paxos {
             Some(Phase::Waiting) | None => ("acceptor", RoleKind::Follower),
         };
         Status { name: name.into(), epoch: None, kind }
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        view::draw(self, picture);
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {

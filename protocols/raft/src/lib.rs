@@ -171,6 +171,7 @@ mod pipelining;
 mod replication;
 mod storage;
 mod terms;
+mod view;
 
 use seedbed_common::generate::{Declaration, RandomKind, json};
 use seedbed_common::parts::failover;
@@ -183,7 +184,7 @@ use seedbed_common::{
     AnyProtocol, Backlog, CLIENTS_FINISHED, FaultClass, FileRange, Measure, OptionsError, Protocol,
     RoleKind, Schema, Selector, Status, Tolerance, entry,
 };
-use seedbed_common::{STABLE_LEADER, STEADY_TRAFFIC};
+use seedbed_common::{Picture, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_services::log::DURABLE_TERM;
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
@@ -229,6 +230,10 @@ impl Protocol for Raft {
         let is_entered = !self.has_disk_failed || kind == RoleKind::Leader;
         let epoch = is_entered.then(|| self.term());
         Status { name: name.into(), epoch, kind }
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.draw(picture, |tile, entry| tile.note(&entry.payload));
     }
 
     fn invariants(_: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {

@@ -25,7 +25,8 @@ use seedbed_common::generate::{Declaration, RandomKind, json};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    FaultClass, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance, options,
+    FaultClass, OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
+    options,
 };
 use seedbed_services::kv::generated_load;
 use seedbed_sim::{Milestone, View};
@@ -82,6 +83,12 @@ impl Protocol for PrimaryBackup {
             ("recovering", RoleKind::Candidate)
         };
         Status { name: name.into(), epoch: Some(self.epoch.number), kind }
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        if let Some(store) = &self.store {
+            store.keys.draw(picture);
+        }
     }
 
     fn selectors() -> Vec<Selector<Self>> {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use seedbed_interface::{
     AnyParams, AnyProtocol, AnyRun, AnyService, Backlog, BugInfo, ClientHistory, ClientPlan,
     Declaration, DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile,
-    NameAndAbout, OptionsError, Setup, Snapshot, Status, TargetedOp, Tolerance, Verdict,
+    NameAndAbout, OptionsError, Picture, Setup, Snapshot, Status, TargetedOp, Tolerance, Verdict,
     Vocabulary, decode, encode,
 };
 use seedbed_sim::{
@@ -162,6 +162,12 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
 
     fn status(&self, node: &dyn Any) -> Status {
         node.downcast_ref().map(P::status).unwrap_or_default()
+    }
+
+    fn view(&self, node: &dyn Any, picture: &mut Picture) {
+        if let Some(node) = node.downcast_ref::<P>() {
+            node.view(picture);
+        }
     }
 
     fn snapshot(&self, node: &dyn Any, into: &mut Snapshot) {
@@ -454,6 +460,12 @@ impl<S: TestableService> AnyService for Typed<S> {
 
     fn hosts_named(&self, op: &Value) -> Vec<NodeId> {
         S::hosts_named(op.get())
+    }
+
+    fn view(&self, item: &dyn Any, picture: &mut Picture) {
+        if let Some(item) = item.downcast_ref() {
+            S::view(item, picture);
+        }
     }
 
     fn committed(&self, item: &dyn Any) -> Option<(u64, Json)> {

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use seedbed_interface::{
     Backlog, BugInfo, FaultClass, FileRange, HostInfo, InitialFile, InputFile, OptionsError,
-    Status, Tolerance,
+    Picture, Status, Tolerance,
 };
 use seedbed_sim::{Embeds, Invariant, Milestone, Node, NodeId, Rng, View};
 use serde::de::DeserializeOwned;
@@ -118,6 +118,12 @@ pub trait Protocol:
     /// this method before every message, so avoid allocating in it.
     fn status(&self) -> Status {
         Status::default()
+    }
+
+    /// Draws the node's state for the playground and the failure page. Only traced runs call this
+    /// method. If it draws nothing, the pages show the picture of [`TestableService::view`].
+    fn view(&self, picture: &mut Picture) {
+        let _ = picture;
     }
 
     /// The roles that a scenario can assign to hosts, each with a one-line description. Empty if

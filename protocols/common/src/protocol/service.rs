@@ -4,7 +4,7 @@
 use std::fmt;
 
 use seedbed_checkers::{HistoryError, Verdict};
-use seedbed_interface::{AnyService, Declaration, OptionsError};
+use seedbed_interface::{AnyService, Declaration, OptionsError, Picture};
 use seedbed_sim::{ClientConfig, ClientRecord, Node, NodeId, Service, Target, Workload};
 use serde_json::Value;
 
@@ -177,6 +177,12 @@ pub trait TestableService: Service + Sized {
     /// The measures computed from the client history.
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
         Vec::new()
+    }
+
+    /// Adds a delivered item to the picture of its host, which is empty after each boot. This is
+    /// the default for protocols without a [`Protocol::view`].
+    fn view(item: &Self::Item, picture: &mut Picture) {
+        let _ = (item, picture);
     }
 
     /// Returns the commit index (from 1) and the operation of a delivered item. The operation has

@@ -62,7 +62,7 @@ use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json};
 use seedbed_common::units::Nanos;
-use seedbed_common::{Measure, OptionsError, Protocol, Schema, Tolerance};
+use seedbed_common::{Measure, OptionsError, Picture, Protocol, Schema, Tile, Tolerance, words};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::Consistency;
 use seedbed_services::kv::generated_load;
@@ -169,5 +169,11 @@ impl Protocol for Cassandra {
             alternatives.extend([fields.clone(), fields]);
         }
         Declaration::one_of(alternatives)
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.storage.draw(picture, |row| {
+            Tile::new(words::list(row.keys().map(|key| row.value(key)))).note(row)
+        });
     }
 }

@@ -39,6 +39,7 @@ mod ring;
 mod scan;
 mod sent_replies;
 mod storage;
+mod view;
 
 use std::fmt::{Debug, Display};
 

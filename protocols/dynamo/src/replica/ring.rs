@@ -5,7 +5,7 @@
 //! clockwise. A host that joins or leaves therefore affects only the keys just before its tokens.
 
 use seedbed_common::parts::journal;
-use seedbed_common::planted;
+use seedbed_common::{Picture, Tile, planted};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{NodeId, VecMap};
 use serde::{Deserialize, Serialize};
@@ -193,5 +193,18 @@ impl Ring {
         let mean = loads.values().sum::<u128>() / self.owners.len() as u128;
         let highest = *loads.values().max()?;
         Some(mean as f64 / highest as f64)
+    }
+
+    /// Draws the range of each token, and the positions of the first keys.
+    pub(super) fn draw(&self, picture: &mut Picture, keys: &mut dyn Iterator<Item = &str>) {
+        if matches!(self.params.placement, Placement::Modulo) {
+            return;
+        }
+        let tile = |host: NodeId| Tile::new(host).color(host.index() as u64);
+        let ranges = self.tokens.iter().map(|token| (token.position, tile(token.host)));
+        let ring = picture.ring("ring", ranges);
+        for key in keys.take(8) {
+            ring.mark(key, position_of(key));
+        }
     }
 }

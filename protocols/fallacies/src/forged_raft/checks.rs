@@ -1,8 +1,8 @@
 //! The invariant that a forged heartbeat violates.
 
-use seedbed_common::Status;
 use seedbed_common::generate::{Declaration, json};
 use seedbed_common::parts::leader;
+use seedbed_common::{Picture, Status};
 use seedbed_raft::Message::AppendReply;
 use seedbed_raft::{AppendOutcome, Raft, RaftParams};
 use seedbed_sim::{Milestone, Observation, Watch, invariant, lift};
@@ -17,6 +17,10 @@ impl Protocol for ForgedRaft {
 
     fn status(&self) -> Status {
         self.raft.status()
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.raft.view(picture);
     }
 
     fn tolerance(_: &ForgedRaftParams, hosts: usize) -> Tolerance {

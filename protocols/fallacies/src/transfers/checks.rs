@@ -1,6 +1,7 @@
 //! The invariant and the measures compare the payer's records with the bank's.
 
 use seedbed_common::generate::{Declaration, between, json};
+use seedbed_common::{Picture, Tile};
 use seedbed_sim::{InvariantError, InvariantResult, Milestone};
 
 use super::{Bank, Payer, TransferId, TransferParams, Transfers};
@@ -72,6 +73,23 @@ impl Protocol for Transfers {
         Declaration::new()
             .params(json!({ "retry": true, "deduplicate": true, "transfers": between(1, 1000) }))
             .nodes(json!({ "bank": 1, "payer": 1 }))
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        let attempts = &self.payer.finished;
+        let current = attempts.len() as u64;
+        picture.row("attempts of each transfer", 0..current + 1, |id| {
+            match attempts.get(id as usize) {
+                Some(count) => Some(Tile::new(count)),
+                None => (self.payer.attempts > 0).then(|| Tile::new(self.payer.attempts).pending()),
+            }
+        });
+        let executed = &self.bank.executed;
+        let end = executed.keys().next_back().map_or(0, |last| u64::from(*last) + 1);
+        picture.row("executions of each transfer", 0..end, |id| {
+            let count = *executed.get(&(id as u32))?;
+            Some(if count == 1 { Tile::new(count).done() } else { Tile::new(count).failed() })
+        });
     }
 }
 

@@ -52,6 +52,7 @@ mod node;
 mod params;
 mod partners;
 mod rumors;
+mod view;
 
 use std::time::Duration;
 
@@ -59,7 +60,7 @@ use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::generate::{Declaration, RandomKind, json, one_of};
 use seedbed_common::parts::logarithm;
 use seedbed_common::units::Nanos;
-use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
+use seedbed_common::{FaultClass, Measure, Picture, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::{Invariant, InvariantError, Milestone, Observation, Watch, ensure, invariant};
 
@@ -172,5 +173,9 @@ impl Protocol for Epidemic {
             .without_faults([RandomKind::Crash])
             .checks(["promised", "nothing-lost"]);
         Declaration::one_of([any_faults, without_crashes])
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        view::draw(self, picture);
     }
 }

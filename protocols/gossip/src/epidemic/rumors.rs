@@ -14,7 +14,7 @@ use super::{EpidemicMessage, Rumors, StopRule, Update, partners};
 /// An update that this host is spreading.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Rumor {
-    value: u64,
+    pub(super) value: u64,
     /// The number of consecutive cycles with only unnecessary contacts.
     unnecessary_contacts: u32,
     /// Whether this cycle had a contact that counts.

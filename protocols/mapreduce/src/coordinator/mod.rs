@@ -17,7 +17,7 @@ mod scheduling;
 pub(crate) mod tasks;
 mod workers;
 
-use seedbed_common::{Backlog, words};
+use seedbed_common::{Backlog, Picture, words};
 use seedbed_services::files::{FileOp, FileRet, INPUT, ListedFile};
 use seedbed_services::jobs::{JobOp, JobRet, JobSpec};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
@@ -176,6 +176,14 @@ impl Coordinator {
     /// The first unfinished job. Jobs run one at a time.
     pub(crate) fn current_job(&mut self) -> Option<&mut JobState> {
         self.jobs.iter_mut().find(|job| !job.is_finished())
+    }
+
+    /// Draws the tasks of the latest job that has started.
+    pub(crate) fn draw(&self, picture: &mut Picture) {
+        if let Some(job) = self.jobs.iter().rfind(|job| job.has_started()) {
+            job.maps.draw("map tasks", picture);
+            job.reduces.draw("reduce tasks", picture);
+        }
     }
 }
 

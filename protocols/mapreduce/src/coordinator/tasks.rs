@@ -9,6 +9,7 @@
 
 use std::time::Duration;
 
+use seedbed_common::{Picture, Tile, words};
 use seedbed_services::jobs::AttemptId;
 use seedbed_sim::{NodeId, VecMap, VecSet};
 use serde::Serialize;
@@ -119,6 +120,20 @@ impl Tasks {
     pub(super) fn bad_lines(&self, number: u32, min_crashes: u32) -> Vec<u64> {
         let crashes = self.tasks[number as usize].crashes_by_line.iter();
         crashes.filter(|(_, count)| **count >= min_crashes).map(|(line, _)| *line).collect()
+    }
+
+    /// Draws the state of each task, with its workers.
+    pub(super) fn draw(&self, name: &str, picture: &mut Picture) {
+        let tiles = self.tasks.iter().map(|task| match &task.result {
+            Some(result) if task.is_completed => Tile::new("done").note(result.worker).done(),
+            Some(result) => Tile::new("committing").note(result.worker).pending(),
+            None if task.attempts.is_empty() => Tile::new("idle"),
+            None => {
+                let workers = task.attempts.iter().map(|attempt| attempt.worker);
+                Tile::new("running").note(words::list(workers)).pending()
+            }
+        });
+        picture.table(name, tiles.enumerate());
     }
 }
 

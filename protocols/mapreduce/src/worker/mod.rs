@@ -16,7 +16,7 @@ mod map;
 mod reduce;
 mod shuffle;
 
-use seedbed_common::{Content, planted};
+use seedbed_common::{Content, Picture, Tile, planted};
 use seedbed_services::files::FileRet;
 use seedbed_services::jobs::{AttemptId, JobEvent, Task};
 use seedbed_sim::{NodeId, VecMap, codec};
@@ -176,6 +176,20 @@ impl Worker {
                 unreachable!("{id} has not started its computation")
             }
         }
+    }
+
+    /// Draws the stage of each attempt.
+    pub(crate) fn draw(&self, picture: &mut Picture) {
+        let tiles = self.attempts.values().map(|attempt| {
+            let stage = match attempt.stage {
+                AttemptStage::Reading(_) => "reading",
+                AttemptStage::Mapping { .. } => "mapping",
+                AttemptStage::Fetching(_) => "fetching",
+                AttemptStage::Reducing { .. } => "reducing",
+            };
+            (attempt.task, Tile::new(stage).pending())
+        });
+        picture.table("attempts at the workers", tiles);
     }
 }
 

@@ -39,7 +39,7 @@ use seedbed_common::generate::Declaration;
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::logarithm;
-use seedbed_common::{FaultClass, OptionsError, Protocol, Schema, Tolerance};
+use seedbed_common::{FaultClass, OptionsError, Picture, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::Milestone;
 
@@ -120,5 +120,9 @@ impl Protocol for Heartbeat {
 
     fn generated_fields(params: &HeartbeatParams) -> Declaration {
         crate::generated_fields::<Self>(params, params.period, params.forget_after)
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.draw(picture);
     }
 }

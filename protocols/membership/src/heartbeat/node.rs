@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use seedbed_common::parts::detector::ArrivalWindow;
-use seedbed_common::planted;
+use seedbed_common::{Picture, planted};
 use seedbed_services_extra::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, member_digest,
 };
@@ -204,6 +204,12 @@ impl Heartbeat {
 
     fn report_own_status(&self, ctx: &mut HeartbeatCtx<'_>, status: MemberStatus) {
         ctx.deliver(MemberUpdate { member: ctx.me(), status, version: self.count });
+    }
+
+    pub(super) fn draw(&self, picture: &mut Picture) {
+        let tiles =
+            self.peers.iter().map(|(host, peer)| (host, peer.status.tile().note(peer.count)));
+        picture.table("peers: status and heartbeat count", tiles);
     }
 }
 

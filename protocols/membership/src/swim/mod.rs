@@ -77,7 +77,7 @@ use std::time::Duration;
 use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::parts::logarithm;
-use seedbed_common::{FaultClass, Measure, OptionsError, Protocol, Schema, Tolerance};
+use seedbed_common::{FaultClass, Measure, OptionsError, Picture, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services_extra::membership::MemberStatus;
 use seedbed_sim::{Invariant, Milestone};
@@ -163,5 +163,13 @@ impl Protocol for Swim {
             fields = fields.network(json!({ "loss": "0%" }));
         }
         fields
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        let tiles = self
+            .members
+            .claims()
+            .map(|(member, claim)| (member, claim.status.tile().note(claim.incarnation)));
+        picture.table("members: status and incarnation", tiles);
     }
 }

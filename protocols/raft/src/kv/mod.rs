@@ -55,8 +55,8 @@ use std::time::Duration;
 use seedbed_common::parts::failover;
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    Backlog, FaultClass, FileRange, Measure, OptionsError, Protocol, Schema, Selector, Status,
-    Tolerance,
+    Backlog, FaultClass, FileRange, Measure, OptionsError, Picture, Protocol, Schema, Selector,
+    Status, Tolerance,
 };
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
@@ -82,6 +82,16 @@ impl Protocol for Kv {
 
     fn status(&self) -> Status {
         self.raft().status()
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.raft.draw(picture, |tile, entry| {
+            match entry.as_command().and_then(Request::from_command) {
+                Some(request) => tile.note(request.op),
+                None => tile.note(&entry.payload),
+            }
+        });
+        self.machine.keys.draw(picture);
     }
 
     fn invariants(params: &KvParams) -> Vec<Box<dyn Invariant<Self>>> {

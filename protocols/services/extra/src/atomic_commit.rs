@@ -54,8 +54,8 @@ use std::fmt;
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Probability;
 use seedbed_common::{
-    Call, CheckKind, ClientState, OperationMix, TestableService, WorkloadKind, compile_once,
-    service, words, workload_options,
+    Call, CheckKind, ClientState, OperationMix, Picture, ShapeKind, TestableService, Tile,
+    WorkloadKind, compile_once, service, words, workload_options,
 };
 use seedbed_sim::{InvariantError, InvariantResult, NodeId, OpId, Outcome, Target, VecMap, ensure};
 use serde::{Deserialize, Serialize};
@@ -160,6 +160,16 @@ pub enum Decision {
     Commit,
     /// No participant applies its write.
     Abort,
+}
+
+impl Decision {
+    /// The outcome in a picture.
+    pub fn tile(self) -> Tile {
+        match self {
+            Decision::Commit => Tile::new("committed").done(),
+            Decision::Abort => Tile::new("aborted").failed(),
+        }
+    }
 }
 
 impl fmt::Display for Decision {
@@ -272,6 +282,17 @@ impl TestableService for AtomicCommit {
         let share = one_of(["0%", "5%", "30%"]);
         let options = json!({ "keys": between(1, 10), "no": share, "read_only": share });
         Declaration::new().workloads(json!([{ "transactions": options }])).checks(["promised"])
+    }
+
+    fn view(event: &CommitEvent, picture: &mut Picture) {
+        let tile = match event.progress {
+            CommitStep::Blocked => Tile::new("blocked"),
+            CommitStep::Locked => Tile::new("locked"),
+            CommitStep::Prepared(_) => Tile::new("prepared").pending(),
+            CommitStep::Released => Tile::new("released"),
+            CommitStep::Decided(decision) => decision.tile(),
+        };
+        picture.shape("transactions", ShapeKind::Table).set(event.id, tile);
     }
 }
 

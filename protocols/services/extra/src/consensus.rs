@@ -46,8 +46,8 @@ use std::fmt;
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::units::{Nanos, Rate};
 use seedbed_common::{
-    Call, CheckKind, OptionsError, Properties, Protocol, TestableService, WorkloadKind,
-    WorkloadPlan, client_config, compile_once, options, parse_options, service,
+    Call, CheckKind, OptionsError, Picture, Properties, Protocol, ShapeKind, TestableService, Tile,
+    WorkloadKind, WorkloadPlan, client_config, compile_once, options, parse_options, service,
 };
 use seedbed_sim::{
     ClientView, Invariant, InvariantError, InvariantResult, Next, Node, NodeId, Observation,
@@ -169,6 +169,11 @@ impl TestableService for Consensus {
         competing["rate"] = Json::Null;
         let proposals = one_of([paced.clone(), paced, competing]);
         Declaration::new().workloads(json!([{ "proposals": proposals }])).checks(["promised"])
+    }
+
+    fn view(decided: &Decided, picture: &mut Picture) {
+        let tile = Tile::new(decided.value).color(decided.value).done();
+        picture.shape("decision of each instance", ShapeKind::Table).set(decided.instance, tile);
     }
 }
 

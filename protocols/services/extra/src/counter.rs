@@ -52,8 +52,8 @@ use seedbed_checkers::{Explanation, Outcome, Verdict};
 use seedbed_common::generate::{Declaration, json, one_of};
 use seedbed_common::units::Probability;
 use seedbed_common::{
-    CheckKind, HistoryRecord, OperationMix, OptionsError, TestableService, WorkloadKind,
-    WorkloadPlan, compile_once, translate_history, workload_options,
+    CheckKind, HistoryRecord, OperationMix, OptionsError, Picture, TestableService, Tile,
+    WorkloadKind, WorkloadPlan, compile_once, translate_history, workload_options,
 };
 use seedbed_sim::{NodeId, OpId, Target, VecSet};
 use serde_json::Value;
@@ -123,6 +123,10 @@ impl TestableService for Counter {
         let share = one_of(["0%", "10%", "40%"]);
         let adds = json!({ "adds": { "reads": share, "decrements": share } });
         Declaration::new().workloads([adds]).checks(["promised"])
+    }
+
+    fn view(value: &i64, picture: &mut Picture) {
+        picture.badge("value", Tile::new(value));
     }
 }
 

@@ -53,8 +53,8 @@ pub use seedbed_checkers::{SetOp, SetRet};
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::units::Probability;
 use seedbed_common::{
-    CheckKind, HistoryMeasure, HistoryRecord, OperationMix, OptionsError, TestableService,
-    WorkloadKind, WorkloadPlan, compile_once, workload_options,
+    CheckKind, HistoryMeasure, HistoryRecord, OperationMix, OptionsError, Picture, TestableService,
+    Tile, WorkloadKind, WorkloadPlan, compile_once, workload_options,
 };
 use seedbed_services::final_reads::{FinalReads, latency_measures};
 use seedbed_sim::{NodeId, Target};
@@ -131,6 +131,10 @@ impl TestableService for Set {
         let elements = json!({ "elements": { "removals": between("30%", "45%") } });
         let removals = Declaration::new().workloads([elements]).checks(["promised"]);
         Declaration::one_of([additions, removals])
+    }
+
+    fn view(size: &u64, picture: &mut Picture) {
+        picture.badge("elements", Tile::new(size));
     }
 }
 

@@ -62,8 +62,9 @@ use super::final_reads::{FinalReads, latency_measures};
 use seedbed_common::compile_once;
 use seedbed_common::units::Probability;
 use seedbed_common::{
-    CheckKind, HistoryMeasure, HistoryRecord, Measure, OperationMix, OptionsError, Properties,
-    Protocol, TestableService, WorkloadKind, WorkloadPlan, workload_options,
+    CheckKind, HistoryMeasure, HistoryRecord, Measure, OperationMix, OptionsError, Picture,
+    Properties, Protocol, ShapeKind, TestableService, Tile, WorkloadKind, WorkloadPlan,
+    workload_options,
 };
 
 /// The `broadcast` service.
@@ -187,6 +188,10 @@ impl TestableService for Broadcast {
 
     fn properties<P: Protocol<Service = Self>>(_: &[&str]) -> Properties<P> {
         Properties { invariants: vec![delivered_once()], ..Properties::default() }
+    }
+
+    fn view(value: &u64, picture: &mut Picture) {
+        picture.shape("values", ShapeKind::Table).set(value, Tile::new("delivered").done());
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use seedbed_common::{Picture, Tile};
 use serde::{Deserialize, Serialize};
 
 use super::{KvOp, KvRet, Text};
@@ -128,5 +129,13 @@ impl Keys {
         let to_balance = balance(to).saturating_add(amount);
         self.set(from, from_balance.to_string().into());
         self.set(to, to_balance.to_string().into());
+    }
+
+    /// Draws the keys as a table.
+    pub fn draw(&self, picture: &mut Picture) {
+        let tile = |held: &VersionedValue| {
+            Tile::new(&held.value).note(format_args!("v{}", held.version)).color(held.version)
+        };
+        picture.table("keys: value and version", self.iter().map(|(key, held)| (key, tile(held))));
     }
 }

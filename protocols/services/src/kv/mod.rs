@@ -133,8 +133,8 @@ use seedbed_common::generate::Declaration;
 use seedbed_common::parts::causality::CausalContext;
 use seedbed_common::words::bracketed;
 use seedbed_common::{
-    CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Properties, Protocol, TestableService,
-    WorkloadKind,
+    CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Picture, Properties, Protocol,
+    ShapeKind, TestableService, Tile, WorkloadKind,
 };
 
 /// The `kv` service.
@@ -441,5 +441,10 @@ impl TestableService for Kv {
 
     fn generated_fields(guarantees: &[&str]) -> Declaration {
         generated::fields(guarantees)
+    }
+
+    fn view(applied: &Applied, picture: &mut Picture) {
+        let tile = applied.op.as_ref().map_or_else(|| Tile::new("snapshot"), Tile::new);
+        picture.shape("applied operations", ShapeKind::Row).set(applied.index, tile.done());
     }
 }

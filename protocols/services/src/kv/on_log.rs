@@ -6,8 +6,8 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    Backlog, BugInfo, FaultClass, FileRange, OptionsError, Properties, Protocol, Schema, Selector,
-    Status, Tolerance,
+    Backlog, BugInfo, FaultClass, FileRange, OptionsError, Picture, Properties, Protocol, Schema,
+    Selector, Status, Tolerance,
 };
 use seedbed_sim::{
     Answer, ConnectionEvent, ConnectionId, Context, DiskError, DiskResult, Embedded,
@@ -258,6 +258,11 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
 
     fn status(&self) -> Status {
         self.log.status()
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.log.view(picture);
+        self.keys.draw(picture);
     }
 
     fn roles() -> &'static [(&'static str, &'static str)] {

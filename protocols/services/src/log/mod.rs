@@ -88,8 +88,8 @@ use seedbed_common::generate::{Declaration, between, json, maybe, one_of};
 use seedbed_common::process_of;
 use seedbed_common::units::{Nanos, Probability, Rate, Size};
 use seedbed_common::{
-    CheckKind, HistoryRecord, OperationMix, OptionsError, Properties, Protocol, TestableService,
-    WorkloadKind, WorkloadPlan, client_config, options, words,
+    CheckKind, HistoryRecord, OperationMix, OptionsError, Picture, Properties, Protocol, ShapeKind,
+    TestableService, Tile, WorkloadKind, WorkloadPlan, client_config, options, words,
 };
 
 /// The `log` service.
@@ -321,6 +321,14 @@ impl TestableService for Log {
 
     fn generated_fields(_: &[&str]) -> Declaration {
         Declaration::new().workloads([generated_clients()]).checks(["promised"])
+    }
+
+    fn view(entry: &Committed, picture: &mut Picture) {
+        let mut tile = Tile::new(entry.command.as_ref().map_or("no-op".into(), Command::summary));
+        if entry.term > 0 {
+            tile = tile.note(format_args!("term {}", entry.term)).color(entry.term);
+        }
+        picture.shape("committed entries", ShapeKind::Row).set(entry.index, tile.done());
     }
 }
 

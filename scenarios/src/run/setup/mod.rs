@@ -80,6 +80,9 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     let recorder = (options.trace != TraceLevel::Off).then(|| {
         let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));
         run.kernel_mut().set_tracer(Box::new(SharedRecorder(recorder.clone())));
+        if options.trace == TraceLevel::Full && !options.states.is_empty() {
+            run.kernel_mut().add_observer(Box::new(SharedRecorder(recorder.clone())));
+        }
         recorder
     });
     let meter = options.series.map(|series| {

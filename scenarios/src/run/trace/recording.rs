@@ -8,6 +8,7 @@ use seedbed_sim::{MessageFate, NodeId, OpId, OutcomeKind};
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 
+use super::pictures::ShapeChange;
 use super::spans::{CutLinks, TimerSpan};
 use crate::format::FaultKind;
 use crate::util::text::{count_of, seconds};
@@ -31,6 +32,8 @@ pub struct Recording {
     pub digests: Vec<u64>,
     /// Everything that happened, in order; empty unless the level was [`TraceLevel::Full`].
     pub lines: Vec<TraceLine>,
+    /// The changes of the hosts' pictures, in order, for the events whose states are recorded.
+    pub pictures: Vec<ShapeChange>,
     /// The operations that ended with `ok`, in order.
     pub successes: Vec<Success>,
     /// The longest stretch of events without progress: no fault starts or ends, no milestone is

@@ -7,10 +7,13 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use seedbed_interface::{AnyProtocol, Snapshot, Status};
-use seedbed_sim::{NodeId, OutcomeKind, SimTime, TraceEntry, TraceEvent, Tracer, VecMap};
+use seedbed_sim::{
+    NodeId, Observer, ObserverEvent, OutcomeKind, SimTime, TraceEntry, TraceEvent, Tracer, VecMap,
+};
 
 use super::changes::{ITEMS_MAX, diff};
 use super::line::line_of;
+use super::pictures::PictureRecorder;
 use super::recording::{Omission, Recording, Success, TraceKind, TraceLevel, TraceLine};
 use super::spans::SpanRecorder;
 use crate::run::RunOptions;
@@ -37,6 +40,7 @@ pub(crate) struct Recorder {
     step: Option<(NodeId, u64, u64)>,
     /// The memory for the next state. It is then swapped with the previous state of the host.
     next_state: Snapshot,
+    pictures: PictureRecorder,
 }
 
 /// The recorder's data about one host or client.
@@ -93,6 +97,11 @@ impl Tracer for SharedRecorder {
             && let Some(node) = node_of(host)
         {
             recorder.record_node(host, node, event, time_ns);
+            recorder.pictures.mark_stale(host);
+        }
+        let event = recorder.recording.digests.len() as u64;
+        if recorder.records_state_of(event) {
+            recorder.pictures.record(event, node_of);
         }
     }
 
@@ -102,6 +111,14 @@ impl Tracer for SharedRecorder {
 
     fn wants_text(&self) -> bool {
         self.0.borrow().level == TraceLevel::Full
+    }
+}
+
+/// Unlike a tracer, an observer sees the delivered items themselves.
+impl Observer for SharedRecorder {
+    fn observe(&mut self, seen: &ObserverEvent<'_>) -> Option<(&'static str, String)> {
+        self.0.borrow_mut().pictures.observe(seen);
+        None
     }
 }
 
@@ -121,6 +138,7 @@ impl Recorder {
             hosts: Vec::new(),
             step: None,
             next_state: Snapshot::default(),
+            pictures: PictureRecorder::new(protocol),
         }
     }
 
@@ -341,10 +359,15 @@ impl Recorder {
         }
     }
 
+    fn records_state_of(&self, event: u64) -> bool {
+        self.states.contains(&event) && !self.omitted.contains(&event)
+    }
+
     /// Records how a step changed the status and the state of its node.
     fn record_node(&mut self, host: NodeId, node: &dyn Any, event: u64, time_ns: u64) {
         let line =
             |what| TraceLine { event, time_ns, host: Some(host), what, ..TraceLine::default() };
+        let records_state = self.records_state_of(event);
         let (known, lines) = (
             slot_of(&mut self.nodes, host.number()).get_or_insert_default(),
             &mut self.recording.lines,
@@ -354,7 +377,7 @@ impl Recorder {
             let status = Some(Box::new(status));
             lines.push(TraceLine { status, ..line(TraceKind::Status) });
         }
-        if self.states.contains(&event) && !self.omitted.contains(&event) {
+        if records_state {
             if self.next_state.root().is_none() {
                 self.next_state = Snapshot::readable(ITEMS_MAX);
             }
@@ -376,6 +399,7 @@ impl Recorder {
         self.end_idle_stretch(self.recording.digests.len() as u64);
         self.recording.timers = take(&mut self.spans.timers);
         self.recording.cuts = take(&mut self.spans.cuts);
+        self.recording.pictures = take(&mut self.pictures.changes);
         take(&mut self.recording)
     }
 }

@@ -67,8 +67,8 @@ pub use invariants::no_resurrection;
 use seedbed_common::compile_once;
 use seedbed_common::generate::{Declaration, between, json, maybe};
 use seedbed_common::{
-    CheckKind, HistoryRecord, Measure, OptionsError, Properties, Protocol, TestableService,
-    WorkloadKind, checker_history, words,
+    CheckKind, HistoryRecord, Measure, OptionsError, Picture, Properties, Protocol, ShapeKind,
+    TestableService, Tile, WorkloadKind, checker_history, words,
 };
 
 /// The `membership` service.
@@ -181,6 +181,17 @@ impl MemberStatus {
     pub fn is_live(self) -> bool {
         matches!(self, MemberStatus::Alive | MemberStatus::Suspect)
     }
+
+    /// The status in a picture.
+    pub fn tile(self) -> Tile {
+        let tile = Tile::new(self);
+        match self {
+            MemberStatus::Alive => tile.done(),
+            MemberStatus::Suspect => tile.pending(),
+            MemberStatus::Dead => tile.failed(),
+            MemberStatus::Left | MemberStatus::Forgotten => tile,
+        }
+    }
 }
 
 /// One member's contribution to the digest of a member list. The digest is the XOR of all
@@ -275,6 +286,12 @@ impl TestableService for Membership {
             "between": between("100ms", "10s"),
         }});
         Declaration::new().workloads(json!([{ "readers": {} }, maybe(churn)])).checks(["promised"])
+    }
+
+    fn view(update: &MemberUpdate, picture: &mut Picture) {
+        picture
+            .shape("reported members", ShapeKind::Table)
+            .set(update.member, update.status.tile());
     }
 }
 

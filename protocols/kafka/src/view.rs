@@ -1,0 +1,41 @@
+//! Draws a broker's partitions of the topic. The internal partitions do not appear.
+
+use seedbed_common::{Picture, Tile, words};
+
+use crate::log::PartitionLog;
+use crate::node::Kafka;
+use crate::record::Payload;
+
+pub(crate) fn draw(node: &Kafka, picture: &mut Picture) {
+    let replicas = || node.replicas.iter().filter(|(partition, _)| !partition.is_internal());
+    let roles = replicas().map(|(partition, replica)| {
+        let epoch = replica.state.leader_epoch;
+        let tile = if replica.leadership.is_some() {
+            let in_sync = words::list(&replica.state.isr);
+            Tile::new(format_args!("leader in {epoch}")).note(format_args!("ISR {in_sync}")).done()
+        } else {
+            Tile::new(format_args!("follower in {epoch}"))
+        };
+        (partition, tile.color(epoch.into()))
+    });
+    picture.table("role and leader epoch", roles);
+    for (_, replica) in replicas() {
+        draw_log(&replica.log, picture);
+    }
+}
+
+fn draw_log(log: &PartitionLog, picture: &mut Picture) {
+    let name = format!("{}: leader epoch and value", log.partition);
+    let row = picture.row(&name, log.start..log.end(), |offset| {
+        // Compaction leaves gaps.
+        let batch = log.batches_from(offset).first()?;
+        let record = batch.records.iter().find(|record| record.offset == offset)?;
+        let tile = Tile::new(batch.leader_epoch).color(batch.leader_epoch.into());
+        let tile = match &record.payload {
+            Payload::Message(message) => tile.note(message.value),
+            other => tile.note(other),
+        };
+        Some(tile.done_if(offset < log.high_watermark))
+    });
+    row.mark("high watermark", log.high_watermark);
+}

@@ -1,0 +1,24 @@
+//! Draws a server's state, like the logs in Figures 6 to 8 of the paper.
+
+use seedbed_common::{Picture, Tile, words};
+
+use crate::{Entry, Raft};
+
+impl Raft {
+    /// `describe` adds an entry's content to its tile. Only the application can decode a command.
+    pub(crate) fn draw(&self, picture: &mut Picture, describe: fn(Tile, &Entry) -> Tile) {
+        picture.badge("term", Tile::new(self.term).color(self.term));
+        picture.badge("voted for", Tile::new(words::or_none(self.voted_for)));
+        // The entry at the base stands for all that the snapshot has replaced.
+        let indexes = self.log.base().max(1)..self.log.last_index() + 1;
+        let log = picture.row("log: term and command", indexes, |index| {
+            let term = self.log.term_at(index)?;
+            let tile = Tile::new(term).color(term).done_if(index <= self.commit);
+            Some(match self.log.get(index) {
+                Some(entry) => describe(tile, entry),
+                None => tile.note("snapshot"),
+            })
+        });
+        log.mark("commit index", self.commit + 1);
+    }
+}
