@@ -31,8 +31,24 @@ macro_rules! asset {
 pub const ASSETS: &[(&str, &str)] = &[
     ("base.css", BASE_CSS),
     ("diagram.css", DIAGRAM_CSS),
+    asset!("clock.js"),
+    asset!("cluster.css"),
+    asset!("cluster.js"),
+    asset!("data.js"),
+    asset!("diagram.js"),
+    asset!("explanation.js"),
+    asset!("explorer.js"),
+    asset!("failure.js"),
+    asset!("inspector.js"),
+    asset!("layout.js"),
+    asset!("menu.js"),
+    asset!("panels.js"),
     asset!("preact.LICENSE.txt"),
     asset!("preact.js"),
+    asset!("transport.js"),
+    asset!("ui.js"),
+    asset!("viewer.css"),
+    asset!("viewer.js"),
 ];
 
 /// A passing or failing run as the JSON that the viewer reads.

@@ -26,18 +26,19 @@ function automaticRate(run, moment) {
   return { rate: Math.max(usual, (quietUntil - quietFrom) / QUIET_MS), until: quietUntil };
 }
 
-function advance({ run, moment, speed, canGrow, seek, moveTo }, elapsedMs) {
+function advance({ run, moment, speed, horizon, seek, moveTo }, elapsedMs) {
   const fixed = { rate: speed * 1e6, until: run.end };
   const { rate, until } = speed ? fixed : automaticRate(run, moment);
-  const time = Math.min(Math.ceil(moment.time + rate * elapsedMs), until);
+  const limit = moment.time <= horizon ? Math.min(until, horizon) : until;
+  const time = Math.min(Math.ceil(moment.time + rate * elapsedMs), limit);
   const violation = violationMoment(run);
   if (violation && moment.time < violation.time && time >= violation.time) seek(violation);
-  else if (time >= run.end && !canGrow) seek({ time });
+  else if (time >= run.end && time !== horizon) seek({ time });
   else moveTo({ time });
 }
 
-// `start` is the first moment. If the run `canGrow`, the clock waits at its end for a longer run.
-export function useClock(run, { start, startsPlaying = false, canGrow = false }) {
+// `start` is the first moment. Playback waits at the `horizon` for a longer run.
+export function useClock(run, { start, startsPlaying = false, horizon, isWaiting }) {
   const [position, setPosition] = useState({ ...start, run });
   const [isPlaying, setPlaying] = useState(startsPlaying);
   // An open menu holds the time without ending the playback.
@@ -57,14 +58,14 @@ export function useClock(run, { start, startsPlaying = false, canGrow = false })
     moveTo(target);
   }
   function toggle() {
-    if (!isPlaying && moment.time >= run.end && !canGrow) moveTo({ time: 0 });
+    if (!isPlaying && moment.time >= run.end) moveTo({ time: 0 });
     setPlaying(!isPlaying);
   }
   const select = (event) => event && seek(momentOf(event));
-  latest.current = { run, moment, speed, canGrow, seek, moveTo };
+  latest.current = { run, moment, speed, horizon, seek, moveTo };
 
   useLayoutEffect(() => {
-    if (!isPlaying || isHeld) return undefined;
+    if (!isPlaying || isHeld || isWaiting) return undefined;
     let before = performance.now();
     let frame = requestAnimationFrame(function tick(now) {
       frame = requestAnimationFrame(tick);
@@ -72,6 +73,6 @@ export function useClock(run, { start, startsPlaying = false, canGrow = false })
       before = now;
     });
     return () => cancelAnimationFrame(frame);
-  }, [isPlaying, isHeld]);
+  }, [isPlaying, isHeld, isWaiting]);
   return { moment, isPlaying, speed, moveTo, seek, select, toggle, setHeld, setSpeed };
 }

@@ -47,7 +47,7 @@ export function Viewer({ run, clock, toolbar, cards, actionsFor, children }) {
           ${toolbar}
           <${Cluster} run=${run} moment=${moment} onPick=${openMenu} />
         </section>
-        <aside>${parts.state}${parts.story}${cards}</aside>
+        <aside>${parts.state}${isExplained ? [parts.story, cards] : [cards, parts.story]}</aside>
       </div>
       <div class="folds">
         <${Fold} id="explorer" title="Space-time diagram">${parts.explorer}<//>
