@@ -106,7 +106,12 @@ fn test_programs(shell: &Shell) -> Result<()> {
 }
 
 fn test_pages(shell: &Shell) -> Result<()> {
-    cargo::test(shell, "browser", &[], &["--ignored", "--skip", "site::"])
+    cargo::test(
+        shell,
+        "browser",
+        &[],
+        &["--ignored", "--skip", "site::", "--skip", "every_protocol"],
+    )
 }
 
 fn test_workspace(shell: &Shell) -> Result<()> {

@@ -1,5 +1,5 @@
 //! Draws the pictures in `docs/pictures/studies`, each from the sweep that the documents show, and
-//! those of the findings.
+//! those of the findings and the playground.
 
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -95,6 +95,8 @@ const SOURCES: &[PictureSource] = &[
 const FOLDER: &str = "docs/pictures/studies";
 /// The prefix that selects the pictures of `docs/findings/index.md`.
 const FINDINGS: &str = "findings";
+/// The prefix that selects the screenshot of the README. It needs Chromium.
+const PLAYGROUND: &str = "playground";
 /// The arguments of `cargo run` for the program with the published crates.
 const REAL: [&str; 2] = ["--manifest-path", "examples/real/Cargo.toml"];
 
@@ -107,8 +109,8 @@ pub struct PicturesArgs {
 impl PicturesArgs {
     pub fn run(&self) -> Result<()> {
         for prefix in &self.prefixes {
-            let is_known =
-                prefix == FINDINGS || SOURCES.iter().any(|source| source.has_picture(prefix));
+            let is_known = [FINDINGS, PLAYGROUND].contains(&prefix.as_str())
+                || SOURCES.iter().any(|source| source.has_picture(prefix));
             ensure!(is_known, "no picture in {FOLDER} begins with `{prefix}`");
         }
         for source in SOURCES {
@@ -120,8 +122,18 @@ impl PicturesArgs {
         if self.prefixes.is_empty() || self.prefixes.iter().any(|prefix| prefix == FINDINGS) {
             draw_findings()?;
         }
+        if self.prefixes.is_empty() || self.prefixes.iter().any(|prefix| prefix == PLAYGROUND) {
+            draw_playground()?;
+        }
         Ok(())
     }
+}
+
+/// A browser test acts out the scene, and saves a screenshot if this variable names a file.
+fn draw_playground() -> Result<()> {
+    let shell = crate::shell()?;
+    shell.set_var("BROWSER_PICTURE", shell.current_dir().join("docs/pictures/playground.png"));
+    crate::cargo::test(&shell, "browser", &["a_partitioned_leader"], &[])
 }
 
 /// Draws the failing run of each finding in `examples/real` that has one.

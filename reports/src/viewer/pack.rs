@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, Explanation, Trigger};
 use serde_json::{Value, json};
 
-use super::scene::{Band, Scene, phases};
+use super::scene::{Band, Scene, family, phases};
 use super::summary::RunSummary;
 
 /// JavaScript rounds larger numbers. A timer on a frozen clock has such a deadline.
@@ -122,6 +122,7 @@ impl Packer {
         self.numbers("end", &|row| messages[row].handled.map_or(arrows[row].until_ns, |_| 0));
         self.texts("kind", &|row| messages[row].short_kind().to_owned());
         self.texts("text", &|row| messages[row].content().to_owned());
+        self.texts("family", &|row| family(graph, &messages[row]).to_owned());
         self.texts("fate", &|row| messages[row].fate.phrase().to_owned());
         self.texts("style", &|row| arrows[row].class.clone());
         self.texts("tip", &|row| arrows[row].tip.to_owned());

@@ -266,7 +266,7 @@ fn tip(message: &Message) -> (&'static str, &'static str) {
 }
 
 /// The common name of a request and its reply, without the suffix `-request` or `-reply`.
-fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str {
+pub(super) fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str {
     let stem = message.short_kind().trim_end_matches("-reply");
     let request = message.reply_to.map(|index| graph.messages[index].short_kind());
     request

@@ -3,6 +3,7 @@
 import { SubjectActions } from "./actions.js";
 import { useClock } from "./clock.js";
 import { seconds, violationMoment } from "./data.js";
+import { prose } from "./options.js";
 import { html, useLayoutEffect, useRef } from "./preact.js";
 import { Toolbar } from "./toolbar.js";
 import { Viewer } from "./viewer.js";
@@ -23,6 +24,12 @@ function ClickList({ clicks, clock: { moment, seek } }) {
       <ul class="timed">${clicks.map(row).reverse()}</ul>
     </section>`;
 }
+
+const Welcome = ({ about }) => html`
+  <section id="welcome" class="card">
+    <p>${prose(about)}</p>
+    <p><b>Click a host, a message or a link to break it.</b> You can undo every click.</p>
+  </section>`;
 
 // A link opens where its author stopped. Only a new run plays by itself.
 function openingOf({ answer, run }) {
@@ -76,8 +83,10 @@ export function Player({ session, isCovered }) {
         act=${closing(act)} actAndStay=${act} request=${closing(request)} />`;
   }
   const toolbar = html`<${Toolbar} run=${run} clicks=${answer.clicks} clock=${clock} act=${act} />`;
+  const isUntouched = !answer.clicks.length && !answer.challenge && answer.verdict !== "fail";
   const cards = html`
     ${answer.notes.map((note) => html`<p class="card remark">${note}</p>`)}
+    ${isUntouched && html`<${Welcome} about=${answer.about} />`}
     <${ClickList} clicks=${answer.clicks} clock=${clock} />`;
   return html`<${Viewer} ...${{ run, clock, toolbar, cards, actionsFor }} />`;
 }

@@ -40,17 +40,14 @@ export function Toolbar({ run, clicks, clock, act }) {
   const isManual = Boolean(lastSwitch?.action.hold_timers);
   const isBroken = run.faults.some(({ start, end }) => start <= time && time < end);
   return html`
-    <div id="toolbar" class="row">
-      <span class="muted">Click a host, message or link.</span>
-      <label class="trailing" title="A timer then fires only from the menu of its host.">
-        <input id="manual" type="checkbox" checked=${isManual}
-          onChange=${() => act(isManual ? { release_timers: {} } : { hold_timers: {} })} />
-        Fire timers by hand
-      </label>
-      <button onClick=${() => showDialog(true)}>Partition…</button>
-      <button disabled=${!isBroken} title="End all faults, and restart the hosts that are down"
-        onClick=${() => act({ heal: {} })}>Heal all</button>
-    </div>
+    <label class="trailing" title="A timer then fires only from the menu of its host.">
+      <input id="manual" type="checkbox" checked=${isManual}
+        onChange=${() => act(isManual ? { release_timers: {} } : { hold_timers: {} })} />
+      Fire timers by hand
+    </label>
+    <button onClick=${() => showDialog(true)}>Partition…</button>
+    <button disabled=${!isBroken} title="End all faults, and restart the hosts that are down"
+      onClick=${() => act({ heal: {} })}>Heal all</button>
     ${isSplitting && html`
       <${PartitionDialog} hosts=${run.hosts} act=${act} onClose=${() => showDialog(false)} />`}`;
 }

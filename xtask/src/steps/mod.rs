@@ -89,6 +89,8 @@ pub enum Step {
     Exports,
     /// Times the failure page of a long run in a browser.
     PageSpeed,
+    /// Opens and plays every built-in protocol in the playground, in a browser.
+    Playground,
     /// Grades each planted mistake, and follows the handouts to full marks.
     Labs {
         /// Defaults to both.
@@ -192,6 +194,7 @@ impl Step {
             Step::Tutorial => suites::test_tutorial(shell),
             Step::Site => suites::test_site(shell),
             Step::Exports => suites::test_exports(shell),
+            Step::Playground => suites::test_playground(shell),
             Step::PageSpeed => suites::test_page_speed(shell),
             Step::Labs { language } => labs::check(shell, *language),
             Step::Adapters => adapters::check_crates(shell),

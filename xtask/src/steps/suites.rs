@@ -68,7 +68,11 @@ pub fn test_exports(shell: &Shell) -> Result<()> {
 
 pub fn test_page_speed(shell: &Shell) -> Result<()> {
     shell.set_var("BROWSER_TIMING", "1");
-    cargo::test(shell, "browser", &["long_runs"], &["--nocapture"])
+    cargo::test(shell, "browser", &["quickly"], &["--nocapture", "--test-threads=1"])
+}
+
+pub fn test_playground(shell: &Shell) -> Result<()> {
+    cargo::test(shell, "browser", &["every_protocol"], &[])
 }
 
 #[derive(Args)]

@@ -111,6 +111,7 @@ fn suite_rows() -> Vec<Row> {
         row("chapter servers", 3, &[DOCS, Files("docs/guides/servers.md")], &[REDIS]),
         row("site", 5, &site, &[MDBOOK, CHROMIUM]),
         row("exports", 2, &[Test("export"), Files(".ci/mermaid")], &[NPM]),
+        row("playground", 4, &[Test("browser")], &[CHROMIUM]),
         row("page-speed", 2, &[Test("browser")], &[CHROMIUM]),
     ]
 }

@@ -9,6 +9,7 @@ import { badgeOf, viewsAt } from "./shapes.js";
 import { useSize } from "./ui.js";
 
 const MESSAGES_MAX = 300;
+const FAMILIES_MAX = 12;
 const TIMERS_MAX = 2;
 // A grid has no lines for its links. It shows cut links only up to this number.
 const GRID_CUTS_MAX = 40;
@@ -47,7 +48,7 @@ function Target({ label, subject, onPick, children, ...rest }) {
 }
 
 function Host({ host, place, phase, badge, side, onPick }) {
-  const { radius, letters, isUpper } = place;
+  const { radius, letters, isUpper, outward } = place;
   const isDown = phase.style === "down";
   const text = describePhase(phase) || (badge?.text ?? "");
   const tone = isDown ? undefined : phase.term ? Number(phase.term) : badge?.tone;
@@ -63,12 +64,16 @@ function Host({ host, place, phase, badge, side, onPick }) {
         ${host.name}
       </text>
       ${letters > 0 && html`
-        <text class="caption" y=${isUpper ? -radius - 16 : radius + 24}>
+        <text class="caption" x=${outward} y=${isUpper ? -radius - 16 : radius + 24}>
           ${shorten(text, letters)}
         </text>`}
       ${SIGNS[phase.style] && html`
         <g class="sign" transform="${at({ x: corner, y: -corner })} ${scale}">
           <circle r="9" /><path d=${SIGNS[phase.style]} />
+        </g>`}
+      ${!SIGNS[phase.style] && badge?.symbol && html`
+        <g class="symbol" transform="${at({ x: corner, y: -corner })} ${scale}">
+          <circle r="9" /><text dy="0.35em">${badge.symbol}</text>
         </g>`}
       ${side && html`
         <g class="side" transform="${at({ x: -corner, y: corner })} ${scale}">
@@ -138,22 +143,22 @@ function Links({ layout: { hosts, places, isRing }, cuts, onPick }) {
 }
 
 function Message({ run, message, moment, layout: { places, isRing }, onPick }) {
-  const { from, to, start, end, handled } = message;
+  const { from, to, start, end, handled, sign } = message;
   // A message that never arrives has no time of arrival, so it moves at the usual speed.
   const age = (message.isLost ? Math.min(moment.time, end) : moment.time) - start;
   const share = handled >= 0 ? age / (end - start || 1) : Math.min(age / run.latency, 0.95);
   const point = pointBetween(places[from], places[to], share, isRing ? 7 : 0);
   const transform = `${at(point)} scale(${isRing ? 1 : 0.55})`;
   if (!isInFlight(message, moment)) {
-    return html`<path class="lost" data-tone=${message.tone} transform=${transform} d=${CROSS} />`;
+    return html`<path class="lost" data-tone=${sign.tone} transform=${transform} d=${CROSS} />`;
   }
   return html`
-    <${Target} class=${message.isReply ? "message hollow" : "message"} data-tone=${message.tone}
+    <${Target} class=${message.isReply ? "message hollow" : "message"} data-tone=${sign.tone}
       label="${message.kind} from ${run.lanes[from].name} to ${run.lanes[to].name}"
       transform=${transform} subject=${{ message }} onPick=${onPick}>
       <circle class="reach" r="13" />
       <path d="M14 0L5.5 6.5A8.5 8.5 0 1 1 5.5-6.5z" transform="rotate(${point.angle})" />
-      ${isRing && html`<text dy="0.35em">${message.kind.charAt(0).toUpperCase()}</text>`}
+      ${isRing && html`<text dy="0.35em">${sign.letter}</text>`}
     <//>`;
 }
 
@@ -173,8 +178,8 @@ function Waits({ run, places }) {
 function Legend({ run, hidden }) {
   return html`
     <p class="cluster-legend">
-      ${[...run.families].slice(0, TONES).map(([family, tone]) =>
-        html`<span><i data-tone=${tone}>${family.charAt(0).toUpperCase()}</i>${family}</span>`)}
+      ${[...run.families.values()].slice(0, FAMILIES_MAX).map(({ name, letter, tone }) =>
+        html`<span><i data-tone=${tone}>${letter}</i>${name}</span>`)}
       <span><i class="hollow" />reply</span>
       <span><i class="open-ring" />timer</span>
       ${run.waits.length > 0 && html`<span>→ waits for</span>`}

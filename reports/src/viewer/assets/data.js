@@ -26,16 +26,25 @@ export function readRun([head, ...columns]) {
   return run;
 }
 
+// A request and its reply form a family, which has a tone and a letter of its own. Both follow the
+// order of appearance, so a click does not change them.
+function addFamily(families, name) {
+  const taken = [...families.values()].map(({ letter }) => letter);
+  const words = name.toUpperCase().match(/[A-Z0-9]+/g) ?? [];
+  const letters = [...words.map((word) => word[0]), ...words.join("")];
+  const letter = letters.find((candidate) => !taken.includes(candidate)) ?? letters[0];
+  const sign = { name, letter, tone: (families.size + 1) % TONES };
+  families.set(name, sign);
+  return sign;
+}
+
 function linkMessages(run) {
   const latencies = [];
-  // A request and its reply share a tone. The order of appearance keeps tones stable after a click.
   run.families = new Map();
   for (const message of run.messages) {
     message.start = run.events[message.sent].time;
     message.isReply = message.kind.endsWith("reply");
-    const family = message.kind.replace(/-(reply|request)$/, "");
-    if (!run.families.has(family)) run.families.set(family, run.families.size % TONES);
-    message.tone = run.families.get(family);
+    message.sign = run.families.get(message.family) ?? addFamily(run.families, message.family);
     (run.events[message.producer].produced ??= []).push(message);
     if (message.handled < 0) continue;
     message.end = run.events[message.handled].time;

@@ -1,7 +1,7 @@
 // The verdict, and the explanation of a violation.
 
-import { isViolated, seconds, violationMoment } from "./data.js";
-import { html } from "./preact.js";
+import { clamp, isViolated, seconds, violationMoment } from "./data.js";
+import { html, useLayoutEffect, useRef } from "./preact.js";
 import { Fold, Icon } from "./ui.js";
 
 // Longer titles get a smaller font.
@@ -54,15 +54,23 @@ function Step({ run, step, moment, select }) {
 
 export function Steps(props) {
   const { steps, waits } = props.run;
+  const panel = useRef();
+  // `scrollIntoView` would also move the page.
+  useLayoutEffect(() => {
+    const outer = panel.current.getBoundingClientRect();
+    const inner = panel.current.querySelector('[aria-current="true"]')?.getBoundingClientRect();
+    if (!inner) return;
+    panel.current.scrollTop += clamp(0, inner.bottom - outer.bottom, inner.top - outer.top);
+  });
   return html`
     ${waits.length > 0 && html`
-      <section class="card waits">
+      <section class="card waits" tabindex="0">
         <h2>Who waits for whom</h2>
         ${waits.map((wait) => html`<p>${wait.text}</p>`)}
       </section>`}
     <section class="card steps">
       <h2>How it happened</h2>
-      <ol>${steps.map((step) => html`<${Step} step=${step} ...${props} />`)}</ol>
+      <ol ref=${panel}>${steps.map((step) => html`<${Step} step=${step} ...${props} />`)}</ol>
       ${!steps.length && html`<p>No single event explains this violation.</p>`}
     </section>`;
 }

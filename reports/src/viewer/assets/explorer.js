@@ -71,7 +71,7 @@ function Tools({ run, event, view, change, camera, matches, select }) {
     else select(all.find(({ index }) => index > event?.index) ?? all[0]);
   }
   return html`
-    <div class="row" onKeyDown=${({ key, target }) => key === "Escape" && target.blur()}>
+    <div class="row tools" onKeyDown=${({ key, target }) => key === "Escape" && target.blur()}>
       <button data-action="decisive" onClick=${keys[0]}>
         ${run.violationTime === null ? "Start" : "Decisive stretch"}
       </button>

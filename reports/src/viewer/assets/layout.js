@@ -37,8 +37,10 @@ function ring(count, width, height) {
     y: count === 1 ? height / 2 : margin + reachY * (1 - Math.cos(angle)),
     radius,
     isUpper: Math.cos(angle) > 0.1,
+    // The caption moves away from the links, as far as the edge allows.
+    outward: clamp(width / 2 - reachX - 85, 0, 26) * Math.sin(angle),
     // The number of letters that fit between the neighbours.
-    letters: count > 7 ? Math.floor((0.8 * reachX) / count) : width < 500 ? 18 : 26,
+    letters: count > 7 ? Math.floor((0.8 * reachX) / count) : width < 560 ? 18 : 24,
   }));
 }
 

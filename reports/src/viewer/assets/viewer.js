@@ -8,13 +8,23 @@ import { Menu } from "./menu.js";
 import { LatestChanges, Requests, StatePanel } from "./panels.js";
 import { html, useMemo, useRef, useState } from "./preact.js";
 import { Transport } from "./transport.js";
-import { Fold } from "./ui.js";
+
+const TABS = { cluster: "Cluster", diagram: "Diagram" };
+
+const Tabs = ({ tab, setTab }) => html`
+  <div class="joined tabs">
+    ${Object.entries(TABS).map(([name, label]) => html`
+      <button id="show-${name}" aria-pressed=${String(name === tab)} onClick=${() => setTab(name)}>
+        ${label}
+      </button>`)}
+  </div>`;
 
 // The slots:
 // - `toolbar` stands above the cluster, `cards` beside it, and `children` among the folded parts.
 // - `actionsFor(subject, close)` returns the controls in a menu. Without it, the run is read-only.
 export function Viewer({ run, clock, toolbar, cards, actionsFor, children }) {
   const { moment, select } = clock;
+  const [tab, setTab] = useState("cluster");
   const [menu, setMenu] = useState();
   function openMenu(subject, anchor) {
     clock.setHeld(true);
@@ -41,16 +51,17 @@ export function Viewer({ run, clock, toolbar, cards, actionsFor, children }) {
   }), [run, event, selected, isExplained]);
   return html`
     <main>
-      <div class="screen">
+      <div class="screen" data-tab=${tab}>
         ${isExplained && html`<${Cause} run=${run} />`}
         <section class="card scene">
-          ${toolbar}
-          <${Cluster} run=${run} moment=${moment} onPick=${openMenu} />
+          <div id="toolbar" class="row"><${Tabs} tab=${tab} setTab=${setTab} />${toolbar}</div>
+          ${tab === "cluster"
+            ? html`<${Cluster} run=${run} moment=${moment} onPick=${openMenu} />`
+            : parts.explorer}
         </section>
         <aside>${parts.state}${isExplained ? [parts.story, cards] : [cards, parts.story]}</aside>
       </div>
       <div class="folds">
-        <${Fold} id="explorer" title="Space-time diagram">${parts.explorer}<//>
         <${Details} run=${run} />
         ${children}
       </div>

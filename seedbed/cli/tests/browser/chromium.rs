@@ -24,6 +24,8 @@ pub struct Browser {
     is_loaded: bool,
     /// The network requests that pages made, including those that the security policy blocked.
     requests: Vec<String>,
+    /// The server of the open page. Requests to it are expected.
+    server: Option<String>,
 }
 
 impl Browser {
@@ -52,6 +54,7 @@ impl Browser {
             calls: 0,
             is_loaded: false,
             requests: Vec::new(),
+            server: None,
         };
         let mut tab = browser.call("Target.createTarget", json!({ "url": "about:blank" }));
         tab["flatten"] = true.into();
@@ -78,7 +81,8 @@ impl Browser {
             "Network.requestWillBeSent" => {
                 let url = details["request"]["url"].as_str().unwrap();
                 let is_page = details["type"] == "Document" && url.starts_with("file:");
-                if !is_page && !url.starts_with("data:") {
+                let is_own = self.server.as_ref().is_some_and(|server| url.starts_with(server));
+                if !is_page && !is_own && !url.starts_with("data:") {
                     self.requests.push(url.to_owned());
                 }
             }
@@ -107,7 +111,17 @@ impl Browser {
     pub fn open(&mut self, file: &Path, fragment: &str) {
         assert!(file.is_file(), "{} is missing", file.display());
         // The query string forces a reload. Changing only the fragment would not reload the page.
-        let url = format!("file://{}?{}{fragment}", file.display(), self.calls);
+        self.navigate(&format!("file://{}?{}{fragment}", file.display(), self.calls));
+    }
+
+    /// Loads the page at the root of a server, such as `http://127.0.0.1:8000/`.
+    pub fn visit(&mut self, server: &str, fragment: &str) {
+        self.server = Some(server.to_owned());
+        self.navigate("about:blank");
+        self.navigate(&format!("{server}{fragment}"));
+    }
+
+    fn navigate(&mut self, url: &str) {
         self.is_loaded = false;
         self.call("Page.navigate", json!({ "url": url }));
         while !self.is_loaded {
@@ -163,7 +177,11 @@ impl Browser {
 
     /// `media` is `screen` or `print`. `scheme` is `light` or `dark`.
     pub fn emulate(&mut self, media: &str, scheme: &str) {
-        let features = json!([{ "name": "prefers-color-scheme", "value": scheme }]);
+        let features = json!([
+            { "name": "prefers-color-scheme", "value": scheme },
+            // The playground then starts paused, so a test decides the time of each click.
+            { "name": "prefers-reduced-motion", "value": "reduce" },
+        ]);
         self.call("Emulation.setEmulatedMedia", json!({ "media": media, "features": features }));
     }
 
@@ -172,6 +190,7 @@ impl Browser {
         let (text, code) = match key {
             "Enter" => ("\r", 13),
             "Tab" => ("", 9),
+            "Escape" => ("", 27),
             _ => (if key.len() == 1 { key } else { "" }, 0),
         };
         for phase in ["keyDown", "keyUp"] {

@@ -9,7 +9,7 @@ use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::run::{Change, RunOutput, Status};
 
 use crate::chromium::Browser;
-use crate::failure::{assert_shows, open};
+use crate::failure::{assert_shows, open, unfold};
 
 const HOSTILE: &str = "<q>\"'</script>]]><img src=x>&lt;<!--";
 
@@ -102,6 +102,8 @@ fn extreme_runs_stay_readable_and_their_texts_stay_text() {
         std::fs::write(&html, page(&[PageRun { label: "Original run", explained, commands }]))
             .unwrap();
         open(&mut browser, &html, "#event=<q>");
+        browser.assert_no_overlaps(&[400, 1280]);
+        unfold(&mut browser);
         browser.assert_no_overlaps(&[400, 1280]);
         for key in ["ArrowLeft", "ArrowUp", "c", "+", "9", "0"] {
             browser.press(key);

@@ -27,7 +27,16 @@ fn process(folder: &Path, command: &str, page: &Path, options: &[&str]) {
 
 pub fn open(browser: &mut Browser, page: &Path, fragment: &str) {
     browser.open(page, fragment);
-    browser.wait_for("$('#diagram .axis')");
+    browser.wait_for("$('#cluster')");
+    browser.settle();
+}
+
+/// Switches to the space-time diagram, and unfolds the commands.
+pub fn unfold(browser: &mut Browser) {
+    browser.wait_for("$('#cluster')");
+    browser.click("#commands summary");
+    browser.click("#show-diagram");
+    browser.settle();
 }
 
 #[track_caller]
@@ -66,7 +75,7 @@ fn the_page_of_a_sweep_leads_to_its_failures() {
     browser.assert_no_overlaps(&[400, 2000, 1280]);
     browser.assert_no_requests();
     browser.click("a[href^=failures][href$=html]");
-    browser.wait_for("$('#diagram .axis')");
+    unfold(&mut browser);
     assert_shows(&mut browser, ".command", "/a b/failures/'raft-quickstart-");
 }
 
@@ -78,6 +87,7 @@ fn keys_and_clicks_explore_the_run() {
     let page = two_leaders(&folder);
     for check in [select_events, move_the_view, search_and_filter] {
         open(&mut browser, &page, "");
+        unfold(&mut browser);
         check(&mut browser);
     }
 
@@ -87,8 +97,10 @@ fn keys_and_clicks_explore_the_run() {
     browser.wait_for(&format!("location.hash.includes('event={number}&')"));
     let link = browser.eval("location.hash");
     open(&mut browser, &page, link.as_str().unwrap());
+    unfold(&mut browser);
     assert_eq!(browser.text("#inspector"), shown);
     open(&mut browser, &page, "#event=20");
+    unfold(&mut browser);
     assert_shows(&mut browser, "#event", "Event 20 ");
     assert_eq!(browser.texts(".selected").len(), 1, "the view follows the event");
     browser.assert_no_requests();
@@ -150,14 +162,14 @@ fn search_and_filter(browser: &mut Browser) {
     browser.press("Enter");
     assert_shows(browser, "#event", "leads term");
     assert!(!browser.text("#state").contains("State of n4"));
-    browser.eval("$('#search').value = ''");
+    browser.eval("$('#search').value = ''; $('#search').dispatchEvent(new Event('input'))");
     browser.press("Escape");
     browser.press("0");
     browser.eval("$('#kind').focus()");
     browser.press("v");
     browser.press("Escape");
     assert!((1..arrows / 2).contains(&browser.texts("#diagram .arrow").len()));
-    browser.press("ArrowRight");
+    browser.click("#matches");
     assert_shows(browser, "#event", "receives vote (");
 }
 
@@ -168,17 +180,28 @@ fn the_first_screen_tells_the_explanation_without_overlaps() {
     let mut browser = Browser::start(&folder);
     for (name, seed, sign) in [
         ("raft/bugs/stale-vote-counted", "409", "#diagram .culprit.late circle"),
-        ("raft/bugs/deaf-leader-stays", "1", ".waits .arc"),
+        ("raft/bugs/deaf-leader-stays", "1", ".waits"),
         ("kv/bugs/reads-own-state", "0", "#diagram .band.cited"),
         ("mapreduce/bugs/over-forgotten", "1", "#diagram .band.down"),
     ] {
         let page = fail(&folder, name, seed, &[]);
         browser.resize(1280);
         open(&mut browser, &page, "");
-        for part in ["h1", ".how", ".facts", "#diagram", ".steps li", "#inspector", sign] {
+        for part in ["h1", ".how", ".faults", "#cluster", "#picture", ".steps", "#verdict"] {
             let bottom = browser.eval(&format!("$('{part}').getBoundingClientRect().bottom"));
             assert!((1.0..=900.0).contains(&bottom.as_f64().unwrap()), "{name}: {part}");
         }
+        assert_shows(&mut browser, "#verdict", "Violated");
+        assert!(browser.texts("#diagram, .command, #details p").is_empty(), "these are folded");
+        assert_eq!(browser.texts(".wait").is_empty(), browser.texts(".waits").is_empty());
+        browser.assert_no_overlaps(&[400, 1280]);
+        browser.click(".host-name");
+        assert_eq!(browser.texts("#menu .fields").len(), 1);
+        assert!(!browser.text("#menu").contains("Crash"), "the page is read-only");
+        browser.press("Escape");
+
+        unfold(&mut browser);
+        assert!(!browser.texts(sign).is_empty(), "{name}: {sign}");
         assert_eq!(browser.texts("#diagram .number").len(), browser.texts(".steps li").len());
         browser.assert_no_overlaps(&[1280, 2000, 400]);
         browser.press("9");
@@ -201,9 +224,11 @@ fn the_shrunk_run_comes_first_on_every_medium() {
     let page = fail(&folder, "raft/bugs/vote-not-persisted", "3", &[]);
     process(&folder, "shrink", &page, &[]);
     open(&mut browser, &page, "");
+    unfold(&mut browser);
     assert_shows(&mut browser, ".command", "shrunk.json");
     assert_eq!(browser.texts("#diagram .name").len(), 1);
     browser.click("nav a");
+    unfold(&mut browser);
     browser.wait_for("$$('#diagram .name').length > 1");
     assert!(!browser.text(".command").contains("shrunk.json"));
 
@@ -218,8 +243,8 @@ fn the_shrunk_run_comes_first_on_every_medium() {
         assert_eq!(is_dim("body", "backgroundColor"), is_dark);
         assert_eq!(is_dim(".band.idle", "fill"), is_dark);
         assert_eq!(is_dim("h1", "color"), !is_dark);
-        assert_eq!(browser.texts(".still").len(), usize::from(media == "print"));
-        assert_eq!(browser.texts("#explorer").len(), usize::from(media == "screen"));
+        assert_eq!(browser.texts(".still").len(), 2 * usize::from(media == "print"));
+        assert_eq!(browser.texts("main").len(), usize::from(media == "screen"));
     }
     let fetch = "fetch('data:,').then(() => 'allowed', () => 'blocked')";
     assert_eq!(browser.eval(fetch), "blocked");
@@ -228,8 +253,8 @@ fn the_shrunk_run_comes_first_on_every_medium() {
     browser.call("Emulation.setScriptExecutionDisabled", json!({ "value": true }));
     browser.open(&page, "");
     assert_shows(&mut browser, ".still", "candidate");
-    assert_shows(&mut browser, ".steps", "candidate");
-    assert!(browser.texts("#explorer").is_empty());
+    assert_shows(&mut browser, ".document ol", "candidate");
+    assert!(browser.texts("main").is_empty());
 }
 
 /// Sets `delay` to the milliseconds from a key press to the end of the next frame.
@@ -258,7 +283,6 @@ fn long_runs_open_and_redraw_quickly() {
         let page =
             fail(&folder, "raft/bugs/index-from-zero", "0", &["--set", "faults=[]", "--set", end]);
         open(&mut browser, &page, "");
-        browser.settle();
         let open_ms = browser.eval("performance.now()").as_f64().unwrap();
         println!("{events} events: open {open_ms:.0} ms, CPU {:.0} ms", cpu_ms(&mut browser));
         assert_eq!(
@@ -270,7 +294,11 @@ fn long_runs_open_and_redraw_quickly() {
         }
         is_fast &= open_ms < 5000.0;
         browser.eval(STOPWATCH);
-        for key in ["ArrowLeft", "0", "9", "p", "+", ","] {
+        for key in ["ArrowLeft", "[", "0", "ArrowLeft", "9", "p", "+", ","] {
+            // The first two keys redraw the cluster, and the others redraw the diagram.
+            if key == "0" {
+                unfold(&mut browser);
+            }
             let before = cpu_ms(&mut browser);
             let mut times = [0; 9].map(|_| {
                 browser.press(key);

@@ -1,10 +1,12 @@
 //! Tests the pages in headless Chromium.
-//! `cargo test --test browser -- --include-ignored --skip site::` runs them, and so does CI.
+//! CI runs `cargo test --test browser -- --ignored --skip site:: --skip every_protocol`.
 #![cfg(unix)]
 
 mod chromium;
 mod extremes;
 mod failure;
+mod player;
+mod playground;
 mod site;
 
 use std::fs;

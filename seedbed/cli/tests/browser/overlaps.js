@@ -5,6 +5,10 @@
   const walker = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
   for (let node; (node = walker.nextNode()); ) {
     if (!node.data.trim() || !node.parentElement.checkVisibility()) continue;
+    // Messages and signs have a background, and may cover other texts.
+    if (node.parentElement.closest(".message, .side, .symbol")) continue;
+    // The page scrolls beneath these parts.
+    const layer = node.parentElement.closest("footer, dialog, #notice, .apply");
     const range = new Range();
     range.selectNodeContents(node);
     for (let { left, right, top, bottom } of range.getClientRects()) {
@@ -18,11 +22,12 @@
         [left, right] = [Math.max(left, it.left), Math.min(right, it.right)];
         [top, bottom] = [Math.max(top, it.top), Math.min(bottom, it.bottom)];
       }
-      boxes.push({ node, left, right, top, bottom });
+      boxes.push({ node, layer, left, right, top, bottom });
     }
   }
   boxes.forEach((one, index) => {
     for (const other of boxes.slice(index + 1).filter(({ node }) => node !== one.node)) {
+      if (one.layer !== other.layer) continue;
       const width = Math.min(one.right, other.right) - Math.max(one.left, other.left);
       const height = Math.min(one.bottom, other.bottom) - Math.max(one.top, other.top);
       // The box of a line is a little taller than its letters.

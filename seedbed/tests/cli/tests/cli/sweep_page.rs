@@ -117,5 +117,5 @@ fn the_page_of_a_failure_shows_the_lines_of_the_crate_log() {
     lab.failing("failing.json");
     lab.expect(100, "sweep failing.json --out out");
     let page = lab.read(&format!("out/{}", links(&lab, "out/index.html")[0]));
-    assert!(page.contains(" warn</strong> tiny: picks &lt;99&gt;"), "{page}");
+    assert!(page.contains(" warn tiny: picks &lt;99&gt;"), "{page}");
 }

@@ -1,0 +1,297 @@
+//! The playground behind `seedbed play`.
+
+use std::fs;
+use std::process::Command;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+
+use crate::failure::assert_shows;
+use crate::player::Player;
+
+const RAFT: &str = "#protocol=raft";
+const VOTE_TO_N2: &str = "[aria-label='vote from n1 to n2']";
+const NO_MESSAGES: &str = "#cluster:not(:has(.message))";
+
+#[track_caller]
+fn elect(player: &mut Player, host: &str) {
+    player.on_host(host, "Fire election");
+    player.step_until(&format!("[data-host={host}][data-phase=leading]"));
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn each_kind_of_click_has_its_effect() {
+    let mut player = Player::start("clicks");
+    for check in [break_hosts, break_links, break_messages, change_time, send_requests] {
+        player.load(RAFT);
+        check(&mut player);
+        assert_shows(&mut player, "#verdict", "No violation");
+    }
+    player.assert_no_requests();
+}
+
+fn break_hosts(player: &mut Player) {
+    elect(player, "n1");
+    for (label, status) in [
+        ("Pause", "n1, paused"),
+        ("Resume", "n1, leader, term 1"),
+        ("Crash", "n1, no power"),
+        ("Restart", "n1, follower, term 1"),
+    ] {
+        player.on_host("n1", label);
+        assert_eq!(player.status("n1"), status);
+    }
+}
+
+fn break_links(player: &mut Player) {
+    for (label, cuts) in [("Cut", 1), ("Reconnect", 0)] {
+        player.click("[data-link=n1-n2]");
+        player.choose(label);
+        assert_eq!(player.count(".link.cut"), cuts);
+    }
+    player.choose("Partition");
+    player.choose("Split 2 from 3");
+    assert_eq!(player.count(".link.cut"), 6);
+    player.on_host("n1", "Reconnect");
+    assert_eq!(player.count(".link.cut"), 3);
+    player.choose("Heal all");
+    player.on_host("n2", "Isolate");
+    assert_eq!(player.count(".link.cut"), 4);
+    elect(player, "n1");
+    assert_eq!(player.status("n2"), "n2, follower, term 0");
+}
+
+fn break_messages(player: &mut Player) {
+    player.on_host("n1", "Fire election");
+    player.step_until(VOTE_TO_N2);
+    player.click(VOTE_TO_N2);
+    player.choose("Deliver now");
+    assert_eq!(player.status("n2"), "n2, follower, term 1");
+    for (label, in_flight) in [("Drop", 0), ("Delay", 1)] {
+        player.apply("#undo");
+        player.click(VOTE_TO_N2);
+        player.choose(label);
+        player.step_until("[data-phase=leading]");
+        assert_eq!(player.status("n2"), "n2, follower, term 0");
+        assert_eq!(player.count(VOTE_TO_N2), in_flight);
+    }
+}
+
+fn change_time(player: &mut Player) {
+    player.step_until("[data-phase=trying]");
+    let first = player.text("[data-phase=trying] .host-name");
+    let timeout = player.text("#now");
+    player.set("#time", "0");
+    player.on_host(&first, "Skew its clock");
+    player.choose("Run 50% faster");
+    player.step_until("[data-phase=trying]");
+    assert!(player.text("#now") < timeout, "a fast clock times out sooner");
+
+    player.apply("#undo");
+    player.apply("#manual");
+    player.set("#time", "600000000");
+    assert_eq!(player.count("[data-phase=idle]"), 5);
+    player.eval("$('.timer').focus()");
+    player.press("Enter");
+    player.choose("Fire now");
+    assert_eq!(player.status("n1"), "n1, candidate, term 1");
+}
+
+fn send_requests(player: &mut Player) {
+    player.click("#open-chooser");
+    player.apply("[data-protocol=kv]");
+    player.step_until("[data-phase=leading]");
+    let leader = player.text("[data-phase=leading] .host-name");
+    for request in ["put mine <q>", "get mine"] {
+        player.request(&leader, request);
+        player.step_until("#clicks li:first-child .answer");
+    }
+    assert_shows(player, "#clicks li:first-child .answer", "<q>");
+    let link = player.fragment();
+    player.load(&link);
+    assert_shows(player, "#clicks", "<q>");
+    assert_eq!(player.eval("$$('q').length"), 0, "the text of a link stays text");
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_run_can_be_undone_shared_and_downloaded() {
+    let mut player = Player::start("keep");
+    player.load(RAFT);
+    elect(&mut player, "n1");
+    player.on_host("n1", "Crash");
+    let link = player.fragment();
+    player.apply("#undo");
+    assert_eq!(player.status("n1"), "n1, leader, term 1");
+    player.apply("#redo");
+    assert_eq!(player.fragment(), link);
+
+    player.set("#time", "1000");
+    player.on_host("n2", "Pause");
+    assert_shows(&mut player, "#notice", "replaced your later");
+    assert!(!player.text("#clicks").contains("crash"));
+
+    player.click("#open-options");
+    player.fill("[name=nodes]", "many");
+    player.press("Enter");
+    player.wait_for("$('#options [role=alert]')");
+    player.fill("[name=nodes]", "3");
+    player.choose("Apply");
+    assert_shows(&mut player, "#notice", "restarted");
+    assert_eq!((player.count(".host"), player.count("#clicks")), (3, 0));
+
+    for damaged in [&link[..link.len() - 9], "#run=<q>", "#protocol=<q>", "#%"] {
+        player.load(damaged);
+        assert_shows(&mut player, "#notice", "Error");
+        assert_eq!(player.eval("$$('q, #cluster').length"), 0, "{damaged}");
+    }
+    player.choose("Start a new run");
+    assert_eq!(player.count(".host"), 5);
+
+    player.load(&link);
+    assert_eq!(player.status("n1"), "n1, no power");
+    player.click("#open-share");
+    let text = player.eval("decodeURIComponent($('#download').href.split(',')[1])");
+    fs::write(player.folder.join("kept.json"), text.as_str().unwrap()).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
+    let output = command.current_dir(&player.folder).args(["run", "kept.json"]).output().unwrap();
+    let digest = player.text("#share code");
+    assert_eq!(digest.len(), 16);
+    assert!(String::from_utf8_lossy(&output.stdout).contains(&digest), "{output:?}");
+}
+
+/// Presses Tab until every control in `scope` has had the focus.
+#[track_caller]
+fn assert_tab_reaches_all(player: &mut Player, scope: &str) {
+    // The menu of a host has its timers.
+    let controls = "button:enabled, input, select, summary, a, [role=button]:not(.timer)";
+    let count = player.eval(&format!(
+        "window.missed = new Set($$({controls:?}, $({scope:?})));
+         addEventListener('focusin', ({{ target }}) => missed.delete(target));
+         missed.size"
+    ));
+    for _ in 0..count.as_u64().unwrap() + 8 {
+        player.press("Tab");
+    }
+    assert_eq!(player.eval("[...missed].map((control) => control.outerHTML)"), json!([]));
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn the_keyboard_reaches_every_control() {
+    let mut player = Player::start("keyboard");
+    player.load(RAFT);
+    player.press(" ");
+    player.wait_for("$('#now').textContent !== '0.000s'");
+    player.press(" ");
+    assert_eq!(player.text("#play"), "Play");
+    player.step_until(".message");
+    assert_tab_reaches_all(&mut player, "body");
+
+    player.eval("$('[data-host=n3]').focus()");
+    player.press("Enter");
+    assert_tab_reaches_all(&mut player, "#menu");
+    player.press("Escape");
+    player.wait_for("!$('#menu') && document.activeElement.dataset.host === 'n3'");
+    player.press("Enter");
+    player.press("Enter");
+    player.await_run();
+    assert_eq!(player.status("n3"), "n3, no power");
+}
+
+/// `cargo xtask pictures playground` takes the README's picture from this test.
+#[test]
+#[ignore = "needs chromium"]
+fn a_partitioned_leader_is_readable_at_every_width() {
+    let mut player = Player::start("scene");
+    player.load(RAFT);
+    elect(&mut player, "n1");
+    for command in ["submit 1", "submit 2"] {
+        player.request("n1", command);
+        player.step_until("#clicks li:first-child .answer");
+    }
+    player.choose("Partition");
+    player.choose("Split 2 from 3");
+    player.request("n1", "submit 3");
+    player.step_until(NO_MESSAGES);
+    elect(&mut player, "n4");
+    player.request("n4", "submit 4");
+    player.step_until("#clicks li:first-child .answer");
+    player.request("n4", "submit 5");
+    let soon = player.eval("$('#time').valueAsNumber + 7e6");
+    player.set("#time", &soon.to_string());
+    assert_eq!(player.count("[data-phase=leading]"), 2);
+    player.assert_no_overlaps(&[400, 900, 2000, 1280]);
+
+    if let Some(file) = std::env::var_os("BROWSER_PICTURE") {
+        let size =
+            json!({ "width": 1160, "height": 720, "deviceScaleFactor": 1.5, "mobile": false });
+        player.call("Emulation.setDeviceMetricsOverride", size);
+        player.click(".brand");
+        player.settle();
+        let shot = player.call("Page.captureScreenshot", json!({}));
+        fs::write(file, STANDARD.decode(shot["data"].as_str().unwrap()).unwrap()).unwrap();
+    }
+}
+
+#[test]
+#[ignore = "needs chromium; the step `playground` runs it"]
+fn every_protocol_opens_and_plays() {
+    let mut player = Player::start("protocols");
+    player.load("");
+    player.click("#open-chooser");
+    let protocols = player.texts("[data-protocol] b");
+    assert!(protocols.len() >= 40, "{protocols:?}");
+    player.press("Escape");
+    for protocol in protocols {
+        println!("{protocol}");
+        player.click("#open-chooser");
+        player.apply(&format!("[data-protocol='{protocol}']"));
+        assert_eq!(player.text("#open-chooser"), protocol);
+        assert_shows(&mut player, "#verdict", "No violation");
+        player.click("#play");
+        player.wait_for("$('#time').valueAsNumber > 0");
+        player.click("#play");
+        // Some protocols are idle until they get a request.
+        player.open_menu("n1");
+        if player.count("#request") > 0 {
+            player.choose("Send");
+        } else {
+            player.press("Escape");
+        }
+        player.step_until(".message, .answer");
+        player.step_until("#picture :is(.shape, .fields span)");
+        player.assert_no_overlaps(&[400, 1280]);
+    }
+    player.assert_no_requests();
+}
+
+/// Resolves to the milliseconds from a click on Crash until a frame shows the crashed host.
+const TIME_A_CRASH: &str = "new Promise((done) => {
+    const start = performance.now();
+    $('#menu button').click();
+    requestAnimationFrame(function check() {
+      if (!document.querySelector('[data-phase=down]')) requestAnimationFrame(check);
+      else setTimeout(() => done(performance.now() - start));
+    });
+})";
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_click_shows_its_effect_quickly() {
+    let mut player = Player::start("click-speed");
+    player.load(RAFT);
+    player.step_until("[data-phase=leading]");
+    let mut times = [0; 5].map(|_| {
+        player.open_menu("n1");
+        let time = player.eval(TIME_A_CRASH).as_f64().unwrap();
+        player.apply("#undo");
+        time
+    });
+    times.sort_by(f64::total_cmp);
+    println!("a crash shows after {times:.0?} ms");
+    // Timings are unreliable while other tests run, so only the step `page-speed` checks them.
+    assert!(std::env::var_os("BROWSER_TIMING").is_none() || times[2] < 200.0, "limit: 200 ms");
+}
