@@ -44,7 +44,8 @@ function Header({ session, catalog, show }) {
         <button ...${opens("options")}>
           ${answer.bug ? html`Options, bug: <b>${answer.bug}</b>` : "Options and bugs"}
         </button>`}
-      ${catalog.challenges?.length > 0 && html`<button ...${opens("challenges")}>Challenges</button>`}
+      ${catalog.challenges?.length > 0 &&
+        html`<button ...${opens("challenges")}>Challenges</button>`}
       <div class="joined trailing">
         <button id="undo" title="Ctrl+Z" disabled=${!session.undoable.length} onClick=${undo}>
           <${Icon} name="undo" />Undo

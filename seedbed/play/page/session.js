@@ -5,6 +5,7 @@ import { readRun } from "./data.js";
 import { ask } from "./engine.js";
 
 const RESTARTED = "The run has restarted from time 0, without your clicks. Undo brings them back.";
+const REPLACED = "This click replaced your later ones. Undo brings them back.";
 
 function sourceOfAddress() {
   const address = new URLSearchParams(location.hash.slice(1));
@@ -90,9 +91,9 @@ export class Session {
     this.#enqueue(async () => {
       let answer = this.answer;
       for (const edit of edits) answer = await play({ link: answer.link }, edit);
-      const dropped = this.answer.clicks.filter((click) => click.at_ns > time).length;
+      const dropsClicks = this.answer.clicks.some((click) => click.at_ns > time);
       this.#commit(answer, time);
-      if (dropped) this.notice = { text: "This click replaced your later ones. Undo restores them." };
+      if (dropsClicks) this.notice = { text: REPLACED };
     });
   }
 

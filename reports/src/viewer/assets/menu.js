@@ -1,4 +1,4 @@
-// The menu of a host, message, timer or link. It describes its subject. The playground adds actions.
+// The menu of a host, message, timer or link describes it. The playground adds actions.
 
 import { cutsAt, describePhase, duration, phaseAt, timersAt } from "./data.js";
 import { Fields } from "./inspector.js";
@@ -20,12 +20,14 @@ function describe(run, moment, { host, message, timer, link }) {
   }
   if (message) {
     const { kind, from, to, handled, end, fate } = message;
-    const text = handled < 0 ? `Outcome: ${fate}.` : `It arrives in ${duration(end - moment.time)}.`;
+    const rest = duration(end - moment.time);
+    const text = handled < 0 ? `Outcome: ${fate}.` : `It arrives in ${rest}.`;
     return { title: `${kind} from ${name(from)} to ${name(to)}`, text };
   }
   const cuts = cutsAt(run, moment);
   const cut = [link, link.toReversed()].filter(([from, to]) => cuts.has(from.index, to.index));
-  const text = ["It is connected.", `It is cut from ${cut[0]?.[0].name}.`, "It is cut."][cut.length];
+  const directions = cut.map(([from, to]) => `from ${from.name} to ${to.name}`).join(" and ");
+  const text = directions ? `It is cut ${directions}.` : "It is connected.";
   return { title: `Link between ${link[0].name} and ${link[1].name}`, text };
 }
 

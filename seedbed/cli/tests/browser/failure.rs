@@ -46,7 +46,7 @@ pub fn assert_shows(browser: &mut Browser, selector: &str, part: &str) {
 }
 
 #[test]
-fn report_remakes_the_page_and_the_picture_of_the_readme() {
+fn report_remakes_the_page_and_the_picture_of_the_guide() {
     let folder = scratch("bytes");
     let page = two_leaders(&folder);
     let file = page.with_extension("json");

@@ -102,6 +102,15 @@ impl Player {
         ));
     }
 
+    /// Drags the slider ahead.
+    pub fn advance(&mut self, milliseconds: u64) {
+        let target = self.eval(&format!("$('#time').valueAsNumber + {milliseconds}e6"));
+        // The slider grows if the first drag reaches its end.
+        for _ in 0..2 {
+            self.set("#time", &target.to_string());
+        }
+    }
+
     /// Presses the button Step until an element matches.
     #[track_caller]
     pub fn step_until(&mut self, selector: &str) {

@@ -91,7 +91,7 @@ fn change_time(player: &mut Player) {
 
     player.apply("#undo");
     player.apply("#manual");
-    player.set("#time", "600000000");
+    player.advance(600);
     assert_eq!(player.count("[data-phase=idle]"), 5);
     player.eval("$('.timer').focus()");
     player.press("Enter");
@@ -162,6 +162,57 @@ fn a_run_can_be_undone_shared_and_downloaded() {
     assert!(String::from_utf8_lossy(&output.stdout).contains(&digest), "{output:?}");
 }
 
+/// Follows the steps of `docs/guides/playground.md`.
+#[test]
+#[ignore = "needs chromium"]
+fn figure_8_violates_a_property_only_with_the_bug() {
+    let mut player = Player::start("figure-8");
+    for (bug, verdict) in [("", "No violation"), ("prior-term-commit", "Violation ahead")] {
+        player.load(RAFT);
+        player.click("#open-options");
+        player.set("[name=bug]", bug);
+        player.click("[name='params.noop']");
+        player.choose("Apply");
+        player.apply("#manual");
+        act_out_figure_8(&mut player);
+        assert_shows(&mut player, "#verdict", verdict);
+        assert_eq!(player.count("#cause"), 0);
+        player.set("#speed", "0.1");
+        player.click("#play");
+        player.wait_for("$('[data-host=n5][data-phase=leading]')");
+    }
+    player.wait_for("$('#cause')");
+    assert_eq!(player.text("#play"), "Play", "a violation stops time");
+    assert_shows(&mut player, "#verdict", "leader-completeness");
+}
+
+/// Ends when n5 starts the election that it wins.
+fn act_out_figure_8(player: &mut Player) {
+    let act = |player: &mut Player, host: &str, labels: &[&str]| {
+        for label in labels {
+            player.on_host(host, label);
+            player.advance(150);
+        }
+    };
+    // (a) Only n2 gets the entry of n1.
+    act(player, "n1", &["Fire election"]);
+    player.open_menu("n1");
+    for label in ["n3", "n4", "n5", "Send"] {
+        player.choose(label);
+    }
+    player.advance(150);
+    // (b) n5 stores another entry at the same index.
+    act(player, "n1", &["Crash"]);
+    act(player, "n5", &["Fire election", "Isolate", "Send", "Crash"]);
+    // (c) n1 copies its old entry to a majority.
+    act(player, "n1", &["Restart", "Reconnect", "Fire election", "Fire election"]);
+    assert_eq!(player.status("n1"), "n1, leader, term 3");
+    // (d) n5 returns.
+    act(player, "n1", &["Crash"]);
+    act(player, "n5", &["Restart", "Reconnect", "Fire election"]);
+    player.on_host("n5", "Fire election");
+}
+
 /// Presses Tab until every control in `scope` has had the focus.
 #[track_caller]
 fn assert_tab_reaches_all(player: &mut Player, scope: &str) {
@@ -220,8 +271,7 @@ fn a_partitioned_leader_is_readable_at_every_width() {
     player.request("n4", "submit 4");
     player.step_until("#clicks li:first-child .answer");
     player.request("n4", "submit 5");
-    let soon = player.eval("$('#time').valueAsNumber + 7e6");
-    player.set("#time", &soon.to_string());
+    player.advance(7);
     assert_eq!(player.count("[data-phase=leading]"), 2);
     player.assert_no_overlaps(&[400, 900, 2000, 1280]);
 
