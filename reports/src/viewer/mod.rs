@@ -45,6 +45,8 @@ pub const ASSETS: &[(&str, &str)] = &[
     asset!("panels.js"),
     asset!("preact.LICENSE.txt"),
     asset!("preact.js"),
+    asset!("shapes.css"),
+    asset!("shapes.js"),
     asset!("transport.js"),
     asset!("ui.js"),
     asset!("viewer.css"),

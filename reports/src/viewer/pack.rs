@@ -173,10 +173,11 @@ pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
     let Scene { graph, explanation, timeline, .. } = scene;
     let waits = explanation.waits.iter();
     let waits = waits.map(|wait| json!({ "from": wait.from, "to": wait.to, "text": wait.text }));
+    let recording = explained.output.recording.as_ref();
     let head = json!({
         "summary": RunSummary::new(explained),
         "waits": waits.collect::<Value>(),
-        "cited": explanation.operations,
+        "pictures": recording.map_or(&[][..], |recording| &recording.pictures),
         "cuts": graph.cuts,
         "legend": scene.legend(false),
         "end": graph.end_ns,
