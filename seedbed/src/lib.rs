@@ -26,6 +26,7 @@
 //!
 //! | feature | adds |
 //! |---|---|
+//! | `play` | the command `play`, which shows your protocol in the browser |
 //! | `services` | the [`services`] `log`, `kv`, `broadcast`, `files` and `jobs` |
 //! | `services-extra` | also `consensus`, `atomic_commit`, `membership`, `counter` and `set` |
 //! | `transactions` | also the service `transactions`, with the checker of isolation levels |
@@ -78,7 +79,11 @@ pub mod advanced {
 
 use std::process::ExitCode;
 
-use seedbed_commands::{Command, Execute, ProgramInfo};
+#[cfg(not(feature = "play"))]
+use seedbed_commands::Command;
+use seedbed_commands::{Execute, ProgramInfo};
+#[cfg(feature = "play")]
+use seedbed_play_server::PlayCommand as Command;
 
 #[doc(inline)]
 pub use seedbed_common::{generate, parts, words};

@@ -44,6 +44,8 @@ impl Service for KeyValues {
 
 impl TestableService for KeyValues {
     const ABOUT: &'static str = "the key/value lab: get, put and append";
+    const EXAMPLES: &'static [&'static str] =
+        &[r#"put {"key": "x", "value": "v#;"}"#, r#"get {"key": "x"}"#];
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind::new("requests", "gets, puts and appends with unique values", plan)]

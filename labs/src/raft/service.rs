@@ -119,6 +119,7 @@ impl Service for CommandLog {
 
 impl TestableService for CommandLog {
     const ABOUT: &'static str = "the Raft lab: clients start commands at the leader";
+    const EXAMPLES: &'static [&'static str] = &["#"];
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         let about = "clients start unique commands";

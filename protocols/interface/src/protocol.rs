@@ -322,6 +322,8 @@ pub trait AnyService: Sync {
     /// # Errors
     /// Fails if the service has no such operation.
     fn parse_op(&self, op: &Json) -> Result<Value, OptionsError>;
+    /// The requests that the playground suggests.
+    fn examples(&self) -> &'static [&'static str];
     /// An operation in its canonical JSON form.
     fn op_json(&self, op: &Value) -> Json;
     /// The result of an operation as JSON.

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
+use super::actions::TimedAction;
 use super::end::{End, Limits};
 use super::expect::{Check, Contract, Expect, Measure};
 use super::faults::{Fault, FaultKind, RandomKind};
@@ -106,6 +107,10 @@ pub struct Scenario {
     /// A sequence of operator actions and assertions.
     #[serde(default, skip_serializing_if = "is_default")]
     pub script: Vec<Step>,
+    /// Actions by hand, in order of time. The playground writes one for each click. An action never
+    /// changes an earlier event, and the run lasts at least 5 s beyond the last one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub actions: Vec<TimedAction>,
     /// How a run ends. Required unless there is a script or a search. By default, a run ends
     /// with them.
     pub end: Option<End>,

@@ -135,6 +135,12 @@ impl Registry {
         self.known.values().map(|known| (known.name(), known.about()))
     }
 
+    /// The protocol with this name.
+    #[must_use]
+    pub fn protocol(&self, name: &str) -> Option<Protocol> {
+        self.known.get(name).copied()
+    }
+
     /// The bugs that can be planted in a protocol. Empty for an unknown protocol.
     #[must_use]
     pub fn bugs(&self, protocol: &str) -> &'static [BugInfo] {

@@ -50,6 +50,7 @@ pub(crate) use checks::plan::{MEASURES, SOMETIMES};
 pub use checks::report::CheckReport;
 pub(crate) use drive::qualities::QUALITY_CHECKS;
 pub use faults::Decision;
+pub use faults::manual::{ActionReport, ManualReply, can_postpone_heal};
 pub use measure::main_measures::MainMeasure;
 pub(crate) use measure::received::add_received;
 pub use measure::received::{KindSet, Received};
@@ -115,6 +116,9 @@ pub struct RunOptions {
     pub keep_going: bool,
     /// Ends the run early, at this virtual time in nanoseconds.
     pub until_ns: Option<u64>,
+    /// Reports a violation in the history at the time when it first shows, even if the run then
+    /// ends early.
+    pub checks_growing_history: bool,
     /// Keeps the history.
     pub history: bool,
     /// Collects time series.
@@ -147,6 +151,7 @@ impl RunRequest<'_> {
 }
 
 /// The reason why a run did not pass.
+#[derive(Clone)]
 pub(crate) struct Reason {
     /// The violated property, or the limit or fault in question.
     property: String,
@@ -156,6 +161,11 @@ pub(crate) struct Reason {
 impl Reason {
     fn new(property: &str, message: String) -> Reason {
         Reason { property: property.to_owned(), message }
+    }
+
+    /// A missed deadline or expectation that the scenario's `actions` may have caused.
+    fn excused(property: &str, message: &str) -> Reason {
+        Reason::new(property, format!("{message}\nthe actions by hand may have caused this"))
     }
 }
 
@@ -185,6 +195,8 @@ pub struct RunOutput {
     pub drawn: Vec<String>,
     /// The coverage of each stage of a search, and the steps of a short schedule.
     pub searched: Vec<String>,
+    /// The results of the `actions` that the run has reached.
+    pub actions: Vec<ActionReport>,
     /// The injected random faults, in order.
     pub decisions: Vec<Decision>,
     /// The crash points of all hosts, if a fault has the field `point`.

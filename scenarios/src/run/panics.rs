@@ -43,7 +43,8 @@ fn wrap_hook() {
         if IN_RUN.get() {
             LOCATION.set(info.location().map(|place| without_cargo_home(&place.to_string())));
         }
-        if wants_backtrace || !IN_RUN.get() {
+        // Without unwinding, as in WebAssembly, no verdict will report the panic.
+        if wants_backtrace || cfg!(panic = "abort") || !IN_RUN.get() {
             hook(info);
         }
     }));

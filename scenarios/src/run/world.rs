@@ -52,6 +52,12 @@ pub(crate) struct World {
     pub(crate) submissions: Vec<ClientRecord<seedbed_sim::Value, seedbed_sim::Value>>,
     /// The hosts that the step `ask` has tried.
     pub(crate) asked_hosts: VecSet<NodeId>,
+    /// Whether an action has followed the final heal. The final operations then prove nothing.
+    pub(crate) is_disturbed: bool,
+    /// Whether an action has sent a request. It has no retries, so it may never succeed.
+    pub(crate) has_manual_requests: bool,
+    /// The text of the latest `fault` line, even in a run without a trace.
+    pub(crate) latest_fault: String,
     /// All hosts, including the spare ones.
     pub(crate) hosts: Vec<NodeId>,
     /// The time that hosts get to converge. It starts at the heal and ends with the final
@@ -128,6 +134,9 @@ impl World {
             check_plan: CheckPlan::default(),
             submissions: Vec::new(),
             asked_hosts: VecSet::new(),
+            is_disturbed: false,
+            has_manual_requests: false,
+            latest_fault: String::new(),
             hosts: built.topology.hosts.to_vec(),
             final_hosts: Vec::new(),
             last_round: None,
@@ -154,6 +163,7 @@ impl World {
     /// Adds a `fault` line to the trace.
     pub(crate) fn trace_fault(&mut self, kind: FaultKind, hosts: &[NodeId], text: &str) {
         self.run.kernel_mut().trace_fault(kind.key(), text);
+        text.clone_into(&mut self.latest_fault);
         if let Some(lines) = &mut self.fault_hosts {
             lines.push(hosts.to_vec());
         }

@@ -122,7 +122,9 @@ fn the_table_of_faults_and_bugs_has_every_row_and_column() {
     let columns: Vec<&str> = columns.iter().map(|cell| cell.trim_matches('`')).collect();
     let again = "cargo xtask bug-table";
     for kind in FaultKind::ALL {
-        let is_exempt = kind.is_repair() || kind.is_composite() || *kind == FaultKind::Priorities;
+        let is_exempt = kind.is_repair()
+            || kind.is_composite()
+            || matches!(kind, FaultKind::Priorities | FaultKind::Timer);
         assert!(is_exempt || columns.contains(&kind.key()), "no column for `{kind}`: {again}");
     }
     // Snapshot, membership and lease bugs have no row, because faults alone do not trigger them.

@@ -45,8 +45,8 @@ pub use crate::testbed::Testbed;
 use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
-pub const OPTIONAL_COMMANDS: [&str; 5] =
-    ["new", "grade", "check-history", "maelstrom", "completions"];
+pub const OPTIONAL_COMMANDS: [&str; 6] =
+    ["play", "new", "grade", "check-history", "maelstrom", "completions"];
 
 /// Facts that only the program itself knows.
 #[derive(Clone, Copy, Debug, Default)]
@@ -117,7 +117,10 @@ fn report_usage<C: Execute>(error: &clap::Error, registry: &Registry) -> Exit {
         && OPTIONAL_COMMANDS.contains(&name.as_str())
         && !C::has_subcommand(&name)
     {
-        let help = registry.missing_help().unwrap_or("the installed program `seedbed` has it");
+        let help = registry.missing_help().unwrap_or(match name.as_str() {
+            "play" => "enable the feature `play` of seedbed: `cargo run -F seedbed/play -- play`",
+            _ => "the installed program `seedbed` has it",
+        });
         let message = format!("this build lacks the command `{name}`\n  help: {help}");
         return CommandError::usage(message).report(&console);
     }

@@ -180,7 +180,7 @@ fn tour_of(unit: &Unit, output: RunOutput, states: Range<u64>) -> PageRun {
 }
 
 /// Traces a run without a violation, for its page.
-pub(crate) fn trace_tour(testbed: &Testbed, unit: &Unit, seed: u64) -> PageRun {
+pub fn trace_tour(testbed: &Testbed, unit: &Unit, seed: u64) -> PageRun {
     let options =
         RunOptions { trace: TraceLevel::Full, states: 0..TOUR_STATES_MAX, ..RunOptions::default() };
     tour_of(unit, testbed.run(unit, seed, &options), options.states)

@@ -28,7 +28,7 @@ const IN_PACKAGE: &str = "SEEDBED_GRADES_PACKAGE";
 /// The name that chooses all edge tests.
 const EDGES: &str = "edges";
 
-/// The program of a lab's package: [`seedbed::main`] with the command `grade`.
+/// The program of a lab's package: [`seedbed::main`] with the commands `grade` and `play`.
 #[must_use]
 pub fn main(registry: seedbed::Registry) -> ExitCode {
     seedbed::main_with::<LabCommand>(registry)
@@ -38,10 +38,10 @@ pub fn main(registry: seedbed::Registry) -> ExitCode {
 #[derive(Debug, Subcommand)]
 pub enum LabCommand {
     /// Runs the tests of a lab on your solution, and prints a score.
-    Grade(GradeArgs),
-    /// A command that every program has.
+    Grade(Box<GradeArgs>),
+    /// `play`, or a command that every program has.
     #[command(flatten)]
-    Common(seedbed_commands::Command),
+    Common(seedbed_play_server::PlayCommand),
 }
 
 impl Execute for LabCommand {

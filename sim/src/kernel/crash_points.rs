@@ -110,7 +110,8 @@ impl Kernel {
 
     /// Tells the kernel whether active faults need to see steps, disk operations or sends.
     pub(super) fn watch_for_faults(&mut self) {
-        let sends = self.holds.watching_sends > 0 || self.schedule.is_some();
+        let sends =
+            self.holds.watching_sends > 0 || self.schedule.is_some() || self.manual.is_some();
         self.core.shared.marks_disk = self.holds.watching_disks > 0 || self.point_log.is_some();
         self.watches_sends = sends || self.core.tracer.is_some() || !self.core.observers.is_empty();
         self.always_slow = self.watches_steps();

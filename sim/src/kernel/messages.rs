@@ -366,6 +366,7 @@ impl Kernel {
         let message = *message;
         let copy = self.core.messages.insert(message);
         self.core.counts.duplicated += 1;
+        self.number_message(copy);
         self.core.trace(Some(message.from), TraceEvent::Copied { message_id: slot, copy }, &"");
         copy
     }
@@ -384,6 +385,7 @@ impl Kernel {
     }
 
     pub(super) fn trace_sent(&mut self, slot: u32, fate: MessageFate) {
+        self.number_message(slot);
         if self.core.tracer.is_some() {
             let (InFlight { from, to, .. }, kind, text) = self.describe(slot);
             let message_id = self.core.message_id(slot);

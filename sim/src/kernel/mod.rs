@@ -24,6 +24,7 @@ mod hosted;
 mod lifecycle;
 mod limits;
 mod links;
+mod manual;
 mod messages;
 mod milestone_tracker;
 mod operator;
@@ -68,6 +69,7 @@ pub use self::faults::Fault;
 use self::final_operations::FinalStep;
 pub use self::final_operations::{UnfinishedClient, UnsentOperation};
 pub use self::limits::TrafficSample;
+pub use self::manual::PendingMessage;
 pub(crate) use self::messages::ClientMessage;
 use self::operator::OperatorRequest;
 pub use self::operator::Submission;
@@ -112,6 +114,8 @@ pub struct Kernel {
     point_log: Option<Box<point_log::PointLog>>,
     /// Present while the caller chooses each input.
     schedule: Option<Box<schedule::Schedule>>,
+    /// Present if the caller may move single messages and timers.
+    manual: Option<Box<manual::ManualControl>>,
 }
 
 /// The reason why [`Kernel::run`] returned.
@@ -199,6 +203,7 @@ impl Kernel {
             triggered: None,
             point_log: None,
             schedule: None,
+            manual: None,
         };
         kernel.always_slow = kernel.watches_steps();
         kernel.core.schedule_boots(&kernel.config);
@@ -488,6 +493,7 @@ impl Kernel {
         self.core.shared.buggify = Buggify::OFF;
         self.core.healed_at = Some(self.core.now);
         self.end_socket_backoffs();
+        self.release_timers();
         let now_up = self.core.up;
         // Count restarting hosts as up, so that cluster-wide milestones wait for them. Hosts that
         // have left do not count.

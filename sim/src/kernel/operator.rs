@@ -12,6 +12,7 @@ use crate::kernel::messages::{Body, InFlight};
 use crate::node::Answer;
 use crate::node::client::{HistoryEvent, Outcome};
 use crate::util::id::{NodeId, OpId};
+use crate::util::time::SimTime;
 use crate::util::value::Value;
 
 /// The status of an operator's operation.
@@ -31,6 +32,8 @@ pub(crate) struct OperatorRequest {
     is_open: bool,
     /// Whether an earlier attempt may have taken effect without a reply.
     is_doubtful: bool,
+    /// Whether the first reply ends the operation, even if it is a refusal.
+    is_single: bool,
 }
 
 impl Kernel {
@@ -53,6 +56,30 @@ impl Kernel {
         number
     }
 
+    /// Like [`Kernel::ask`], with one attempt at `host`. It reuses the operator of `before` only if
+    /// that operation has a definite outcome.
+    pub fn ask_once(&mut self, host: NodeId, op: Value, before: Option<u64>) -> u64 {
+        let is_decided =
+            |number: &u64| !matches!(self.submission(*number).answer, None | Some(Answer::Unknown));
+        let number = self.ask(op, before.filter(is_decided));
+        self.operator[number as usize].is_single = true;
+        self.hand_over(number, host);
+        number
+    }
+
+    /// An operator's operation, as a trace describes it.
+    pub fn describe_request(&self, number: u64) -> String {
+        self.nodes.op_text(&self.operator[number as usize].op)
+    }
+
+    /// The time and the text of the reply to [`Kernel::ask_once`].
+    pub fn describe_reply(&self, number: u64) -> Option<(SimTime, String)> {
+        let request = &self.operator[number as usize];
+        let answer = request.so_far.answer.clone()?.map(|ret| self.nodes.ret_text(&ret));
+        let end = self.history.iter().rfind(|record| record.op == request.id)?;
+        Some((end.time, answer.to_string()))
+    }
+
     fn begin_submission(&mut self, op: Value, before: Option<u64>, is_open: bool) -> u64 {
         self.count_operation(op.measure().1);
         let number = self.operator.len() as u64;
@@ -63,7 +90,14 @@ impl Kernel {
         // An operator's operation numbers increase, like a client's.
         let id = OpId { client, number: number + 1 };
         let so_far = Submission { accepted: None, answer: None };
-        self.operator.push(OperatorRequest { id, op, so_far, is_open, is_doubtful: false });
+        self.operator.push(OperatorRequest {
+            id,
+            op,
+            so_far,
+            is_open,
+            is_doubtful: false,
+            is_single: false,
+        });
         number
     }
 
@@ -125,6 +159,9 @@ impl Kernel {
         else {
             return;
         };
+        if submitted.is_single && !submitted.is_open {
+            return;
+        }
         let number = message.id.number - 1;
         submitted.so_far.answer = Some(answer.clone());
         let is_doubtful = submitted.is_doubtful;
@@ -135,6 +172,10 @@ impl Kernel {
             Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
                 self.end_submission(number, Outcome::Ok(ret));
             }
+            Answer::TryElsewhere { .. } | Answer::Rejected if submitted.is_single => {
+                self.end_submission(number, Outcome::Fail);
+            }
+            Answer::Unknown if submitted.is_single => self.end_submission(number, Outcome::Info),
             Answer::TryElsewhere { .. } | Answer::Rejected | Answer::Unknown => {}
         }
     }

@@ -447,6 +447,10 @@ impl Kernel {
     /// The timer must be due and its host ready.
     fn fire_timer(&mut self, slot: u32, id: NodeId, entry: u32) {
         self.core.internals.remove(slot);
+        if self.manual.is_some() && self.is_timer_held(id, entry) {
+            self.core.hosts[id.index()].timers[entry as usize].ticket = None;
+            return;
+        }
         let timer = &mut self.core.hosts[id.index()].timers[entry as usize];
         timer.armed = false;
         timer.ticket = None;

@@ -141,6 +141,8 @@ impl fmt::Display for SessionEvent {
 
 impl TestableService for Locks {
     const ABOUT: &'static str = "locks with fencing tokens, and small files";
+    const EXAMPLES: &'static [&'static str] =
+        &["acquire leader", "release leader 1", "write config v#", "read config"];
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![workload::locks()]

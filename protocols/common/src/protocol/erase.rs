@@ -446,6 +446,10 @@ impl<S: TestableService> AnyService for Typed<S> {
         S::parse_op(op).map(Value::new)
     }
 
+    fn examples(&self) -> &'static [&'static str] {
+        S::EXAMPLES
+    }
+
     fn op_json(&self, op: &Value) -> Json {
         encode(op.get::<S::Op>())
     }

@@ -97,6 +97,10 @@ pub trait TestableService: Service + Sized {
     const ABOUT: &'static str = "";
     /// The default of [`Protocol::MAIN_MEASURES`]. These two measures apply to any service.
     const MAIN_MEASURES: &'static [&'static str] = &["longest_silence_ns", "latency_p50_ns"];
+    /// The requests that the playground suggests, as JSON for [`TestableService::parse_op`]. Words
+    /// are short for it: `put x 1` means `{"put": ["x", 1]}`, and a number may stand for a string.
+    /// Each `#` becomes a new number. By default, the playground samples the workloads.
+    const EXAMPLES: &'static [&'static str] = &[];
 
     /// The type-erased service, for the registry. Only `compile_once!` overrides it.
     #[doc(hidden)]

@@ -129,6 +129,7 @@ impl MessagesRet {
 
 impl TestableService for Messages {
     const ABOUT: &'static str = "partitioned logs of messages";
+    const EXAMPLES: &'static [&'static str] = &[r#"send [{"value": #}]"#, "poll 0 0"];
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         load::workloads()

@@ -112,6 +112,7 @@ workload_options! {
 
 impl TestableService for Orders {
     const ABOUT: &'static str = "orders from a limited stock of seats";
+    const EXAMPLES: &'static [&'static str] = &["order 10", "statement"];
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind::new("orders", "customers order seats", |options: OrderOptions| {

@@ -258,6 +258,8 @@ impl CommitLoadOptions {
 
 impl TestableService for AtomicCommit {
     const ABOUT: &'static str = "transactions that commit at all participants or at none";
+    const EXAMPLES: &'static [&'static str] =
+        &[r#"begin {"key": 1}"#, r#"begin {"key": 1, "votes": ["yes", "no"]}"#];
 
     compile_once!();
 

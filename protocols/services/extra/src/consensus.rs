@@ -130,6 +130,7 @@ impl Workload<Consensus> for Proposals {
 
 impl TestableService for Consensus {
     const ABOUT: &'static str = "agreement on one value per instance";
+    const EXAMPLES: &'static [&'static str] = &["#", r#"{"instance": 2, "value": #}"#];
 
     compile_once!();
 

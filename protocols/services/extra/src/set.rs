@@ -67,6 +67,7 @@ seedbed_common::service! {
 
 impl TestableService for Set {
     const ABOUT: &'static str = "an eventually consistent set of numbers";
+    const EXAMPLES: &'static [&'static str] = &["add #", "read", "remove 1"];
 
     compile_once!();
 

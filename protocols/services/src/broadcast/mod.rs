@@ -115,6 +115,7 @@ impl Service for Broadcast {
 
 impl TestableService for Broadcast {
     const ABOUT: &'static str = "a value published at one host eventually reaches every host";
+    const EXAMPLES: &'static [&'static str] = &["#", "read"];
     const MAIN_MEASURES: &'static [&'static str] = &["spread_time_ns"];
 
     compile_once!();

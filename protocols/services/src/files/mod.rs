@@ -259,6 +259,13 @@ impl Service for Files {
 
 impl TestableService for Files {
     const ABOUT: &'static str = "a file system shared by many hosts";
+    const EXAMPLES: &'static [&'static str] = &[
+        "create /a",
+        r#"append {"to": "/a", "record": "record #;"}"#,
+        r#"read {"file": "/a"}"#,
+        "list /",
+        "remove /a",
+    ];
 
     compile_once!();
 

@@ -369,6 +369,7 @@ impl Service for Kv {
 
 impl TestableService for Kv {
     const ABOUT: &'static str = "a key/value store";
+    const EXAMPLES: &'static [&'static str] = &["put x #", "get x", "put y #", "get y"];
 
     compile_once!();
 

@@ -251,6 +251,7 @@ impl Service for Log {
 
 impl TestableService for Log {
     const ABOUT: &'static str = "a replicated log: an append returns the index of its command";
+    const EXAMPLES: &'static [&'static str] = &["#", "read"];
 
     compile_once!();
 

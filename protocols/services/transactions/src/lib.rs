@@ -158,6 +158,10 @@ impl Service for Transactions {
 
 impl TestableService for Transactions {
     const ABOUT: &'static str = "transactions that read and write registers";
+    const EXAMPLES: &'static [&'static str] = &[
+        r#"run [{"write": ["x", #]}, {"write": ["y", #]}]"#,
+        r#"run [{"read": "x"}, {"read": "y"}]"#,
+    ];
 
     compile_once!();
 

@@ -30,7 +30,7 @@ impl FaultKind {
             K::Clog | K::SwizzleClog => &[K::Heal, K::Unclog],
             K::Random => &[K::Heal, K::Restart, K::Unclog],
             // The steps of a sequence have kinds of their own.
-            K::Heal | K::Restart | K::Unclog | K::Join | K::Sequence => &[],
+            K::Heal | K::Restart | K::Unclog | K::Join | K::Sequence | K::Timer => &[],
             K::Partition
             | K::Pause
             | K::Slow
@@ -104,6 +104,7 @@ impl FaultKind {
             | K::Message
             | K::Sequence
             | K::Random
+            | K::Timer
             | K::Priorities => None,
         }
     }

@@ -57,12 +57,18 @@ macro_rules! faults {
             PartialPartition,
             /// The delays of `network.priorities`. They are not a [`Fault`].
             Priorities,
+            /// An action that fires, holds or releases timers. It is not a [`Fault`].
+            Timer,
         }
 
         impl FaultKind {
             /// All kinds, in the order in which the documentation lists them.
-            pub const ALL: &'static [FaultKind] =
-                &[$(FaultKind::$variant,)+ FaultKind::PartialPartition, FaultKind::Priorities];
+            pub const ALL: &'static [FaultKind] = &[
+                $(FaultKind::$variant,)+
+                FaultKind::PartialPartition,
+                FaultKind::Priorities,
+                FaultKind::Timer,
+            ];
 
             /// The name in scenarios, records and traces.
             #[must_use]
@@ -71,6 +77,7 @@ macro_rules! faults {
                     $(FaultKind::$variant => $name,)+
                     FaultKind::PartialPartition => "partial_partition",
                     FaultKind::Priorities => "priorities",
+                    FaultKind::Timer => "timer",
                 }
             }
 
@@ -79,7 +86,7 @@ macro_rules! faults {
             pub fn manual(self) -> Option<Manual> {
                 match self {
                     $(FaultKind::$variant => Some($type::MANUAL),)+
-                    FaultKind::PartialPartition | FaultKind::Priorities => None,
+                    FaultKind::PartialPartition | FaultKind::Priorities | FaultKind::Timer => None,
                 }
             }
         }

@@ -24,6 +24,8 @@ pub(super) enum FaultContext {
     Placed,
     /// In a sequence or script, where it fires when it is reached.
     Inline,
+    /// In `actions`, where it may also exceed the contract.
+    Manual,
 }
 
 pub(super) fn check(at: &Cursor<'_>) {
@@ -44,9 +46,9 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
         (Some(common), FaultContext::Placed) => {
             check_placement(&common, matches!(fault, Fault::Message(_)), at);
         }
-        (Some(common), FaultContext::Inline) => check_inline(&common, at),
+        (Some(common), FaultContext::Inline | FaultContext::Manual) => check_inline(&common, at),
         (None, FaultContext::Placed) => {}
-        (None, FaultContext::Inline) => {
+        (None, FaultContext::Inline | FaultContext::Manual) => {
             let help = "write it in `faults`, or use `chance` and `repeat`";
             at.key_error("`random` chooses its own times, so it cannot be a step", Some(help));
         }
@@ -58,7 +60,9 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     }
     // A graceful restart loses no data, but the protocol must be able to recover.
     let restarts = matches!(fault, Fault::RollingRestart(_)).then_some(FaultClass::Crashes);
-    contract::check_tolerated(fault.fault_class().or(restarts), at);
+    if place != FaultContext::Manual {
+        contract::check_tolerated(fault.fault_class().or(restarts), at);
+    }
     for (index, inner) in fault.inner() {
         check_fault(inner, &at.key("steps").index(index), FaultContext::Inline);
     }

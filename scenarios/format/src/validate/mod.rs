@@ -2,6 +2,7 @@
 //!
 //! It runs on a decoded scenario and reports as many errors as possible at once.
 
+mod actions;
 mod checks;
 mod contract;
 mod cursor;
@@ -43,6 +44,7 @@ pub fn validate(document: &Document, scenario: &Scenario, catalog: &Catalog) -> 
     network::check(&root.key("network"));
     faults::check(&root.key("faults"));
     script::check(&root.key("script"));
+    actions::check(&root.key("actions"));
     search::check(&root);
     contract::check_synchrony(&root);
     checks::check(&root);

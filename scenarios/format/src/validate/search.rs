@@ -21,6 +21,7 @@ pub(super) fn check(root: &Cursor<'_>) {
     let conflicts = [
         ("workloads", !scenario.workloads.is_empty(), "put the requests into `ask`"),
         ("faults", !scenario.faults.is_empty(), "use `among`, `lose` and `restarts`"),
+        ("actions", !scenario.actions.is_empty(), "use `script`"),
         ("buggify", !scenario.buggify.is_off(), "remove `buggify`"),
         ("network", scenario.network.is_stream(), "a search reorders messages: use datagrams"),
     ];

@@ -8,7 +8,7 @@ use super::FaultRemoval;
 use super::graph::{EventGraph, Fate, FaultSpan};
 use super::read::OPERATORS;
 use super::symptom::Symptom;
-use crate::failure::edit::{disable_step, entries, top};
+use crate::failure::edit::{disable_step, entries, remove, top};
 use crate::format::{FaultKind, Path};
 use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOptions, RunOutput, Verdict};
@@ -106,6 +106,9 @@ fn omit(
     output: &RunOutput,
     graph: &EventGraph,
 ) -> Option<Value> {
+    if source.in_actions {
+        return remove(scenario, &top("actions").index(source.entry));
+    }
     if source.in_script {
         let spans = graph.faults.iter().filter(|fault| fault.source == Some(source));
         let kinds: Vec<FaultKind> = spans.map(|fault| fault.kind).collect();

@@ -201,8 +201,34 @@ pub fn explain_within(
         drop((graph, output));
         (graph, output, states) = trace(&moved);
     }
+    explain_graph(loader, unit, (output, graph), states, effort)
+}
+
+/// Explains a run that already has a full trace. A run without a violation gets a [`tour`].
+#[must_use]
+pub fn explain_traced(
+    loader: &dyn ScenarioLoader,
+    unit: &Unit,
+    output: RunOutput,
+    states: Range<u64>,
+) -> ExplainedRun {
+    if output.violation.is_none() {
+        return tour(unit, output, states);
+    }
+    let graph = EventGraph::new(&output, &unit.scenario.nodes);
+    explain_graph(loader, unit, (output, graph), states, Effort::Quick).expect("a violation")
+}
+
+fn explain_graph(
+    loader: &dyn ScenarioLoader,
+    unit: &Unit,
+    (output, mut graph): (RunOutput, EventGraph),
+    states: Range<u64>,
+    effort: Effort,
+) -> Option<ExplainedRun> {
     let point = output.violation.as_ref()?;
-    let last = Citation::new(&graph, point, &message).event;
+    let message = output.record.message.as_deref().unwrap_or_default();
+    let last = Citation::new(&graph, point, message).event;
     let time_ns = last.map_or(point.time_ns, |index| graph.events[index].time_ns);
     let without = faults::test(loader, unit, &output, &mut graph, time_ns, effort);
     let explanation = select::explanation(&graph, point, &output.record);

@@ -59,6 +59,7 @@ impl FaultSpan {
             | K::Sequence
             | K::Random
             | K::PartialPartition
+            | K::Timer
             | K::Priorities => Symptom::General,
         }
     }

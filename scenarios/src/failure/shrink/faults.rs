@@ -119,7 +119,7 @@ fn narrowable_lists(kind: FaultKind) -> &'static [&'static str] {
     match kind {
         // With fewer targets, a repair would end less, and `random` would hit the rest more often.
         K::Heal | K::Restart | K::Unclog | K::Join | K::Random => &[],
-        K::Sequence | K::PartialPartition | K::Priorities => &[],
+        K::Sequence | K::PartialPartition | K::Timer | K::Priorities => &[],
         K::Partition
         | K::Clog
         | K::Loss

@@ -37,6 +37,7 @@ pub(super) const REDUCTIONS: &[Reduction] = &[
     Reduction { effect: Effect::Checks, candidates: script::shorter_script },
     Reduction { effect: Effect::Faults, candidates: heal_everything },
     Reduction { effect: Effect::Faults, candidates: faults::fewer_faults },
+    Reduction { effect: Effect::Faults, candidates: fewer_actions },
     Reduction { effect: Effect::Faults, candidates: faults::fewer_draws },
     Reduction { effect: Effect::Size, candidates: values::fewer_workloads },
     Reduction { effect: Effect::Faults, candidates: faults::make_explicit },
@@ -60,7 +61,8 @@ impl Reduction {
         let is_allowed = match self.effect {
             Effect::Checks => true,
             Effect::Faults => case.control.meets_expectations,
-            Effect::Size => case.expectations().is_empty(),
+            // In a smaller or shorter run, the same actions would be harsher.
+            Effect::Size => case.expectations().is_empty() && case.parsed.actions.is_empty(),
         };
         if is_allowed { (self.candidates)(case) } else { Vec::new() }
     }
@@ -78,5 +80,13 @@ fn fewer_checks(case: &Case) -> Vec<Value> {
     let checks = items(&case.scenario, &top("checks")).iter().enumerate();
     let checks = checks.filter(|(_, check)| check.get("without").is_none());
     let places: Vec<Path> = checks.map(|(index, _)| top("checks").index(index)).collect();
+    chunks(places.len()).map(|range| without(&case.scenario, &places[range])).collect()
+}
+
+/// Removes actions. Repairs stay, because the scenario would be harsher without them.
+fn fewer_actions(case: &Case) -> Vec<Value> {
+    let actions = case.parsed.actions.iter().enumerate();
+    let harmful = actions.filter(|(_, entry)| !entry.action.is_repair());
+    let places: Vec<Path> = harmful.map(|(index, _)| top("actions").index(index)).collect();
     chunks(places.len()).map(|range| without(&case.scenario, &places[range])).collect()
 }

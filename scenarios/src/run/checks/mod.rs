@@ -1,16 +1,18 @@
 //! The history checks of a scenario, and its bounds on measures.
 
+pub(super) mod growing;
 pub(super) mod plan;
 pub(super) mod report;
 
 use std::time::Duration;
 
 use seedbed_interface::{ClientHistory, Verdict};
-use seedbed_sim::Subject;
+use seedbed_sim::{ClientRecord, HistoryEvent, Subject, Value};
 use serde::Deserialize;
 
 use self::plan::{Origin, PlannedCheck};
 use crate::format::{Band, Named};
+use crate::run::Reason;
 use crate::run::measure::Measurements;
 use crate::run::measure::standard::CLIENTS_FINISHED_TIME;
 use crate::run::world::World;
@@ -29,6 +31,10 @@ pub(crate) struct CheckResult {
 impl CheckResult {
     pub(crate) fn has_failed(&self) -> bool {
         matches!(self.verdict, Some(Verdict::Fail(..)))
+    }
+
+    pub(super) fn is_bound(&self) -> bool {
+        self.verdict.is_none() && !self.check.options.is_null()
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -57,8 +63,8 @@ impl CheckResult {
     }
 }
 
-/// Checks the history. Returns one result per property, in the order of `checks`.
-pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
+/// One result per property, in the order of `checks`. Only the skipped checks have a verdict.
+fn planned_results(world: &World) -> Vec<CheckResult> {
     let mut results = Vec::new();
     for PlannedCheck { check, origin } in world.check_plan.checks.iter().cloned() {
         let skipped = |why: &str| Some(Verdict::Vacuous(why.to_owned()));
@@ -84,6 +90,27 @@ pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
     let eventual = world.service.eventual_checks();
     for result in &mut results {
         result.is_eventual = eventual.contains(&result.check.name.as_str());
+    }
+    results
+}
+
+/// A history in which the final operations count as ordinary ones.
+fn without_finals(history: &ClientHistory) -> Vec<ClientRecord<Value, Value>> {
+    history.iter().map(|record| ClientRecord { last: false, ..record.clone() }).collect()
+}
+
+/// Checks the history. Returns one result per property, in the order of `checks`.
+pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
+    let mut results = planned_results(world);
+    if results.is_empty() {
+        return results;
+    }
+    if world.is_disturbed {
+        for result in results.iter_mut().filter(|result| result.is_eventual) {
+            result.verdict = Some(Verdict::Vacuous("an action followed the final heal".to_owned()));
+        }
+        run_checkers(world, &without_finals(world.records()), results.iter_mut().collect());
+        return results;
     }
     let Some(last_round) = world.last_round else {
         run_checkers(world, world.records(), results.iter_mut().collect());
@@ -118,7 +145,27 @@ fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut Ch
         if result.has_failed() && !world.submissions.is_empty() {
             recheck_with_submissions(world, history, result);
         }
+        if let Some(Verdict::Fail(message, subject)) = &result.verdict
+            && is_excused(world, history, subject)
+        {
+            result.verdict =
+                Some(Verdict::Unknown(Reason::excused(result.name(), message).message));
+        }
     }
+}
+
+/// Whether a violation cites a successful operation. If not, the check may only miss a reply.
+fn cites_result(history: &ClientHistory, subject: &Subject) -> bool {
+    let mut successes = history.iter().filter(|record| matches!(record.event, HistoryEvent::Ok(_)));
+    successes.any(|record| subject.items.contains(&record.op.to_string()))
+}
+
+/// Whether a check may have failed only because an action has left an operation without a result.
+fn is_excused(world: &World, history: &ClientHistory, subject: &Subject) -> bool {
+    let mut by_hand = history.iter().filter(|record| record.op.client.is_operator());
+    let cites_request = world.has_manual_requests
+        && by_hand.any(|record| subject.items.contains(&record.op.to_string()));
+    (world.is_disturbed || cites_request) && !cites_result(history, subject)
 }
 
 /// A client may have read a value that the script has submitted. So a violation counts only if it

@@ -10,7 +10,7 @@ use super::qualities::Leadership;
 use crate::format::{Check, EndShape, MilestoneCheck, Scenario, Since};
 use crate::run::faults::{FaultInjector, Reminder};
 use crate::run::world::World;
-use crate::run::{RunOptions, Warning};
+use crate::run::{Reason, RunOptions, Warning};
 
 /// A run that waits for a milestone continues for this long, then for twice as long, and so on.
 pub(super) const FIRST_EXTENSION: Duration = Duration::from_millis(100);
@@ -44,6 +44,8 @@ pub(crate) struct Driver<'a> {
     options: &'a RunOptions,
     /// Violations found outside the kernel: liveness, milestones and script expectations.
     pub(crate) violations: Vec<Violation>,
+    /// The first miss that the `actions` may have caused. It makes the verdict unknown.
+    pub(super) excused: Option<Reason>,
     pub(crate) warnings: VecMap<Warning, String>,
     pub(super) end_at: SimTime,
     /// The time after the heal within which clients should finish.
@@ -81,6 +83,7 @@ impl<'a> Driver<'a> {
             scenario,
             options,
             violations: Vec::new(),
+            excused: None,
             warnings: VecMap::new(),
             end_at: SimTime::MAX,
             liveness_bound,
@@ -147,7 +150,13 @@ impl<'a> Driver<'a> {
             }
             let early = self.options.until_ns.map_or(SimTime::MAX, SimTime::from_nanos);
             let stop_at = until.min(self.end_at).min(early);
-            match self.world.run(stop_at) {
+            let action_at = self.next_action().map(|next| SimTime::from_nanos(next.at.0));
+            // At the time `stop_at` itself, the script goes first.
+            let pause_at = action_at.map_or(stop_at, |at| at.min(stop_at));
+            match self.world.run(pause_at) {
+                Stop::Until | Stop::Idle if pause_at < stop_at => {
+                    self.remind(pause_at, Reminder::ManualAction)
+                }
                 // Time only advances with events, so schedule one.
                 Stop::Idle if self.world.now() < stop_at => self.remind(stop_at, Reminder::Nothing),
                 Stop::Until | Stop::Idle => match self.world.now() {
@@ -181,6 +190,10 @@ impl<'a> Driver<'a> {
     fn on_due(&mut self, due: Reminder) -> Result<(), RunEnd> {
         match due {
             Reminder::Nothing => {}
+            Reminder::ManualAction => {
+                let next = self.next_action().expect("the reminder was set for it");
+                self.injector.perform(&next.action, self.world);
+            }
             Reminder::Healed => {
                 if self.checks_liveness {
                     let at = self.world.now().saturating_add(self.liveness_bound).min(self.end_at);
@@ -229,6 +242,10 @@ impl<'a> Driver<'a> {
 
     /// Records a violation found outside the kernel.
     pub(crate) fn violated(&mut self, property: &str, message: String) -> Result<(), RunEnd> {
+        if self.is_excused(property) {
+            self.excused.get_or_insert(Reason::excused(property, &message));
+            return Ok(());
+        }
         self.world.trace_violation(property, &message);
         if !self.violations.iter().any(|violation| violation.property == property) {
             self.violations.push(Violation {

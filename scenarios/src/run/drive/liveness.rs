@@ -72,7 +72,7 @@ impl Driver<'_> {
         let stuck_at = idle_since.saturating_add(bound.saturating_mul(PATIENCE));
         // The clients get at least all of `settle`.
         let stuck_at = stuck_at.max(self.end_at);
-        if now >= stuck_at {
+        if now >= stuck_at || (self.world.is_disturbed && now >= self.end_at) {
             let after = approximate(now - self.heal_time());
             let message = format!("{after} after the heal, {}", client.description);
             return self.violated(CLIENTS_FINISHED, message);

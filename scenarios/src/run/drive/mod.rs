@@ -3,6 +3,7 @@
 //! `driver.rs` has the main loop. `liveness.rs` and `qualities.rs` have the checks that must watch
 //! or extend the running simulation.
 
+mod actions;
 mod backlogs;
 mod driver;
 pub(super) mod liveness;
@@ -24,7 +25,7 @@ use super::script::ledger::Ledger;
 use super::search::{Findings, Search};
 use super::setup::ReadyRun;
 use super::world::World;
-use super::{RunRequest, Warning};
+use super::{Reason, RunRequest, Warning};
 
 /// A simulation after its last event.
 pub(super) struct FinishedRun<'a> {
@@ -37,6 +38,8 @@ pub(super) struct FinishedRun<'a> {
     pub(super) committed: Option<u64>,
     /// Violations found outside the kernel.
     pub(super) violations: Vec<Violation>,
+    /// The first miss that the `actions` may have caused.
+    pub(super) excused: Option<Reason>,
     pub(super) findings: Findings,
     pub(super) ending: FinalResults,
     pub(super) warnings: VecMap<Warning, String>,
@@ -80,7 +83,7 @@ pub(super) fn run_to_end(ready: ReadyRun<'_>) -> FinishedRun<'_> {
         },
     };
 
-    let Driver { mut injector, violations, warnings, suspicion, .. } = driver;
+    let Driver { mut injector, violations, excused, warnings, suspicion, .. } = driver;
     injector.count_open(&world);
     let committed = (!scenario.script.is_empty()).then(|| ledger.borrow().operations());
     let findings = search.map(|search| search.findings).unwrap_or_default();
@@ -91,6 +94,7 @@ pub(super) fn run_to_end(ready: ReadyRun<'_>) -> FinishedRun<'_> {
         end,
         committed,
         violations,
+        excused,
         findings,
         ending,
         warnings,
@@ -123,6 +127,11 @@ fn drive(
     ending.clients_finished = driver.clients_finished_after();
     ending.checked = Some(driver.check_until_converged()?);
     driver.watch_traffic()?;
+    let has_failed = ending.checked.iter().flatten().any(CheckResult::has_failed);
+    if !has_failed && (driver.finish_actions()? || driver.world.is_disturbed) {
+        // The history has grown since its check.
+        ending.checked = None;
+    }
     ending.has_watched_leader = driver.first_leader.is_some();
     driver.look_at_leader()
 }

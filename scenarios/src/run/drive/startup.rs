@@ -10,7 +10,9 @@ impl Driver<'_> {
     pub(super) fn await_startup(&mut self) -> Result<(), RunEnd> {
         let scenario = self.scenario;
         let is_core_only = scenario.end.as_ref().is_some_and(|end| end.core_only);
-        let is_undisturbed = scenario.faults.is_empty() && scenario.script.is_empty();
+        let is_undisturbed = scenario.faults.is_empty()
+            && scenario.script.is_empty()
+            && !self.injector.manual.has_interfered;
         let is_healthy = is_undisturbed || (self.injector.healed && !is_core_only);
         if !is_healthy || !self.world.checks_invariant(RECOVERS) {
             return Ok(());

@@ -175,7 +175,7 @@ pub(crate) struct Span {
     kind: FaultKind,
     /// The index of the fault's first trace line. Only `fault` lines count.
     line: Option<usize>,
-    source: Option<FaultSource>,
+    pub(super) source: Option<FaultSource>,
 }
 
 impl Span {
@@ -442,11 +442,22 @@ impl FaultInjector {
 
     /// Unclogs links. Returns whether any of them was clogged.
     pub(super) fn unclog(&mut self, links: Links, world: &mut World) -> bool {
+        self.free_links(links, |fault| matches!(fault, Fault::Clog(_)), world)
+    }
+
+    /// Removes links from the chosen faults. Returns whether those faults held any of them.
+    pub(super) fn free_links(
+        &mut self,
+        links: Links,
+        is_chosen: fn(&Fault) -> bool,
+        world: &mut World,
+    ) -> bool {
         let mut any = false;
         let mut links = LinkFilter::new(links);
         for active in self.active.values_mut() {
             active.holds.retain(|_, (id, hold)| {
-                let Fault::Clog(held) = &mut hold.fault else { return true };
+                let is_chosen = is_chosen(&hold.fault);
+                let Some(held) = hold.fault.links_mut().filter(|_| is_chosen) else { return true };
                 any |= world.free_links_of(*id, &mut links);
                 held.extract(&mut links);
                 !held.is_empty()

@@ -9,6 +9,7 @@ mod disks;
 mod fire;
 mod holds;
 mod hosts;
+pub(super) mod manual;
 mod network;
 mod partitions;
 mod phases;
@@ -30,6 +31,7 @@ use seedbed_sim::{Condition, HoldId, NodeId, SimTime, VecMap, VecSet};
 pub use self::decisions::Decision;
 use self::holds::ActiveFault;
 pub(crate) use self::holds::{Span, join_cut, list};
+use self::manual::ActionLog;
 use self::plan::FaultState;
 use self::random::Draw;
 use self::waiting::PendingFault;
@@ -112,6 +114,8 @@ pub(crate) enum Reminder {
     EndMilestone,
     /// Switch to another seed.
     Reseed(u64),
+    /// Perform the next entry of `actions`.
+    ManualAction,
 }
 
 /// The fault scheduler of one run.
@@ -152,6 +156,7 @@ pub(crate) struct FaultInjector {
     pub(crate) decisions: Vec<Decision>,
     /// The hosts that the script has bound to names.
     pub(crate) bound: VecMap<String, Vec<NodeId>>,
+    pub(crate) manual: ActionLog,
     pub(crate) healed: bool,
     pub(crate) heal_at: Option<SimTime>,
     /// The limits of the contract. `None` if the scenario goes beyond the contract.
@@ -193,6 +198,7 @@ impl FaultInjector {
                 .params
                 .holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED),
             core,
+            manual: ActionLog::new(tolerance),
             ..FaultInjector::default()
         }
     }
@@ -208,7 +214,7 @@ impl FaultInjector {
         }
         for (index, fault) in scenario.faults.iter().enumerate() {
             let path = format!("faults[{index}].{}", fault.key());
-            let source = FaultSource { entry: index, in_script: false, draw: None };
+            let source = FaultSource { entry: index, ..FaultSource::default() };
             let fault_id = self.add_fault(fault, path, source, false);
             self.place(fault_id, fault, world);
         }
@@ -264,8 +270,8 @@ impl FaultInjector {
                 return Reminder::Healed;
             }
             Some(Action::Reminder(due)) => return due,
-            // After the final heal, no fault starts or ends.
-            Some(_) if self.healed => {}
+            // After the final heal, only the faults of later `actions` start or end.
+            Some(_) if self.healed && self.manual.resumed_after.is_none_or(|last| tag <= last) => {}
             Some(Action::Prioritize(number)) => self.assign_priorities(number, world),
             Some(Action::Release { active }) => self.release(active, world),
             Some(Action::GiveUp { hold }) => self.give_up(hold, world),

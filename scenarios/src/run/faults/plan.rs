@@ -85,7 +85,7 @@ impl FaultInjector {
         let Some(&Segment::Index(entry)) = segments.get(1) else {
             unreachable!("`{path}` must begin with `script[INDEX]`")
         };
-        let source = FaultSource { entry, in_script: true, draw: None };
+        let source = FaultSource { entry, in_script: true, ..FaultSource::default() };
         let first = self.add_fault(fault, path, source, false);
         // Swarm testing does not disable the faults of a script.
         for fault in &mut self.faults[first..] {
@@ -96,10 +96,11 @@ impl FaultInjector {
 
     /// Finds the first required fault that never took effect. The property is its path.
     pub(crate) fn vacuous(&self) -> Option<Reason> {
-        self.faults.iter().find_map(|fault| {
+        let idle_fault = self.faults.iter().find_map(|fault| {
             let why = fault.vacuous()?;
             Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
-        })
+        });
+        idle_fault.or_else(|| self.manual.first_idle.clone())
     }
 }
 

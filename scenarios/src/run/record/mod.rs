@@ -49,6 +49,7 @@ pub(super) fn output_of(
         backlog,
         shown: options.show.iter().map(|name| (name.clone(), show(world, name))).collect(),
         files: if options.files { world.run.outputs() } else { Vec::new() },
+        actions: run.injector.manual.with_replies(world),
         drawn: run.injector.drawn,
         searched: run.findings.lines,
         decisions: run.injector.decisions,
@@ -122,6 +123,7 @@ fn conditions_of(
         has_faults: has_active_faults || (is_about_history && had_faults),
     };
     let mut conditions = failed.conditions();
+    conditions.extend(run.injector.manual.beyond_contract());
     if !record.refused_calls.is_empty() {
         conditions.push(format!("system calls refused: {}", record.refused_calls.join(", ")));
     }

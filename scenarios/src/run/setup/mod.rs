@@ -77,6 +77,9 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
         built.simulation(protocol, &is_checked, &|name| is_measured(&vocabulary, scenario, name));
     let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
     apply_options(run.kernel_mut(), options);
+    if !scenario.actions.is_empty() {
+        run.kernel_mut().enable_manual_control();
+    }
     let recorder = (options.trace != TraceLevel::Off).then(|| {
         let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));
         run.kernel_mut().set_tracer(Box::new(SharedRecorder(recorder.clone())));

@@ -277,13 +277,16 @@ pub struct FaultInterval {
 }
 
 /// The part of a scenario that caused a fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultSource {
-    /// The index in `faults`, or in `script`.
+    /// The index in `faults`, `script` or `actions`.
     pub entry: usize,
     /// Whether the fault is a step of the script, or is nested in one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub in_script: bool,
+    /// Whether the fault is an entry of `actions`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub in_actions: bool,
     /// For a `random` entry: the number of the fault, as used by `only`.
     pub draw: Option<u32>,
 }

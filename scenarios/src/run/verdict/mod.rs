@@ -8,7 +8,8 @@ use seedbed_interface::Verdict as CheckVerdict;
 use seedbed_sim::{NODE_PANICKED, VecMap, Violation};
 
 pub(super) use self::conditions::FailedRun;
-use super::checks::check_history;
+use super::checks::growing::earliest_violation;
+use super::checks::{CheckResult, check_history};
 use super::drive::{FinishedRun, RunEnd};
 use super::measure::Measurements;
 use super::search::SEARCH;
@@ -28,7 +29,12 @@ pub(super) struct Conclusion {
 pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusion {
     let mut violations = violations_during(run);
     assert!(run.end != RunEnd::Violation || !violations.is_empty(), "a violation was lost");
-    let mut unknown = why_incomplete(run);
+    let mut unknown = why_incomplete(run).or_else(|| run.excused.clone());
+    if run.request.options.checks_growing_history
+        && let Some(found) = earliest_violation(&run.world)
+    {
+        violations.insert(violations.partition_point(|other| other.time <= found.time), found);
+    }
 
     // In a history that stops abruptly, checkers and bounds could report false violations.
     let is_cut_off = matches!(
@@ -131,5 +137,13 @@ fn results_of_checks(
     let is_unfinished = run.injector.healed && !run.world.clients_finished();
     let unfinished_since = run.injector.heal_at.filter(|_| is_unfinished);
     let unfinished_for = unfinished_since.map(|heal_at| run.world.now() - heal_at);
-    results.iter().map(|result| result.conclude(measured, unfinished_for)).collect()
+    let has_interfered = run.injector.manual.has_interfered;
+    let conclude = |result: &CheckResult| match result.conclude(measured, unfinished_for) {
+        (name, CheckVerdict::Fail(miss, _)) if has_interfered && result.is_bound() => {
+            let Reason { property, message } = Reason::excused(&name, &miss);
+            (property, CheckVerdict::Unknown(message))
+        }
+        concluded => concluded,
+    };
+    results.iter().map(conclude).collect()
 }

@@ -140,6 +140,7 @@ impl RunArgs {
 
     fn options(&self, RunFiles { folder, trace, history }: &RunFiles) -> RunOptions {
         RunOptions {
+            checks_growing_history: false,
             trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
             states: if trace.is_some() { 0..u64::MAX } else { 0..0 },
             omitted: 0..0,

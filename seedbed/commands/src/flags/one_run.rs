@@ -32,6 +32,7 @@ pub struct RunFlags {
     /// The seed. Defaults to the scenario's `default_seed`, or 0.
     #[arg(long, help_heading = SCENARIO)]
     seed: Option<u64>,
+    /// The changes to the scenario.
     #[command(flatten)]
     pub overrides: ScenarioOverrides,
 }
@@ -41,6 +42,7 @@ pub struct RunFlags {
 pub struct NamedRun {
     /// Invariant: the scenario has no choices left.
     pub unit: Unit,
+    /// The seed.
     pub seed: u64,
     /// Whether the seed has generated the scenario.
     pub is_generated: bool,
@@ -51,7 +53,9 @@ pub struct NamedRun {
 /// A failure with its file.
 #[derive(Debug)]
 pub struct StoredFailure {
+    /// The file.
     pub path: PathBuf,
+    /// Its content.
     pub failure: Failure,
 }
 

@@ -131,6 +131,21 @@ impl Queue {
         self.near.iter().map(|Reverse(key)| Key(*key))
     }
 
+    /// All keys, in arbitrary order.
+    pub fn keys(&self) -> impl Iterator<Item = Key> + '_ {
+        self.near_keys().chain(self.far.iter().flatten().map(|key| Key(*key)))
+    }
+
+    /// Removes the event in this slot. It rebuilds the queue, so it must be rare.
+    pub fn remove(&mut self, slot: u32) -> Option<Key> {
+        let (mut found, kept): (Vec<_>, Vec<_>) = self.keys().partition(|key| key.slot() == slot);
+        self.clear();
+        for key in kept {
+            self.push(key);
+        }
+        found.pop()
+    }
+
     /// Removes all events and keeps the allocations.
     pub fn clear(&mut self) {
         self.near.clear();

@@ -239,6 +239,7 @@ impl Service for Membership {
 impl TestableService for Membership {
     const ABOUT: &'static str =
         "cluster membership: hosts join and leave, and each keeps a member list";
+    const EXAMPLES: &'static [&'static str] = &["members", "leave", "join"];
     const MAIN_MEASURES: &'static [&'static str] = &["full_detection_ns"];
 
     compile_once!();

@@ -1,0 +1,143 @@
+//! The playground: a click edits the scenario, and the run is repeated.
+//!
+//! The page calls one function, [`Playground::answer`]. The packages in `server/` and `wasm/` only
+//! carry its texts. It keeps no state, reads no disk, and starts no program.
+//!
+//! ```text
+//! request   what the page can ask
+//! session   a scenario with its seed, and the link that holds both
+//! starts    the calm scenario with which each protocol opens
+//! sandbox   loads an untrusted scenario within budgets
+//! edit      clicks and changed options -> another session
+//! examples  requests by hand: suggestions, and their short notation
+//! answer    a finished run -> JSON for the page
+//! ```
+
+mod answer;
+mod edit;
+mod examples;
+mod request;
+mod sandbox;
+mod session;
+mod starts;
+
+use std::path::Path;
+
+use include_dir::{Dir, include_dir};
+use seedbed_scenarios::failure::explain::{ExplainedRun, explain_traced};
+use seedbed_scenarios::load::library::ROOT;
+use seedbed_scenarios::load::{RegistryRunner, Runner, Unit};
+use seedbed_scenarios::run::{RunOptions, TraceLevel};
+use serde_json::{Value, json};
+
+pub use crate::answer::{error_answer, read_only_answer};
+pub use crate::examples::parse_request;
+use crate::request::Request;
+pub use crate::request::{Edit, PlayRequest, Source};
+use crate::sandbox::Sandbox;
+pub use crate::sandbox::{EVENTS_MAX, why_read_only};
+pub use crate::session::{Launch, Session, TEXT_BYTES_MAX};
+
+static PAGE: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/page");
+
+/// The name and the content of each file of the page.
+pub fn page_files() -> impl Iterator<Item = (&'static str, &'static [u8])> {
+    let own = PAGE.files().filter_map(|file| Some((file.path().to_str()?, file.contents())));
+    own.chain(seedbed_reports::viewer::ASSETS.iter().map(|(name, text)| (*name, text.as_bytes())))
+}
+
+/// Answers the requests of the page, with the protocols of one program.
+#[derive(Debug)]
+pub struct Playground {
+    sandbox: Sandbox,
+    /// The run that the command line has named.
+    launched: Option<Session>,
+}
+
+/// A session with its run.
+#[derive(Debug)]
+pub struct PlayedRun {
+    /// The scenario and the seed, after the edit.
+    pub session: Session,
+    /// The loaded scenario, with the playground's budgets as its limits.
+    pub unit: Unit,
+    /// The trace, the verdict and the explanation.
+    pub explained: ExplainedRun,
+}
+
+impl Playground {
+    /// Creates a playground. Its scenarios can read only the library and the inputs of `launch`.
+    #[must_use]
+    pub fn new(runner: RegistryRunner, launch: Launch) -> Playground {
+        Playground { sandbox: Sandbox::new(runner, launch.inputs), launched: launch.session }
+    }
+
+    /// Answers one request. Both texts are JSON, and the answer has a single line.
+    #[must_use]
+    pub fn answer(&self, request: &str) -> String {
+        let answer = Request::parse(request).and_then(|request| match request {
+            Request::Catalog => Ok(self.catalog().to_string()),
+            Request::Play(request) => {
+                let played = self.play(&request)?;
+                let restarted = request.edit.as_ref().is_some_and(Edit::restarts);
+                Ok(answer::describe(&played, self.sandbox.protocol_of(&played.unit), restarted))
+            }
+        });
+        answer.unwrap_or_else(|message| error_answer(&message))
+    }
+
+    /// Opens a session, edits it, and runs it.
+    ///
+    /// # Errors
+    /// Returns a message for the user if the scenario is invalid, or if a click has no effect.
+    pub fn play(&self, request: &PlayRequest) -> Result<PlayedRun, String> {
+        let mut session = self.open(&request.open)?;
+        let mut unit = self.sandbox.load(&session.scenario)?;
+        if let Some(edit) = &request.edit {
+            edit.apply(&mut session, &unit, &self.sandbox)?;
+            unit = self.sandbox.load(&session.scenario)?;
+        }
+        let options = RunOptions {
+            trace: TraceLevel::Full,
+            states: 0..EVENTS_MAX + 1,
+            checks_growing_history: true,
+            ..RunOptions::default()
+        };
+        let output = self.sandbox.run(&unit, session.seed, &options);
+        if output.recording.is_none() {
+            return Err(output.record.message.unwrap_or_default());
+        }
+        if let Some(Edit::Click { .. } | Edit::Request { .. }) = request.edit {
+            edit::require_effect(&unit, &output)?;
+        }
+        let states = 0..output.record.events + 1;
+        let explained = explain_traced(&self.sandbox, &unit, output, states);
+        Ok(PlayedRun { session, unit, explained })
+    }
+
+    fn open(&self, source: &Source) -> Result<Session, String> {
+        match source {
+            Source::Start => self.launched.clone().map_or_else(|| starts::first(&self.sandbox), Ok),
+            Source::Protocol(name) => starts::of_protocol(&self.sandbox, name),
+            Source::Scenario(name) => self.sandbox.open_built_in(name),
+            Source::Link(link) => Session::from_link(link),
+            Source::File(text) => self.sandbox.open_text(text),
+        }
+    }
+
+    fn catalog(&self) -> Value {
+        let names = starts::protocols(&self.sandbox);
+        let describe = |name: &&str| {
+            let entry = &self.sandbox.runner.catalog.protocols[*name];
+            json!({ "name": name, "about": entry.about, "service": entry.service })
+        };
+        let mut scenarios = Vec::new();
+        for file in self.sandbox.library.files_below(Path::new(ROOT)) {
+            if self.sandbox.has_protocol_of(&file) {
+                let name = file.strip_prefix(ROOT).unwrap_or(&file).with_extension("");
+                scenarios.push(name.to_string_lossy().replace('\\', "/"));
+            }
+        }
+        json!({ "protocols": Value::from_iter(names.iter().map(describe)), "scenarios": scenarios })
+    }
+}
