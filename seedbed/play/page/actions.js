@@ -43,7 +43,8 @@ function RequestForm({ host, examples, request }) {
       <button class="primary">Send</button>
     </form>
     <p class="row examples">
-      ${examples.length > 1 && examples.map((example) =>
+      <span class="muted">Examples:</span>
+      ${examples.map((example) =>
         html`<button class="plain" onClick=${() => setText(example)}>${example}</button>`)}
     </p>`;
 }

@@ -39,12 +39,24 @@ function OptionInput({ option, onChange }) {
       onInput=${onInput} />`;
 }
 
+// The fields of the scenario that the dialog offers beside the options of the protocol.
+function scenarioOptions(file) {
+  const { nodes, network } = JSON.parse(file);
+  return [
+    { path: "nodes", name: "hosts", value: nodes, about: "Their number, or the hosts by role." },
+    {
+      path: "network.loss", name: "message loss", value: network?.loss, default: "0%",
+      about: "The share of the messages that the network loses.",
+    },
+  ];
+}
+
 const Setting = ({ name, about, children }) =>
   html`<label class="setting"><b>${name}</b>${children}<small>${prose(about)}</small></label>`;
 
 // The dialog stays open until the engine accepts the changes, so that a mistake can be corrected.
 export function OptionsDialog({ session, onClose }) {
-  const { bugs, bug, options, seed } = session.answer;
+  const { bugs, bug, options, seed, file } = session.answer;
   const [edits, setEdits] = useState({});
   const set = (path, value) => setEdits((old) => ({ ...old, [path]: { set: { path, value } } }));
   const planted = edits["params.bug"] ? edits["params.bug"].set.value : bug;
@@ -68,7 +80,7 @@ export function OptionsDialog({ session, onClose }) {
           <input name="seed" defaultValue=${seed} inputmode="numeric"
             onInput=${({ target }) => setEdits({ ...edits, seed: { seed: target.value } })} />
         <//>
-        ${options.map((option) => html`
+        ${[...scenarioOptions(file), ...options].map((option) => html`
           <${Setting} name=${option.name} about=${option.about}>
             <${OptionInput} option=${option} onChange=${(value) => set(option.path, value)} />
           <//>`)}

@@ -2,9 +2,9 @@
 
 import { SubjectActions } from "./actions.js";
 import { useClock } from "./clock.js";
-import { seconds, violationMoment } from "./data.js";
+import { bootMoment, seconds, violationMoment } from "./data.js";
 import { prose } from "./options.js";
-import { html, useLayoutEffect, useRef } from "./preact.js";
+import { html, useLayoutEffect, useMemo, useRef } from "./preact.js";
 import { Toolbar } from "./toolbar.js";
 import { Viewer } from "./viewer.js";
 
@@ -27,17 +27,18 @@ function ClickList({ clicks, clock: { moment, seek } }) {
 
 const Welcome = ({ about }) => html`
   <section id="welcome" class="card">
-    <p>${prose(about)}</p>
+    ${about && html`<p>${prose(about)}</p>`}
     <p><b>Click a host, a message or a link to break it.</b> You can undo every click.</p>
   </section>`;
 
 // A link opens where its author stopped. Only a new run plays by itself.
 function openingOf({ answer, run }) {
-  if (answer.restarted) return { start: { time: 0 } };
-  const start = violationMoment(run) ?? { time: answer.clicks.at(-1)?.at_ns ?? 0 };
+  if (answer.restarted) return { start: bootMoment(run) };
+  const lastClick = answer.clicks.at(-1);
+  const stop = violationMoment(run) ?? (lastClick && { time: lastClick.at_ns });
+  if (stop) return { start: stop };
   const wantsMotion = !matchMedia("(prefers-reduced-motion: reduce)").matches;
-  const isNew = start.time === 0 && !answer.clicks.length && !answer.challenge;
-  return { start, startsPlaying: wantsMotion && isNew };
+  return { start: bootMoment(run), startsPlaying: wantsMotion && !answer.challenge };
 }
 
 export function Player({ session, isCovered }) {
@@ -47,7 +48,7 @@ export function Player({ session, isCovered }) {
   const end = answer.heal_ns ? answer.heal_ns - 1 : run.end;
   const canGrow = !answer.read_only && answer.verdict !== "fail" && refused.current !== end;
   const clock = useClock(run, {
-    ...openingOf(session),
+    ...useMemo(() => openingOf(session), []),
     horizon: canGrow ? end : undefined,
     isWaiting: isCovered || session.pending > 0,
   });

@@ -32,7 +32,7 @@ function Target({ label, subject, onPick, children, ...rest }) {
   function onPointerDown({ button, clientX, clientY, currentTarget, pointerType }) {
     if (button !== 0 || pointerType === "touch") return;
     currentTarget.focus({ preventScroll: true });
-    onPick(subject, { right: clientX + 24, top: clientY - 24 });
+    onPick(subject, { right: clientX + 40, top: clientY - 24 });
   }
   function activate(event) {
     event.preventDefault();
@@ -207,7 +207,7 @@ export function Cluster({ run, moment, onPick }) {
   return html`
     <div id="cluster" ref=${ref}>
       <svg role="group" aria-label="The cluster">
-        <g>${links}</g>
+        <g class=${run.hosts.length > 7 ? "dense" : ""}>${links}</g>
         <g>${isViolated(run, moment) && html`<${Waits} run=${run} places=${places} />`}</g>
         <g>${layout.isRing && layout.hosts.map((host) =>
           html`<${Timers} host=${host} place=${places[host.index]} ...${shared} />`)}</g>

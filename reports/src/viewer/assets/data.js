@@ -63,7 +63,7 @@ function linkEvents(run) {
   }
   for (const phase of run.phases) {
     const event = run.events[phase.event];
-    event.isNotable = event.time > 0;
+    event.isNotable = true;
     run.lanes[event.lane].phases.push(phase);
   }
   for (const { ended } of run.operations) {
@@ -71,7 +71,9 @@ function linkEvents(run) {
   }
   for (const timer of run.timers) run.lanes[timer.lane].timers.push(timer);
   for (const line of run.log) (run.events[line.event].log ??= []).push(line);
-  run.notable = run.events.filter((event) => event.isNotable || event.written);
+  const redrawn = new Set(run.pictures.map((change) => change.event));
+  run.notable = run.events.filter(({ kind, isNotable, written, number }) =>
+    kind !== "boot" && (isNotable || written || redrawn.has(number)));
 }
 
 // The length of the prefix whose items pass the test.
@@ -90,6 +92,15 @@ export const momentOf = (event) => ({ time: event.time, event: event.index });
 
 export function momentAt(run, time) {
   return { time, event: prefixLength(run.events, (event) => event.time <= time) - 1 };
+}
+
+// Hosts boot at random times near the start. A spare host boots much later.
+const BOOT_TIME_MAX = 20e6;
+
+// The first moment at which the cluster is up.
+export function bootMoment(run) {
+  const last = run.events.findLast(({ kind, time }) => kind === "boot" && time <= BOOT_TIME_MAX);
+  return momentAt(run, last?.time ?? 0);
 }
 
 export function violationMoment(run) {

@@ -1,7 +1,7 @@
 // Starts the page of a failure. It reads the runs from the documents that page.rs wrote.
 
 import { useClock } from "./clock.js";
-import { momentOf, readRun, violationMoment } from "./data.js";
+import { bootMoment, momentOf, readRun, violationMoment } from "./data.js";
 import { html, render, useEffect } from "./preact.js";
 import { CopyButton, Fold } from "./ui.js";
 import { Viewer } from "./viewer.js";
@@ -39,7 +39,7 @@ function firstMoment(run, address) {
   // Events that one fault causes share a number, so the address also names the host.
   const named = run.events.filter((event) => event.number === number);
   const event = named.find(({ lane }) => run.lanes[lane].name === address.get("host")) ?? named[0];
-  return event ? momentOf(event) : violationMoment(run) ?? { time: 0 };
+  return event ? momentOf(event) : violationMoment(run) ?? bootMoment(run);
 }
 
 function FailurePage({ run, article, start }) {

@@ -83,7 +83,8 @@ export function Transport({ run, clock, canGrow }) {
         <${IconButton} icon="previous" label="Previous event" onClick=${() => back(run.events)} />
         <button id="step" aria-label="Step" title="Go to the next event"
           onClick=${() => forth(run.events)}><span>Step</span><${Icon} name="next" /></button>
-        <button id="skip" aria-label="Next change" title="Go to the next new role, note or reply"
+        <button id="skip" aria-label="Next change"
+          title="Go to the next change of a role or of the state, or reply to a client"
           onClick=${() => forth(run.notable)}>
           <span>Next change</span><${Icon} name="nextChange" />
         </button>

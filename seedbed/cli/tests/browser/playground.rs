@@ -83,7 +83,7 @@ fn change_time(player: &mut Player) {
     player.step_until("[data-phase=trying]");
     let first = player.text("[data-phase=trying] .host-name");
     let timeout = player.text("#now");
-    player.set("#time", "0");
+    player.set("#time", "20e6");
     player.on_host(&first, "Skew its clock");
     player.choose("Run 50% faster");
     player.step_until("[data-phase=trying]");
@@ -128,7 +128,7 @@ fn a_run_can_be_undone_shared_and_downloaded() {
     player.apply("#redo");
     assert_eq!(player.fragment(), link);
 
-    player.set("#time", "1000");
+    player.set("#time", "20e6");
     player.on_host("n2", "Pause");
     assert_shows(&mut player, "#notice", "replaced your later");
     assert!(!player.text("#clicks").contains("crash"));
@@ -235,7 +235,7 @@ fn the_keyboard_reaches_every_control() {
     let mut player = Player::start("keyboard");
     player.load(RAFT);
     player.press(" ");
-    player.wait_for("$('#now').textContent !== '0.000s'");
+    player.wait_for("$('#time').valueAsNumber > 20e6");
     player.press(" ");
     assert_eq!(player.text("#play"), "Play");
     player.step_until(".message");
@@ -259,18 +259,18 @@ fn a_partitioned_leader_is_readable_at_every_width() {
     let mut player = Player::start("scene");
     player.load(RAFT);
     elect(&mut player, "n1");
-    for command in ["submit 1", "submit 2"] {
+    for command in ["1", "2"] {
         player.request("n1", command);
         player.step_until("#clicks li:first-child .answer");
     }
     player.choose("Partition");
     player.choose("Split 2 from 3");
-    player.request("n1", "submit 3");
+    player.request("n1", "3");
     player.step_until(NO_MESSAGES);
     elect(&mut player, "n4");
-    player.request("n4", "submit 4");
+    player.request("n4", "4");
     player.step_until("#clicks li:first-child .answer");
-    player.request("n4", "submit 5");
+    player.request("n4", "5");
     player.advance(7);
     assert_eq!(player.count("[data-phase=leading]"), 2);
     player.assert_no_overlaps(&[400, 900, 2000, 1280]);
@@ -301,8 +301,9 @@ fn every_protocol_opens_and_plays() {
         player.apply(&format!("[data-protocol='{protocol}']"));
         assert_eq!(player.text("#open-chooser"), protocol);
         assert_shows(&mut player, "#verdict", "No violation");
+        player.eval("window.start = $('#time').valueAsNumber");
         player.click("#play");
-        player.wait_for("$('#time').valueAsNumber > 0");
+        player.wait_for("$('#time').valueAsNumber > start");
         player.click("#play");
         // Some protocols are idle until they get a request.
         player.open_menu("n1");
