@@ -9,7 +9,7 @@ use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::journal;
 use seedbed_common::{
     BugInfo, Content, FaultClass, FileRange, HostInfo, InitialFile, InputFile, Measure,
-    OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
+    OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
 };
 use seedbed_directory::extents::{self, Extents, Integrity};
 use seedbed_services::files::{self, FileSystem, INPUT, StorageCosts, StoredPiece};
@@ -65,6 +65,12 @@ impl Protocol for Gfs {
             Status { name: params::MASTER.into(), epoch: None, kind: RoleKind::Leader }
         } else {
             Status::default()
+        }
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        if let Some(chunkserver) = self.chunkserver() {
+            chunkserver.draw(picture);
         }
     }
 

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::planted;
+use seedbed_common::{Picture, Tile, planted};
 use seedbed_services::kv::Text;
 use seedbed_sim::{OpId, VecMap, VecSet};
 use serde::Serialize;
@@ -67,6 +67,16 @@ impl Cache {
             lease.token = None;
         }
         is_valid
+    }
+
+    pub fn draw(&self, picture: &mut Picture) {
+        let tiles = self.entries.iter().map(|(key, entry)| {
+            let tile = Tile::new(&entry.row.value);
+            (key, if entry.is_stale { tile.note("deleted").failed() } else { tile })
+        });
+        if !self.entries.is_empty() {
+            picture.table("cached values", tiles);
+        }
     }
 }
 

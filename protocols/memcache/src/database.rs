@@ -1,7 +1,7 @@
 //! A database: a log of writes, which also feeds the replicas and the deletes.
 
 use seedbed_common::parts::journal;
-use seedbed_common::planted;
+use seedbed_common::{Picture, planted};
 use seedbed_services::kv::{Keys, KvOp, KvRet};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
 use serde::Serialize;
@@ -132,6 +132,12 @@ impl Database {
         let result = self.keys.apply(&write.op);
         self.log.push(write);
         self.last_writes.insert(id.client, LastWrite { id, result, version: self.version() });
+    }
+
+    pub fn draw(&self, picture: &mut Picture) {
+        if !self.log.is_empty() {
+            self.keys.draw(picture);
+        }
     }
 }
 

@@ -53,7 +53,7 @@ use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
-use seedbed_common::{AnyProtocol, Measure, Protocol, Schema, Tolerance, entry, options};
+use seedbed_common::{AnyProtocol, Measure, Picture, Protocol, Schema, Tolerance, entry, options};
 use seedbed_services::kv::generated_load;
 use seedbed_sim::{Invariant, Milestone};
 use serde::{Deserialize, Serialize};
@@ -208,5 +208,10 @@ impl Protocol for Memcache {
             }))
             .zones(json!({ "master": "n1..n4", "replica": "n5..n8" }));
         Declaration::one_of([one_region, two_regions])
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        self.database.draw(picture);
+        self.cache.draw(picture);
     }
 }

@@ -14,7 +14,7 @@ mod mutations;
 use std::ops::Range;
 use std::time::Duration;
 
-use seedbed_common::planted;
+use seedbed_common::{Picture, Tile, planted};
 use seedbed_directory::extents::{ChecksumError, Extents, Integrity};
 use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
 use serde::Serialize;
@@ -345,5 +345,15 @@ impl Chunkserver {
         let removed = self.replicas.remove(&chunk);
         assert!(removed.is_some(), "there is no replica of chunk {chunk} to delete");
         ctx.disk().remove(&path_of(chunk))
+    }
+
+    /// Draws the replicas, newest first. Those of equal length have equal colours.
+    pub(crate) fn draw(&self, picture: &mut Picture) {
+        let tiles = self.replicas.iter().rev().map(|(chunk, replica)| {
+            let length = replica.file.len();
+            let tile = Tile::new(format_args!("{length} B")).color(length);
+            (chunk, tile.note(format_args!("v{}", replica.version())))
+        });
+        picture.table("chunks: length and version", tiles);
     }
 }
