@@ -3,6 +3,7 @@
 #![cfg(unix)]
 
 mod chromium;
+mod challenges;
 mod extremes;
 mod failure;
 mod player;
