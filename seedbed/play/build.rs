@@ -1,5 +1,6 @@
-//! Makes cargo rebuild this package when a file of the page is added, changed or removed.
+//! Makes cargo rebuild this package when an embedded file is added, changed or removed.
 
 fn main() {
     println!("cargo:rerun-if-changed=page");
+    println!("cargo:rerun-if-changed=challenges");
 }

@@ -9,7 +9,7 @@ use seedbed_scenarios::run::{ActionReport, ManualReply, RunDigest, Verdict};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{PlayedRun, examples};
+use crate::{ChallengeResult, PlayedRun, examples};
 
 /// An answer without its field `run`, which has the data for the viewer.
 #[derive(Default, Serialize)]
@@ -41,6 +41,7 @@ struct Answer<'a> {
     bugs: Vec<Value>,
     /// The planted bug.
     bug: Option<&'a str>,
+    challenge: Option<ChallengeResult>,
 }
 
 #[derive(Serialize)]
@@ -124,6 +125,7 @@ pub(crate) fn describe(played: &PlayedRun, protocol: &dyn AnyProtocol, restarted
         examples: examples::suggest(protocol.service(), &unit.scenario),
         options: list_options(&protocol.options(), &Path::root(), &unit.scenario.params, None),
         bugs: bugs.collect(),
+        challenge: played.challenge(),
         ..Answer::new(unit, explained)
     };
     answer.with_run(explained)

@@ -1,11 +1,12 @@
-//! The challenges of the course. Each is a file in `challenges/`, and the file names give the order.
+//! The challenges of the course. Each is a file in `challenges/`, whose name gives the order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use include_dir::{Dir, include_dir};
 use seedbed_interface::decode;
-use seedbed_scenarios::format::{ManualAction, Nanos, TimedAction, suggest};
+use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::format::{ManualAction, Nanos, TimedAction};
 use seedbed_scenarios::run::{RunOutput, ShapeChange};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -136,8 +137,10 @@ impl Challenge {
             return Some("The options, the bug or the seed have changed. Undo that.".to_owned());
         }
         let actions = played.unit.scenario.actions.iter().map(|timed| &timed.action);
-        let is_free = |action: &ManualAction| action.is_repair() || matches!(action, ManualAction::Wait(_));
-        let keys: Vec<_> = actions.filter(|action| !is_free(action)).map(ManualAction::key).collect();
+        let is_free =
+            |action: &ManualAction| action.is_repair() || matches!(action, ManualAction::Wait(_));
+        let keys: Vec<_> =
+            actions.filter(|action| !is_free(action)).map(ManualAction::key).collect();
         if let Some(key) = keys.iter().find(|key| self.allowed.iter().all(|own| own != *key)) {
             let allowed = self.allowed.join("`, `");
             return Some(format!("Undo the click `{key}`. This challenge allows `{allowed}`."));
@@ -154,7 +157,9 @@ impl Challenge {
             let heal_at: Nanos = decode(&rest.pointer_mut("/end/heal_at")?.take()).ok()?;
             Some((rest, heal_at))
         };
-        let (Some((start, first_heal)), Some((played, heal))) = (split(&self.scenario), split(&session.scenario)) else {
+        let (Some((start, first_heal)), Some((played, heal))) =
+            (split(&self.scenario), split(&session.scenario))
+        else {
             return false;
         };
         session.seed == self.seed && played == start && heal >= first_heal

@@ -11,9 +11,11 @@
 //! edit      clicks and changed options -> another session
 //! examples  requests by hand: suggestions, and their short notation
 //! answer    a finished run -> JSON for the page
+//! challenges  the tasks of the course, and whether a run solves one
 //! ```
 
 mod answer;
+mod challenges;
 mod edit;
 mod examples;
 mod request;
@@ -31,6 +33,7 @@ use seedbed_scenarios::run::{RunOptions, TraceLevel};
 use serde_json::{Value, json};
 
 pub use crate::answer::{error_answer, read_only_answer};
+pub use crate::challenges::{Challenge, ChallengeResult, ChallengeState};
 pub use crate::examples::parse_request;
 use crate::request::Request;
 pub use crate::request::{Edit, PlayRequest, Source};
@@ -63,6 +66,14 @@ pub struct PlayedRun {
     pub unit: Unit,
     /// The trace, the verdict and the explanation.
     pub explained: ExplainedRun,
+}
+
+impl PlayedRun {
+    /// The result for the session's challenge. `None` also if an old link names an unknown one.
+    #[must_use]
+    pub fn challenge(&self) -> Option<ChallengeResult> {
+        Some(Challenge::named(self.session.challenge.as_ref()?).ok()?.judge(self))
+    }
 }
 
 impl Playground {
@@ -120,6 +131,7 @@ impl Playground {
             Source::Start => self.launched.clone().map_or_else(|| starts::first(&self.sandbox), Ok),
             Source::Protocol(name) => starts::of_protocol(&self.sandbox, name),
             Source::Scenario(name) => self.sandbox.open_built_in(name),
+            Source::Challenge(name) => Challenge::named(name).map(Challenge::start),
             Source::Link(link) => Session::from_link(link),
             Source::File(text) => self.sandbox.open_text(text),
         }
@@ -138,6 +150,9 @@ impl Playground {
                 scenarios.push(name.to_string_lossy().replace('\\', "/"));
             }
         }
-        json!({ "protocols": Value::from_iter(names.iter().map(describe)), "scenarios": scenarios })
+        let mut challenges = Vec::from_iter(Challenge::all());
+        challenges.retain(|challenge| names.contains(&challenge.protocol()));
+        let protocols = Value::from_iter(names.iter().map(describe));
+        json!({ "protocols": protocols, "scenarios": scenarios, "challenges": challenges })
     }
 }

@@ -33,6 +33,8 @@ pub enum Source {
     Protocol(String),
     /// The built-in scenario with this name.
     Scenario(String),
+    /// The start of the challenge with this name.
+    Challenge(String),
     /// The link from an earlier answer.
     Link(String),
     /// The text of a scenario file.

@@ -23,6 +23,9 @@ pub struct Session {
     pub scenario: Value,
     /// The seed.
     pub seed: u64,
+    /// The name of the challenge that the user tries to solve.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub challenge: Option<String>,
 }
 
 /// The run that the command line has named, if any.
@@ -45,7 +48,7 @@ impl Launch {
 
 impl Session {
     pub(crate) fn new(scenario: Value, seed: u64) -> Session {
-        Session { scenario, seed }
+        Session { scenario, seed, challenge: None }
     }
 
     pub(crate) fn of(unit: &Unit, seed: u64) -> Session {

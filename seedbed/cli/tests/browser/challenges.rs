@@ -92,7 +92,8 @@ fn logs_line_up_and_follow_the_time_in_both_directions() {
     player.request("n1", r#""<q>""#);
     assert_shows(&mut player, "[data-owner=n1] [data-index='2'] .shape-pending", "<q>");
     player.step_until("[data-owner=n4] [data-index='2'] .shape-done");
-    let edges = "$$('[data-index=\"2\"] .shape-tile').map((tile) => tile.getBoundingClientRect().x)";
+    let edges =
+        "$$('[data-index=\"2\"] .shape-tile').map((tile) => tile.getBoundingClientRect().x)";
     let edges: Vec<f64> = serde_json::from_value(player.eval(edges)).unwrap();
     assert_eq!(edges, [edges[0]; 4]);
     assert_shows(&mut player, "[data-owner=n5] th", "down");

@@ -2,8 +2,8 @@
 //! CI runs `cargo test --test browser -- --ignored --skip site:: --skip every_protocol`.
 #![cfg(unix)]
 
-mod chromium;
 mod challenges;
+mod chromium;
 mod extremes;
 mod failure;
 mod player;
