@@ -22,7 +22,8 @@ impl Link {
     pub fn is_alive(&self) -> bool {
         // Rustdoc's links to source lines have no anchor in the page; a script finds them.
         let is_line_number = self.anchor.chars().all(|letter| "0123456789-".contains(letter));
-        if is_line_number {
+        // The playground's script reads anchors such as `challenge=NAME`.
+        if is_line_number || self.anchor.contains('=') {
             return self.target.exists();
         }
         let id = format!("id=\"{}\"", self.anchor);

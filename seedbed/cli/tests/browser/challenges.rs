@@ -20,7 +20,10 @@ fn each_challenge_is_solved_with_the_mouse() {
         player.load(&format!("#challenge={}", text(&challenge["name"])));
         assert_shows(&mut player, "#challenge [role=status]", "Not solved");
         for click in challenge["solution"].as_array().unwrap() {
-            player.set("#time", &text(&click["at"]).replace("ms", "000000"));
+            // The slider doubles its range each time that a drag reaches its end.
+            for _ in 0..4 {
+                player.set("#time", &text(&click["at"]).replace("ms", "000000"));
+            }
             player.settle();
             perform(&mut player, &click["do"]);
         }
