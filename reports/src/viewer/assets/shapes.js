@@ -6,7 +6,7 @@ import { html, useMemo, useState } from "./preact.js";
 // More hosts than this get one small box each, in place of a line.
 const LINES_MAX = 12;
 const SYMBOLS = { pending: "◌", done: "✓", failed: "✕" };
-const STATE_TONES = { pending: 3, done: 1, failed: 2 };
+const STATE_TONES = { pending: 4, done: 2, failed: 3 };
 
 const inNaturalOrder = new Intl.Collator("en", { numeric: true }).compare;
 const cursors = new WeakMap();
@@ -96,6 +96,8 @@ function Group({ group: { name, kind, owners } }) {
 
 const toneOf = (tile) => tile.color ?? STATE_TONES[tile.state];
 const describe = (tile) => [tile.text, tile.note, tile.state].filter(Boolean).join(", ");
+// Unique numbers differ at their ends. The label of a tile has all digits.
+const abridge = (text) => String(text).replace(/^(\d)0{5,}(\d{2,})$/, "$1…$2");
 const keysOf = (owners) => [...new Set(owners.flatMap(({ tiles }) => [...tiles.keys()]))];
 const classOf = (owner) =>
   [owner.isDown && "shape-down", owner.isSelected && "shape-selected"].filter(Boolean).join(" ");
@@ -115,7 +117,7 @@ function Tile({ tile, label = tile && describe(tile) }) {
     aria-label=${label}
     title=${label}
   >
-    <b>${tile.text}</b>${tile.note && html`<small>${tile.note}</small>`}
+    <b>${tile.text}</b>${tile.note && html`<small>${abridge(tile.note)}</small>`}
   </span>`;
 }
 
@@ -300,10 +302,12 @@ function Ring({ name, owners }) {
     <p class="shape-hint">${summary}</p>`;
 }
 
+// Only rows need a legend, because the text of other tiles usually names their state.
 function Legend({ groups }) {
   const owners = groups.flatMap((group) => group.owners);
+  const rows = owners.filter(({ kind }) => kind === "row");
   const occurs = (state) =>
-    owners.some(({ tiles }) => [...tiles.values()].some((tile) => tile.state === state));
+    rows.some(({ tiles }) => [...tiles.values()].some((tile) => tile.state === state));
   const sample = (state) => html`<span class="shape-tile shape-${state}">${state}</span>`;
   return html`<p class="shape-hint shape-legend">
     ${Object.keys(SYMBOLS).filter(occurs).map(sample)}
