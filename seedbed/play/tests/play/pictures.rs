@@ -12,7 +12,7 @@ use seedbed_sim::{Context, Message, Never, Node, NodeId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{MS, Page, RUNNER, led_raft, on_host};
+use crate::{MS, Page, RUNNER, election_at, led_raft, on_host};
 
 const LOG: &str = "log: term and command";
 
@@ -84,9 +84,17 @@ fn a_service_draws_the_items_of_the_current_incarnation() {
 }
 
 #[test]
+fn a_store_draws_its_keys_and_decodes_its_log() {
+    let page = Page::of_protocol("kv").set("workloads", json!([]));
+    let page = page.click(20 * MS, election_at("n1")).request(300 * MS, "n1", "put x a");
+    let shape = |name| tiles(until(&page, 500), "n2", name);
+    assert_eq!(shape(LOG)["2"].note, r#"put x "a""#);
+    assert_eq!(shape("keys: value and version")["x"].text, "a");
+}
+
+#[test]
 fn each_family_draws_its_state() {
     for (protocol, shape, text) in [
-        ("kv", "keys: value and version", ""),
         ("mapreduce", "map tasks", "running"),
         ("epidemic", "rumors", "hot"),
         ("swim", "members: status and incarnation", "alive"),
