@@ -77,7 +77,7 @@ function HostNetwork({ run, moment, host, act, actAndStay }) {
       <span class="muted">Cut link to</span>
       ${peers.length <= PEER_BUTTONS_MAX ? peers.map(peerButton) : html`
         <select aria-label="Other end" onChange=${({ target }) => setChosen(target.selectedIndex)}>
-          ${peers.map((peer) => html`<option>${peer.name}</option>`)}
+          ${peers.map((peer) => html`<option value=${peer.name}>${peer.name}</option>`)}
         </select>
         <${Action} act=${act} action=${toggleLink(cuts, host, peers[chosen])}>
           ${cutOff.includes(peers[chosen]) ? "Restore" : "Cut"}

@@ -31,7 +31,8 @@ function OptionInput({ option, onChange }) {
   if (choices?.includes(value) && choices.every((choice) => typeof choice === "string")) {
     return html`
       <select name=${path} onChange=${onInput}>
-        ${choices.map((name) => html`<option defaultSelected=${name === value}>${name}</option>`)}
+        ${choices.map((name) =>
+          html`<option value=${name} defaultSelected=${name === value}>${name}</option>`)}
       </select>`;
   }
   return html`
@@ -73,7 +74,7 @@ export function OptionsDialog({ session, onClose }) {
             <select name="bug" value=${planted ?? ""}
               onChange=${({ target }) => set("params.bug", target.value || null)}>
               <option value="">none</option>
-              ${bugs.map(({ name }) => html`<option>${name}</option>`)}
+              ${bugs.map(({ name }) => html`<option value=${name}>${name}</option>`)}
             </select>
           <//>`}
         <${Setting} name="seed" about="Decides all random choices, such as latencies and timeouts.">

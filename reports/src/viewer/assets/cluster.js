@@ -52,6 +52,7 @@ function Host({ host, place, phase, badge, side, onPick }) {
   const isDown = phase.style === "down";
   const text = describePhase(phase) || (badge?.text ?? "");
   const tone = isDown ? undefined : phase.term ? Number(phase.term) : badge?.tone;
+  const fontSize = Math.min(clamp(0.52 * radius, 9.5, 17), (2.6 * radius) / host.name.length);
   const corner = 0.74 * radius;
   const scale = `scale(${clamp(radius / 26, 0.7, 1.15)})`;
   return html`
@@ -60,7 +61,7 @@ function Host({ host, place, phase, badge, side, onPick }) {
       label=${[host.name, text, side && `side ${side}`].filter(Boolean).join(", ")}
       onPick=${onPick}>
       <circle class="body" r=${radius} />
-      <text class="host-name" dy="0.35em" font-size=${clamp(0.52 * radius, 8.5, 17)}>
+      <text class="host-name" dy="0.35em" font-size=${fontSize}>
         ${host.name}
       </text>
       ${letters > 0 && html`

@@ -81,7 +81,7 @@ function Tools({ run, event, view, change, camera, matches, select }) {
       <select id="kind" aria-label="Filter by kind"
         onChange=${({ target }) => change({ kind: target.value })}>
         <option value="">All kinds</option>
-        ${kinds.map((kind) => html`<option key=${kind}>${kind}</option>`)}
+        ${kinds.map((kind) => html`<option value=${kind}>${kind}</option>`)}
       </select>
       <input id="search" type="search" aria-label="Search events" placeholder="Search, then Enter"
         ref=${search} onInput=${({ target }) => change({ search: target.value })}

@@ -143,11 +143,11 @@ impl Browser {
 
     #[track_caller]
     pub fn wait_for(&mut self, condition: &str) {
-        for _ in 0..1500 {
+        for attempt in 0..500 {
             if self.eval(&format!("Boolean({condition})")) == true {
                 return;
             }
-            std::thread::sleep(Duration::from_millis(20));
+            std::thread::sleep(Duration::from_millis((10 + 10 * attempt).min(250)));
         }
         panic!("never true: {condition}");
     }

@@ -168,7 +168,9 @@ fn search_and_filter(browser: &mut Browser) {
     browser.eval("$('#kind').focus()");
     browser.press("v");
     browser.press("Escape");
-    assert!((1..arrows / 2).contains(&browser.texts("#diagram .arrow").len()));
+    assert_eq!(browser.eval("$('#kind').value"), "vote");
+    let votes = browser.texts("#diagram .arrow").len();
+    assert!((1..arrows / 2).contains(&votes), "{votes} of {arrows}");
     browser.click("#matches");
     assert_shows(browser, "#event", "receives vote (");
 }

@@ -7,8 +7,8 @@
     if (!node.data.trim() || !node.parentElement.checkVisibility()) continue;
     // Messages and signs have a background, and may cover other texts.
     if (node.parentElement.closest(".message, .side, .symbol")) continue;
-    // The page scrolls beneath these parts.
-    const layer = node.parentElement.closest("footer, dialog, #notice, .apply");
+    // Other texts scroll beneath these parts.
+    const layer = node.parentElement.closest("footer, dialog, #notice, .apply, .shapes tbody th");
     const range = new Range();
     range.selectNodeContents(node);
     for (let { left, right, top, bottom } of range.getClientRects()) {

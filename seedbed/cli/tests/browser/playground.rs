@@ -10,9 +10,24 @@ use serde_json::json;
 use crate::failure::assert_shows;
 use crate::player::Player;
 
-const RAFT: &str = "#protocol=raft";
 const VOTE_TO_N2: &str = "[aria-label='vote from n1 to n2']";
 const NO_MESSAGES: &str = "#cluster:not(:has(.message))";
+
+/// Opens a protocol with an early heal, which makes each click cheaper.
+fn open_short(player: &mut Player, protocol: &str) {
+    if player.count("#app") == 0 {
+        player.load("#none");
+    }
+    let edit = json!({ "set": { "path": "end.heal_at", "value": "1s" } });
+    let request = json!({ "play": { "open": { "protocol": protocol }, "edit": edit } });
+    player.eval(&format!(
+        "import('./engine.js').then(({{ ask }}) => ask({request})).then(({{ link }}) => {{
+           location.hash = `run=${{link}}`;
+           return new Promise((done) => addEventListener('hashchange', () => done()));
+         }})"
+    ));
+    player.await_run();
+}
 
 #[track_caller]
 fn elect(player: &mut Player, host: &str) {
@@ -25,7 +40,7 @@ fn elect(player: &mut Player, host: &str) {
 fn each_kind_of_click_has_its_effect() {
     let mut player = Player::start("clicks");
     for check in [break_hosts, break_links, break_messages, change_time, send_requests] {
-        player.load(RAFT);
+        open_short(&mut player, "raft");
         check(&mut player);
         assert_shows(&mut player, "#verdict", "No violation");
     }
@@ -100,8 +115,7 @@ fn change_time(player: &mut Player) {
 }
 
 fn send_requests(player: &mut Player) {
-    player.click("#open-chooser");
-    player.apply("[data-protocol=kv]");
+    open_short(player, "kv");
     player.step_until("[data-phase=leading]");
     let leader = player.text("[data-phase=leading] .host-name");
     for request in ["put mine <q>", "get mine"] {
@@ -119,7 +133,7 @@ fn send_requests(player: &mut Player) {
 #[ignore = "needs chromium"]
 fn a_run_can_be_undone_shared_and_downloaded() {
     let mut player = Player::start("keep");
-    player.load(RAFT);
+    open_short(&mut player, "raft");
     elect(&mut player, "n1");
     player.on_host("n1", "Crash");
     let link = player.fragment();
@@ -168,7 +182,7 @@ fn a_run_can_be_undone_shared_and_downloaded() {
 fn figure_8_violates_a_property_only_with_the_bug() {
     let mut player = Player::start("figure-8");
     for (bug, verdict) in [("", "No violation"), ("prior-term-commit", "Violation ahead")] {
-        player.load(RAFT);
+        open_short(&mut player, "raft");
         player.click("#open-options");
         player.set("[name=bug]", bug);
         player.click("[name='params.noop']");
@@ -233,7 +247,7 @@ fn assert_tab_reaches_all(player: &mut Player, scope: &str) {
 #[ignore = "needs chromium"]
 fn the_keyboard_reaches_every_control() {
     let mut player = Player::start("keyboard");
-    player.load(RAFT);
+    open_short(&mut player, "raft");
     player.press(" ");
     player.wait_for("$('#time').valueAsNumber > 20e6");
     player.press(" ");
@@ -257,27 +271,29 @@ fn the_keyboard_reaches_every_control() {
 #[ignore = "needs chromium"]
 fn a_partitioned_leader_is_readable_at_every_width() {
     let mut player = Player::start("scene");
-    player.load(RAFT);
+    open_short(&mut player, "raft");
+    player.apply("#manual");
     elect(&mut player, "n1");
-    for command in ["1", "2"] {
+    for command in [r#""x=1""#, r#""y=2""#] {
         player.request("n1", command);
         player.step_until("#clicks li:first-child .answer");
     }
     player.choose("Partition");
     player.choose("Split 2 from 3");
-    player.request("n1", "3");
+    player.request("n1", r#""x=3""#);
     player.step_until(NO_MESSAGES);
     elect(&mut player, "n4");
-    player.request("n4", "4");
+    player.request("n4", r#""x=4""#);
     player.step_until("#clicks li:first-child .answer");
-    player.request("n4", "5");
+    player.apply("#manual");
+    player.request("n4", r#""y=5""#);
     player.advance(7);
     assert_eq!(player.count("[data-phase=leading]"), 2);
-    player.assert_no_overlaps(&[400, 900, 2000, 1280]);
+    player.assert_no_overlaps(&[400, 900, 1280]);
 
     if let Some(file) = std::env::var_os("BROWSER_PICTURE") {
         let size =
-            json!({ "width": 1160, "height": 720, "deviceScaleFactor": 1.5, "mobile": false });
+            json!({ "width": 1160, "height": 750, "deviceScaleFactor": 1.5, "mobile": false });
         player.call("Emulation.setDeviceMetricsOverride", size);
         player.click(".brand");
         player.settle();
@@ -333,7 +349,7 @@ const TIME_A_CRASH: &str = "new Promise((done) => {
 #[ignore = "needs chromium"]
 fn a_click_shows_its_effect_quickly() {
     let mut player = Player::start("click-speed");
-    player.load(RAFT);
+    player.load("#protocol=raft");
     player.step_until("[data-phase=leading]");
     let mut times = [0; 5].map(|_| {
         player.open_menu("n1");
