@@ -13,7 +13,11 @@ fn start(name: &str) -> Page {
 #[track_caller]
 fn assert_state(page: &Page, expected: ChallengeState) {
     let (result, record) = (page.0.challenge().unwrap(), page.record());
-    assert_eq!(result.state, expected, "{}: {} {:?}", record.scenario, result.message, record.message);
+    assert_eq!(
+        result.state, expected,
+        "{}: {} {:?}",
+        record.scenario, result.message, record.message
+    );
 }
 
 fn solve(name: &str, mut page: Page) -> Page {
@@ -103,10 +107,12 @@ fn an_unknown_challenge_gets_the_nearest_name() {
 
 #[test]
 fn the_course_links_two_challenges_in_each_unit() {
-    let (_, table) = include_str!("../../../../docs/course/index.md").split_once("| unit |").unwrap();
+    let (_, table) =
+        include_str!("../../../../docs/course/index.md").split_once("| unit |").unwrap();
     let mut linked = 0;
     for row in table.lines().skip(2).take_while(|line| line.starts_with('|')) {
-        let is_of_unit = |challenge: &&Challenge| row.starts_with(&format!("| {} |", challenge.unit));
+        let is_of_unit =
+            |challenge: &&Challenge| row.starts_with(&format!("| {} |", challenge.unit));
         let challenges: Vec<_> = Challenge::all().iter().filter(is_of_unit).collect();
         assert_eq!(challenges.len(), 2, "{row}");
         for Challenge { name, title, .. } in challenges {
