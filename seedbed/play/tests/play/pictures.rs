@@ -104,7 +104,8 @@ fn each_family_draws_its_state() {
         ("dynamo", "ring", "n5"),
         ("kafka", "role and leader epoch", "leader"),
     ] {
-        let page = Page::of_protocol(protocol);
+        // With this seed, the clients start well before the heal.
+        let page = Page::of_protocol(protocol).edit(json!({ "seed": "9" })).unwrap();
         let shapes = || page.trace().pictures.iter().map(|change| &change.shape);
         let mut tiles = shapes().filter(|own| own.name == shape).flat_map(|own| &own.tiles);
         assert!(tiles.any(|(_, tile)| tile.text.starts_with(text)), "{protocol}");
