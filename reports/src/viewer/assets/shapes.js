@@ -55,9 +55,11 @@ export function Shapes({ hosts, selected }) {
     const groups = groupsOf(hosts, selected);
     const isCrowd = hosts.length > LINES_MAX;
     const badges = isCrowd ? [] : groups.filter(({ kind }) => kind === "badge");
-    const others = groups.filter((group) => !badges.includes(group));
+    // The panel may be short, so the logs come first.
+    const rows = groups.filter(({ kind }) => kind === "row");
+    const others = groups.filter((group) => !badges.includes(group) && !rows.includes(group));
     return html`<div class="shapes">
-      ${others.map((group) => html`<${Group} key=${group.id} group=${group} />`)}
+      ${[...rows, ...others].map((group) => html`<${Group} key=${group.id} group=${group} />`)}
       ${badges.length > 0 && html`<${Badges} groups=${badges} />`}
       ${groups.length === 0 && html`<p class="shape-hint">The hosts have no data yet.</p>`}
       <${Legend} groups=${groups} />
