@@ -149,17 +149,20 @@ function Message({ run, message, moment, layout: { places, isRing }, onPick }) {
   const age = (message.isLost ? Math.min(moment.time, end) : moment.time) - start;
   const share = handled >= 0 ? age / (end - start || 1) : Math.min(age / run.latency, 0.95);
   const point = pointBetween(places[from], places[to], share, isRing ? 7 : 0);
-  const transform = `${at(point)} scale(${isRing ? 1 : 0.55})`;
+  const transform = `${at(point)} scale(${isRing ? 1 : 0.8})`;
   if (!isInFlight(message, moment)) {
     return html`<path class="lost" data-tone=${sign.tone} transform=${transform} d=${CROSS} />`;
   }
+  // A grid has no lines for its links, so each message shows its own way.
+  const way = !isRing && line(pointBetween(places[from], places[to], 0), point);
   return html`
+    ${way && html`<path class="trail" data-tone=${sign.tone} d=${way} />`}
     <${Target} class=${message.isReply ? "message hollow" : "message"} data-tone=${sign.tone}
       label="${message.kind} from ${run.lanes[from].name} to ${run.lanes[to].name}"
       transform=${transform} subject=${{ message }} onPick=${onPick}>
       <circle class="reach" r="13" />
       <path d="M14 0L5.5 6.5A8.5 8.5 0 1 1 5.5-6.5z" transform="rotate(${point.angle})" />
-      ${isRing && html`<text dy="0.35em">${sign.letter}</text>`}
+      <text dy="0.35em">${sign.letter}</text>
     <//>`;
 }
 

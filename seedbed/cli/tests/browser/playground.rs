@@ -1,6 +1,7 @@
 //! The playground behind `seedbed play`.
 
 use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
 
 use base64::Engine;
@@ -310,29 +311,36 @@ fn every_protocol_opens_and_plays() {
     player.click("#open-chooser");
     let protocols = player.texts("[data-protocol] b");
     assert!(protocols.len() >= 40, "{protocols:?}");
-    player.press("Escape");
+    let mut failed = Vec::new();
     for protocol in protocols {
         println!("{protocol}");
-        player.click("#open-chooser");
-        player.apply(&format!("[data-protocol='{protocol}']"));
-        assert_eq!(player.text("#open-chooser"), protocol);
-        assert_shows(&mut player, "#verdict", "No violation");
-        player.eval("window.start = $('#time').valueAsNumber");
-        player.click("#play");
-        player.wait_for("$('#time').valueAsNumber > start");
-        player.click("#play");
-        // Some protocols are idle until they get a request.
-        player.open_menu("n1");
-        if player.count("#request") > 0 {
-            player.choose("Send");
-        } else {
-            player.press("Escape");
+        player.press("Escape");
+        if catch_unwind(AssertUnwindSafe(|| open_and_play(&mut player, &protocol))).is_err() {
+            failed.push(protocol);
         }
-        player.step_until(".message, .answer");
-        player.step_until("#picture :is(.shape, .fields span)");
-        player.assert_no_overlaps(&[400, 1280]);
     }
+    assert!(failed.is_empty(), "{failed:?}");
     player.assert_no_requests();
+}
+
+fn open_and_play(player: &mut Player, protocol: &str) {
+    player.click("#open-chooser");
+    player.apply(&format!("[data-protocol='{protocol}']"));
+    assert_eq!(player.text("#open-chooser"), protocol);
+    assert_shows(player, "#verdict", "No violation");
+    player.eval("window.start = $('#time').valueAsNumber");
+    player.click("#play");
+    player.wait_for("$('#time').valueAsNumber > start");
+    player.click("#play");
+    // Some protocols send no message until they get a request.
+    if player.count(".cluster-legend [data-tone]") == 0 {
+        player.on_host("n1", "Send");
+    } else {
+        player.set("#time", "0");
+    }
+    player.step_until(".message, .answer");
+    player.step_until("#picture :is(.shape, .fields p)");
+    player.assert_no_overlaps(&[400, 1280]);
 }
 
 /// Resolves to the milliseconds from a click on Crash until a frame shows the crashed host.
