@@ -12,6 +12,7 @@ const CLIENT_PITCH = 62;
 // `places` has the centre and radius of each lane that fits, by the lane's index.
 export function layOut(run, width, height) {
   const clients = run.lanes.filter((lane) => lane.isClient).slice(0, width / CLIENT_PITCH);
+  clients.sort((one, other) => one.name.localeCompare(other.name, "en", { numeric: true }));
   const isRing = run.hosts.length <= RING_MAX;
   // The row of clients is always reserved, so the first request does not move the hosts.
   const places = (isRing ? ring : grid)(run.hosts.length, width, height - CLIENT_ROW);

@@ -180,35 +180,52 @@ fn a_run_can_be_undone_shared_and_downloaded() {
 /// Follows the steps of `docs/guides/playground.md`.
 #[test]
 #[ignore = "needs chromium"]
-fn figure_8_violates_a_property_only_with_the_bug() {
+fn figure_8_overwrites_an_entry_of_a_majority() {
     let mut player = Player::start("figure-8");
-    for (bug, verdict) in [("", "No violation"), ("prior-term-commit", "Violation ahead")] {
-        open_short(&mut player, "raft");
-        player.click("#open-options");
-        player.set("[name=bug]", bug);
-        player.click("[name='params.noop']");
-        player.choose("Apply");
-        player.apply("#manual");
-        act_out_figure_8(&mut player);
-        assert_shows(&mut player, "#verdict", verdict);
-        assert_eq!(player.count("#cause"), 0);
-        player.set("#speed", "0.1");
-        player.click("#play");
-        player.wait_for("$('[data-host=n5][data-phase=leading]')");
-    }
-    player.wait_for("$('#cause')");
-    assert_eq!(player.text("#play"), "Play", "a violation stops time");
-    assert_shows(&mut player, "#verdict", "leader-completeness");
+    begin_figure_8(&mut player, "");
+    player.advance(150);
+    let terms = |player: &mut Player| -> String {
+        let entries = player.texts("[data-index='1'] .shape-tile");
+        entries.iter().filter_map(|entry| entry.chars().find(char::is_ascii_digit)).collect()
+    };
+    assert_eq!(terms(&mut player), "11112");
+    // (d) n5 returns.
+    act(&mut player, "n1", &["Crash"]);
+    act(&mut player, "n5", &["Restart", "Reconnect", "Fire election", "Fire election"]);
+    assert_eq!(terms(&mut player), "12222");
+    assert_shows(&mut player, "#verdict", "No violation");
 }
 
-/// Ends when n5 starts the election that it wins.
-fn act_out_figure_8(player: &mut Player) {
-    let act = |player: &mut Player, host: &str, labels: &[&str]| {
-        for label in labels {
-            player.on_host(host, label);
-            player.advance(150);
-        }
-    };
+#[test]
+#[ignore = "needs chromium"]
+fn figure_8_with_the_bug_stops_at_the_violation() {
+    let mut player = Player::start("figure-8-bug");
+    begin_figure_8(&mut player, "prior-term-commit");
+    assert_shows(&mut player, "#verdict", "Violation ahead");
+    assert_eq!(player.count("#cause"), 0);
+    player.set("#speed", "0.1");
+    player.click("#play");
+    player.wait_for("$('#cause')");
+    assert_eq!(player.text("#play"), "Play");
+    assert_shows(&mut player, "#cause", "an entry of term 1");
+}
+
+/// Lets the messages arrive after each click.
+fn act(player: &mut Player, host: &str, labels: &[&str]) {
+    for label in labels {
+        player.on_host(host, label);
+        player.advance(150);
+    }
+}
+
+/// Ends when n1 starts the election of part (c).
+fn begin_figure_8(player: &mut Player, bug: &str) {
+    open_short(player, "raft");
+    player.click("#open-options");
+    player.set("[name=bug]", bug);
+    player.click("[name='params.noop']");
+    player.choose("Apply");
+    player.apply("#manual");
     // (a) Only n2 gets the entry of n1.
     act(player, "n1", &["Fire election"]);
     player.open_menu("n1");
@@ -220,12 +237,8 @@ fn act_out_figure_8(player: &mut Player) {
     act(player, "n1", &["Crash"]);
     act(player, "n5", &["Fire election", "Isolate", "Send", "Crash"]);
     // (c) n1 copies its old entry to a majority.
-    act(player, "n1", &["Restart", "Reconnect", "Fire election", "Fire election"]);
-    assert_eq!(player.status("n1"), "n1, leader, term 3");
-    // (d) n5 returns.
-    act(player, "n1", &["Crash"]);
-    act(player, "n5", &["Restart", "Reconnect", "Fire election"]);
-    player.on_host("n5", "Fire election");
+    act(player, "n1", &["Restart", "Reconnect", "Fire election"]);
+    player.on_host("n1", "Fire election");
 }
 
 /// Presses Tab until every control in `scope` has had the focus.
