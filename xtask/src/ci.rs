@@ -102,6 +102,7 @@ fn test_programs(shell: &Shell) -> Result<()> {
     cargo::test(shell, "tokio", &[], &["--ignored"])?;
     cargo::test(shell, "conformance", &[], &["--ignored", "--skip", "::real_ext4"])?;
     cargo::test(shell, "programs", &[], &["--ignored"])?;
+    cargo::test(shell, "play_server", &[], &["--ignored"])?;
     cargo::test(shell, "docs", &["automation"], &["--ignored", "--exact"])
 }
 

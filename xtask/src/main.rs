@@ -17,6 +17,7 @@ mod template;
 mod tools;
 mod traces;
 mod usage;
+mod wasm;
 
 use std::path::{Path, PathBuf};
 use std::{env, process};
@@ -56,7 +57,7 @@ enum Task {
     PlantedBugs(LinkedArgs),
     /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
     BugTable(LinkedArgs),
-    /// Builds docs/ as a site in target/site, and checks its links. Needs mdBook.
+    /// Builds docs/ and the playground as a site in target/site, and checks its links. Needs mdBook.
     Site,
     /// Checks the links of the API documentation that `cargo doc` wrote to target/doc/seedbed.
     ApiLinks,

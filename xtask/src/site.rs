@@ -1,4 +1,4 @@
-//! Builds `docs/` as a site with search and failure pages in `target/site`, and checks its links.
+//! Builds `docs/` with its failure pages and the playground in `target/site`, and checks all links.
 
 use std::path::Path;
 
@@ -10,12 +10,16 @@ use xshell::{Shell, cmd};
 use crate::links::{files_below, links_of};
 
 const STEP_THROUGH: &str = "Step through this run in your browser";
+const FRONT_PAGE: &str = r#"<!doctype html><title>seedbed</title>
+<meta http-equiv="refresh" content="0; url=docs/index.html">"#;
 
 pub fn build() -> Result<()> {
     let (root, shell) = (crate::root(), crate::shell()?);
     let site = root.join("target/site");
     shell.remove_path(&site)?;
     cmd!(shell, "mdbook build docs").run().context("install mdBook with `.ci/install mdbook`")?;
+    crate::wasm::build()?;
+    shell.write_file(site.join("index.html"), FRONT_PAGE)?;
     crate::cargo::build_seedbed(&shell)?;
     let files = shell.read_dir(site.join("docs"))?;
     let has_index = files.iter().any(|file| file.to_string_lossy().contains("searchindex"));

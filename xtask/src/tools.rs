@@ -60,6 +60,7 @@ pub const ROCKSDB: Tool = file("rocksdb", "lib/librocksdb.so.11");
 pub const RUBY: Tool = program("ruby");
 pub const RUST_AARCH64: Tool = file("rust-aarch64", "bin/cargo");
 pub const RUST_MINIMUM: Tool = file("rust-minimum", "bin/cargo");
+pub const RUST_WASM: Tool = file("rust-wasm", "bin/cargo");
 pub const SLURM: Tool = program("sbatch");
 pub const SQLITE: Tool = python("python3", "import sqlite3");
 pub const STRACE: Tool = file("strace", "/usr/bin/strace");

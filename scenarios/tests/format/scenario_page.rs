@@ -36,6 +36,8 @@ fn link(definition: &str) -> String {
     static FAULTS: LazyLock<String> = LazyLock::new(faults_page);
     if definition == "Step" {
         "[step](scripts.md)".to_owned()
+    } else if definition == "TimedAction" {
+        "[action](actions.md)".to_owned()
     } else if FAULTS.contains(&format!("\n### {}\n", heading_of(definition))) {
         link_to(definition).replace("(#", "(faults.md#")
     } else {

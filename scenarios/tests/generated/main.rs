@@ -90,6 +90,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.generate", "`tests/run/templates.rs` covers it"),
     ("Scenario.generate_without", "it needs `generate`"),
     ("Scenario.optional_workloads", "`tests/run/evidence.rs` covers it"),
+    ("Scenario.actions", "the tests of the playground cover it"),
     ("Scenario.known", "the tests of the command line cover it"),
     ("Crash.only", "the tests of programs cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),
@@ -104,12 +105,17 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
 /// scenarios cover them.
 const INPUT_DEFINITIONS: [&str; 4] = ["Input", "RandomText", "Numbers", "Blank"];
 
+/// Most actions need a message or timer of the run. The tests of the playground cover them.
+const ACTION_DEFINITIONS: [&str; 6] =
+    ["TimedAction", "ManualAction", "ChosenMessage", "FireTimer", "HoldTimers", "ManualRequest"];
+
 /// Whether a form is exempt from coverage.
 fn is_exempt(form: &str) -> bool {
     let (owner, _) = form.split_once([':', '.']).unwrap_or((form, ""));
     // The generator builds single-key objects, such as faults, without `$comment`.
     form.ends_with(".$comment")
         || ["MeasurePart", "GeneratedFields", "GeneratedField", "KnownBug"].contains(&owner)
+        || ACTION_DEFINITIONS.contains(&owner)
         || INPUT_DEFINITIONS.contains(&owner)
         || EXEMPT_FORMS.iter().any(|(uncovered, _)| *uncovered == form)
 }

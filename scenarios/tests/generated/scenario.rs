@@ -30,9 +30,10 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 13] = [
+const FIXED: [&str; 14] = [
     "$schema",
     "$comment",
+    "actions",
     "extends",
     "generate",
     "generate_without",

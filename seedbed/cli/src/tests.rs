@@ -58,7 +58,7 @@ fn each_command_has_all_flags_of_its_groups() {
     let many_runs = "sweep,maelstrom test,maelstrom glomers,grade";
     let commands = commands_below(&program());
     for (flags, names) in [
-        ("seed protocol program set", "run,replay,explain,shrink,export,report"),
+        ("seed protocol program set", "run,play,replay,explain,shrink,export,report"),
         ("seeds seed-from for jobs fail-fast junit out overwrite", many_runs),
         ("jobs", "run,replay,explain,shrink"),
         ("junit", "merge,check-history"),

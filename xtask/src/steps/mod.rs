@@ -91,6 +91,15 @@ pub enum Step {
     PageSpeed,
     /// Opens and plays every built-in protocol in the playground, in a browser.
     Playground,
+    /// Makes clicks in every built-in protocol, and checks the prefixes of their histories.
+    Clicks,
+    /// Checks the recorded digests in WebAssembly, and the size of the static playground.
+    WasmDigests {
+        /// Checks only the scenarios whose name contains this text.
+        part: Option<String>,
+    },
+    /// Tests the static playground in a browser, and times a click.
+    WasmBrowser,
     /// Grades each planted mistake, and follows the handouts to full marks.
     Labs {
         /// Defaults to both.
@@ -195,6 +204,9 @@ impl Step {
             Step::Site => suites::test_site(shell),
             Step::Exports => suites::test_exports(shell),
             Step::Playground => suites::test_playground(shell),
+            Step::Clicks => crate::cargo::test(shell, "play", &["protocols::"], &["--ignored"]),
+            Step::WasmDigests { part } => crate::wasm::check_digests(shell, part.as_deref()),
+            Step::WasmBrowser => crate::wasm::test_in_browser(shell),
             Step::PageSpeed => suites::test_page_speed(shell),
             Step::Labs { language } => labs::check(shell, *language),
             Step::Adapters => adapters::check_crates(shell),

@@ -44,6 +44,7 @@ pub fn rows() -> Result<Vec<Row>> {
     };
     add("xtask/src/steps/packaging.rs", packaging_rows());
     add("xtask/src/steps/suites.rs", suite_rows());
+    add("xtask/src/wasm.rs", wasm_rows());
     add("xtask/src/steps/labs.rs", lab_rows());
     add("xtask/src/steps/adapters.rs", adapter_rows());
     add("xtask/src/steps/linux.rs", linux_rows());
@@ -109,10 +110,19 @@ fn suite_rows() -> Vec<Row> {
         ),
         row("chapter maelstrom", 3, &[DOCS, Files("docs/guides/maelstrom.md")], &[PYTHON]),
         row("chapter servers", 3, &[DOCS, Files("docs/guides/servers.md")], &[REDIS]),
-        row("site", 5, &site, &[MDBOOK, CHROMIUM]),
+        row("site", 15, &site, &[MDBOOK, CHROMIUM, RUST_WASM]),
+        row("clicks", 2, &[Test("play")], &[]),
         row("exports", 2, &[Test("export"), Files(".ci/mermaid")], &[NPM]),
         row("playground", 4, &[Test("browser")], &[CHROMIUM]),
         row("page-speed", 2, &[Test("browser")], &[CHROMIUM]),
+    ]
+}
+
+fn wasm_rows() -> Vec<Row> {
+    let with = |input| [Package("seedbed-play-wasm"), Files("xtask/bindgen/**"), input];
+    vec![
+        row("wasm-digests", 20, &with(Files(DIGESTS)), &[RUST_WASM, NODE]),
+        row("wasm-browser", 15, &with(Test("browser")), &[RUST_WASM, CHROMIUM, PYTHON]),
     ]
 }
 

@@ -17,21 +17,31 @@ pub struct Player {
     pub folder: PathBuf,
 }
 
+/// `seedbed play`, or a plain file server if `PLAYGROUND_SITE` names the folder of the static site.
+fn server_command() -> Command {
+    let Some(site) = std::env::var_os("PLAYGROUND_SITE") else {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
+        command.args(["play", "--port", "0", "--no-open"]);
+        return command;
+    };
+    let mut command = Command::new("python3");
+    command.args(["-u", "-m", "http.server", "0", "--bind", "127.0.0.1", "--directory"]);
+    command.arg(site).stderr(Stdio::null());
+    command
+}
+
 impl Player {
     /// Starts both in the scratch folder of this name.
     pub fn start(name: &str) -> Player {
         let folder = crate::scratch(name);
         let mut browser = Browser::start(&folder);
         browser.emulate("screen", "light");
-        let mut server = Command::new(env!("CARGO_BIN_EXE_seedbed"))
-            .args(["play", "--port", "0", "--no-open"])
-            .current_dir(&folder)
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let mut server =
+            server_command().current_dir(&folder).stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(server.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
-        Player { browser, server, address: line.trim().to_owned(), folder }
+        let address = line.trim().split(['(', ')']).find(|part| part.starts_with("http:"));
+        Player { browser, server, address: address.unwrap().to_owned(), folder }
     }
 
     /// Opens the page, paused. `fragment` is empty or starts with `#`.

@@ -14,10 +14,10 @@ use serde_json::{Value, json};
 
 use crate::{MS, Page, RUNNER, election_at, led_raft, on_host};
 
-const LOG: &str = "log: term and command";
+pub(crate) const LOG: &str = "log: term and command";
 
 /// The tiles of one shape after the changes.
-fn tiles(changes: &[ShapeChange], host: &str, name: &str) -> BTreeMap<String, Tile> {
+pub(crate) fn tiles(changes: &[ShapeChange], host: &str, name: &str) -> BTreeMap<String, Tile> {
     let mut tiles = BTreeMap::new();
     for change in changes {
         if change.host.to_string() == host && change.shape.name == name {
@@ -28,7 +28,7 @@ fn tiles(changes: &[ShapeChange], host: &str, name: &str) -> BTreeMap<String, Ti
     tiles
 }
 
-fn until(page: &Page, ms: u64) -> &[ShapeChange] {
+pub(crate) fn until(page: &Page, ms: u64) -> &[ShapeChange] {
     let trace = page.trace();
     let last = trace.lines.iter().rfind(|line| line.time_ns <= ms * MS).unwrap().event;
     &trace.pictures[..trace.pictures.partition_point(|change| change.event <= last)]

@@ -1,0 +1,33 @@
+# Publishes the documents and the playground. In the repository's settings, the source of Pages
+# must be "GitHub Actions".
+name: pages
+on:
+  push: { branches: [main] }
+  workflow_dispatch:
+permissions: { contents: read }
+concurrency: { group: pages }
+jobs:
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/install mdbook rust-wasm
+      - run: cargo xtask step wasm-digests quickstart
+      - run: cargo xtask site
+      - uses: actions/upload-pages-artifact@v3
+        with: { path: target/site }
+
+  deploy:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    permissions: { pages: write, id-token: write }
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@v4

@@ -1,0 +1,100 @@
+//! Every built-in protocol opens, takes clicks, and raises no false alarm.
+
+use std::panic::catch_unwind;
+
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::run::{RunOptions, Verdict};
+use serde_json::{Value, json};
+
+use crate::clicks::move_a_message;
+use crate::{MS, Page, RUNNER, ask, on_host};
+
+/// Tests all protocols, even after one has failed.
+fn for_each_protocol(test: fn(&str)) {
+    let names = RUNNER.registry.protocols().map(|(name, _)| name);
+    let failed: Vec<&str> = names.filter(|name| catch_unwind(|| test(name)).is_err()).collect();
+    assert!(failed.is_empty(), "{failed:?}");
+}
+
+#[track_caller]
+fn assert_no_alarm(page: &Page) {
+    let record = page.record();
+    let is_beyond = page.0.explained.output.actions.iter().any(|action| action.exceeds_contract);
+    let is_right =
+        record.verdict != Verdict::Fail || (is_beyond && !record.violates("node-panicked"));
+    assert!(is_right, "{}: {:?} {:?}", record.protocol, record.property, record.message);
+}
+
+#[test]
+fn each_start_passes_and_takes_its_examples_twice() {
+    let listed = ask(&json!("catalog"))["protocols"].as_array().unwrap().len();
+    assert_eq!(listed, RUNNER.registry.protocols().count());
+    for_each_protocol(|name| {
+        let answer = ask(&json!({ "play": { "open": { "protocol": name } } }));
+        assert_eq!(answer["verdict"], "pass", "{name}: {} {}", answer["error"], answer["message"]);
+        let examples = answer["examples"].as_array().unwrap();
+        assert_eq!(examples.is_empty(), RUNNER.catalog.protocols[name].service.is_none());
+        if examples.is_empty() {
+            return;
+        }
+        let page = Page::of_protocol(name);
+        let service = RUNNER.registry.protocol(name).unwrap().service();
+        let mut actions = Vec::new();
+        for text in examples.iter().chain(examples) {
+            let op = seedbed_play::parse_request(service, text.as_str().unwrap()).unwrap();
+            for host in page.0.unit.scenario.nodes.hosts().into_iter().take(12) {
+                let request = json!({ "to": format!("n{}", host.number), "op": op });
+                let at = format!("{}ms", 2000 + 30 * actions.len());
+                actions.push(json!({ "at": at, "do": { "request": request } }));
+            }
+        }
+        let mut file = page.0.session.scenario;
+        (file["actions"], file["end"]["heal_at"]) = (actions.into(), json!("7s"));
+        let page = Page::play(json!({ "file": file.to_string() }), Value::Null).unwrap();
+        assert_no_alarm(&page);
+        assert!(page.0.explained.output.actions.iter().any(|action| action.reply.is_some()));
+    });
+}
+
+#[test]
+fn clicks_keep_the_past_and_raise_no_false_alarm() {
+    for_each_protocol(|name| {
+        let start = Page::of_protocol(name);
+        assert_no_alarm(&start.click(1500 * MS, on_host("crash", "n1")));
+        assert_no_alarm(&start.click(3000 * MS, on_host("pause", "all")));
+        let mut timers = start.trace().timers.iter().rev();
+        let timer =
+            timers.find(|timer| timer.from_ns < 2000 * MS && timer.until_ns != Some(timer.from_ns));
+        if let Some(timer) = timer {
+            let fire = json!({ "host": format!("n{}", timer.host + 1), "timer": timer.name });
+            let page = start.click(timer.from_ns, json!({ "fire_timer": fire }));
+            assert_no_alarm(&page);
+            assert_eq!(page.plain_run().digest, page.record().digest);
+        }
+    });
+}
+
+#[test]
+#[ignore = "takes a minute; `cargo xtask step clicks` runs it"]
+fn each_protocol_has_a_message_that_moves() {
+    for_each_protocol(|name| move_a_message(&Page::of_protocol(name), 20 * MS, |_| true));
+}
+
+#[test]
+#[ignore = "takes a minute; `cargo xtask step clicks` runs it"]
+fn no_prefix_of_a_correct_history_fails() {
+    let catalog = ask(&json!("catalog"));
+    let names = catalog["scenarios"].as_array().unwrap().iter().filter_map(Value::as_str);
+    for name in names.filter(|name| name.ends_with("/quickstart")) {
+        let shorter = json!({ "set": { "path": "limits.events", "value": 100 } });
+        let mut unit = Page::play(json!({ "scenario": name }), shorter).unwrap().0.unit;
+        std::sync::Arc::make_mut(&mut unit.scenario).limits.events = u64::MAX;
+        for seed in 1..=6 {
+            let until_ns = Some(seed * 777 * MS);
+            let options =
+                RunOptions { until_ns, checks_growing_history: true, ..RunOptions::default() };
+            let record = RUNNER.run(&unit, seed, &options).record;
+            assert_ne!(record.verdict, Verdict::Fail, "{name} {seed}: {:?}", record.message);
+        }
+    }
+}
