@@ -3,12 +3,10 @@
 //! Plotters draws one dot per unit. The file averages four dots into one, which smooths the edges.
 //! It therefore has twice the nominal size, which suits high-density screens and print.
 
-use std::sync::Once;
-
 use ab_glyph::Font;
 use plotters::backend::BitMapBackend;
 use plotters::drawing::IntoDrawingArea;
-use plotters::style::{FontDesc, FontStyle, TextStyle, register_font};
+use plotters::style::{FontDesc, FontStyle, TextStyle};
 use plotters_backend::text_anchor::{HPos, Pos, VPos};
 use plotters_backend::{
     BackendColor, BackendCoord, BackendStyle, BackendTextStyle, DrawingBackend, DrawingErrorKind,
@@ -16,7 +14,7 @@ use plotters_backend::{
 
 use super::pen::{FONT_FAMILY, LINE_HEIGHT, UNITS_PER_PIXEL};
 use super::surface::{Area, Dash, Surface};
-use crate::font::{BOLD_FILE, PLAIN_FILE, UNITS_PER_EM, face, text_width};
+use crate::font::{UNITS_PER_EM, face, text_width};
 
 /// Bytes per dot: red, green and blue.
 const CHANNELS: usize = 3;
@@ -36,18 +34,31 @@ pub(super) struct BitmapSurface {
     height: u32,
 }
 
+/// Plotters lacks this step in WebAssembly, where seedbed draws no plots.
+#[cfg(not(target_family = "wasm"))]
+fn register_fonts() {
+    use std::sync::Once;
+
+    use plotters::style::register_font;
+
+    use crate::font::{BOLD_FILE, PLAIN_FILE};
+
+    static FONTS: Once = Once::new();
+    FONTS.call_once(|| {
+        for (weight, file) in [(FontStyle::Normal, PLAIN_FILE), (FontStyle::Bold, BOLD_FILE)] {
+            let registered = register_font(FONT_FAMILY, weight, file);
+            assert!(registered.is_ok(), "the embedded font is valid");
+        }
+    });
+}
+
 impl Surface for BitmapSurface {
     type Error = BitmapError;
     type Backend<'a> = BitmapLayer<'a>;
 
     fn blank(width: u32, height: u32) -> BitmapSurface {
-        static FONTS: Once = Once::new();
-        FONTS.call_once(|| {
-            for (weight, file) in [(FontStyle::Normal, PLAIN_FILE), (FontStyle::Bold, BOLD_FILE)] {
-                let registered = register_font(FONT_FAMILY, weight, file);
-                assert!(registered.is_ok(), "the embedded font is valid");
-            }
-        });
+        #[cfg(not(target_family = "wasm"))]
+        register_fonts();
         let (width, height) = (width * UNITS_PER_PIXEL, height * UNITS_PER_PIXEL);
         let dots = vec![0xff; width as usize * height as usize * CHANNELS];
         BitmapSurface { dots, width, height }

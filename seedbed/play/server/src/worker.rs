@@ -3,6 +3,8 @@
 //! A student's handler may loop forever, and a link may ask for all memory. The server then ends
 //! only that process. It gets the [`Launch`] and then each request as one line on stdin.
 
+#![expect(clippy::disallowed_methods, reason = "these threads only read pipes, outside any run")]
+
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{self, Child, Command, Stdio};
