@@ -1,5 +1,6 @@
 //! Builds the playground as a static site on WebAssembly, and tests that build.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -38,6 +39,7 @@ pub fn build() -> Result<PathBuf> {
             shell.copy_file(file, &site)?;
         }
     }
+    shell.write_file(site.join("library.json"), pack_library(&shell)?)?;
     let size = compressed_size(&shell, &site)?;
     println!("the playground has {size} bytes with gzip");
     ensure!(size <= DOWNLOAD_MAX, "the playground may have at most {DOWNLOAD_MAX} bytes");
@@ -53,6 +55,16 @@ fn compile() -> Result<PathBuf> {
         .run()
         .context(format!("this needs `rustup target add {TARGET}`, or `.ci/install rust-wasm`"))?;
     Ok(root().join(format!("target/wasm/{TARGET}/site/seedbed_play_wasm.wasm")))
+}
+
+/// The text of each built-in scenario by its path, as JSON.
+fn pack_library(shell: &Shell) -> Result<String> {
+    let (library, mut texts) = (root().join("scenarios/library"), BTreeMap::new());
+    for file in find_files(&library, "**/*.json")? {
+        let path = file.strip_prefix(&library)?.to_string_lossy().replace('\\', "/");
+        texts.insert(path, shell.read_file(&file)?);
+    }
+    Ok(serde_json::to_string(&texts)?)
 }
 
 fn compressed_size(shell: &Shell, folder: &Path) -> Result<usize> {

@@ -64,7 +64,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "seedbed/grader" => &["scenarios", "seedbed", "seedbed/commands", "seedbed/play/server"],
         "seedbed/play" => &["protocols/interface", "reports", "scenarios", "sim"],
         "seedbed/play/server" => &["scenarios", "seedbed/commands", "seedbed/play"],
-        "seedbed/play/wasm" => &["protocols/all", "scenarios", "scenarios/library", "seedbed/play"],
+        "seedbed/play/wasm" => &["protocols/all", "scenarios", "seedbed/play"],
         "seedbed" | "seedbed/cli" => return Some(!is_family(to) && to != "runtimes/tokio"),
         "seedbed/tests/cli" => &["seedbed"],
         "xtask/linked" => return Some(!is_family(to)),

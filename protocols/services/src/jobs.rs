@@ -263,7 +263,8 @@ impl<P: Programs> Service for Jobs<P> {
 
 impl<P: Programs> TestableService for Jobs<P> {
     const ABOUT: &'static str = "batch jobs over sets of files";
-    const EXAMPLES: &'static [&'static str] = &["run wc", "wait"];
+    const EXAMPLES: &'static [&'static str] =
+        &[r#"{"run": "wc", "output": "job-#-words"}"#, "wait"];
     const MAIN_MEASURES: &'static [&'static str] = &["job_time_ns"];
 
     fn workloads() -> Vec<WorkloadKind<Self>> {

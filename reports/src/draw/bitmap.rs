@@ -12,7 +12,7 @@ use plotters_backend::{
     BackendColor, BackendCoord, BackendStyle, BackendTextStyle, DrawingBackend, DrawingErrorKind,
 };
 
-use super::pen::{FONT_FAMILY, LINE_HEIGHT, UNITS_PER_PIXEL};
+use super::pen::{LINE_HEIGHT, UNITS_PER_PIXEL};
 use super::surface::{Area, Dash, Surface};
 use crate::font::{UNITS_PER_EM, face, text_width};
 
@@ -41,6 +41,7 @@ fn register_fonts() {
 
     use plotters::style::register_font;
 
+    use super::pen::FONT_FAMILY;
     use crate::font::{BOLD_FILE, PLAIN_FILE};
 
     static FONTS: Once = Once::new();

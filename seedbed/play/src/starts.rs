@@ -22,7 +22,10 @@ static STARTS: LazyLock<Vec<CalmStart>> = LazyLock::new(|| {
 });
 
 /// For another protocol, these fields come from its declarations.
-const GENERATED_FIELDS: [&str; 4] = ["nodes", "params", "workloads", "inputs"];
+const GENERATED_FIELDS: [&str; 6] = ["nodes", "params", "workloads", "inputs", "network", "zones"];
+
+/// With this seed, a slow client sends its first requests early.
+const SEED_WITH_CLIENTS: u64 = 9;
 
 fn listed(protocol: &str) -> Option<&'static CalmStart> {
     STARTS.iter().find(|start| start.protocols.iter().any(|name| name == protocol))
@@ -63,7 +66,8 @@ pub(crate) fn of_protocol(sandbox: &Sandbox, name: &str) -> Result<Session, Stri
         scenario[key] = value;
     }
     lengthen_settle(&mut scenario, sandbox);
-    Ok(Session::new(scenario, 0))
+    let seed = if scenario["workloads"].is_null() { 0 } else { SEED_WITH_CLIENTS };
+    Ok(Session::new(scenario, seed))
 }
 
 fn generated_fields(sandbox: &Sandbox, protocol: &str) -> Result<Map<String, Value>, String> {
@@ -71,6 +75,5 @@ fn generated_fields(sandbox: &Sandbox, protocol: &str) -> Result<Map<String, Val
         json!({ "format_version": 1, "name": "play", "protocol": protocol, "generate": true });
     let generated = sandbox.open_text(&file.to_string())?.scenario;
     let field = |key: &&str| Some(((*key).to_owned(), generated.get(key)?.clone()));
-    // The options suit the generated network, which may also have the transport that they need.
-    Ok(GENERATED_FIELDS.iter().chain(&["network", "zones"]).filter_map(field).collect())
+    Ok(GENERATED_FIELDS.iter().filter_map(field).collect())
 }

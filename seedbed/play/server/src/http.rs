@@ -1,6 +1,6 @@
 //! Serves the embedded page and its requests, to that page only.
 
-use std::io::{self, Cursor, Read};
+use std::io::{self, Cursor, Read, Write};
 use std::net::{Ipv4Addr, TcpListener};
 use std::thread;
 
@@ -43,11 +43,23 @@ impl PageServer {
                 scope.spawn(move || {
                     let reply = route(&mut request, answer);
                     // The browser may have left the page.
-                    let _ = request.respond(reply);
+                    let _ = respond_and_close(request, reply);
                 });
             }
         });
     }
+}
+
+/// Asks the browser to close the connection. After a burst of connections, `tiny_http` may not read
+/// one of them until another has closed. It also ignores a `Connection` header of a response.
+fn respond_and_close(request: Request, reply: Reply) -> io::Result<()> {
+    let mut bytes = Vec::new();
+    reply.raw_print(&mut bytes, request.http_version().clone(), &[], false, None)?;
+    let headers = bytes.iter().position(|byte| *byte == b'\n').expect("a status line") + 1;
+    bytes.splice(headers..headers, *b"Connection: close\r\n");
+    let mut writer = request.into_writer();
+    writer.write_all(&bytes)?;
+    writer.flush()
 }
 
 fn header<'a>(request: &'a Request, name: &'static str) -> Option<&'a str> {

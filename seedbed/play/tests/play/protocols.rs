@@ -26,58 +26,69 @@ fn assert_no_alarm(page: &Page) {
 }
 
 #[test]
-fn each_start_passes_and_takes_its_examples_twice() {
-    let listed = ask(&json!("catalog"))["protocols"].as_array().unwrap().len();
-    assert_eq!(listed, RUNNER.registry.protocols().count());
-    for_each_protocol(|name| {
-        let answer = ask(&json!({ "play": { "open": { "protocol": name } } }));
-        assert_eq!(answer["verdict"], "pass", "{name}: {} {}", answer["error"], answer["message"]);
-        let examples = answer["examples"].as_array().unwrap();
-        assert_eq!(examples.is_empty(), RUNNER.catalog.protocols[name].service.is_none());
-        if examples.is_empty() {
-            return;
-        }
-        let page = Page::of_protocol(name);
-        let service = RUNNER.registry.protocol(name).unwrap().service();
-        let mut actions = Vec::new();
-        for text in examples.iter().chain(examples) {
-            let op = seedbed_play::parse_request(service, text.as_str().unwrap()).unwrap();
-            for host in page.0.unit.scenario.nodes.hosts().into_iter().take(12) {
-                let request = json!({ "to": format!("n{}", host.number), "op": op });
-                let at = format!("{}ms", 2000 + 30 * actions.len());
-                actions.push(json!({ "at": at, "do": { "request": request } }));
-            }
-        }
-        let mut file = page.0.session.scenario;
-        (file["actions"], file["end"]["heal_at"]) = (actions.into(), json!("7s"));
-        let page = Page::play(json!({ "file": file.to_string() }), Value::Null).unwrap();
-        assert_no_alarm(&page);
-        assert!(page.0.explained.output.actions.iter().any(|action| action.reply.is_some()));
-    });
+fn small_protocols_take_requests_and_clicks() {
+    for name in ["directory", "mapreduce", "paxos", "swim", "two-phase-commit"] {
+        send_each_example_twice(name);
+        break_hosts_and_timers(name);
+    }
 }
 
 #[test]
-fn clicks_keep_the_past_and_raise_no_false_alarm() {
-    for_each_protocol(|name| {
-        let start = Page::of_protocol(name);
-        assert_no_alarm(&start.click(1500 * MS, on_host("crash", "n1")));
-        assert_no_alarm(&start.click(3000 * MS, on_host("pause", "all")));
-        let mut timers = start.trace().timers.iter().rev();
-        let timer =
-            timers.find(|timer| timer.from_ns < 2000 * MS && timer.until_ns != Some(timer.from_ns));
-        if let Some(timer) = timer {
-            let fire = json!({ "host": format!("n{}", timer.host + 1), "timer": timer.name });
-            let page = start.click(timer.from_ns, json!({ "fire_timer": fire }));
-            assert_no_alarm(&page);
-            assert_eq!(page.plain_run().digest, page.record().digest);
+#[ignore = "takes a minute; `cargo xtask step clicks` runs it"]
+fn each_protocol_takes_requests_and_clicks() {
+    let listed = ask(&json!("catalog"))["protocols"].as_array().unwrap().len();
+    assert_eq!(listed, RUNNER.registry.protocols().count());
+    for_each_protocol(send_each_example_twice);
+    for_each_protocol(break_hosts_and_timers);
+}
+
+fn send_each_example_twice(name: &str) {
+    let answer = ask(&json!({ "play": { "open": { "protocol": name } } }));
+    assert_eq!(answer["verdict"], "pass", "{name}: {} {}", answer["error"], answer["message"]);
+    let examples = answer["examples"].as_array().unwrap();
+    assert_eq!(examples.is_empty(), RUNNER.catalog.protocols[name].service.is_none());
+    if examples.is_empty() {
+        return;
+    }
+    let page = Page::of_protocol(name);
+    let service = RUNNER.registry.protocol(name).unwrap().service();
+    let mut actions = Vec::new();
+    for text in examples.iter().chain(examples) {
+        let op = seedbed_play::parse_request(service, text.as_str().unwrap()).unwrap();
+        for host in page.0.unit.scenario.nodes.hosts().into_iter().take(12) {
+            let request = json!({ "to": format!("n{}", host.number), "op": op });
+            let at = format!("{}ms", 2000 + 30 * actions.len());
+            actions.push(json!({ "at": at, "do": { "request": request } }));
         }
-    });
+    }
+    let mut file = page.0.session.scenario;
+    (file["actions"], file["end"]["heal_at"]) = (actions.into(), json!("7s"));
+    let page = Page::play(json!({ "file": file.to_string() }), Value::Null).unwrap();
+    assert_no_alarm(&page);
+    assert!(page.0.explained.output.actions.iter().any(|action| action.reply.is_some()));
+}
+
+fn break_hosts_and_timers(name: &str) {
+    let start = Page::of_protocol(name);
+    assert_no_alarm(&start.click(1500 * MS, on_host("crash", "n1")));
+    assert_no_alarm(&start.click(3000 * MS, on_host("pause", "all")));
+    let mut timers = start.trace().timers.iter().rev();
+    let timer =
+        timers.find(|timer| timer.from_ns < 2000 * MS && timer.until_ns != Some(timer.from_ns));
+    if let Some(timer) = timer {
+        let fire = json!({ "host": format!("n{}", timer.host + 1), "timer": timer.name });
+        let page = start.click(timer.from_ns, json!({ "fire_timer": fire }));
+        assert_no_alarm(&page);
+        assert_eq!(page.plain_run().digest, page.record().digest);
+    }
 }
 
 #[test]
 #[ignore = "takes a minute; `cargo xtask step clicks` runs it"]
 fn each_protocol_has_a_message_that_moves() {
-    for_each_protocol(|name| move_a_message(&Page::of_protocol(name), 20 * MS, |_| true));
+    for_each_protocol(|name| {
+        move_a_message(&Page::of_protocol(name), 10 * MS, |message| message.number.is_some())
+    });
 }
 
 #[test]

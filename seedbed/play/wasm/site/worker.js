@@ -1,8 +1,18 @@
 // Runs the simulator outside the thread of the page. `cargo xtask site` generates `seedbed.js`.
 
-import init, { answer } from "./seedbed.js";
+import init, { add_library_file, answer } from "./seedbed.js";
 
-const loaded = init({ module_or_path: new URL("seedbed_bg.wasm", import.meta.url) });
+async function load() {
+  const [library] = await Promise.all([
+    fetch("library.json").then((response) => response.json()),
+    init({ module_or_path: "seedbed_bg.wasm" }),
+  ]);
+  for (const [path, text] of Object.entries(library)) {
+    add_library_file(path, new TextEncoder().encode(text));
+  }
+}
+
+const loaded = load();
 
 let panic;
 self.reportPanic = (message) => {

@@ -2,7 +2,8 @@
 
 #![cfg(target_family = "wasm")]
 
-use std::sync::LazyLock;
+use std::path::Path;
+use std::sync::{LazyLock, Mutex};
 
 use seedbed_play::{Launch, Playground};
 use seedbed_scenarios::Registry;
@@ -12,11 +13,14 @@ use seedbed_scenarios::load::library::Library;
 use seedbed_scenarios::run::RunOptions;
 use wasm_bindgen::prelude::wasm_bindgen;
 
+static LIBRARY: Mutex<Vec<(&Path, &[u8])>> = Mutex::new(Vec::new());
+
 static RUNNER: LazyLock<RegistryRunner> = LazyLock::new(|| {
     // WebAssembly cannot unwind, so a panic ends the instance. Only the hook sees its message.
     std::panic::set_hook(Box::new(|panic| report_panic(&panic.to_string())));
     let registry = Registry::from_iter(seedbed_protocols::standard());
-    RegistryRunner::new(registry.with_library(Library::new(seedbed_library::files())))
+    let files = LIBRARY.lock().expect("a panic ends the instance").clone();
+    RegistryRunner::new(registry.with_library(Library::new(files)))
 });
 
 static PLAYGROUND: LazyLock<Playground> =
@@ -26,6 +30,14 @@ static PLAYGROUND: LazyLock<Playground> =
 extern "C" {
     #[wasm_bindgen(js_name = reportPanic)]
     fn report_panic(message: &str);
+}
+
+/// Adds a built-in file, before the first run. The module does not embed the library, because the
+/// books that MapReduce reads would add a megabyte to each visit.
+#[wasm_bindgen]
+pub fn add_library_file(path: String, bytes: Vec<u8>) {
+    let file = (Path::new(&*path.leak()), &*bytes.leak());
+    LIBRARY.lock().expect("a panic ends the instance").push(file);
 }
 
 /// See [`Playground::answer`].
