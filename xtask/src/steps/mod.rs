@@ -87,7 +87,7 @@ pub enum Step {
     Site,
     /// Reads exported diagrams with Mermaid's parser.
     Exports,
-    /// Times the failure page of a long run in a browser.
+    /// Times the failure page of a long run, and a click in the playground, in a browser.
     PageSpeed,
     /// Opens and plays every built-in protocol in the playground, in a browser.
     Playground,

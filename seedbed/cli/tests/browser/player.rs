@@ -127,7 +127,7 @@ impl Player {
         let is_found = self.eval(&format!(
             "(async () => {{
                const find = (selector) => document.querySelector(selector);
-               for (let step = 0; step < 1000 && !find({selector:?}); step++) {{
+               for (let step = 0; step < 5000 && !find({selector:?}); step++) {{
                  await find('#step').click();
                }}
                return Boolean(find({selector:?}));
