@@ -282,6 +282,8 @@ fn long_runs_open_and_redraw_quickly() {
     browser.call("Performance.enable", json!({}));
     let mut is_fast = true;
     for (end, events) in [("end.heal_at=15s", 10_000), ("end.heal_at=260s", 200_000)] {
+        // In one folder, the second failure would get another file name.
+        let folder = scratch(&format!("speed-{events}"));
         let page =
             fail(&folder, "raft/bugs/index-from-zero", "0", &["--set", "faults=[]", "--set", end]);
         open(&mut browser, &page, "");
