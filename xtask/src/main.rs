@@ -57,7 +57,7 @@ enum Task {
     PlantedBugs(LinkedArgs),
     /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
     BugTable(LinkedArgs),
-    /// Builds docs/ and the playground as a site in target/site, and checks its links. Needs mdBook.
+    /// Builds docs/ and the playground in target/site, and checks the links. Needs mdBook.
     Site,
     /// Checks the links of the API documentation that `cargo doc` wrote to target/doc/seedbed.
     ApiLinks,

@@ -131,7 +131,8 @@ fn a_click_without_effect_is_refused() {
 #[test]
 fn a_click_extends_a_run_with_random_faults_or_priorities() {
     let random = json!({
-        "from": "2800ms", "until": "3s", "kinds": ["crash"], "times": [30, 30], "for": ["1ms", "5ms"],
+        "from": "2800ms", "until": "3s", "kinds": ["crash"], "times": [30, 30],
+        "for": ["1ms", "5ms"],
     });
     let calm = Page::of_protocol("kv");
     let stormy = calm.set("faults", json!([{ "random": random }]));
