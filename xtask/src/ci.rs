@@ -102,11 +102,17 @@ fn test_programs(shell: &Shell) -> Result<()> {
     cargo::test(shell, "tokio", &[], &["--ignored"])?;
     cargo::test(shell, "conformance", &[], &["--ignored", "--skip", "::real_ext4"])?;
     cargo::test(shell, "programs", &[], &["--ignored"])?;
+    cargo::test(shell, "play_server", &[], &["--ignored"])?;
     cargo::test(shell, "docs", &["automation"], &["--ignored", "--exact"])
 }
 
 fn test_pages(shell: &Shell) -> Result<()> {
-    cargo::test(shell, "browser", &[], &["--ignored", "--skip", "site::"])
+    cargo::test(
+        shell,
+        "browser",
+        &[],
+        &["--ignored", "--skip", "site::", "--skip", "every_protocol"],
+    )
 }
 
 fn test_workspace(shell: &Shell) -> Result<()> {

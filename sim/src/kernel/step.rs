@@ -307,6 +307,9 @@ impl Kernel {
             }
             RawEffect::CancelTimer { timer } => {
                 self.core.hosts[id.index()].timers[timer as usize].armed = false;
+                if let Some(tracer) = &mut self.core.tracer {
+                    tracer.timer_cancelled(id, timer, self.core.now);
+                }
             }
             RawEffect::Work { timer, digest, time } => {
                 let takes = self.time_for_work(id, time);
@@ -448,6 +451,10 @@ impl Kernel {
     /// The timer must be due and its host ready.
     fn fire_timer(&mut self, slot: u32, id: NodeId, entry: u32) {
         self.core.internals.remove(slot);
+        if self.manual.is_some() && self.is_timer_held(id, entry) {
+            self.core.hosts[id.index()].timers[entry as usize].ticket = None;
+            return;
+        }
         let timer = &mut self.core.hosts[id.index()].timers[entry as usize];
         timer.armed = false;
         timer.ticket = None;

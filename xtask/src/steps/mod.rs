@@ -87,8 +87,19 @@ pub enum Step {
     Site,
     /// Reads exported diagrams with Mermaid's parser.
     Exports,
-    /// Times the failure page of a long run in a browser.
+    /// Times the failure page of a long run, and a click in the playground, in a browser.
     PageSpeed,
+    /// Opens and plays every built-in protocol in the playground, in a browser.
+    Playground,
+    /// Makes clicks in every built-in protocol, and checks the prefixes of their histories.
+    Clicks,
+    /// Checks the recorded digests in WebAssembly, and the size of the static playground.
+    WasmDigests {
+        /// Checks only the scenarios whose name contains this text.
+        part: Option<String>,
+    },
+    /// Tests the static playground in a browser, and times a click.
+    WasmBrowser,
     /// Grades each planted mistake, and follows the handouts to full marks.
     Labs {
         /// Defaults to both.
@@ -194,6 +205,10 @@ impl Step {
             Step::Tutorial => suites::test_tutorial(shell),
             Step::Site => suites::test_site(shell),
             Step::Exports => suites::test_exports(shell),
+            Step::Playground => suites::test_playground(shell),
+            Step::Clicks => crate::cargo::test(shell, "play", &["protocols::"], &["--ignored"]),
+            Step::WasmDigests { part } => crate::wasm::check_digests(shell, part.as_deref()),
+            Step::WasmBrowser => crate::wasm::test_in_browser(shell),
             Step::PageSpeed => suites::test_page_speed(shell),
             Step::Labs { language } => labs::check(shell, *language),
             Step::Adapters => adapters::check_crates(shell),

@@ -4,7 +4,7 @@
 use std::fmt;
 
 use seedbed_checkers::{HistoryError, Verdict};
-use seedbed_interface::{AnyService, Declaration, OptionsError};
+use seedbed_interface::{AnyService, Declaration, OptionsError, Picture};
 use seedbed_sim::{ClientConfig, ClientRecord, Node, NodeId, Service, Target, Workload};
 use serde_json::Value;
 
@@ -97,6 +97,10 @@ pub trait TestableService: Service + Sized {
     const ABOUT: &'static str = "";
     /// The default of [`Protocol::MAIN_MEASURES`]. These two measures apply to any service.
     const MAIN_MEASURES: &'static [&'static str] = &["longest_silence_ns", "latency_p50_ns"];
+    /// The requests that the playground suggests, as JSON for [`TestableService::parse_op`]. Words
+    /// are short for it: `put x 1` means `{"put": ["x", 1]}`, and a number may stand for a string.
+    /// Each `#` becomes a new number. By default, the playground samples the workloads.
+    const EXAMPLES: &'static [&'static str] = &[];
 
     /// The type-erased service, for the registry. Only `compile_once!` overrides it.
     #[doc(hidden)]
@@ -177,6 +181,12 @@ pub trait TestableService: Service + Sized {
     /// The measures computed from the client history.
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
         Vec::new()
+    }
+
+    /// Adds a delivered item to the picture of its host, which is empty after each boot. This is
+    /// the default for protocols without a [`Protocol::view`].
+    fn view(item: &Self::Item, picture: &mut Picture) {
+        let _ = (item, picture);
     }
 
     /// Returns the commit index (from 1) and the operation of a delivered item. The operation has

@@ -46,8 +46,8 @@ use std::fmt;
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::units::{Nanos, Rate};
 use seedbed_common::{
-    Call, CheckKind, OptionsError, Properties, Protocol, TestableService, WorkloadKind,
-    WorkloadPlan, client_config, compile_once, options, parse_options, service,
+    Call, CheckKind, OptionsError, Picture, Properties, Protocol, ShapeKind, TestableService, Tile,
+    WorkloadKind, WorkloadPlan, client_config, compile_once, options, parse_options, service,
 };
 use seedbed_sim::{
     ClientView, Invariant, InvariantError, InvariantResult, Next, Node, NodeId, Observation,
@@ -130,6 +130,7 @@ impl Workload<Consensus> for Proposals {
 
 impl TestableService for Consensus {
     const ABOUT: &'static str = "agreement on one value per instance";
+    const EXAMPLES: &'static [&'static str] = &["#", r#"{"instance": 2, "value": #}"#];
 
     compile_once!();
 
@@ -169,6 +170,11 @@ impl TestableService for Consensus {
         competing["rate"] = Json::Null;
         let proposals = one_of([paced.clone(), paced, competing]);
         Declaration::new().workloads(json!([{ "proposals": proposals }])).checks(["promised"])
+    }
+
+    fn view(decided: &Decided, picture: &mut Picture) {
+        let tile = Tile::new(decided.value).color(decided.value).done();
+        picture.shape("decision of each instance", ShapeKind::Table).set(decided.instance, tile);
     }
 }
 

@@ -14,7 +14,9 @@ impl Driver<'_> {
     fn is_healthy(&self) -> bool {
         let scenario = self.scenario;
         let is_core_only = scenario.end.as_ref().is_some_and(|end| end.core_only);
-        let is_undisturbed = scenario.faults.is_empty() && scenario.script.is_empty();
+        let is_undisturbed = scenario.faults.is_empty()
+            && scenario.script.is_empty()
+            && !self.injector.manual.has_interfered;
         is_undisturbed || (self.injector.healed && !is_core_only)
     }
 

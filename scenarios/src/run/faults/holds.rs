@@ -175,7 +175,7 @@ pub(crate) struct Span {
     kind: FaultKind,
     /// The index of the fault's first trace line. Only `fault` lines count.
     line: Option<usize>,
-    source: Option<FaultSource>,
+    pub(super) source: Option<FaultSource>,
 }
 
 impl Span {

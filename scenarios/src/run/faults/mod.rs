@@ -10,6 +10,7 @@ mod disks;
 mod fire;
 mod holds;
 mod hosts;
+pub(super) mod manual;
 mod network;
 mod partitions;
 mod phases;
@@ -31,6 +32,7 @@ use seedbed_sim::{Condition, HoldId, NodeId, SimTime, VecMap, VecSet};
 pub use self::decisions::Decision;
 use self::holds::ActiveFault;
 pub(crate) use self::holds::{Span, join_cut, list};
+use self::manual::ActionLog;
 use self::plan::FaultState;
 use self::random::Draw;
 use self::waiting::PendingFault;
@@ -113,6 +115,8 @@ pub(crate) enum Reminder {
     EndMilestone,
     /// Switch to another seed.
     Reseed(u64),
+    /// Perform the next entry of `actions`.
+    ManualAction,
 }
 
 /// The fault scheduler of one run.
@@ -153,6 +157,7 @@ pub(crate) struct FaultInjector {
     pub(crate) decisions: Vec<Decision>,
     /// The hosts that the script has bound to names.
     pub(crate) bound: VecMap<String, Vec<NodeId>>,
+    pub(crate) manual: ActionLog,
     pub(crate) healed: bool,
     pub(crate) heal_at: Option<SimTime>,
     /// The limits of the contract. `None` if the scenario goes beyond the contract.
@@ -195,6 +200,7 @@ impl FaultInjector {
                 .params
                 .holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED),
             core,
+            manual: ActionLog::new(tolerance),
             ..FaultInjector::default()
         }
     }
@@ -210,7 +216,7 @@ impl FaultInjector {
         }
         for (index, fault) in scenario.faults.iter().enumerate() {
             let path = format!("faults[{index}].{}", fault.key());
-            let source = FaultSource { entry: index, in_script: false, draw: None };
+            let source = FaultSource { entry: index, ..FaultSource::default() };
             let fault_id = self.add_fault(fault, path, source, false);
             self.place(fault_id, fault, world);
         }
@@ -266,8 +272,8 @@ impl FaultInjector {
                 return Reminder::Healed;
             }
             Some(Action::Reminder(due)) => return due,
-            // After the final heal, no fault starts or ends.
-            Some(_) if self.healed => {}
+            // After the final heal, only the faults of later `actions` start or end.
+            Some(_) if self.healed && self.manual.resumed_after.is_none_or(|last| tag <= last) => {}
             Some(Action::Prioritize(number)) => self.assign_priorities(number, world),
             Some(Action::Release { active }) => self.release(active, world),
             Some(Action::GiveUp { hold }) => self.give_up(hold, world),
@@ -390,6 +396,7 @@ impl FaultInjector {
                 world.finish_clients(&core);
             }
         }
+        world.trace_cuts();
         self.mark(FaultKind::Heal, world);
     }
 }

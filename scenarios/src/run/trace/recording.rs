@@ -8,6 +8,8 @@ use seedbed_sim::{MessageFate, NodeId, OpId, OutcomeKind};
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 
+use super::pictures::ShapeChange;
+use super::spans::{CutLinks, TimerSpan};
 use crate::format::FaultKind;
 use crate::util::text::{count_of, seconds};
 
@@ -30,6 +32,8 @@ pub struct Recording {
     pub digests: Vec<u64>,
     /// Everything that happened, in order; empty unless the level was [`TraceLevel::Full`].
     pub lines: Vec<TraceLine>,
+    /// The changes of the hosts' pictures, in order, for the events whose states are recorded.
+    pub pictures: Vec<ShapeChange>,
     /// The operations that ended with `ok`, in order.
     pub successes: Vec<Success>,
     /// The longest stretch of events without progress: no fault starts or ends, no milestone is
@@ -37,6 +41,10 @@ pub struct Recording {
     pub idle: Range<u64>,
     /// The events that `lines` omits, if any.
     pub omission: Option<Omission>,
+    /// The timers, in the order in which they were set.
+    pub timers: Vec<TimerSpan>,
+    /// The cut links after each change.
+    pub cuts: Vec<CutLinks>,
 }
 
 /// The end of a successful operation.
@@ -269,13 +277,16 @@ pub struct FaultInterval {
 }
 
 /// The part of a scenario that caused a fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultSource {
-    /// The index in `faults`, or in `script`.
+    /// The index in `faults`, `script` or `actions`.
     pub entry: usize,
     /// Whether the fault is a step of the script, or is nested in one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub in_script: bool,
+    /// Whether the fault is an entry of `actions`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub in_actions: bool,
     /// For a `random` entry: the number of the fault, as used by `only`.
     pub draw: Option<u32>,
 }
