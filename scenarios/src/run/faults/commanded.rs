@@ -93,7 +93,12 @@ impl FaultInjector {
         *count += 1;
         let path = format!("test.{kind}[{count}]");
         // This entry lies beyond those of the scenario.
-        let source = FaultSource { entry: self.faults.len(), in_script: false, draw: None };
+        let source = FaultSource {
+            entry: self.faults.len(),
+            in_script: false,
+            in_actions: false,
+            draw: None,
+        };
         // A test may inject a fault at a random moment, so one run without an effect is normal.
         let fault_id = self.add_fault(fault, path, source, true);
         if !kind.is_repair() && fault.optional().is_none() {
