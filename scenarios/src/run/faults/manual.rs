@@ -130,11 +130,11 @@ impl FaultInjector {
         let tolerance = self.manual.tolerance;
         let down = self.topology.members.iter().filter(|host| !world.is_up(**host)).count();
         let is_crash = matches!(action, ManualAction::Fault(f) if f.kind() == FaultKind::Crash);
+        // Other protocols recover from any number of crashes.
+        let may_lose_state = self.are_crashes_unsafe || tolerance.amnesia || tolerance.crashes == 0;
         action.fault_class().is_some_and(|class| !tolerance.tolerates(class))
             || (tolerance.needs_synchrony && !action.keeps_synchrony())
-            || (is_crash
-                && down > tolerance.crashes
-                && (self.are_crashes_unsafe || tolerance.amnesia))
+            || (is_crash && down > tolerance.crashes && may_lose_state)
     }
 
     fn path_of_action(&self, key: &str) -> String {

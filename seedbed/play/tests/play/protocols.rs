@@ -27,7 +27,7 @@ fn assert_no_alarm(page: &Page) {
 
 #[test]
 fn small_protocols_take_requests_and_clicks() {
-    for name in ["directory", "mapreduce", "paxos", "swim", "two-phase-commit"] {
+    for name in ["directory", "mapreduce", "paxos", "swim", "transfers", "two-phase-commit"] {
         send_each_example_twice(name);
         break_hosts_and_timers(name);
     }
