@@ -1,6 +1,7 @@
 //! The procedural macros: `#[derive(Message)]` and `#[seedbed::test]`.
 
 mod message;
+mod shared_statics;
 mod simulation_test;
 
 use proc_macro::TokenStream;

@@ -31,6 +31,7 @@ fn parse_function(input: ParseStream<'_>) -> Result<TestFunction> {
 
 pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> Result<TokenStream> {
     let TestFunction { attributes, name, parameters, rest } = parse_function.parse2(item)?;
+    crate::shared_statics::check(rest.clone())?;
     let arguments = Punctuated::<MetaNameValue, Token![,]>::parse_terminated
         .parse2(arguments)
         .map_err(|error| Error::new(error.span(), "expected arguments such as `seeds = 10`"))?;

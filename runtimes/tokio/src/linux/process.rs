@@ -5,6 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use seedbed_linux::machine::{ClockKind, SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
 use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls, ThreadStall};
@@ -72,6 +73,10 @@ pub(super) struct Process {
     /// Both clocks stand still during a step.
     monotonic_ns: Cell<u64>,
     wall_ns: Cell<i64>,
+    /// The simulated time of the latest step.
+    step_time: Cell<Duration>,
+    /// Whether a fault has stopped the monotonic clock. A stall would then never end.
+    is_frozen: Cell<bool>,
     threads: RefCell<Vec<&'static Thread>>,
     threads_created: Cell<u32>,
     rng: RefCell<Rng>,
@@ -109,6 +114,8 @@ impl Process {
             refusals: RefCell::default(),
             monotonic_ns: Cell::new(0),
             wall_ns: Cell::new(0),
+            step_time: Cell::default(),
+            is_frozen: Cell::new(false),
             threads: RefCell::default(),
             threads_created: Cell::new(0),
             rng: RefCell::new(ctx.rng().fork()),
@@ -123,7 +130,14 @@ impl Process {
         traps::begin_step();
         self.polls.set(0);
         self.is_woken.set(false);
-        self.monotonic_ns.set(UPTIME_AT_START_NS + ctx.monotonic_clock().as_nanos() as u64);
+        let monotonic_ns = UPTIME_AT_START_NS + ctx.monotonic_clock().as_nanos() as u64;
+        if self.step_time.replace(ctx.simulated_time()) != ctx.simulated_time() {
+            self.is_frozen.set(monotonic_ns == self.now());
+        }
+        if self.is_frozen.get() {
+            self.wake_all(Wait::Stall);
+        }
+        self.monotonic_ns.set(monotonic_ns);
         self.wall_ns.set(WALL_CLOCK_AT_START_NS.saturating_add(ctx.wall_clock().nanos()));
         self.io.borrow_mut().sockets.begin_step(ctx);
         self.io.borrow_mut().fire_timers(self);
@@ -181,6 +195,9 @@ impl Process {
     }
 
     pub(super) fn generate_stall(&self) -> Option<u64> {
+        if self.is_frozen.get() {
+            return None;
+        }
         self.stalls.borrow_mut().generate(self.thread_count(), self.now())
     }
 

@@ -35,6 +35,8 @@ pub(super) enum Wait {
     Nothing,
     /// Only its deadline.
     Time,
+    /// The end of a stall.
+    Stall,
     /// A signal, even one that the thread blocks.
     Signal,
     /// A change of any descriptor.
@@ -169,7 +171,7 @@ impl Thread {
             let stall = ThreadStall { thread: self.id() as u32, call, point, length_ns };
             process.new_stall.set(Some(stall));
             process.stalled_threads.set(process.stalled_threads.get() + 1);
-            self.wait_for(Wait::Time, Some(process.now() + length_ns));
+            self.wait_for(Wait::Stall, Some(process.now() + length_ns));
             process.stalled_threads.set(process.stalled_threads.get() - 1);
         } else if process.generate_preemption() {
             self.let_others_run();

@@ -27,7 +27,7 @@ const UNREAD_RESULT: &str = "unread-result";
 /// | stops awaiting it, as `timeout` does, and drops it | The client is cancelled. |
 ///
 /// A client ends with the process of its host. Awaiting it then fails the run; see
-/// [`Client::unless_crashed`].
+/// [`Client::unless_crashed`]. A client that the test never awaits must return with some seed.
 pub struct Client<T> {
     number: u64,
     slot: Arc<OutputSlot<T>>,
@@ -52,13 +52,13 @@ enum SlotContent<T> {
 pub(super) enum Inspection {
     Success,
     Error(String),
-    /// The output is a `Result` whose variant is not visible to generic code.
+    /// The output is or contains a `Result` whose variant is not visible to generic code.
     Opaque,
 }
 
-pub(super) fn inspect_result<T, E: Debug>(result: &Result<T, E>) -> Inspection {
+pub(super) fn inspect_result<T: 'static, E: Debug>(result: &Result<T, E>) -> Inspection {
     match result {
-        Ok(_) => Inspection::Success,
+        Ok(output) => inspect_any(output),
         Err(error) => Inspection::Error(format!("{error:?}")),
     }
 }
@@ -68,13 +68,13 @@ pub(super) fn inspect_any<T: 'static>(output: &T) -> Inspection {
     fn with_error<E: Debug + 'static>(output: &dyn Any) -> Option<Inspection> {
         output.downcast_ref::<Result<(), E>>().map(inspect_result)
     }
-    let name_without_arguments = |name: &'static str| name.split('<').next();
-    let is_result = name_without_arguments(type_name::<T>())
-        == name_without_arguments(type_name::<Result<(), ()>>());
+    // `join!` and `join_all` put results into a tuple or a list.
+    let result_path = type_name::<Result<(), ()>>().split('<').next();
+    let has_result = result_path.is_some_and(|path| type_name::<T>().contains(path));
     with_error::<Error>(output)
         .or_else(|| with_error::<std::io::Error>(output))
         .or_else(|| with_error::<Box<dyn std::error::Error>>(output))
-        .unwrap_or(if is_result { Inspection::Opaque } else { Inspection::Success })
+        .unwrap_or(if has_result { Inspection::Opaque } else { Inspection::Success })
 }
 
 impl<T> OutputSlot<T> {
@@ -161,12 +161,17 @@ fn enqueue(host: NodeId, caller: Caller, task: LocalFuture<()>) -> u64 {
 }
 
 fn end(number: u64) {
-    with_state(|state| state.clients.remove(&number));
+    with_state(|state| {
+        if let Some(client) = state.clients.remove(&number) {
+            state.note_client_end(client.caller, true);
+        }
+    });
 }
 
 impl<T> Client<T> {
     /// Waits for the output. Returns `None` if the client's host goes down first.
     pub async fn unless_crashed(mut self) -> Option<T> {
+        self.allow_crash();
         std::future::poll_fn(|cx| self.poll_output(cx)).await
     }
 
@@ -178,11 +183,13 @@ impl<T> Client<T> {
     /// Cancels the client: its host drops the future. An error that it has already returned still
     /// fails the run.
     pub fn abort(self) {
+        self.allow_crash();
         end(self.number);
     }
 
     /// Lets the client run in the background. The test ignores its output, and may end before it.
     pub fn detach(mut self) {
+        self.allow_crash();
         self.was_polled = false;
         self.slot.close();
         with_state(|state| {
@@ -190,6 +197,10 @@ impl<T> Client<T> {
                 client.is_detached = true;
             }
         });
+    }
+
+    fn allow_crash(&self) {
+        with_state(|state| state.note_client_end(self.slot.caller, true));
     }
 
     fn poll_output(&mut self, cx: &Context<'_>) -> Poll<Option<T>> {

@@ -1,6 +1,6 @@
 //! [`Fault`]: every fault of a scenario, with typed arguments.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::panic::Location;
 use std::rc::Rc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use seedbed_sim::NodeId;
 use serde_json::{Value, json};
 
 use super::calls;
-use super::sim::{Hosts, Sim, name_of, resolve_all};
+use super::sim::{Hosts, Sim, Transition, all_hosts, is_up, name_of, resolve_all};
 use super::state::{BODY_HOST, BODY_HOST_NAME};
 
 /// A fault for [`Sim::inject`]. `docs/reference/faults.md` describes the effect of each kind.
@@ -41,12 +41,26 @@ pub struct Fault {
 
 /// A fault that is in force. Dropping this value does not end it.
 #[derive(Clone, Copy, Debug)]
-pub struct InjectedFault(usize);
+pub struct InjectedFault {
+    number: usize,
+    kind: FaultKind,
+}
 
 impl InjectedFault {
     /// Ends the fault, and any further faults that it would cause. A crashed host restarts.
-    pub fn end(self) {
-        calls::execute(RunnerCommand::End(self.0));
+    /// Await the result to wait for its start-up.
+    pub fn end(self) -> Transition {
+        use FaultKind::{Crash, Random, RollingRestart};
+        let mut hosts = all_hosts();
+        hosts.retain(|host| matches!(self.kind, Crash | Random | RollingRestart) && !is_up(*host));
+        calls::execute(RunnerCommand::End(self.number));
+        if !hosts.is_empty() {
+            // The caller's next fault must find the hosts up. Only the kernel knows which of them
+            // boot, so this waits for all events of the instant.
+            std::thread::sleep(Duration::from_nanos(1));
+        }
+        hosts.retain(|host| is_up(*host));
+        Transition::to_ready(&hosts)
     }
 }
 
@@ -68,7 +82,7 @@ impl Sim {
         });
         calls::execute(RunnerCommand::Inject(command.clone()));
         match command.result.get().expect("the runner answers between two steps") {
-            Ok(number) => InjectedFault(*number),
+            Ok(number) => InjectedFault { number: *number, kind },
             Err(problem) => panic!("invalid fault `{kind}`: {problem}"),
         }
     }
@@ -256,6 +270,15 @@ impl Fault {
         self.with("lose", json!(loss))
     }
 
+    /// Makes a crash lose exactly these unsynced operations. The latest has the number 0.
+    #[track_caller]
+    pub fn losing_only(self, operations: &[u32]) -> Fault {
+        let ends = operations.iter().min().zip(operations.iter().max());
+        let is_valid = ends.is_none_or(|(lowest, highest)| highest - lowest < u16::BITS);
+        assert!(is_valid, "the numbers {operations:?} may differ by at most 15");
+        self.losing(CrashLoss::Reorder).with("only", json!(operations))
+    }
+
     /// Makes a crash wait up to 5 s for this point in the host's work.
     pub fn at(self, moment: CrashMoment) -> Fault {
         self.with("in", json!(moment))
@@ -267,7 +290,8 @@ impl Fault {
         Fault::on(FaultKind::Pause, &hosts)
     }
 
-    /// Makes the hosts take this long for each packet, timer or other event.
+    /// Makes the hosts take this long for each packet, timer or other event. Computing takes no
+    /// simulated time, so a scenario's `factor` would only scale this value.
     #[track_caller]
     pub fn slow(hosts: impl Hosts, per_step: Duration) -> Fault {
         Fault::on(FaultKind::Slow, &hosts).with("step", positive(per_step))
@@ -364,6 +388,13 @@ impl Fault {
         Fault::on(FaultKind::BitRot, &hosts).with("places", json!(at_least_one(bits.into())))
     }
 
+    /// Restricts [bit rot](Fault::bit_rot) to these offsets in a file.
+    #[track_caller]
+    pub fn bytes(self, offsets: Range<u64>) -> Fault {
+        assert!(!offsets.is_empty(), "the range {offsets:?} is empty");
+        self.with("bytes", json!([offsets.start, offsets.end]))
+    }
+
     /// Leaves only this much free space.
     #[track_caller]
     pub fn disk_full(hosts: impl Hosts, free_bytes: u64) -> Fault {
@@ -374,6 +405,14 @@ impl Fault {
     #[track_caller]
     pub fn disk_slow(hosts: impl Hosts, by: Duration) -> Fault {
         Fault::on(FaultKind::DiskSlow, &hosts).with("by", positive(by))
+    }
+
+    /// Multiplies the latency of the disk.
+    #[track_caller]
+    pub fn disk_slow_by_factor(hosts: impl Hosts, factor: f64) -> Fault {
+        let is_valid = (1.01..=1e6).contains(&factor);
+        assert!(is_valid, "the factor is {factor}, but must be from 1.01 to 1000000");
+        Fault::on(FaultKind::DiskSlow, &hosts).with("factor", json!(factor))
     }
 
     /// The disk stops responding.

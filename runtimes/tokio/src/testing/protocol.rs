@@ -145,10 +145,12 @@ async fn run_body(host: Host<TestProgram>) -> Result {
         calls::violate(RETURNS_OK, BODY_HOST, &format!("returned an error: {error}"));
     }
     with_state(|state| state.host(BODY_HOST).enter(ProgramPhase::Returned));
-    // A program that fails at once must not escape, even if the body has never awaited it.
+    Sim::current().run().await;
+    // A program that fails at once must not escape, even if the test has never awaited it.
     let mut running = all_hosts();
     running.retain(|host| is_up(*host));
     Transition::to_ready(&running).await;
+    // Those programs may have started further clients.
     Sim::current().run().await;
     for check in with_state(|state| std::mem::take(&mut state.final_checks)) {
         check();
@@ -169,6 +171,9 @@ fn report_hang(limit: Nanos) {
             let host = &state.hosts[client.host.index()];
             let status = if host.boot.is_some() { "still runs" } else { "is down, and cannot run" };
             text += &format!("\n  {} {status} the client of {}", host.name, client.caller);
+        }
+        if state.downs_seen > 0 {
+            text += "\nnote: a crashed host never releases a shared lock, or closes a channel";
         }
         text + "\nhelp: if this is not a hang, raise `limit` in `#[seedbed::test]`, or `detach` \
                 a client that never ends"

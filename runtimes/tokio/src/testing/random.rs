@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use seedbed_format::{FaultKind, RandomKind};
+use seedbed_format::{CrashLoss, CrashMoment, FaultKind, RandomKind};
 use serde_json::json;
 
 use super::fault::{Fault, InjectedFault, positive, time_range, victims};
@@ -35,6 +35,21 @@ impl RandomFaults {
         let kinds: Vec<RandomKind> = kinds.into_iter().collect();
         assert!(!kinds.is_empty(), "`kinds` must name at least one kind");
         RandomFaults(self.0.with("kinds", json!(kinds)))
+    }
+
+    /// Sets the losses from which a crash chooses. The default is `Torn` and `Nothing`.
+    #[track_caller]
+    pub fn losing(self, losses: impl IntoIterator<Item = CrashLoss>) -> RandomFaults {
+        let losses = Vec::from_iter(losses);
+        assert!(!losses.is_empty(), "`losing` must name at least one loss");
+        let erases = losses.contains(&CrashLoss::Everything);
+        assert!(!erases, "a random crash cannot erase the disk: use `Fault::crash`");
+        RandomFaults(self.0.with("lose", json!(losses)))
+    }
+
+    /// Sets the moments for which half of the crashes wait. The default is `Write` and `Disk`.
+    pub fn at(self, moments: impl IntoIterator<Item = CrashMoment>) -> RandomFaults {
+        RandomFaults(self.0.with("in", json!(Vec::from_iter(moments))))
     }
 
     /// Sets the hosts to choose from.

@@ -140,6 +140,7 @@ impl Sim {
     }
 
     /// Sends SIGTERM, and SIGKILL after 10 s. Only [`Sim::restart`] starts the hosts again.
+    /// As under systemd, a paused process resumes, so that it can handle the signal.
     #[track_caller]
     pub fn stop(self, hosts: impl Hosts) -> Transition {
         let ids = resolve_all(&hosts);
@@ -147,6 +148,7 @@ impl Sim {
         for host in ids.into_iter().filter(|host| is_up(*host)) {
             with_state(|state| state.host(host).is_stopped = true);
         }
+        self.resume(&hosts);
         self.inject(Fault::on(FaultKind::Leave, &hosts));
         transition
     }

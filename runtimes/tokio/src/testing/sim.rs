@@ -1,6 +1,7 @@
 //! [`Sim`], the handle with which a test starts hosts and clients.
 
 use std::net::IpAddr;
+use std::panic::Location;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
@@ -69,7 +70,14 @@ impl Sim {
         F: Future<Output = Result> + 'static,
     {
         let host = add_server(name.as_ref());
-        with_state(|state| state.host(host).program = Some(Rc::new(move || Box::pin(program()))));
+        let goal = format!("the server of {} starts before its host goes down", Location::caller());
+        with_state(|state| {
+            state.note_goal(goal.clone(), false);
+            state.host(host).program = Some(Rc::new(move || {
+                with_state(|state| state.note_goal(goal.clone(), true));
+                Box::pin(program())
+            }));
+        });
         Transition::to_ready(&[host])
     }
 

@@ -214,6 +214,13 @@ impl TestState {
         self.note_goal(goal, is_starting);
     }
 
+    /// A client that crashes with every seed never reaches its assertions.
+    pub(super) fn note_client_end(&mut self, caller: Caller, is_intended: bool) {
+        let goal =
+            format!("the client of {caller} returns or is detached before its host goes down");
+        self.note_goal(goal, is_intended);
+    }
+
     /// Lets the work begin that this host has added.
     pub(crate) fn release_work_of(&mut self, adder: NodeId) {
         for host in self.hosts.iter_mut().filter(|host| host.held_by == Some(adder)) {
@@ -234,6 +241,7 @@ impl TestState {
                 self.clients.insert(number, client);
             } else if !client.is_detached {
                 self.note_client_start(client.caller, false);
+                self.note_client_end(client.caller, false);
             }
         }
         self.release_work_of(host);

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{ErrorKind, Result, Write};
 
-use seedbed_tokio::{CrashLoss, CrashMoment, Fault, Sim, sometimes};
+use seedbed_tokio::{CrashLoss, CrashMoment, Fault, RandomFaults, RandomKind, Sim, sometimes};
 
 use crate::support::{add_hosts, ms};
 
@@ -125,4 +125,40 @@ async fn a_server_may_exit_after_a_disk_error(sim: Sim) -> Result<()> {
 async fn a_client_may_not(sim: Sim) {
     sim.client("a", async { store(1).await.unwrap() });
     sim.inject(Fault::write_errors("a", 1.0));
+}
+
+#[seedbed::test(seeds = 3)]
+async fn faults_hit_the_chosen_bytes(sim: Sim) -> Result<()> {
+    sim.client("a", store(0)).await?;
+    let three_writes = async {
+        let mut file = File::options().write(true).open(FILE)?;
+        (1..=3).try_for_each(|byte| file.write_all(&[byte; SIZE]))
+    };
+    sim.client("a", three_writes).await?;
+    sim.inject(Fault::crash("a").losing_only(&[2])).end();
+    sim.inject(Fault::bit_rot("a", 1).bytes(7..8));
+    sim.bounce("a");
+    let bytes = sim.client("a", load()).await?;
+    assert_eq!([bytes[0], bytes[SIZE], bytes[2 * SIZE]], [0, 2, 3]);
+    assert_eq!(bytes[7].count_ones(), 1);
+    Ok(())
+}
+
+#[seedbed::test(seeds = 1, disk_latency = "10ms")]
+async fn a_factor_multiplies_the_latency(sim: Sim) -> Result<()> {
+    add_hosts(sim, &["a"]);
+    sim.inject(Fault::disk_slow_by_factor("a", 100.0));
+    sim.client("a", store(1)).await?;
+    assert!(sim.elapsed() >= ms(1000));
+    Ok(())
+}
+
+#[seedbed::test(seeds = 5)]
+async fn random_crashes_lose_the_chosen_data(sim: Sim) -> Result<()> {
+    sim.client("a", async { fs::write(FILE, [1]) }).await?;
+    let crash = RandomFaults::new().kinds([RandomKind::Crash]).on("a").count(1..=1).during(ms(9));
+    sim.inject(crash.losing([CrashLoss::Strict]).at([]));
+    sim.sleep(ms(10)).await;
+    assert!(sim.client("a", load()).await.is_err());
+    Ok(())
 }

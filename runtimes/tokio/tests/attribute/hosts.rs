@@ -193,3 +193,32 @@ async fn an_ordinary_test_runs_beside_them() {
     sometimes!(false, "this has no effect");
     assert!(tokio::fs::try_exists("Cargo.toml").await.unwrap());
 }
+
+#[seedbed::test(seeds = 5)]
+async fn the_end_of_a_crash_boots_the_host_at_once(sim: Sim) -> Result {
+    sim.host("server", counter).await;
+    sim.inject(Fault::crash("server")).end();
+    let second = sim.inject(Fault::crash("server"));
+    sim.sleep(ms(50)).await;
+    assert!(!sim.is_up("server"));
+    second.end().await;
+    assert_eq!(sim.client("alice", next_number()).await?, 1);
+    Ok(())
+}
+
+#[seedbed::test(seeds = 2)]
+async fn a_paused_host_stops(sim: Sim) {
+    sim.host("server", counter).await;
+    sim.pause("server");
+    sim.stop("server").await;
+}
+
+#[seedbed::test(seeds = 10, worker_threads = 2)]
+async fn a_frozen_clock_does_not_prolong_a_stall(sim: Sim) -> Result {
+    sim.host("server", counter).await;
+    sim.inject(Fault::clock_freeze("server"));
+    for number in 1..10 {
+        assert_eq!(sim.client("alice", next_number()).await?, number);
+    }
+    Ok(())
+}

@@ -166,3 +166,52 @@ async fn a_crash_always_precedes_a_client(sim: Sim) {
     sim.client("alice", fail_soon::<()>());
     sim.bounce("alice");
 }
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "returns or is detached before its host goes down")]
+async fn a_crash_always_interrupts_a_client(sim: Sim) {
+    sim.client("alice", fail_soon::<()>());
+    sim.sleep(ms(40)).await;
+    sim.bounce("alice");
+}
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "no seed shows that the server of")]
+async fn a_crash_always_precedes_a_server(sim: Sim) {
+    sim.host("server", fail_soon);
+    sim.crash("server");
+}
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "exited with an error: planted")]
+async fn the_last_client_starts_a_failing_server(sim: Sim) {
+    sim.client("alice", async move {
+        sim.host("server", || async {
+            std::fs::File::create("/data/log")?.sync_all()?;
+            Err("planted".into())
+        });
+    });
+}
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "whose `Result` the test never reads")]
+async fn an_unread_tuple_has_an_error(sim: Sim) {
+    sim.client("alice", async { tokio::join!(fail_soon::<()>(), async {}) });
+}
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "alice has a client that returned an error")]
+async fn an_unread_success_has_an_error(sim: Sim) {
+    sim.try_client("alice", async { Ok(tokio::time::timeout(ms(900), fail_soon::<()>()).await?) });
+}
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "a crashed host never releases a shared lock")]
+async fn a_crashed_host_holds_a_lock(sim: Sim) {
+    let lock = std::sync::Arc::new(tokio::sync::Mutex::new(()));
+    let guard = lock.clone().lock_owned();
+    sim.client("alice", async { (guard.await, pending::<()>().await) }).detach();
+    sim.sleep(ms(100)).await;
+    sim.crash("alice");
+    drop(lock.lock().await);
+}

@@ -8,7 +8,7 @@ use seedbed_reports::failure::page;
 use seedbed_scenarios::failure::FailureReport;
 use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun};
 
-use super::{REPLAY, SEEDS};
+use super::{REPLAY, SEEDS, cargo_options};
 use crate::files::replace_file;
 use crate::pages::{explain_runs, has_page};
 use crate::text::{panic_help, push_field, seconds, shell_path, shell_word};
@@ -124,7 +124,12 @@ fn test_command(assignment: &str) -> String {
     let is_ignored = env::args().any(|word| word == "--ignored" || word == "--include-ignored");
     let ignored = if is_ignored { " --include-ignored" } else { "" };
     let name = shell_word(&test_name());
-    format!("{assignment} {}{} -- --exact {name}{ignored}", cargo("test"), target_option())
+    let mut command = cargo("test");
+    let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
+    for word in cargo_options::of_parent(&package).unwrap_or_default() {
+        command += &format!(" {}", shell_word(&word));
+    }
+    format!("{assignment} {command}{} -- --exact {name}{ignored}", target_option())
 }
 
 /// Selects this executable if it belongs to a file in `tests/`. Without the option, cargo looks for
@@ -148,6 +153,10 @@ fn target_option() -> String {
 fn cargo(command: &str) -> String {
     let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
     let program = env::current_exe().unwrap_or_default();
-    let is_release = program.parent().is_some_and(|folder| folder.ends_with("release/deps"));
-    format!("cargo {command}{package}{}", if is_release { " --release" } else { "" })
+    let deps = program.parent().filter(|folder| folder.ends_with("deps"));
+    match deps.and_then(|deps| deps.parent()?.file_name()?.to_str()) {
+        None | Some("debug") => format!("cargo {command}{package}"),
+        Some("release") => format!("cargo {command}{package} --release"),
+        Some(profile) => format!("cargo {command}{package} --profile {profile}"),
+    }
 }

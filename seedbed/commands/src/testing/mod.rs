@@ -1,5 +1,6 @@
 //! Runs a sweep inside `cargo test`. The crate `seedbed` has the typed interface.
 
+mod cargo_options;
 mod message;
 mod replay;
 mod simulation;
