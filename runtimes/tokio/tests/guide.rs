@@ -122,6 +122,20 @@ async fn the_store_is_linearizable(sim: Sim) -> Result {
     Ok(())
 }
 
+#[seedbed::test(seeds = 20)]
+async fn a_write_survives_many_crashes(sim: Sim) -> Result {
+    use seedbed_tokio::{RandomFaults, RandomKind};
+
+    sim.host("server", serve).await;
+    sim.client("alice", put(7)).await?;
+    let crashes = RandomFaults::new().kinds([RandomKind::Crash]).on("server");
+    sim.inject(crashes.lasting(Duration::from_secs(1)..=Duration::from_secs(3)));
+    sim.sleep(Duration::from_secs(10)).await;
+    sim.heal().await;
+    assert_eq!(sim.client("alice", get()).await?, 7);
+    Ok(())
+}
+
 mod scenario {
     use seedbed::prelude::*;
     use seedbed_tokio::{Host, Result, programs};

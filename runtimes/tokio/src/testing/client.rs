@@ -12,7 +12,7 @@ use seedbed_sim::NodeId;
 
 use super::calls::{self, with_state};
 use super::protocol::{FINISHES, RETURNS_OK};
-use super::state::{Awaited, Caller, LocalFuture, RunningClient, TestEffect};
+use super::state::{Awaited, BODY_HOST, Caller, LocalFuture, RunningClient, TestEffect};
 use crate::Error;
 
 /// The property of an unknown run in which a client may have returned an error.
@@ -205,7 +205,13 @@ impl<T> Client<T> {
 
     fn poll_output(&mut self, cx: &Context<'_>) -> Poll<Option<T>> {
         self.was_polled = true;
-        calls::poll(Awaited::Client(self.number), cx).map(|()| self.slot.close())
+        ready!(calls::poll(Awaited::Client(self.number), cx));
+        let output = self.slot.close();
+        if output.is_some() && calls::me() == BODY_HOST {
+            let (host, caller) = (self.slot.host, self.slot.caller);
+            with_state(|state| state.last_awaited = Some((host, caller, state.now)));
+        }
+        Poll::Ready(output)
     }
 }
 

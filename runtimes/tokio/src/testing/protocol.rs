@@ -142,7 +142,7 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     });
 
     if let Err(error) = body(Sim::current()).await {
-        calls::violate(RETURNS_OK, BODY_HOST, &format!("returned an error: {error}"));
+        report_error(&error);
     }
     with_state(|state| state.host(BODY_HOST).enter(ProgramPhase::Returned));
     Sim::current().run().await;
@@ -157,6 +157,23 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     }
     host.reached(TEST_DONE);
     std::future::pending().await
+}
+
+/// An error has no source line. It usually comes from the last client, but it need not.
+fn report_error(error: &str) -> ! {
+    let mut text = format!("returned an error: {error}");
+    with_state(|state| {
+        if let Some((host, caller, time)) = state.last_awaited {
+            let when = match state.now - time {
+                Duration::ZERO => "just before".to_owned(),
+                gap => format!("{gap:.0?} earlier"),
+            };
+            let name = &state.host(host).name;
+            text += &format!("\nnote: {when}, it took the result of {name}'s client at {caller}");
+        }
+    });
+    text += "\nhelp: `unwrap()` in place of `?` shows the exact line";
+    calls::violate(RETURNS_OK, BODY_HOST, &text)
 }
 
 fn report_hang(limit: Nanos) {
@@ -175,6 +192,7 @@ fn report_hang(limit: Nanos) {
         if state.downs_seen > 0 {
             text += "\nnote: a crashed host never releases a shared lock, or closes a channel";
         }
+        text += "\nhelp: a lost peer may never answer: put `tokio::time::timeout` around requests";
         text + "\nhelp: if this is not a hang, raise `limit` in `#[seedbed::test]`, or `detach` \
                 a client that never ends"
     });

@@ -145,7 +145,7 @@ impl Sim {
     pub fn stop(self, hosts: impl Hosts) -> Transition {
         let ids = resolve_all(&hosts);
         let transition = Transition::to_down(&ids);
-        for host in ids.into_iter().filter(|host| is_up(*host)) {
+        for host in ids {
             with_state(|state| state.host(host).is_stopped = true);
         }
         self.resume(&hosts);

@@ -39,6 +39,8 @@ pub(crate) struct TestState {
     /// The clients that have not ended, by number.
     pub(super) clients: BTreeMap<u64, RunningClient>,
     pub(super) clients_started: u64,
+    /// The last client whose output the body has taken, and the time of that.
+    pub(super) last_awaited: Option<(NodeId, Caller, Duration)>,
     /// The checks that follow the end of the body and of all clients.
     pub(super) final_checks: Vec<Box<dyn FnOnce()>>,
     /// The fault behind each setting, with its senders and receivers.

@@ -222,3 +222,45 @@ async fn a_frozen_clock_does_not_prolong_a_stall(sim: Sim) -> Result {
     }
     Ok(())
 }
+
+#[seedbed::test(seeds = 1)]
+async fn overlapping_crashes_last_until_the_later_end(sim: Sim) {
+    sim.host("server", counter).await;
+    for durations in [[100, 300], [300, 100]] {
+        for duration in durations {
+            sim.inject(Fault::crash("server").lasting(ms(duration)));
+        }
+        sim.sleep(ms(200)).await;
+        assert!(!sim.is_up("server"));
+        sim.sleep(ms(200)).await;
+        assert!(sim.is_up("server"));
+    }
+}
+
+#[seedbed::test(seeds = 12)]
+async fn a_crash_and_a_stop_outlast_random_crashes(sim: Sim) {
+    sim.host("crashed", counter).await;
+    sim.host("stopped", counter).await;
+    sim.inject(RandomFaults::new().kinds([RandomKind::Crash]).during(ms(1000)));
+    sim.sleep(ms(300)).await;
+    sometimes!(!sim.is_up("crashed"), "the crash finds its host down");
+    sometimes!(!sim.is_up("stopped"), "the stop finds its host down");
+    sim.crash("crashed");
+    sim.stop("stopped").await;
+    sim.sleep(ms(3000)).await;
+    assert!(!sim.is_up("crashed") && !sim.is_up("stopped"));
+    sim.heal().await;
+    assert!(sim.is_up("crashed") && !sim.is_up("stopped"));
+    sim.restart("stopped").await;
+    sim.crash("stopped");
+    sim.heal().await;
+    assert!(sim.is_up("stopped"));
+}
+
+#[seedbed::test(seeds = 1)]
+async fn a_pause_outlasts_an_earlier_one(sim: Sim) {
+    sim.host("server", counter).await;
+    sim.inject(Fault::pause("server").lasting(ms(100)));
+    sim.pause("server");
+    assert!(next_number().await.is_err());
+}

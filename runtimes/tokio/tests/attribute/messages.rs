@@ -79,3 +79,37 @@ fn a_sweep_has_the_whole_message_and_replays() {
     assert_in_order(&message, &["apples", "pears", "messages.rs:"]);
     assert_in_order(&output_of(field(&message, "replay")), &["replayed exactly", "apples"]);
 }
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "ConnectionRefused")]
+async fn server_on_localhost(sim: Sim) -> Result {
+    sim.host("server", || async {
+        tokio::net::TcpListener::bind("127.0.0.1:80").await?.accept().await?;
+        Ok(())
+    })
+    .await;
+    sim.client("bob", async {}).await;
+    sim.partition("bob", "server");
+    sim.crash("server");
+    sim.sleep(ms(100)).await;
+    sim.repair("bob", "server");
+    sim.restart("server").await;
+    sim.client("alice", next_number()).await?;
+    Ok(())
+}
+
+#[test]
+fn an_error_comes_with_its_client_a_hint_and_the_ends_of_faults() {
+    let message = output_of(&format!("cargo test -p {PACKAGE} -- server_on_localhost"));
+    assert_in_order(&message, &["just before", "alice's client at", "messages.rs:", "log lines"]);
+    assert_in_order(&message, &["server warn", "only this host can reach 127.0.0.1:80"]);
+    assert_in_order(&message, &["partition", ", ended at", "crash server, ended at", "heal bob"]);
+    assert!(!message.contains("passed") && !message.contains("shrunk"), "{message}");
+}
+
+#[test]
+fn a_pass_counts_its_seeds() {
+    let message =
+        output_of(&format!("SEEDBED_SEEDS=2 cargo test -p {PACKAGE} -- a_pause_outlasts"));
+    assert_in_order(&message, &["2 seeds passed; checked"]);
+}

@@ -18,7 +18,7 @@ async fn the_body_returns_an_error() -> Result {
 }
 
 #[seedbed::test(seeds = 1)]
-#[should_panic(expected = "test has not returned after")]
+#[should_panic(expected = "put `tokio::time::timeout` around")]
 async fn the_body_hangs() {
     pending::<()>().await;
 }
@@ -61,7 +61,7 @@ async fn a_forgotten_client_fails(sim: Sim) {
 }
 
 #[seedbed::test(seeds = 1)]
-#[should_panic(expected = "whose `Result` the test never reads")]
+#[should_panic(expected = "(unknown): unread-result: at 0.000s, alice has a client whose")]
 async fn an_opaque_result_is_unknown(sim: Sim) {
     sim.client("alice", async { "x".parse::<u8>() });
 }

@@ -57,6 +57,9 @@ impl FaultInjector {
                 let any = self.free_links(links, is_cut, world);
                 let text = format!("{} -> {}", list(from), list(to));
                 repaired(FaultKind::Heal, from, &text, any, world);
+                if any {
+                    self.mark(FaultKind::Heal, world);
+                }
             }
             RunnerCommand::Goal { goal, is_met } => {
                 *self.commands.goals.entry(goal.clone()).or_default() |= is_met;
@@ -80,7 +83,9 @@ impl FaultInjector {
         }
         let cluster = NodeSet::new(command.among.as_ref().unwrap_or(&self.topology.hosts));
         let members = std::mem::replace(&mut self.topology.members, cluster);
+        let earlier = self.activated;
         self.fire(fault_id, world);
+        self.keep_down(fault_id, earlier, world);
         self.topology.members = members;
         Ok(fault_id)
     }

@@ -348,7 +348,7 @@ impl FaultInjector {
     pub(super) fn release(&mut self, active: u64, world: &mut World) {
         // A heal may already have ended the fault.
         let Some(ended) = self.forget(active, world.now()) else { return };
-        for (hold, _) in ended.holds.values() {
+        for (hold, _) in ended.holds.values().filter(|(hold, _)| !self.is_still_shared(*hold)) {
             world.release(*hold);
         }
         world.trace_fault(ended.kind, &[], &format!("{} ends", ended.text));
@@ -392,7 +392,8 @@ impl FaultInjector {
         if chosen(FaultKind::Crash) {
             let hosts = hosts.unwrap_or(&self.topology.hosts);
             for host in hosts.iter().filter(|host| !host.is_client()) {
-                any |= !world.has_left(*host) && world.restart(*host);
+                let has_left = world.has_left(*host) || self.kept_down.stopped.contains(host);
+                any |= !has_left && world.restart(*host);
             }
         }
         any
@@ -427,17 +428,20 @@ impl FaultInjector {
         let mut any = false;
         for host in hosts {
             any |= world.restart(*host);
+            self.kept_down.stopped.remove(host);
         }
-        let hosts = NodeSet::new(hosts);
-        let is_down = |fault: &Fault| match fault {
-            Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => hosts.contains(host),
-            _ => false,
-        };
-        for active in self.active.values_mut() {
-            active.holds.retain(|_, (_, hold)| !is_down(&hold.fault));
-        }
-        self.forget_idle(world.now());
+        self.forget_crashes(hosts, world.now());
         any
+    }
+
+    /// Forgets the holds that keep these hosts down, without releasing them.
+    pub(super) fn forget_crashes(&mut self, hosts: &[NodeId], now: SimTime) {
+        let hosts = NodeSet::new(hosts);
+        let is_down = |hold: &Hold| hold.host_kept_down().is_some_and(|host| hosts.contains(&host));
+        for active in self.active.values_mut() {
+            active.holds.retain(|_, (_, hold)| !is_down(hold));
+        }
+        self.forget_idle(now);
     }
 
     /// Ends the active faults that the fault with this id has caused.

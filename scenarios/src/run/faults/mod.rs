@@ -10,6 +10,7 @@ mod disks;
 mod fire;
 mod holds;
 mod hosts;
+mod keep_down;
 mod network;
 mod partitions;
 mod phases;
@@ -162,6 +163,7 @@ pub(crate) struct FaultInjector {
     /// The hosts to heal. `None` means all.
     core: Option<Vec<NodeId>>,
     pub(crate) commands: commanded::CommandLog,
+    kept_down: keep_down::KeptDown,
 }
 
 impl FaultInjector {

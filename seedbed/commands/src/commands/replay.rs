@@ -239,12 +239,15 @@ pub(crate) fn describe_digest(failure: &Failure, replay: &Replay) -> String {
     }
 }
 
+/// One line for each difference from the build that has written the failure.
+pub(crate) fn describe_build(replay: &Replay) -> String {
+    let differences = replay.build_differences.iter();
+    differences.map(|difference| format!("  different build: {difference}\n")).collect()
+}
+
 fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
     let record = &replay.output.record;
-    let mut text = describe_digest(failure, replay);
-    for difference in &replay.build_differences {
-        text += &format!("  different build: {difference}\n");
-    }
+    let mut text = describe_digest(failure, replay) + &describe_build(replay);
     for change in replay.changed_inputs.iter().take(CHANGES_MAX) {
         text += &format!("  changed input: {change}\n");
     }

@@ -6,7 +6,8 @@ use std::path::Path;
 
 use seedbed_reports::failure::page;
 use seedbed_scenarios::failure::FailureReport;
-use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun};
+use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, FaultSpan};
+use seedbed_scenarios::format::Nanos;
 
 use super::{REPLAY, SEEDS, cargo_options};
 use crate::files::replace_file;
@@ -87,8 +88,18 @@ fn write_page(
 fn latest_faults(graph: &EventGraph) -> String {
     let omitted = graph.faults.len().saturating_sub(FAULTS_MAX);
     let latest = graph.faults[omitted..].iter();
-    let lines = latest.map(|fault| format!("{} {}", seconds(fault.from_ns), fault.text));
+    let lines = latest.map(|fault| describe_fault(fault, graph.end_ns));
     section(if omitted == 0 { "faults" } else { "last faults" }, &lines.collect::<Vec<_>>())
+}
+
+fn describe_fault(fault: &FaultSpan, end_ns: u64) -> String {
+    let FaultSpan { from_ns, until_ns, ref text, .. } = *fault;
+    let line = format!("{} {text}", seconds(from_ns));
+    let has_ended = from_ns < until_ns && until_ns < end_ns;
+    if has_ended && !text.ends_with(&format!(" for {}", Nanos(until_ns - from_ns).approximate())) {
+        return format!("{line}, ended at {}", seconds(until_ns));
+    }
+    line
 }
 
 /// A talkative host must not displace the lines of the others.

@@ -9,7 +9,7 @@ use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::run::Verdict;
 
 use super::REPLAY;
-use crate::commands::replay::describe_digest;
+use crate::commands::replay::{describe_build, describe_digest};
 use crate::flags::read_failure;
 use crate::{CommandError, Testbed};
 
@@ -32,6 +32,7 @@ pub(super) fn replay_if_asked(
     let replay = replay_failure(&failure, &unit, testbed, &build, None)
         .map_err(|error| CommandError::bad_file(&path, error))?;
     let mut text = describe_digest(&failure, &replay);
+    text += &describe_build(&replay);
     if replay.is_broken {
         text += "non-deterministic: the same executable gave a different run\n";
     }

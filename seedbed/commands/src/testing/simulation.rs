@@ -12,7 +12,7 @@ use seedbed_scenarios::failure::shrink::{ShrunkTest, shrink_test};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::sweep::trace_failure;
+use seedbed_scenarios::sweep::{SweepOutcome, trace_failure};
 use seedbed_scenarios::util::text::count_of;
 
 use super::message::{FailureText, test_name};
@@ -83,7 +83,8 @@ fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
     // A sweep goes on after an unknown run. An endless loop would then cost seconds for each seed.
     if let Some(first) = plan.jobs().next() {
         let record = testbed.run(unit, first.seed, &RunOptions::default()).record;
-        if let (Verdict::Unknown, Some(reason)) = (record.verdict, record.message) {
+        if let (Verdict::Unknown, Some(message)) = (record.verdict, record.message) {
+            let reason = record.property.map(|name| name + ": ").unwrap_or_default() + &message;
             return Ok(format!("seed {} reached no verdict (unknown): {reason}\n", first.seed));
         }
     }
@@ -99,9 +100,23 @@ fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
         Some(seed) => broken + &shrink_and_describe(&testbed, unit, seed)?,
         None => {
             let differences = find_nondeterminism(&testbed, &plan, REPEATED);
-            broken + &differences + &describe_findings(&plan, &outcome)
+            let problems = broken + &differences + &describe_findings(&plan, &outcome);
+            if problems.is_empty() {
+                print_pass(&outcome);
+            }
+            problems
         }
     })
+}
+
+/// The test harness shows this only with `--nocapture` or `--show-output`.
+fn print_pass(outcome: &SweepOutcome) {
+    let seeds = count_of(outcome.summary.pass, "seed");
+    eprintln!(
+        "{}: {seeds} passed; checked for panics, errors and hangs, and any assertions and \
+         recorded histories",
+        test_name()
+    );
 }
 
 /// A folder in cargo's `target`, so that a test leaves no files among the sources.
@@ -118,7 +133,8 @@ fn shrink_and_describe(testbed: &Testbed, unit: &Unit, seed: u64) -> Result<Stri
     let (_, report) = trace_failure(testbed, &shrunk, seed, &testbed.build()?);
     let path = save_failure(&failure_folder(), &unit.file_stem, &report.failure)?;
     let (faults, runs) = (count_of(before as u64, "random fault"), count_of(runs as u64, "run"));
-    let summary = if before == 0 { "" } else { &format!("from {faults} to {after}, in {runs}") };
+    let summary =
+        if before == after { "" } else { &format!("from {faults} to {after}, in {runs}") };
     Ok(describe(testbed, &path, &report, summary))
 }
 

@@ -10,6 +10,7 @@ use seedbed_linux::sockets::{
     SOCKET_CALLS, SocketCall, SocketHandle, SocketStatus, SocketType, control_interface,
 };
 use seedbed_sim::sockets::address_of;
+use seedbed_sim::{LogLevel, LogLine};
 
 use super::copy::Copier;
 use super::io::{DescriptionId, Io, Object};
@@ -190,6 +191,21 @@ impl HostedSocket {
         reply
     }
 
+    /// Ordinary tests bind servers to `localhost`. Here their clients would see only a refusal.
+    fn log_local_bind(&self, request: &Request) {
+        let process = self.thread.process;
+        if let Request::Bind(address) = request
+            && process.is_traced()
+            && process.run.test.try_borrow().is_ok_and(|test| test.body.is_some())
+            && let Ok(address) = address.inet()
+            && address.ip().to_canonical().is_loopback()
+        {
+            let text =
+                format!("seedbed: only this host can reach {address}; for others, bind 0.0.0.0");
+            process.log(LogLine { level: LogLevel::Warn, text });
+        }
+    }
+
     /// Finds the file that the address of a Unix socket names. `bind` creates it.
     fn look_up(&self, request: &mut Request) -> CallResult<()> {
         let creates = matches!(request, Request::Bind(_));
@@ -228,6 +244,7 @@ impl Endpoint for HostedSocket {
 
     fn ask(&mut self, mut request: Request) -> errno::CallResult<Reply> {
         if self.status().socket_type.domain != Domain::Unix {
+            self.log_local_bind(&request);
             return self.answer(request);
         }
         self.look_up(&mut request)?;
