@@ -39,6 +39,8 @@ pub(crate) struct TestState {
     /// The clients that have not ended, by number.
     pub(super) clients: BTreeMap<u64, RunningClient>,
     pub(super) clients_started: u64,
+    /// The last client whose output the body has taken, and the time of that.
+    pub(super) last_awaited: Option<(NodeId, Caller, Duration)>,
     /// The checks that follow the end of the body and of all clients.
     pub(super) final_checks: Vec<Box<dyn FnOnce()>>,
     /// The fault behind each setting, with its senders and receivers.
@@ -214,6 +216,13 @@ impl TestState {
         self.note_goal(goal, is_starting);
     }
 
+    /// A client that crashes with every seed never reaches its assertions.
+    pub(super) fn note_client_end(&mut self, caller: Caller, is_intended: bool) {
+        let goal =
+            format!("the client of {caller} returns or is detached before its host goes down");
+        self.note_goal(goal, is_intended);
+    }
+
     /// Lets the work begin that this host has added.
     pub(crate) fn release_work_of(&mut self, adder: NodeId) {
         for host in self.hosts.iter_mut().filter(|host| host.held_by == Some(adder)) {
@@ -234,6 +243,7 @@ impl TestState {
                 self.clients.insert(number, client);
             } else if !client.is_detached {
                 self.note_client_start(client.caller, false);
+                self.note_client_end(client.caller, false);
             }
         }
         self.release_work_of(host);

@@ -6,9 +6,10 @@ use std::path::Path;
 
 use seedbed_reports::failure::page;
 use seedbed_scenarios::failure::FailureReport;
-use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun};
+use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, FaultSpan};
+use seedbed_scenarios::format::Nanos;
 
-use super::{REPLAY, SEEDS};
+use super::{REPLAY, SEEDS, cargo_options};
 use crate::files::replace_file;
 use crate::pages::{explain_runs, has_page};
 use crate::text::{panic_help, push_field, seconds, shell_path, shell_word};
@@ -87,8 +88,18 @@ fn write_page(
 fn latest_faults(graph: &EventGraph) -> String {
     let omitted = graph.faults.len().saturating_sub(FAULTS_MAX);
     let latest = graph.faults[omitted..].iter();
-    let lines = latest.map(|fault| format!("{} {}", seconds(fault.from_ns), fault.text));
+    let lines = latest.map(|fault| describe_fault(fault, graph.end_ns));
     section(if omitted == 0 { "faults" } else { "last faults" }, &lines.collect::<Vec<_>>())
+}
+
+fn describe_fault(fault: &FaultSpan, end_ns: u64) -> String {
+    let FaultSpan { from_ns, until_ns, ref text, .. } = *fault;
+    let line = format!("{} {text}", seconds(from_ns));
+    let has_ended = from_ns < until_ns && until_ns < end_ns;
+    if has_ended && !text.ends_with(&format!(" for {}", Nanos(until_ns - from_ns).approximate())) {
+        return format!("{line}, ended at {}", seconds(until_ns));
+    }
+    line
 }
 
 /// A talkative host must not displace the lines of the others.
@@ -124,7 +135,12 @@ fn test_command(assignment: &str) -> String {
     let is_ignored = env::args().any(|word| word == "--ignored" || word == "--include-ignored");
     let ignored = if is_ignored { " --include-ignored" } else { "" };
     let name = shell_word(&test_name());
-    format!("{assignment} {}{} -- --exact {name}{ignored}", cargo("test"), target_option())
+    let mut command = cargo("test");
+    let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
+    for word in cargo_options::of_parent(&package).unwrap_or_default() {
+        command += &format!(" {}", shell_word(&word));
+    }
+    format!("{assignment} {command}{} -- --exact {name}{ignored}", target_option())
 }
 
 /// Selects this executable if it belongs to a file in `tests/`. Without the option, cargo looks for
@@ -148,6 +164,10 @@ fn target_option() -> String {
 fn cargo(command: &str) -> String {
     let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
     let program = env::current_exe().unwrap_or_default();
-    let is_release = program.parent().is_some_and(|folder| folder.ends_with("release/deps"));
-    format!("cargo {command}{package}{}", if is_release { " --release" } else { "" })
+    let deps = program.parent().filter(|folder| folder.ends_with("deps"));
+    match deps.and_then(|deps| deps.parent()?.file_name()?.to_str()) {
+        None | Some("debug") => format!("cargo {command}{package}"),
+        Some("release") => format!("cargo {command}{package} --release"),
+        Some(profile) => format!("cargo {command}{package} --profile {profile}"),
+    }
 }
