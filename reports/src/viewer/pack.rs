@@ -4,9 +4,9 @@
 //! distinct text once and refers to it by index. A missing index is -1.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, Explanation, Trigger};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::scene::{Band, Scene, family, phases};
@@ -28,35 +28,46 @@ impl Packer {
         (self.table, self.rows) = (name, rows);
     }
 
+    fn append(&mut self, value: &impl Serialize) {
+        self.json.push(',');
+        self.json += &serde_json::to_string(value).expect("a column is JSON");
+    }
+
     fn open_column(&mut self, name: &str, cell: &mut dyn FnMut(usize) -> i64) {
-        self.json += &format!(r#",["{}","{name}",["#, self.table);
-        let mut previous = 0;
+        self.json += &format!(r#",["{}","{name}""#, self.table);
+        let (mut differences, mut previous) = (Vec::with_capacity(self.rows), 0);
         for row in 0..self.rows {
-            let (value, comma) = (cell(row), if row == 0 { "" } else { "," });
-            write!(self.json, "{comma}{}", value - previous).expect("a string accepts any text");
+            let value = cell(row);
+            differences.push(value - previous);
             previous = value;
         }
+        self.append(&differences);
     }
 
     fn numbers(&mut self, name: &str, cell: &dyn Fn(usize) -> u64) {
         self.open_column(name, &mut |row| cell(row) as i64);
-        self.json += "]]";
+        self.json.push(']');
     }
 
     fn indices(&mut self, name: &str, cell: &dyn Fn(usize) -> Option<usize>) {
         self.open_column(name, &mut |row| cell(row).map_or(-1, |index| index as i64));
-        self.json += "]]";
+        self.json.push(']');
     }
 
-    fn texts(&mut self, name: &str, cell: &dyn Fn(usize) -> String) {
-        let (mut known, mut texts) = (BTreeMap::new(), Vec::new());
+    fn texts<T: AsRef<str> + Ord>(&mut self, name: &str, cell: &dyn Fn(usize) -> T) {
+        let mut known = BTreeMap::new();
         self.open_column(name, &mut |row| {
-            *known.entry(cell(row)).or_insert_with_key(|text| {
-                texts.push(Value::from(text.as_str()));
-                texts.len() as i64 - 1
-            })
+            let (text, next) = (cell(row), known.len());
+            // Many texts begin alike, and WebAssembly compares them byte by byte. So the length
+            // comes first in the key.
+            *known.entry((text.as_ref().len(), text)).or_insert(next) as i64
         });
-        self.json += &format!("],{}]", Value::Array(texts));
+        let mut texts = vec![""; known.len()];
+        for ((_, text), index) in &known {
+            texts[*index] = text.as_ref();
+        }
+        self.append(&texts);
+        self.json.push(']');
     }
 
     fn bands(&mut self, name: &'static str, bands: &[Band]) {
@@ -64,7 +75,7 @@ impl Packer {
         self.indices("lane", &|row| Some(bands[row].lane));
         self.numbers("start", &|row| bands[row].from_ns);
         self.numbers("end", &|row| bands[row].until_ns);
-        self.texts("style", &|row| bands[row].class.to_owned());
+        self.texts("style", &|row| bands[row].class);
         self.texts("labels", &|row| bands[row].labels.join("\n"));
     }
 
@@ -92,8 +103,8 @@ impl Packer {
         }
         self.table("changes", changes.len());
         self.indices("event", &|row| Some(changes[row].0));
-        self.texts("path", &|row| changes[row].1.path.clone());
-        self.texts("value", &|row| changes[row].1.after.clone().unwrap_or_default());
+        self.texts("path", &|row| changes[row].1.path.as_str());
+        self.texts("value", &|row| changes[row].1.after.as_deref().unwrap_or_default());
         self.numbers("isRemoved", &|row| changes[row].1.after.is_none().into());
     }
 
@@ -104,8 +115,8 @@ impl Packer {
         }
         self.table("log", lines.len());
         self.indices("event", &|row| Some(lines[row].0));
-        self.texts("level", &|row| lines[row].1.level.clone());
-        self.texts("text", &|row| lines[row].1.text.clone());
+        self.texts("level", &|row| lines[row].1.level.as_str());
+        self.texts("text", &|row| lines[row].1.text.as_str());
     }
 
     fn messages(&mut self, Scene { graph, arrows, .. }: &Scene<'_>) {
@@ -120,12 +131,12 @@ impl Packer {
         // Times compress badly, so store the end time only for unhandled messages. The script takes
         // the other times from the events.
         self.numbers("end", &|row| messages[row].handled.map_or(arrows[row].until_ns, |_| 0));
-        self.texts("kind", &|row| messages[row].short_kind().to_owned());
-        self.texts("text", &|row| messages[row].content().to_owned());
-        self.texts("family", &|row| family(graph, &messages[row]).to_owned());
-        self.texts("fate", &|row| messages[row].fate.phrase().to_owned());
-        self.texts("style", &|row| arrows[row].class.clone());
-        self.texts("tip", &|row| arrows[row].tip.to_owned());
+        self.texts("kind", &|row| messages[row].short_kind());
+        self.texts("text", &|row| messages[row].content());
+        self.texts("family", &|row| family(graph, &messages[row]));
+        self.texts("fate", &|row| messages[row].fate.phrase());
+        self.texts("style", &|row| arrows[row].class.as_str());
+        self.texts("tip", &|row| arrows[row].tip);
         self.texts("labels", &|row| arrows[row].labels.join("\n"));
         self.numbers("isStub", &|row| arrows[row].is_stub.into());
         self.numbers("isLost", &|row| messages[row].fate.is_loss().into());
@@ -135,15 +146,15 @@ impl Packer {
         let all: Vec<_> = (0..graph.lanes.len()).flat_map(|lane| phases(graph, lane)).collect();
         self.table("phases", all.len());
         self.indices("event", &|row| Some(all[row].event));
-        self.texts("style", &|row| all[row].class.to_owned());
-        self.texts("name", &|row| all[row].name.to_owned());
+        self.texts("style", &|row| all[row].class);
+        self.texts("name", &|row| all[row].name);
         self.texts("term", &|row| all[row].term.map(|term| term.to_string()).unwrap_or_default());
     }
 
     fn timers(&mut self, EventGraph { timers, end_ns, .. }: &EventGraph) {
         self.table("timers", timers.len());
         self.indices("lane", &|row| Some(timers[row].host));
-        self.texts("name", &|row| timers[row].name.clone());
+        self.texts("name", &|row| timers[row].name.as_str());
         self.numbers("start", &|row| timers[row].from_ns);
         self.numbers("due", &|row| timers[row].due_ns.min(EXACT_MAX));
         self.numbers("end", &|row| timers[row].until_ns.unwrap_or(end_ns + 1));
@@ -154,16 +165,16 @@ impl Packer {
         self.indices("invoked", &|row| Some(operations[row].invoked));
         self.indices("ended", &|row| operations[row].ended);
         self.indices("message", &|row| operations[row].messages.first().copied());
-        self.texts("request", &|row| operations[row].request.clone());
-        self.texts("outcome", &|row| operations[row].outcome_name().to_owned());
-        self.texts("result", &|row| operations[row].result.clone());
+        self.texts("request", &|row| operations[row].request.as_str());
+        self.texts("outcome", &|row| operations[row].outcome_name());
+        self.texts("result", &|row| operations[row].result.as_str());
     }
 
     fn steps(&mut self, Explanation { steps, .. }: &Explanation) {
         self.table("steps", steps.len());
         self.indices("event", &|row| Some(steps[row].event));
         self.numbers("isDecisive", &|row| steps[row].is_decisive.into());
-        self.texts("text", &|row| steps[row].text.clone());
+        self.texts("text", &|row| steps[row].text.as_str());
         self.texts("details", &|row| steps[row].details.join("\n"));
     }
 }
@@ -190,7 +201,7 @@ pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
     });
     let mut packer = Packer { json: format!("[{head}"), ..Packer::default() };
     packer.table("lanes", graph.lanes.len());
-    packer.texts("name", &|row| graph.lanes[row].name.clone());
+    packer.texts("name", &|row| graph.lanes[row].name.as_str());
     packer.numbers("isClient", &|row| graph.lanes[row].is_client.into());
     packer.numbers("isShown", &|row| scene.lanes.contains(&row).into());
     packer.numbers("isTold", &|row| explanation.lanes.contains(&row).into());

@@ -69,6 +69,9 @@ fn only_the_own_page_gets_answers() {
     let folder = TestDir::new();
     folder.write("secret.txt", "secret");
     let server = Server::start(&folder, &[]);
+    // The server must outlive a body that no memory can hold.
+    let head = format!("POST / HTTP/1.1\r\nContent-Length: {}\r\n\r\n", 1_u64 << 60);
+    TcpStream::connect(&server.address).unwrap().write_all(head.as_bytes()).unwrap();
     let host = "Host: localhost:1";
     for (start, headers, expected) in [
         ("GET /", &[host][..], 200),

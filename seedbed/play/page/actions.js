@@ -8,7 +8,7 @@ import { Fold } from "./ui.js";
 
 // In a larger cluster, the menu of a host has its links in a list.
 const PEER_BUTTONS_MAX = 11;
-// Each dropped message costs one run.
+// Each dropped message adds a line to the list of clicks.
 const DROPS_MAX = 12;
 const TIMERS_MAX = 6;
 

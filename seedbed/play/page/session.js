@@ -89,8 +89,7 @@ export class Session {
   // Applies edits as one step of the history. Edits that restart the run have no `time`.
   edit(edits, time) {
     this.#enqueue(async () => {
-      let answer = this.answer;
-      for (const edit of edits) answer = await play({ link: answer.link }, edit);
+      const answer = await play({ link: this.answer.link }, { all: edits });
       const dropsClicks = this.answer.clicks.some((click) => click.at_ns > time);
       this.#commit(answer, time);
       if (dropsClicks) this.notice = { text: REPLACED };

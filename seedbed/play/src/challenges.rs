@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use include_dir::{Dir, include_dir};
-use seedbed_interface::decode;
+use seedbed_interface::{FaultClass, decode};
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::format::{ManualAction, Nanos, TimedAction};
+use seedbed_scenarios::format::{Fault, ManualAction, Nanos, Selector, TimedAction};
 use seedbed_scenarios::run::{RunOutput, ShapeChange};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -137,6 +137,9 @@ impl Challenge {
             return Some("The options, the bug or the seed have changed. Undo that.".to_owned());
         }
         let actions = played.unit.scenario.actions.iter().map(|timed| &timed.action);
+        if actions.clone().any(exceeds_a_click) {
+            return Some("A crash must name one host, and no disk may be erased.".to_owned());
+        }
         let is_free =
             |action: &ManualAction| action.is_repair() || matches!(action, ManualAction::Wait(_));
         let keys: Vec<_> =
@@ -164,6 +167,14 @@ impl Challenge {
         };
         session.seed == self.seed && played == start && heal >= first_heal
     }
+}
+
+/// The page offers no such action, but a link may contain one.
+fn exceeds_a_click(action: &ManualAction) -> bool {
+    let ManualAction::Fault(fault) = action else { return false };
+    let is_one_host = |selectors: &[Selector]| matches!(selectors, [Selector::Host(_)]);
+    action.fault_class() == Some(FaultClass::Amnesia)
+        || matches!(&**fault, Fault::Crash(crash) if !is_one_host(&crash.select.0))
 }
 
 impl Goal {

@@ -2,7 +2,6 @@
 
 use seedbed_interface::decode;
 use seedbed_scenarios::format::{Nanos, Path, Scenario};
-use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOutput, can_postpone_heal};
 use serde_json::{Value, json};
 
@@ -17,24 +16,37 @@ const EXTENSION: Nanos = Nanos::from_secs(10);
 impl Edit {
     /// Whether the edit changes the run from its beginning.
     pub(crate) fn restarts(&self) -> bool {
-        matches!(self, Edit::Set { .. } | Edit::Seed(_))
+        match self {
+            Edit::All(edits) => edits.iter().any(Edit::restarts),
+            other => matches!(other, Edit::Set { .. } | Edit::Seed(_)),
+        }
     }
 
-    /// Edits a session, whose loaded scenario is `unit`.
-    pub(crate) fn apply(
-        &self,
-        session: &mut Session,
-        unit: &Unit,
-        sandbox: &Sandbox,
-    ) -> Result<(), String> {
-        let (json, parsed) = (&mut session.scenario, &*unit.scenario);
+    /// The number of clicks in the edit.
+    pub(crate) fn clicks(&self) -> usize {
         match self {
-            Edit::Click { at_ns, action } => click(json, parsed, Nanos(*at_ns), action),
-            Edit::Request { at_ns, to, text } => {
-                let op = examples::parse_request(sandbox.protocol_of(unit).service(), text)?;
-                click(json, parsed, Nanos(*at_ns), &json!({ "request": { "to": to, "op": op } }));
+            Edit::All(edits) => edits.iter().map(Edit::clicks).sum(),
+            other => matches!(other, Edit::Click { .. } | Edit::Request { .. }).into(),
+        }
+    }
+
+    /// Edits a session. The result may be invalid.
+    pub(crate) fn apply(&self, session: &mut Session, sandbox: &Sandbox) -> Result<(), String> {
+        let json = &mut session.scenario;
+        match self {
+            Edit::All(edits) => {
+                return edits.iter().try_for_each(|edit| edit.apply(session, sandbox));
             }
-            Edit::Extend { at_ns } => extend(json, parsed, Nanos(*at_ns)),
+            Edit::Click { at_ns, action } => {
+                click(json, &sandbox.load(json)?.scenario, Nanos(*at_ns), action);
+            }
+            Edit::Request { at_ns, to, text } => {
+                let unit = sandbox.load(json)?;
+                let op = examples::parse_request(sandbox.protocol_of(&unit).service(), text)?;
+                let action = json!({ "request": { "to": to, "op": op } });
+                click(json, &unit.scenario, Nanos(*at_ns), &action);
+            }
+            Edit::Extend { at_ns } => extend(json, &sandbox.load(json)?.scenario, Nanos(*at_ns)),
             Edit::Set { path, value } => {
                 match value {
                     Value::Null => remove_field(json, &Path::parse(path)?),
@@ -102,10 +114,9 @@ pub(crate) fn lengthen_settle(json: &mut Value, sandbox: &Sandbox) {
     }
 }
 
-/// Fails if the last action had no effect.
-pub(crate) fn require_effect(unit: &Unit, output: &RunOutput) -> Result<(), String> {
-    let last = unit.scenario.actions.len().saturating_sub(1);
-    match output.actions.get(last).map(|report| &report.result) {
+/// Fails if the action with this index had no effect.
+pub(crate) fn require_effect(index: usize, output: &RunOutput) -> Result<(), String> {
+    match output.actions.get(index).map(|report| &report.result) {
         Some(Ok(_)) => Ok(()),
         Some(Err(why)) => Err(format!("this click has no effect: {why}")),
         None => {

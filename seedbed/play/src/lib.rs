@@ -103,23 +103,24 @@ impl Playground {
     /// Returns a message for the user if the scenario is invalid, or if a click has no effect.
     pub fn play(&self, request: &PlayRequest) -> Result<PlayedRun, String> {
         let mut session = self.open(&request.open)?;
-        let mut unit = self.sandbox.load(&session.scenario)?;
         if let Some(edit) = &request.edit {
-            edit.apply(&mut session, &unit, &self.sandbox)?;
-            unit = self.sandbox.load(&session.scenario)?;
+            edit.apply(&mut session, &self.sandbox)?;
         }
+        let unit = self.sandbox.load(&session.scenario)?;
         let options = RunOptions {
             trace: TraceLevel::Full,
             states: 0..EVENTS_MAX + 1,
-            checks_growing_history: true,
             ..RunOptions::default()
         };
         let output = self.sandbox.run(&unit, session.seed, &options);
         if output.recording.is_none() {
             return Err(output.record.message.unwrap_or_default());
         }
-        if let Some(Edit::Click { .. } | Edit::Request { .. }) = request.edit {
-            edit::require_effect(&unit, &output)?;
+        let actions = unit.scenario.actions.len();
+        let first_new = actions.saturating_sub(request.edit.as_ref().map_or(0, Edit::clicks));
+        // One of the new clicks may end the run with a violation, before the others happen.
+        for index in first_new..output.actions.len().max(first_new + 1).min(actions) {
+            edit::require_effect(index, &output)?;
         }
         let states = 0..output.record.events + 1;
         let explained = explain_traced(&self.sandbox, &unit, output, states);

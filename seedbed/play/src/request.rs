@@ -75,6 +75,8 @@ pub enum Edit {
     },
     /// Changes the seed.
     Seed(#[serde(with = "seedbed_scenarios::run::seed")] u64),
+    /// Several edits with a single run. Options need to fit together only after the last one.
+    All(Vec<Edit>),
 }
 
 impl Request {

@@ -162,7 +162,8 @@ impl Files for Sandbox {
 
 impl Runner for Sandbox {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
-        self.runner.run(unit, seed, options)
+        // An explanation compares the run with others that omit a fault. All need the same checks.
+        self.runner.run(unit, seed, &RunOptions { checks_growing_history: true, ..options.clone() })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::io::{self, Cursor, Read, Write};
 use std::net::{Ipv4Addr, TcpListener};
-use std::thread;
+use std::{mem, thread};
 
 use seedbed_play::{TEXT_BYTES_MAX, error_answer, page_files};
 use serde_json::Value;
@@ -10,6 +10,10 @@ use tiny_http::{Header, Method, Request, Response, Server};
 
 /// With a fixed port, a link still works after the user has rebuilt the program.
 const USUAL_PORT: u16 = 7333;
+
+/// `tiny_http` allocates the announced length of an unread body when it drops the request. A failed
+/// allocation would end the server, so a longer request gets no reply, and is never dropped.
+const DISCARDED_BYTES_MAX: usize = 1 << 30;
 
 const JSON: &str = "application/json";
 const POLICY: &str = "default-src 'self'; img-src 'self' data:; base-uri 'none'; \
@@ -40,6 +44,10 @@ impl PageServer {
     pub(crate) fn serve(&self, answer: AnswerFn<'_>) {
         thread::scope(|scope| {
             for mut request in self.server.incoming_requests() {
+                if request.body_length().is_some_and(|length| length > DISCARDED_BYTES_MAX) {
+                    mem::forget(request);
+                    continue;
+                }
                 scope.spawn(move || {
                     let reply = route(&mut request, answer);
                     // The browser may have left the page.

@@ -87,6 +87,9 @@ fn other_settings_and_other_clicks_do_not_count() {
     let solved = solve("blocked-commit", start("blocked-commit"));
     assert_state(&solved.click(4000 * MS, on_host("restart", "n1")), Solved);
     assert_state(&solved.click(4000 * MS, on_host("crash", "n2")), Void);
+    assert_state(&start("blocked-commit").click(160 * MS, on_host("crash", "all")), Void);
+    let erase = json!({ "restart": { "select": "n1", "disk": "blank" } });
+    assert_state(&solved.click(4000 * MS, erase), Void);
     let forgeries: [fn(&mut Session); 3] = [
         |session| session.seed += 1,
         |session| session.scenario["end"]["heal_at"] = json!("9s"),

@@ -6,10 +6,11 @@ use serde_json::{Value, json};
 
 use crate::{MS, Page, election_at, led_raft, on_host};
 
-/// The times of a host's events with this trigger.
+/// The times of a host's events with this trigger, without its messages to itself.
 fn times(page: &Page, host: &str, trigger: Trigger) -> Vec<u64> {
     let graph = &page.0.explained.graph;
     let own = graph.events.iter().filter(|event| graph.lanes[event.lane].name == host);
+    let own = own.filter(|event| event.trigger != Trigger::Message || event.received.is_some());
     own.filter(|event| event.trigger == trigger).map(|event| event.time_ns).collect()
 }
 
@@ -153,4 +154,24 @@ fn a_fault_after_the_heal_still_ends() {
     let crash = json!({ "crash": { "select": "n1", "for": "1s" } });
     let page = Page::of_protocol("raft").click(4000 * MS, crash);
     assert_eq!(times(&page, "n1", Trigger::Restart), [5000 * MS]);
+}
+
+#[test]
+fn several_clicks_in_one_edit_must_each_have_an_effect() {
+    let page = Page::of_protocol("paxos");
+    let [crash, restart] = ["crash", "restart"]
+        .map(|kind| json!({ "click": { "at_ns": 500 * MS, "action": on_host(kind, "n1") } }));
+    let together = page.edit(json!({ "all": [crash, restart] })).unwrap();
+    assert!(page.edit(json!({ "all": [restart, crash] })).err().unwrap().contains("no effect"));
+    assert_eq!(together.0.session, page.edit(crash).unwrap().edit(restart).unwrap().0.session);
+}
+
+#[test]
+fn options_that_depend_on_each_other_change_together() {
+    let page = Page::of_protocol("dynamo");
+    let [replicas, reads, writes] = ["params.ring.replicas", "params.r", "params.w"]
+        .map(|path| json!({ "set": { "path": path, "value": 1 } }));
+    let changed = page.edit(json!({ "all": [replicas, reads, writes] })).unwrap();
+    assert_eq!(changed.0.unit.scenario.params["ring"]["replicas"], 1);
+    assert!(page.edit(replicas).is_err());
 }
