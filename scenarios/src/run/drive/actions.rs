@@ -33,14 +33,16 @@ impl<'a> Driver<'a> {
     /// Whether the actions so far may have caused a missed deadline or expectation.
     ///
     /// The scenario's own expectations assume only its own faults. But the protocol must recover
-    /// after the final heal from all that it tolerates.
+    /// after the final heal from all that it tolerates, within its liveness bound.
     pub(super) fn is_excused(&self, property: &str) -> bool {
-        let counts_from_heal = |check: &Check| match check {
-            Check::Milestone(check) if check.name == property => Some(check.after == Since::Heal),
+        let allows_recovery = |check: &Check| match check {
+            Check::Milestone(check) if check.name == property => {
+                Some(check.after == Since::Heal && check.within.duration() >= self.liveness_bound)
+            }
             _ => None,
         };
         let is_recovery = [CLIENTS_FINISHED, RECOVERS, STEADY_TRAFFIC].contains(&property)
-            || self.scenario.named_checks().iter().filter_map(counts_from_heal).min() == Some(true);
+            || self.scenario.named_checks().iter().filter_map(allows_recovery).min() == Some(true);
         let log = &self.injector.manual;
         if is_recovery {
             self.world.is_disturbed || log.beyond_contract().is_some()
