@@ -100,8 +100,20 @@ function HostClock({ host: { name: select }, act }) {
     <//>`;
 }
 
+// The card State shows a write at once, although a crash can still lose it.
+function PendingSync({ run, moment, host, moveTo }) {
+  const sync = run.events.findLast(({ kind, lane, index, cause }) =>
+    kind === "durable" && lane === host.index && index > moment.event &&
+    cause >= 0 && cause <= moment.event);
+  return sync && html`
+    <p class="row">
+      <span>A crash now can lose its last write.</span>
+      <button onClick=${() => moveTo({ time: sync.time })}>Wait for its disk</button>
+    </p>`;
+}
+
 function HostActions(props) {
-  const { run, moment, host, act, examples } = props;
+  const { run, moment, host, act, examples, isManual } = props;
   const [{ style }, select] = [phaseAt(host, moment), host.name];
   if (style === "down") {
     return html`
@@ -120,11 +132,12 @@ function HostActions(props) {
         ? html`<${Action} act=${act} action=${{ heal: { select, kinds: ["pause"] } }}>Resume<//>`
         : html`<${Action} act=${act} action=${{ pause: { select } }}>Pause<//>`}
     </div>
+    ${style !== "paused" && html`<${PendingSync} ...${props} />`}
     ${timers.length > 0 && html`<h3>Timers</h3>`}
     ${timers.map((timer) => html`
       <p class="row">
         <${Action} act=${act} action=${fireTimer(run, timer)}>Fire ${timer.name}<//>
-        <span class="muted">${describeDeadline(timer, moment)}</span>
+        <span class="muted">${isManual ? "only by hand" : describeDeadline(timer, moment)}</span>
       </p>`)}
     ${examples.length > 0 && html`<${RequestForm} ...${props} />`}
     <${HostNetwork} ...${props} />

@@ -57,14 +57,16 @@ const Setting = ({ name, about, children }) =>
 
 // The dialog stays open until the engine accepts the changes, so that a mistake can be corrected.
 export function OptionsDialog({ session, onClose }) {
-  const { bugs, bug, options, seed, file } = session.answer;
+  const { bugs, bug, options, seed, file, clicks } = session.answer;
+  const [repeats, setRepeats] = useState(false);
   const [edits, setEdits] = useState({});
   const set = (path, value) => setEdits((old) => ({ ...old, [path]: { set: { path, value } } }));
   const planted = edits["params.bug"] ? edits["params.bug"].set.value : bug;
   const about = bugs.find(({ name }) => name === planted)?.about;
   function submit(event) {
     event.preventDefault();
-    session.edit(Object.values(edits));
+    if (repeats) session.editAndRepeat(Object.values(edits));
+    else session.edit(Object.values(edits));
   }
   return html`
     <${Dialog} id="options" title="Options and bugs" onClose=${onClose}>
@@ -87,7 +89,12 @@ export function OptionsDialog({ session, onClose }) {
           <//>`)}
         <div class="row apply">
           ${session.notice?.isError && html`<pre role="alert">${session.notice.text}</pre>`}
-          <span class="muted">A change restarts the run, without your clicks.</span>
+          <span class="muted">A change restarts the run.</span>
+          ${clicks.length > 0 && html`
+            <label>
+              <input type="checkbox" checked=${repeats} onChange=${() => setRepeats(!repeats)} />
+              Repeat my clicks
+            </label>`}
           <button class="primary trailing" disabled=${!Object.keys(edits).length}>
             Apply and restart
           </button>

@@ -5,8 +5,12 @@ import { useClock } from "./clock.js";
 import { bootMoment, seconds, violationMoment } from "./data.js";
 import { prose } from "./options.js";
 import { html, useLayoutEffect, useMemo, useRef } from "./preact.js";
-import { Toolbar } from "./toolbar.js";
+import { areTimersHeld, Toolbar } from "./toolbar.js";
 import { Viewer } from "./viewer.js";
+
+// A shorter silence before the final heal may be only a gap between two requests of a client.
+const IDLE_TIME_MIN = 2e9;
+const IDLE = "Time waits for your next click. Fire a timer of a host, or send it a request.";
 
 function ClickList({ clicks, clock: { moment, seek } }) {
   const row = ({ at_ns: time, text, reply }) => html`
@@ -41,6 +45,16 @@ function openingOf({ answer, run }) {
   return { start: bootMoment(run), startsPlaying: wantsMotion && !answer.challenge };
 }
 
+// The time from which held timers keep the cluster idle until `end`, if there is one.
+function findIdleTime({ answer: { clicks }, run }, end) {
+  if (!areTimersHeld(clicks, end)) return undefined;
+  const lastEvent = run.events.findLast(({ time }) => time <= end);
+  const lastLoss = run.messages.findLast(({ isLost, start }) => isLost && start <= end);
+  const lastClick = clicks.findLast(({ action }) => !action.wait);
+  const time = Math.max(lastEvent?.time ?? 0, lastLoss?.end ?? 0, lastClick.at_ns);
+  return end - time >= IDLE_TIME_MIN ? time : undefined;
+}
+
 export function Player({ session, isCovered }) {
   const { answer, run, jump } = session;
   // Playback stops just before the final heal, and the engine postpones the heal.
@@ -50,6 +64,7 @@ export function Player({ session, isCovered }) {
   const clock = useClock(run, {
     ...useMemo(() => openingOf(session), []),
     horizon: canGrow ? end : undefined,
+    idleFrom: useMemo(() => findIdleTime(session, end), [run]),
     isWaiting: isCovered || session.pending > 0,
   });
   const { time } = clock.moment;
@@ -81,12 +96,14 @@ export function Player({ session, isCovered }) {
     };
     return html`
       <${SubjectActions} run=${run} time=${time} subject=${subject} examples=${answer.examples}
+        isManual=${areTimersHeld(answer.clicks, time)} moveTo=${clock.moveTo}
         act=${closing(act)} actAndStay=${act} request=${closing(request)} />`;
   }
   const toolbar = html`<${Toolbar} run=${run} clicks=${answer.clicks} clock=${clock} act=${act} />`;
   const isUntouched = !answer.clicks.length && !answer.challenge && answer.verdict !== "fail";
   const cards = html`
     ${answer.notes.map((note) => html`<p class="card remark">${note}</p>`)}
+    ${clock.isIdle && html`<p id="idle" class="card" role="status">${IDLE}</p>`}
     ${isUntouched && html`<${Welcome} about=${answer.about} />`}
     <${ClickList} clicks=${answer.clicks} clock=${clock} />`;
   return html`<${Viewer} ...${{ run, clock, toolbar, cards, actionsFor }} />`;

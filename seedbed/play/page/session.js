@@ -96,6 +96,26 @@ export class Session {
     });
   }
 
+  // Restarts the run with the edits, and repeats the clicks until the engine rejects one.
+  editAndRepeat(edits) {
+    this.#enqueue(async () => {
+      const { link, clicks } = this.answer;
+      let answer = await play({ link }, { all: edits });
+      let text = "The run has restarted, and all your clicks were repeated.";
+      for (const [index, { at_ns, action }] of clicks.entries()) {
+        try {
+          answer = await play({ link: answer.link }, { click: { at_ns, action } });
+        } catch (error) {
+          const why = answer.verdict === "fail" ? "the run has a violation." : error.message;
+          text = `Repeated ${index} of your ${clicks.length} clicks. The next one failed: ${why}`;
+          break;
+        }
+      }
+      this.#commit(answer);
+      this.notice = { text };
+    });
+  }
+
   extend(time) {
     this.#enqueue(async () => {
       this.#show(await play({ link: this.answer.link }, { extend: { at_ns: time } }));

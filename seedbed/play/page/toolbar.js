@@ -28,6 +28,12 @@ function PartitionDialog({ hosts, act, onClose }) {
     <//>`;
 }
 
+export function areTimersHeld(clicks, time) {
+  const lastSwitch = clicks.findLast(({ at_ns, action }) =>
+    at_ns <= time && (action.hold_timers || action.release_timers));
+  return Boolean(lastSwitch?.action.hold_timers);
+}
+
 export function Toolbar({ run, clicks, clock, act }) {
   const [isSplitting, setSplitting] = useState(false);
   function showDialog(isShown) {
@@ -35,9 +41,7 @@ export function Toolbar({ run, clicks, clock, act }) {
     setSplitting(isShown);
   }
   const { time } = clock.moment;
-  const lastSwitch = clicks.findLast(({ at_ns, action }) =>
-    at_ns <= time && (action.hold_timers || action.release_timers));
-  const isManual = Boolean(lastSwitch?.action.hold_timers);
+  const isManual = areTimersHeld(clicks, time);
   const isBroken = run.faults.some(({ start, end }) => start <= time && time < end);
   return html`
     <label class="trailing" title="A timer then fires only from the menu of its host.">

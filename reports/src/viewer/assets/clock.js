@@ -26,10 +26,10 @@ function automaticRate(run, moment) {
   return { rate: Math.max(usual, (quietUntil - quietFrom) / QUIET_MS), until: quietUntil };
 }
 
-function advance({ run, moment, speed, horizon, seek, moveTo }, elapsedMs) {
+function advance({ run, moment, speed, horizon, idleFrom, seek, moveTo }, elapsedMs) {
   const fixed = { rate: speed * 1e6, until: run.end };
   const { rate, until } = speed ? fixed : automaticRate(run, moment);
-  const limit = moment.time <= horizon ? Math.min(until, horizon) : until;
+  const limit = moment.time <= horizon ? Math.min(until, horizon, idleFrom) : until;
   const time = Math.min(Math.ceil(moment.time + rate * elapsedMs), limit);
   const violation = violationMoment(run);
   if (violation && moment.time < violation.time && time >= violation.time) seek(violation);
@@ -38,7 +38,9 @@ function advance({ run, moment, speed, horizon, seek, moveTo }, elapsedMs) {
 }
 
 // `start` is the first moment. Playback waits at the `horizon` for a longer run.
-export function useClock(run, { start, startsPlaying = false, horizon, isWaiting }) {
+// Between `idleFrom` and the horizon, nothing happens without a click, so time waits there too.
+export function useClock(run, options) {
+  const { start, startsPlaying = false, horizon, idleFrom = Infinity, isWaiting } = options;
   const [position, setPosition] = useState({ ...start, run });
   const [isPlaying, setPlaying] = useState(startsPlaying);
   // An open menu holds the time without ending the playback.
@@ -62,10 +64,16 @@ export function useClock(run, { start, startsPlaying = false, horizon, isWaiting
     setPlaying(!isPlaying);
   }
   const select = (event) => event && seek(momentOf(event));
-  latest.current = { run, moment, speed, horizon, seek, moveTo };
+  function stepTo(event) {
+    const passesIdle = moment.time <= horizon && (event?.time ?? Infinity) > idleFrom;
+    if (passesIdle) seek({ time: Math.max(moment.time, idleFrom) });
+    else select(event);
+  }
+  const isIdle = idleFrom <= moment.time && moment.time <= horizon;
+  latest.current = { run, moment, speed, horizon, idleFrom, seek, moveTo };
 
   useLayoutEffect(() => {
-    if (!isPlaying || isHeld || isWaiting) return undefined;
+    if (!isPlaying || isHeld || isWaiting || isIdle) return undefined;
     let before = performance.now();
     let frame = requestAnimationFrame(function tick(now) {
       frame = requestAnimationFrame(tick);
@@ -73,6 +81,8 @@ export function useClock(run, { start, startsPlaying = false, horizon, isWaiting
       before = now;
     });
     return () => cancelAnimationFrame(frame);
-  }, [isPlaying, isHeld, isWaiting]);
-  return { moment, isPlaying, speed, moveTo, seek, select, toggle, setHeld, setSpeed };
+  }, [isPlaying, isHeld, isWaiting, isIdle]);
+  return {
+    moment, isPlaying, isIdle, speed, moveTo, seek, select, stepTo, toggle, setHeld, setSpeed,
+  };
 }

@@ -57,7 +57,7 @@ export function Transport({ run, clock, canGrow }) {
   const current = run.events[moment.event];
   const isBefore = (event) => event.index < moment.event || event.time < moment.time;
   const back = (events) => select(lastOfPrefix(events, isBefore));
-  const forth = (events) => select(events.find((event) => event.index > moment.event));
+  const forth = (events) => clock.stepTo(events.find((event) => event.index > moment.event));
   const eventsFor = ({ shiftKey }) =>
     shiftKey ? run.events.filter((event) => event.lane === current?.lane) : run.events;
   const steps = run.steps.map((step) => run.events[step.event]);
