@@ -89,11 +89,30 @@ export class Session {
   // Applies edits as one step of the history. Edits that restart the run have no `time`.
   edit(edits, time) {
     this.#enqueue(async () => {
-      let answer = this.answer;
-      for (const edit of edits) answer = await play({ link: answer.link }, edit);
+      const answer = await play({ link: this.answer.link }, { all: edits });
       const dropsClicks = this.answer.clicks.some((click) => click.at_ns > time);
       this.#commit(answer, time);
       if (dropsClicks) this.notice = { text: REPLACED };
+    });
+  }
+
+  // Restarts the run with the edits, and repeats the clicks until the engine rejects one.
+  editAndRepeat(edits) {
+    this.#enqueue(async () => {
+      const { link, clicks } = this.answer;
+      let answer = await play({ link }, { all: edits });
+      let text = "The run has restarted, and all your clicks were repeated.";
+      for (const [index, { at_ns, action }] of clicks.entries()) {
+        try {
+          answer = await play({ link: answer.link }, { click: { at_ns, action } });
+        } catch (error) {
+          const why = answer.verdict === "fail" ? "the run has a violation." : error.message;
+          text = `Repeated ${index} of your ${clicks.length} clicks. The next one failed: ${why}`;
+          break;
+        }
+      }
+      this.#commit(answer);
+      this.notice = { text };
     });
   }
 
