@@ -1,5 +1,7 @@
 //! Actions by hand at fixed times. Each click in the playground adds one.
 
+use std::sync::LazyLock;
+
 use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 use serde::de::{self, MapAccess};
@@ -9,7 +11,6 @@ use serde_with::skip_serializing_none;
 use strum::{IntoStaticStr, VariantNames};
 
 use crate::faults::{Direction, Fault};
-use crate::names::suggest;
 use crate::notation::{Notations, deserialize_by_notations, only_key};
 use crate::ranges::Ranges;
 use crate::selector::Selector;
@@ -154,6 +155,12 @@ impl ManualAction {
     }
 }
 
+/// The keys of all actions, including the faults.
+static ACTION_NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    let own = ManualAction::VARIANTS.iter().filter(|name| **name != "fault");
+    own.chain(Fault::NAMES).copied().collect()
+});
+
 impl Notations for ManualAction {
     const EXPECTED: &str = "an action, an object with one key";
 
@@ -171,11 +178,7 @@ impl Notations for ManualAction {
             kind if Fault::NAMES.contains(&kind) => {
                 Ok(Self::Fault(Box::new(Fault::read_kind(kind, object)?)))
             }
-            wrong => {
-                let own = Self::VARIANTS.iter().filter(|name| **name != "fault");
-                let help = suggest(wrong, own.chain(Fault::NAMES).copied()).unwrap_or_default();
-                Err(de::Error::custom(format!("unknown action `{wrong}`; {help}")))
-            }
+            wrong => Err(de::Error::unknown_variant(wrong, &ACTION_NAMES)),
         }
     }
 }

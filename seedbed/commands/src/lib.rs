@@ -46,7 +46,7 @@ use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
 pub const OPTIONAL_COMMANDS: [&str; 6] =
-    ["play", "new", "grade", "check-history", "maelstrom", "completions"];
+    ["new", "grade", "play", "check-history", "maelstrom", "completions"];
 
 /// Facts that only the program itself knows.
 #[derive(Clone, Copy, Debug, Default)]

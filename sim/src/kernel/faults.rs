@@ -255,6 +255,19 @@ impl Kernel {
         }
     }
 
+    /// Keeps a host that is already down from booting, until the hold is released. Returns `None` if
+    /// the host is up, or has never booted.
+    pub fn hold_down(&mut self, host: NodeId) -> Option<HoldId> {
+        let state = self.core.hosts.get(host.index())?;
+        if state.is_up || state.machine.incarnation == 0 {
+            return None;
+        }
+        self.holds.made += 1;
+        let hold = HoldId(self.holds.made);
+        self.holds.insert(hold, Fault::Crash(host, None));
+        Some(hold)
+    }
+
     /// Whether a fault keeps the host from booting.
     pub(super) fn is_held_down(&self, host: NodeId) -> bool {
         self.holds.of_host(host).any(|(_, fault)| fault.keeps_down())

@@ -205,7 +205,10 @@ impl Coordinator {
             }
             return Ok(());
         }
-        if S::Jobs::find(&spec.run).is_none() || spec.reduces == 0 {
+        // Two different jobs in one folder would mix their parts.
+        let is_folder_taken =
+            self.jobs.iter().any(|job| job.spec != spec && job.spec.folder() == spec.folder());
+        if S::Jobs::find(&spec.run).is_none() || spec.reduces == 0 || is_folder_taken {
             ctx.reject(id);
             return Ok(());
         }

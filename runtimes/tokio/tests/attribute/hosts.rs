@@ -264,3 +264,16 @@ async fn a_pause_outlasts_an_earlier_one(sim: Sim) {
     sim.pause("server");
     assert!(next_number().await.is_err());
 }
+
+#[seedbed::test(seeds = 3, stall_max = "0s")]
+async fn a_crash_at_the_end_of_another_keeps_the_host_down(sim: Sim) {
+    sim.host("server", counter).await;
+    sim.inject(Fault::crash("server").lasting(ms(100)));
+    // Unlike the timers of tokio, this is exact to the nanosecond.
+    std::thread::sleep(ms(100));
+    sim.crash("server");
+    sim.sleep(ms(500)).await;
+    assert!(!sim.is_up("server"));
+    sim.restart("server").await;
+    assert!(sim.is_up("server"));
+}

@@ -348,7 +348,7 @@ impl FaultInjector {
     pub(super) fn release(&mut self, active: u64, world: &mut World) {
         // A heal may already have ended the fault.
         let Some(ended) = self.forget(active, world.now()) else { return };
-        for (hold, _) in ended.holds.values().filter(|(hold, _)| !self.is_still_shared(*hold)) {
+        for (hold, _) in ended.holds.values() {
             world.release(*hold);
         }
         world.trace_fault(ended.kind, &[], &format!("{} ends", ended.text));

@@ -1,9 +1,9 @@
-//! A test's `crash` or `stop` of a host that an earlier fault already holds down. The kernel
-//! rejects such a fault, so the host would boot at the end of the earlier one.
+//! A test's `crash` or `stop` of a host that is already down. The kernel rejects such a fault, so
+//! the host would boot at the end of an earlier one, or when its supervisor restarts it.
 
 use std::collections::BTreeSet;
 
-use seedbed_sim::{HoldId, NodeId};
+use seedbed_sim::NodeId;
 
 use super::holds::{Hold, list};
 use super::hosts::{crash_model, target_crash};
@@ -13,8 +13,6 @@ use crate::run::world::World;
 
 #[derive(Default)]
 pub(super) struct KeptDown {
-    /// The holds that belong to several crashes. The last crash to end releases them.
-    shared: BTreeSet<HoldId>,
     /// The hosts that count as having left, although the kernel does not know it.
     pub(super) stopped: BTreeSet<NodeId>,
 }
@@ -36,8 +34,8 @@ impl FaultInjector {
         match &own.fault {
             Fault::Crash(crash) if crash.point.is_none() && crash.moment.is_none() => {
                 for host in resolver.hosts(&crash.select).unwrap_or_default() {
-                    if let Some(hold) = self.expiring_hold(host, earlier) {
-                        self.share_hold(host, hold, crash, &firing, world);
+                    if !world.has_left(host) && !self.stays_down(host, earlier) {
+                        self.hold_down(host, crash, &firing, world);
                     }
                 }
             }
@@ -53,46 +51,40 @@ impl FaultInjector {
         self.attribute(spans, fault_id, None);
     }
 
-    /// The latest hold that keeps the host down, if it belongs to an earlier fault with a duration.
-    fn expiring_hold(&self, host: NodeId, earlier: u64) -> Option<(HoldId, Hold)> {
-        let is_on_host = |(_, hold): &&(HoldId, Box<Hold>)| hold.host_kept_down() == Some(host);
-        let mut latest = self.active.iter().rev();
-        let (number, (id, hold)) = latest
-            .find_map(|(number, fault)| Some((*number, fault.holds.values().find(is_on_host)?)))?;
-        let ends_it =
-            |action: &_| matches!(action, Action::Release { active } if *active == number);
-        (number <= earlier && self.agenda.values().any(ends_it)).then(|| (*id, Hold::clone(hold)))
+    /// Whether a stop, the new fault, or an earlier one without a duration keeps the host down.
+    fn stays_down(&self, host: NodeId, earlier: u64) -> bool {
+        let expires = |number: u64| {
+            let mut actions = self.agenda.values();
+            actions.any(|action| matches!(action, Action::Release { active } if *active == number))
+        };
+        let is_held = self.active.iter().any(|(number, fault)| {
+            let has_host =
+                fault.holds.values().any(|(_, hold)| hold.host_kept_down() == Some(host));
+            has_host && (*number > earlier || !expires(*number))
+        });
+        is_held || self.kept_down.stopped.contains(&host)
     }
 
-    fn share_hold(
-        &mut self,
-        host: NodeId,
-        hold: (HoldId, Hold),
-        crash: &Crash,
-        firing: &Firing,
-        world: &mut World,
-    ) {
+    fn hold_down(&mut self, host: NodeId, crash: &Crash, firing: &Firing, world: &mut World) {
+        let Some(id) = world.hold_down(host) else { return };
         if crash.lose == CrashLoss::Everything {
             world.blank_disk(host);
         }
-        self.kept_down.shared.insert(hold.0);
-        let text = target_crash(&[host], crash_model(crash.lose)).text;
-        self.activate(firing.kind, text, &[host], vec![hold], firing.lasts, world);
+        let target = target_crash(&[host], crash_model(crash.lose));
+        let holds = target.holds.into_iter().map(|hold| (id, hold)).collect();
+        self.activate(firing.kind, target.text, &[host], holds, firing.lasts, world);
     }
 
     fn keep_stopped(&mut self, mut hosts: Vec<NodeId>, world: &mut World) {
         hosts.retain(|host| !world.has_left(*host) && self.kept_down.stopped.insert(*host));
         if !hosts.is_empty() {
             // The kernel keeps these holds until a restart.
+            for host in &hosts {
+                world.hold_down(*host);
+            }
             self.forget_crashes(&hosts, world.now());
             world.trace_fault(FaultKind::Leave, &hosts, &format!("leave {}", list(&hosts)));
             self.mark(FaultKind::Leave, world);
         }
-    }
-
-    /// Whether an active crash still needs this hold of a fault that has ended.
-    pub(super) fn is_still_shared(&self, hold: HoldId) -> bool {
-        self.kept_down.shared.contains(&hold)
-            && self.active.values().any(|active| active.holds.contains_key(&hold))
     }
 }

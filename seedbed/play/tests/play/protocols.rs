@@ -26,6 +26,12 @@ fn assert_no_alarm(page: &Page) {
 }
 
 #[test]
+fn a_second_job_cannot_spoil_the_output_of_the_first() {
+    let page = Page::of_protocol("mapreduce").request(1000 * MS, "n1", "run wc");
+    assert_eq!(page.record().verdict, Verdict::Pass, "{:?}", page.record().message);
+}
+
+#[test]
 fn small_protocols_take_requests_and_clicks() {
     for name in ["directory", "mapreduce", "paxos", "swim", "transfers", "two-phase-commit"] {
         send_each_example_twice(name);
