@@ -28,7 +28,10 @@ fn assert_no_alarm(page: &Page) {
 #[test]
 fn a_second_job_cannot_spoil_the_output_of_the_first() {
     let page = Page::of_protocol("mapreduce").request(1000 * MS, "n1", "run wc");
-    assert_eq!(page.record().verdict, Verdict::Pass, "{:?}", page.record().message);
+    assert_no_alarm(&page);
+    // The coordinator refuses the job, so `jobs-over` cannot pass.
+    let message = page.record().message.as_deref().unwrap();
+    assert!(message.starts_with("jobs-over: job `wc` was never"), "{message}");
 }
 
 #[test]
