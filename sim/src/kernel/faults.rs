@@ -255,8 +255,8 @@ impl Kernel {
         }
     }
 
-    /// Keeps a host that is already down from booting, until the hold is released. Returns `None` if
-    /// the host is up, or has never booted.
+    /// Keeps a host that is already down from booting, until the hold is released. Returns `None`
+    /// if the host is up, or has never booted.
     pub fn hold_down(&mut self, host: NodeId) -> Option<HoldId> {
         let state = self.core.hosts.get(host.index())?;
         if state.is_up || state.machine.incarnation == 0 {
