@@ -52,6 +52,11 @@ fn a_path_descriptor_allows_no_io(log: &mut Transcript, _: &Path) -> io::Result<
     log.outcome(map(&file, PAGE, libc::PROT_READ));
     log.call(unsafe { libc::syncfs(file.as_raw_fd()) });
     log.call(unsafe { libc::syncfs(-1) });
+
+    std::os::unix::fs::symlink("file", "link")?;
+    let link = open("link", libc::O_PATH | libc::O_NOFOLLOW)?;
+    log.result(link.read_at(&mut [0], 0));
+    log.result(link.write_at(&[0], 0));
     Ok(())
 }
 

@@ -87,6 +87,12 @@ pub(super) fn without_blocking<T>(
     result
 }
 
+/// Fails a call with an offset on a file that cannot seek. Linux checks for `O_PATH` first.
+pub(super) fn reject_offset(descriptor: &OwnedFd) -> CallResult {
+    let is_path_only = flags_of(descriptor)?.contains(OFlag::O_PATH);
+    Err(if is_path_only { Errno::EBADF } else { Errno::ESPIPE })
+}
+
 fn has_offset(call: &Call) -> bool {
     matches!(call.name, Sysno::pread64 | Sysno::preadv | Sysno::pwrite64 | Sysno::pwritev)
 }
@@ -156,7 +162,7 @@ impl Supervisor {
             return self.execute_and_touch(call, &file, TimeChange::Read);
         }
         if has_offset(call) {
-            return Err(Errno::ESPIPE);
+            return reject_offset(&descriptor);
         }
         self.read_from_stream(call, &descriptor)
     }
@@ -200,7 +206,7 @@ impl Supervisor {
             return self.call_on_socket(call, descriptor, &file);
         }
         if is_stream(&file) && has_offset(call) {
-            return Err(Errno::ESPIPE);
+            return reject_offset(&descriptor);
         }
         let bytes = gather(call, &buffers_of(call)?, 0..TRANSFER_BYTES_MAX)?;
         if !self.thread(call.thread).call.has_blocked {

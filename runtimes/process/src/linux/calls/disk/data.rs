@@ -11,7 +11,7 @@ use seedbed_linux::files::{TimeChange, Transfer};
 use syscalls::Sysno;
 
 use super::kind_of;
-use crate::linux::calls::transfer::{buffers_of, flags_of};
+use crate::linux::calls::transfer::{buffers_of, flags_of, reject_offset};
 use crate::linux::calls::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::native::file_tag;
 use crate::linux::queries::FinishedSync;
@@ -103,7 +103,7 @@ impl Supervisor {
         match kind_of(&fstat(self.borrow(call, number)?)?) {
             libc::S_IFREG | libc::S_IFDIR | libc::S_IFCHR if reads => self.read(call),
             libc::S_IFREG | libc::S_IFDIR | libc::S_IFCHR => self.write(call),
-            _ if offset as i64 >= 0 => Err(Errno::ESPIPE),
+            _ if offset as i64 >= 0 => reject_offset(&self.borrow(call, number)?),
             _ => Err(self.lack(&format!("the flags of `{}` on a stream", call.name))),
         }
     }

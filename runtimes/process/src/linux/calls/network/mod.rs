@@ -186,7 +186,7 @@ impl Supervisor {
             Sysno::preadv2 | Sysno::pwritev2 => {
                 return self.refuse("`preadv2` or `pwritev2` on a socket");
             }
-            _ if !call.works_on_sockets() => return Err(Errno::ESPIPE),
+            _ if !call.works_on_sockets() => return super::transfer::reject_offset(socket),
             _ => {}
         }
         if let Some(result) = self.control_any_socket(call) {
