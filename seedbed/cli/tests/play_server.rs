@@ -1,4 +1,4 @@
-//! The server of `seedbed play`: whom it answers, and what a page can make it do.
+//! Tests the access rules of the server of `seedbed play`.
 
 #[expect(dead_code, reason = "other tests use the rest")]
 mod command;

@@ -49,8 +49,12 @@ struct HostPictures {
 
 impl PictureRecorder {
     pub(super) fn new(protocol: &'static dyn AnyProtocol) -> PictureRecorder {
-        let (hosts, stale, changes) = Default::default();
-        PictureRecorder { protocol, hosts, stale, changes }
+        PictureRecorder {
+            protocol,
+            hosts: BTreeMap::new(),
+            stale: BTreeSet::new(),
+            changes: Vec::new(),
+        }
     }
 
     /// Notes that a host has run a handler.

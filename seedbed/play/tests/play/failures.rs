@@ -33,8 +33,12 @@ fn a_run_that_reaches_a_limit_blames_only_the_needed_click() {
 #[test]
 fn shrinking_removes_needless_clicks_and_keeps_repairs() {
     let played = stale_read().click(1000 * MS, json!({ "heal": {} })).0;
-    let (version, commit, stream_layout, executable) = Default::default();
-    let build = Build { version, commit, stream_layout, executable };
+    let build = Build {
+        version: String::new(),
+        commit: String::new(),
+        stream_layout: 0,
+        executable: String::new(),
+    };
     let (_, report) = trace_failure(&*RUNNER, &played.unit, played.session.seed, &build);
     let options = ShrinkOptions { seconds: 600.0, runs: 200, jobs: 1 };
     let shrunk = shrink(&*RUNNER, &report.failure, None, options, &mut |_| {}).unwrap().after;

@@ -1,4 +1,4 @@
-//! The sizes of buffers limit the bytes that nobody has read.
+//! The sizes of buffers limit the number of unread bytes.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
