@@ -86,7 +86,7 @@ impl Picture {
     }
 }
 
-/// The layout of a [`Shape`].
+/// The layout of a shape.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ShapeKind {
@@ -226,25 +226,25 @@ impl Tile {
         Tile { color: Some((number % 8) as u8), ..self }
     }
 
-    /// Sets [`TileState::Pending`].
+    /// Marks the tile as one that may still change. Its border is dashed.
     #[must_use]
     pub fn pending(self) -> Tile {
         Tile { state: Some(TileState::Pending), ..self }
     }
 
-    /// Sets [`TileState::Done`].
+    /// Marks the tile as settled. Its border is solid and strong.
     #[must_use]
     pub fn done(self) -> Tile {
         Tile { state: Some(TileState::Done), ..self }
     }
 
-    /// Sets [`TileState::Done`] if the condition holds, and otherwise [`TileState::Pending`].
+    /// Marks the tile as done if the condition holds, and otherwise as pending.
     #[must_use]
     pub fn done_if(self, is_done: bool) -> Tile {
         if is_done { self.done() } else { self.pending() }
     }
 
-    /// Sets [`TileState::Failed`].
+    /// Marks the tile as failed or gone. It is hatched.
     #[must_use]
     pub fn failed(self) -> Tile {
         Tile { state: Some(TileState::Failed), ..self }
