@@ -1,0 +1,1 @@
+//! Unpacks container images into root folders.

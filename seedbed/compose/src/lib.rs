@@ -1,0 +1,3 @@
+//! Tests the application that a Compose file describes.
+
+pub use seedbed_commands::Command as ComposeCommand;
