@@ -59,6 +59,6 @@ use linux as platform;
 use unsupported as platform;
 
 pub use platform::probe_machine;
-pub use process::{Process, ProcessOptions, ProcessSpec, Progress, quote_line};
+pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress, quote_line};
 pub use seedbed_linux::exits::{self, ExitReason};
-pub use wire::{DATA_FOLDER, PROJECT_FOLDER};
+pub use wire::{CommandEnd, CommandId, DATA_FOLDER, PROJECT_FOLDER};

@@ -1,5 +1,7 @@
 //! [`Process`], a node's handle for its program.
 
+mod commands;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -12,6 +14,8 @@ use seedbed_linux::stalls::STALL_MAX;
 use seedbed_sim::sockets::{SocketId, Sockets};
 use seedbed_sim::{Context, DiskResult, LogLevel, Node, NodeId, Obstacle, SyncToken};
 
+pub use self::commands::CommandProgress;
+use self::commands::Commands;
 use crate::platform::{SupervisorLink, describe_machine};
 use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput};
 
@@ -67,6 +71,9 @@ options! {
 pub struct ProcessSpec {
     /// The program and its arguments. The program is a path, or a name in `PATH`.
     pub command: Vec<String>,
+    /// The programs of later [commands](Process::start_command). The sandbox shows them even if
+    /// they are only in the user's own `PATH`.
+    pub tools: Vec<String>,
     /// The environment variables by name. `PATH`, `HOME`, `LANG` and `TZ` have fixed defaults.
     pub environment: BTreeMap<String, String>,
     /// The simulated machine.
@@ -87,6 +94,7 @@ pub struct Process {
     /// The input that the next step delivers.
     stdin: Vec<u8>,
     terminates: bool,
+    commands: Commands,
     has_disk: bool,
     stdout: LineBuffer,
     stderr: LineBuffer,
@@ -105,6 +113,8 @@ pub struct Progress {
     pub log: Vec<String>,
     /// Set if the program has ended in this step, unless a fault of the disk explains that.
     pub exit: Option<ExitReason>,
+    /// The further commands that have news, oldest first.
+    pub commands: Vec<CommandProgress>,
 }
 
 impl Process {
@@ -128,6 +138,7 @@ impl Process {
         let files = ctx.file_system();
         let launch = Launch {
             command: spec.command.clone(),
+            tools: spec.tools.clone(),
             environment: spec.environment.clone().into_iter().collect(),
             host_name: ctx.me().to_string(),
             hosts: sockets.map_or_else(Vec::new, list_hosts),
@@ -152,6 +163,7 @@ impl Process {
             link,
             stdin: Vec::new(),
             terminates: false,
+            commands: Commands::default(),
             has_disk: spec.has_disk,
             stdout: LineBuffer::default(),
             stderr: LineBuffer::default(),
@@ -197,7 +209,8 @@ impl Process {
         timer: N::Timer,
     ) -> Progress {
         if self.has_exited {
-            return Progress::default();
+            let commands = self.commands.progress(BTreeMap::new(), true);
+            return Progress { commands, ..Progress::default() };
         }
         if let Some(sockets) = &mut sockets {
             sockets.begin_step(ctx);
@@ -207,6 +220,7 @@ impl Process {
             wall_ns: ctx.wall_clock().nanos(),
             stdin: std::mem::take(&mut self.stdin),
             terminates: std::mem::take(&mut self.terminates),
+            commands: std::mem::take(&mut self.commands.requests),
         };
         let mut output = match self.link.step(input, sockets) {
             Ok(output) => output,
@@ -240,7 +254,8 @@ impl Process {
             self.on_child_crash(ctx, crash);
         }
         let exit = output.ending.and_then(|ending| self.end(ctx, ending));
-        Progress { lines: self.stdout.push(&output.stdout, self.has_exited), log, exit }
+        let commands = self.commands.progress(output.commands, self.has_exited);
+        Progress { lines: self.stdout.push(&output.stdout, self.has_exited), log, exit, commands }
     }
 
     /// Returns the reason for the program's end, if the node must handle it.

@@ -4,6 +4,7 @@
 //! answered by one [`StepOutput`]. Before that, the supervisor may send queries about the host's
 //! sockets and files; see `linux/queries.rs`.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -23,6 +24,8 @@ pub const PROJECT_FOLDER: &str = "/seedbed/up3/up2/up1/project";
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Launch {
     pub(crate) command: Vec<String>,
+    /// The programs of later commands.
+    pub(crate) tools: Vec<String>,
     /// The program's environment variables, by name.
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) host_name: String,
@@ -51,6 +54,36 @@ pub(crate) struct StepInput {
     pub(crate) stdin: Vec<u8>,
     /// Whether the program now gets SIGTERM.
     pub(crate) terminates: bool,
+    pub(crate) commands: Vec<CommandRequest>,
+}
+
+/// Identifies a further command among those of one program. A later command has a greater id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct CommandId(pub(crate) u64);
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum CommandRequest {
+    Start(CommandId, Vec<String>),
+    Kill(CommandId),
+}
+
+/// How a further command has ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CommandEnd {
+    /// Its first process has ended.
+    Exit(ExitReason),
+    /// Its program is missing or cannot run. The text says why.
+    NotStarted(String),
+    /// The node has killed it, or the main program has ended.
+    Killed,
+}
+
+/// Everything that a further command did in one step.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct CommandOutput {
+    #[serde(with = "codec::bytes")]
+    pub(crate) bytes: Vec<u8>,
+    pub(crate) end: Option<CommandEnd>,
 }
 
 /// Everything that the program did in one step.
@@ -76,6 +109,7 @@ pub(crate) struct StepOutput {
     pub(crate) refused_calls: Vec<String>,
     pub(crate) stalls: Vec<ThreadStall>,
     pub(crate) crashes: Vec<ChildCrash>,
+    pub(crate) commands: BTreeMap<CommandId, CommandOutput>,
     pub(crate) ending: Option<Ending>,
 }
 

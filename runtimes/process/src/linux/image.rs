@@ -37,12 +37,16 @@ pub(super) const SCRATCH_ADDRESS: u64 = CLOCK_ADDRESS + 2 * PAGE_BYTES - SCRATCH
 pub(super) const SCRATCH_BYTES: u64 = PAGE_BYTES / 2;
 const DEFAULT_VARIABLES: [(&str, &str); 2] = [("LANG", "C.UTF-8"), ("TZ", "UTC")];
 
-/// Forks the program's first process. Its first stop is at the entry of `execve`.
-pub(super) fn spawn(launch: &Launch, stdio: [&OwnedFd; 3]) -> Result<Tracee, String> {
+/// Forks the first process of a command. Its first stop is at the entry of `execve`.
+pub(super) fn spawn(
+    launch: &Launch,
+    command: &[String],
+    stdio: [&OwnedFd; 3],
+) -> Result<Tracee, String> {
     let mut variables = BTreeMap::from(DEFAULT_VARIABLES);
     variables.extend(launch.environment.iter().map(|(name, value)| (&**name, &**value)));
     let environment = c_strings(variables.iter().map(|(name, value)| format!("{name}={value}")))?;
-    let arguments = c_strings(launch.command.iter().cloned())?;
+    let arguments = c_strings(command.iter().cloned())?;
     disable_aslr()?;
 
     let (wait_here, release) = pipe2(OFlag::O_CLOEXEC).map_err(cannot("create a pipe"))?;

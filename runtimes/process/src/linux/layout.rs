@@ -85,6 +85,7 @@ impl Layout {
         } else {
             layout.add_tool(&name, &real)
         };
+        layout.add_later_tools(&launch.tools);
         layout.program = Some(RealFile { name, path: text_of(&real), is_program: true });
 
         launch.command[0] = text_of(&inside);
@@ -140,6 +141,20 @@ impl Layout {
         self.search_path.extend(inside.parent().map(Path::to_owned));
         self.settings.insert(format!("the path of {name}"), text_of(&inside));
         inside
+    }
+
+    /// A missing program is reported when its command starts.
+    fn add_later_tools(&mut self, names: &[String]) {
+        for name in names {
+            if name.starts_with('/') {
+                self.needed.push(name.into());
+            } else if !name.contains('/')
+                && !self.moved.iter().any(|tool| tool.inside == Path::new(TOOLS_FOLDER).join(name))
+                && let Some(found) = find_in_path(name)
+            {
+                self.add_tool(name, &found);
+            }
+        }
     }
 
     /// Returns `None` if the program keeps its real path.

@@ -18,6 +18,7 @@
 //!   supervisor.rs  the state of a host, and the step that runs its threads one at a time
 //!   thread.rs      the state of a thread
 //!   stops.rs       the reaction to each stop of a thread
+//!   commands.rs    further commands beside the main program
 //!   calls/         the system calls
 //!   clock.rs       the virtual clocks
 //!   image.rs       the changes to a new program image
@@ -30,6 +31,7 @@
 
 mod calls;
 mod clock;
+mod commands;
 mod cores;
 mod devices;
 mod image;

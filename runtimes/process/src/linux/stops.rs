@@ -12,14 +12,14 @@ use seedbed_linux::stalls::StallPoint;
 use syscalls::Sysno;
 
 use super::calls::FutexKey;
+use super::image;
 use super::native::clock_page::READ_COST_NS;
 use super::native::cpu::{self, Instruction};
 use super::native::kernel;
 use super::supervisor::{Supervisor, TracedProcess, Zombie};
 use super::thread::{CallProgress, Thread, ThreadState};
 use super::tracee::{Stop, Tracee};
-use super::{cannot, image};
-use crate::wire::{ChildCrash, Ending};
+use crate::wire::{ChildCrash, CommandEnd, Ending};
 
 /// The virtual time that a system call takes.
 const CALL_COST_NS: u64 = 1_000;
@@ -27,21 +27,19 @@ const CALL_COST_NS: u64 = 1_000;
 const CYCLES_PER_NS: u64 = 2;
 
 impl Supervisor {
-    /// Waits until the first process is about to call `execve`.
-    pub(super) fn adopt_first(&mut self, first: Tracee) -> Result<(), String> {
-        loop {
-            match self.waiter.wait(first) {
-                Stop::Call => break,
-                // Until `execve`, the child runs the supervisor's code and handles its own traps.
-                Stop::Signal(signal) => first.resume(signal),
-                _ => return Err(self.streams.startup_error()),
-            }
+    /// Waits until a child of [`image::spawn`] is about to call `execve`. Returns `false` if it has
+    /// ended instead.
+    pub(super) fn adopt(&mut self, first: Tracee) -> bool {
+        let is_at_exec =
+            |stop| stop == Stop::Call && first.registers().orig_rax == Sysno::execve.id() as u64;
+        if !self.waiter.run_until(first, is_at_exec) {
+            return false;
         }
-        let handle = kernel::open_process(first.0).map_err(cannot("open the process"))?;
+        let handle = kernel::open_process(first.0).expect("the child exists");
         self.processes.insert(first, TracedProcess::new(handle));
         self.threads.insert(first, Thread::new(first, first));
         self.thread(first).state = ThreadState::AtCall;
-        Ok(())
+        true
     }
 
     pub(super) fn on_stop(&mut self, id: Tracee, stop: Stop) {
@@ -83,11 +81,17 @@ impl Supervisor {
         self.threads.insert(child, thread);
         if process == child {
             let handle = kernel::open_process(child.0).expect("the child exists");
-            let is_dumpable = self.processes[&parent_process].is_dumpable;
+            let TracedProcess { is_dumpable, command, .. } = self.processes[&parent_process];
             let (parent, creator) = (Some(parent_process), Some(id));
             self.processes.insert(
                 child,
-                TracedProcess { parent, creator, is_dumpable, ..TracedProcess::new(handle) },
+                TracedProcess {
+                    parent,
+                    creator,
+                    is_dumpable,
+                    command,
+                    ..TracedProcess::new(handle)
+                },
             );
             self.stand_ins.inherit(parent_process, child);
         }
@@ -186,11 +190,18 @@ impl Supervisor {
             self.output.ending = Some(Ending::Exit(reason));
             return;
         };
-        self.zombies.push(Zombie { id: process, parent });
+        // The supervisor has already waited for its own children.
+        if self.processes.contains_key(&parent) {
+            self.zombies.push(Zombie { id: process, parent });
+        }
         self.note_signal_to(parent);
         let was_sent =
             status.signal().is_some_and(|signal| ended.foreign_signals & signals::bit(signal) != 0);
-        if reason.is_crash() && !was_sent {
+        if let Some(command) = ended.command
+            && self.leave_command(command, process)
+        {
+            self.report_end(command, CommandEnd::Exit(reason));
+        } else if reason.is_crash() && !was_sent {
             self.output.crashes.push(ChildCrash { name: ended.name, reason });
         }
         self.reparent_children_of(process);
@@ -207,8 +218,8 @@ impl Supervisor {
         }
         // The second fork may precede the first exit. Its child then belongs to the supervisor.
         let parents = [ended, Tracee::from_argument(1)].map(Some);
-        let mut children =
-            self.processes.values_mut().filter(|child| parents.contains(&child.parent));
+        let own = self.processes.values_mut().filter(|process| process.command.is_none());
+        let mut children = own.filter(|child| parents.contains(&child.parent));
         let (Some(child), None) = (children.next(), children.next()) else { return false };
         child.parent = None;
         self.handovers += 1;

@@ -18,6 +18,7 @@ use super::calls::{
     DataFiles, FileTable, IpcTimes, SocketMirrors, StandIns, StandardStreams, Timers,
 };
 use super::clock::Clock;
+use super::commands::RunningCommand;
 use super::layout::Layout;
 use super::native::kernel;
 use super::queries::{NodeChannel, StepStart};
@@ -25,7 +26,7 @@ use super::thread::{Thread, ThreadState, Wait};
 use super::tracee::{Tracee, Waiter};
 use super::usage::UsageWatch;
 use super::{cannot, image, watchdog};
-use crate::wire::{Launch, StepOutput};
+use crate::wire::{CommandId, Launch, StepOutput};
 
 /// The most turns in one step. The host's outputs and inputs wait until its step ends.
 const TURNS_PER_STEP: u32 = 200;
@@ -36,6 +37,8 @@ pub(super) struct TracedProcess {
     pub(super) handle: OwnedFd,
     /// `None` for the main process, with which the program ends.
     pub(super) parent: Option<Tracee>,
+    /// The further command from which it descends.
+    pub(super) command: Option<CommandId>,
     /// The thread that has created the process.
     pub(super) creator: Option<Tracee>,
     /// The signal that it gets when that thread ends, or 0.
@@ -53,6 +56,7 @@ impl TracedProcess {
         TracedProcess {
             handle,
             parent: None,
+            command: None,
             creator: None,
             orphan_signal: 0,
             is_dumpable: true,
@@ -83,6 +87,7 @@ pub(super) struct Supervisor {
     pub(super) threads: BTreeMap<Tracee, Thread>,
     pub(super) processes: BTreeMap<Tracee, TracedProcess>,
     pub(super) zombies: Vec<Zombie>,
+    pub(super) commands: BTreeMap<CommandId, RunningCommand>,
     /// How often a child has taken the place of the main process.
     pub(super) handovers: u32,
     pub(super) streams: StandardStreams,
@@ -124,7 +129,7 @@ impl Supervisor {
         let (streams, [stdin, stdout, stderr]) =
             StandardStreams::new().map_err(cannot("create pipes"))?;
         let data = DataFiles::new(launch.has_disk).map_err(cannot("inspect the data folder"))?;
-        let first = image::spawn(&launch, [&stdin, &stdout, &stderr])?;
+        let first = image::spawn(&launch, &launch.command, [&stdin, &stdout, &stderr])?;
         kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
         let output = StepOutput {
             settings: std::mem::take(&mut layout.settings).into_iter().collect(),
@@ -145,6 +150,7 @@ impl Supervisor {
             threads: BTreeMap::new(),
             processes: BTreeMap::new(),
             zombies: Vec::new(),
+            commands: BTreeMap::new(),
             streams,
             files: FileTable::new().map_err(cannot("inspect the mounts"))?,
             data,
@@ -164,7 +170,9 @@ impl Supervisor {
             call_details: String::new(),
             output,
         };
-        supervisor.adopt_first(first)?;
+        if !supervisor.adopt(first) {
+            return Err(supervisor.streams.startup_error());
+        }
         Ok(supervisor)
     }
 
@@ -181,9 +189,16 @@ impl Supervisor {
             let first = self.processes.iter().find(|(_, process)| process.parent.is_none());
             self.send_signal(*first.expect("the program runs").0, None, libc::SIGTERM);
         }
+        for request in input.commands {
+            if self.output.ending.is_none() {
+                self.on_command_request(request);
+                self.close_unused();
+            }
+        }
         let mut previous = None;
         for _ in 0..TURNS_PER_STEP {
-            if self.sockets.delivery_delay_ns(self.clock.now()) > 0 {
+            if self.output.ending.is_some() || self.sockets.delivery_delay_ns(self.clock.now()) > 0
+            {
                 break;
             }
             if self.streams.feed_stdin() {
@@ -202,13 +217,7 @@ impl Supervisor {
                     self.note_signal_to(process);
                 }
             }
-            if std::mem::take(&mut self.may_close) {
-                self.close_unused_sockets();
-                self.close_removed_files();
-            }
-            if self.output.ending.is_some() {
-                break;
-            }
+            self.close_unused();
             previous = Some(thread);
         }
 
@@ -229,11 +238,21 @@ impl Supervisor {
         output
     }
 
+    fn close_unused(&mut self) {
+        if std::mem::take(&mut self.may_close) {
+            self.close_unused_sockets();
+            self.close_removed_files();
+        }
+    }
+
     /// Whether all threads wait, and one of them for a descriptor. A main thread that only sleeps
-    /// has more to do.
+    /// has more to do. Further commands do not count.
     fn awaits_input(&self) -> bool {
         let mut has_reader = false;
         for (id, thread) in &self.threads {
+            if self.processes[&thread.process].command.is_some() {
+                continue;
+            }
             let ThreadState::Blocked(wait) = thread.state else { return false };
             let call = thread.registers.orig_rax as i64;
             let sleeps = [libc::SYS_nanosleep, libc::SYS_clock_nanosleep].contains(&call);

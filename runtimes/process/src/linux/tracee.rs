@@ -103,6 +103,19 @@ impl Waiter {
         }
     }
 
+    /// Lets a running child execute the supervisor's own code, with real calls and its own trap
+    /// handler. Returns `false` if it ends before the wanted stop.
+    pub(super) fn run_until(&mut self, child: Tracee, is_wanted: impl Fn(Stop) -> bool) -> bool {
+        loop {
+            match self.wait(child) {
+                stop if is_wanted(stop) => return true,
+                Stop::Ended(_) => return false,
+                Stop::Signal(signal) => child.resume(signal),
+                _ => child.resume(0),
+            }
+        }
+    }
+
     /// Runs a thread to the next entry or exit of a system call.
     pub(super) fn run_to_boundary(&mut self, thread: Tracee) {
         loop {

@@ -107,7 +107,8 @@ impl Supervisor {
             return Some(Ending::OutOfMemory(problem));
         }
         let limit = self.launch.memory_bytes;
-        let output = (self.output.stdout.len() + self.output.stderr.len()) as u64;
+        let of_commands: usize = self.output.commands.values().map(|own| own.bytes.len()).sum();
+        let output = (self.output.stdout.len() + self.output.stderr.len() + of_commands) as u64;
         let exceeds = |file, fields| output + self.sum_memory(file, fields) > limit;
         // The first sum is fast, but counts a shared page once for each process.
         let has_excess = exceeds("status", ["RssAnon", "RssShmem", "VmSwap"])

@@ -1,8 +1,9 @@
 //! Simulated hosts that run a program, and collect its lines.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use seedbed_process::{ExitReason, Process, ProcessSpec};
+use seedbed_process::{CommandEnd, CommandId, ExitReason, Process, ProcessSpec};
 use seedbed_sim::sockets::{Payload, Sockets};
 use seedbed_sim::{
     Config, ConnectionEvent, ConnectionId, Context, CrashModel, DiskResult, Fault, Message, Node,
@@ -41,13 +42,15 @@ pub struct Cluster {
     pub spec: ProcessSpec,
     pub hosts: u32,
     pub has_network: bool,
+    /// Further commands that start with the program. The line `kill me` makes the host kill one.
+    pub commands: Vec<Vec<String>>,
 }
 
 impl Cluster {
     /// One host with a disk and a network.
     pub fn new(command: Vec<String>) -> Cluster {
         let spec = ProcessSpec { command, has_disk: true, ..ProcessSpec::default() };
-        Cluster { spec, hosts: 1, has_network: true }
+        Cluster { spec, hosts: 1, has_network: true, commands: Vec::new() }
     }
 
     pub fn start(&self, seed: u64) -> Run {
@@ -99,11 +102,18 @@ impl Run {
 #[derive(Serialize)]
 pub struct Host {
     #[serde(skip)]
-    process: Process,
+    pub process: Process,
     #[serde(skip)]
     sockets: Option<Sockets>,
     lines: Vec<String>,
     pub exit: Option<ExitReason>,
+    pub commands: BTreeMap<CommandId, CommandResult>,
+}
+
+#[derive(Default, Serialize)]
+pub struct CommandResult {
+    pub lines: Vec<String>,
+    pub end: Option<CommandEnd>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
@@ -117,6 +127,16 @@ impl Host {
         let progress = self.process.step(ctx, self.sockets.as_mut(), ());
         self.lines.extend(progress.lines.iter().filter_map(|line| said_in(line)));
         self.exit = self.exit.take().or(progress.exit);
+        for news in progress.commands {
+            if news.lines.iter().any(|line| line == "kill me") {
+                self.process.kill_command(news.id);
+                ctx.set_timer((), Duration::ZERO);
+            }
+            let command = self.commands.entry(news.id).or_default();
+            assert_eq!(command.end, None);
+            command.lines.extend(news.lines);
+            command.end = news.end;
+        }
         if let Some(sockets) = &mut self.sockets {
             sockets.flush(ctx, |_, payload| Bytes(payload));
         }
@@ -132,8 +152,11 @@ impl Node for Host {
 
     fn boot(ctx: &mut Context<'_, Self>, cluster: &Cluster) -> Host {
         let sockets = cluster.has_network.then(|| Sockets::new(ctx));
-        let process = Process::start(ctx, &cluster.spec, sockets.as_ref(), ());
-        Host { process, sockets, lines: Vec::new(), exit: None }
+        let mut process = Process::start(ctx, &cluster.spec, sockets.as_ref(), ());
+        for command in &cluster.commands {
+            process.start_command(command.clone());
+        }
+        Host { process, sockets, lines: Vec::new(), exit: None, commands: BTreeMap::new() }
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, _: NodeId, message: Bytes) {

@@ -8,6 +8,7 @@
 
 mod bounds;
 mod busy_loops;
+mod commands;
 mod disk;
 mod faults;
 mod guest;

@@ -44,7 +44,7 @@ pub(super) use futex::FutexKey;
 pub(super) use ipc::IpcTimes;
 pub(super) use network::SocketMirrors;
 pub(super) use stand_ins::StandIns;
-pub(super) use streams::StandardStreams;
+pub(super) use streams::{OutputPipe, StandardStreams};
 pub(super) use timers::Timers;
 
 use super::native::kernel;

@@ -26,14 +26,14 @@ pub(in crate::linux) struct StandardStreams {
 
 /// A pipe that stays empty, because the supervisor takes the data from each write's arguments.
 #[derive(Debug)]
-struct OutputPipe {
+pub(in crate::linux) struct OutputPipe {
     reader: OwnedFd,
     status: FileStat,
 }
 
 impl OutputPipe {
     /// Returns the pipe, and the program's end.
-    fn new() -> nix::Result<(OutputPipe, OwnedFd)> {
+    pub(in crate::linux) fn new() -> nix::Result<(OutputPipe, OwnedFd)> {
         let (reader, writer) = pipe2(OFlag::O_CLOEXEC)?;
         fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         // Once a user's pipes exceed a quota, Linux makes new ones smaller.
@@ -41,7 +41,14 @@ impl OutputPipe {
         Ok((OutputPipe { status: fstat(&reader)?, reader }, writer))
     }
 
-    fn is(&self, file: &FileStat) -> bool {
+    /// The text that a child has written before the supervisor handled its calls.
+    pub(in crate::linux) fn startup_error(&self) -> String {
+        let mut buffer = [0; 1024];
+        let length = read(&self.reader, &mut buffer).unwrap_or(0);
+        String::from_utf8_lossy(&buffer[..length]).trim().to_owned()
+    }
+
+    pub(in crate::linux) fn is(&self, file: &FileStat) -> bool {
         self.status.st_dev == file.st_dev && self.status.st_ino == file.st_ino
     }
 }
@@ -82,8 +89,6 @@ impl StandardStreams {
 
     /// The message of a first process that has ended before its calls were traced.
     pub(in crate::linux) fn startup_error(&self) -> String {
-        let mut buffer = [0; 1024];
-        let length = read(&self.stderr.reader, &mut buffer).unwrap_or(0);
-        String::from_utf8_lossy(&buffer[..length]).trim().to_owned()
+        self.stderr.startup_error()
     }
 }

@@ -233,7 +233,7 @@ impl Supervisor {
                 self.has_sent = true;
             }
             Some(_) => self.output.stderr.extend(bytes),
-            None => return false,
+            None => return self.capture_command_output(file, bytes),
         }
         true
     }
