@@ -4,12 +4,14 @@ mod commands;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use seedbed_common::options;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_linux::exits::{DiskTrouble, Excuses, ExitReason, NO_CHILD_CRASHES, NOT_SIMULATED};
 use seedbed_linux::machine;
+use seedbed_linux::owners::FileOwners;
 use seedbed_linux::stalls::STALL_MAX;
 use seedbed_sim::sockets::{SocketId, Sockets};
 use seedbed_sim::{Context, DiskResult, LogLevel, Node, NodeId, Obstacle, SyncToken};
@@ -76,6 +78,11 @@ pub struct ProcessSpec {
     pub tools: Vec<String>,
     /// The environment variables by name. `PATH`, `HOME`, `LANG` and `TZ` have fixed defaults.
     pub environment: BTreeMap<String, String>,
+    /// The first user, such as `postgres`, `0` or `70:70`. The host then has simulated users.
+    /// Otherwise it has one user without privileges, who owns all files.
+    pub user: Option<String>,
+    /// The owners of the root's files, if it comes from an image.
+    pub owners: Option<Arc<FileOwners>>,
     /// The simulated machine.
     pub options: ProcessOptions,
     /// Whether its working directory is the host's disk. Otherwise that is an empty folder in
@@ -145,6 +152,8 @@ impl Process {
             has_disk: spec.has_disk,
             logs_stdout: spec.logs_stdout,
             seed: ctx.rng().next(),
+            user: spec.user.clone(),
+            owners: spec.owners.as_deref().cloned(),
             is_daemon: spec.options.daemon,
             cpus: spec.options.cpus,
             memory_bytes: spec.options.memory.0,

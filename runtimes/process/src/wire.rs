@@ -10,6 +10,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use seedbed_linux::exits::ExitReason;
+use seedbed_linux::owners::FileOwners;
 use seedbed_linux::stalls::ThreadStall;
 use seedbed_sim::codec;
 use serde::de::DeserializeOwned;
@@ -37,6 +38,9 @@ pub(crate) struct Launch {
     /// Whether standard output counts as standard error.
     pub(crate) logs_stdout: bool,
     pub(crate) seed: u64,
+    /// The first user, if the host has simulated users.
+    pub(crate) user: Option<String>,
+    pub(crate) owners: Option<FileOwners>,
     pub(crate) cpus: u32,
     pub(crate) memory_bytes: u64,
     pub(crate) stall_max_ns: u64,

@@ -43,11 +43,27 @@ impl FileTimes {
     }
 }
 
+/// The user and the group of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileOwner {
+    /// The user id.
+    pub user: u32,
+    /// The group id.
+    pub group: u32,
+}
+
+impl FileOwner {
+    /// The user and the group 0.
+    pub const ROOT: FileOwner = FileOwner { user: 0, group: 0 };
+}
+
 /// The properties of an inode that only hosted programs use.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attributes {
     /// The kind and the permissions, as in `st_mode`.
     pub mode: u32,
+    /// It is as durable as the mode. `None` if the file belongs to each user of the host.
+    pub owner: Option<FileOwner>,
     /// The times.
     pub times: FileTimes,
     /// The target of a symbolic link. It never changes, and is durable with the link's name.
@@ -77,6 +93,7 @@ impl Tree {
     pub(super) fn set_attributes(&mut self, inode: InodeId, new: &StoredAttributes) {
         if let Some(stored) = self.attributes.get_mut(&inode) {
             stored.values.mode = new.values.mode;
+            stored.values.owner = new.values.owner;
             stored.values.extended.clone_from(&new.values.extended);
             stored.adopt_times(new);
         }
@@ -115,6 +132,9 @@ impl Contents {
     pub(crate) fn change_attributes(&mut self, inode: InodeId, values: Attributes) -> CallResult {
         self.try_change(&self.path_for_faults(inode))?;
         self.fingerprint.entry(OperationTag::Attributes).word(inode.0).word(values.mode.into());
+        if let Some(FileOwner { user, group }) = values.owner {
+            self.fingerprint.word(user.into()).word(group.into());
+        }
         for (name, value) in &values.extended {
             self.fingerprint.bytes(name).bytes(value);
         }
