@@ -45,9 +45,11 @@
 //! }
 //! ```
 
+mod container;
 #[cfg(has_runtime)]
 mod linux;
 mod process;
+mod setup;
 #[cfg(not(has_runtime))]
 mod unsupported;
 #[cfg_attr(not(has_runtime), allow(dead_code, reason = "only the supervisor sends these"))]
@@ -58,6 +60,7 @@ use linux as platform;
 #[cfg(not(has_runtime))]
 use unsupported as platform;
 
+pub use container::{Container, FolderEntry, Mount, MountSource, Root, is_in_project};
 pub use platform::probe_machine;
 pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress, quote_line};
 pub use seedbed_linux::exits::{self, ExitReason};

@@ -18,7 +18,9 @@ use seedbed_sim::{Context, DiskResult, LogLevel, Node, NodeId, Obstacle, SyncTok
 
 pub use self::commands::CommandProgress;
 use self::commands::Commands;
+use crate::container::Container;
 use crate::platform::{SupervisorLink, describe_machine};
+use crate::setup;
 use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput};
 
 /// The exit of a shell, of `env` and of the dynamic linker if a file is missing.
@@ -35,6 +37,7 @@ const ERROR_WORDS: [&str; 7] =
 
 // The properties of runs that end as unknown.
 const CANNOT_START: &str = "cannot-start";
+const SETUP_FAILED: &str = "setup-failed";
 const OUT_OF_MEMORY: &str = "out-of-memory";
 const BUSY_LOOP: &str = "busy-loop";
 
@@ -88,6 +91,8 @@ pub struct ProcessSpec {
     /// Whether its working directory is the host's disk. Otherwise that is an empty folder in
     /// memory. At most one program of a host may have the disk.
     pub has_disk: bool,
+    /// Its root and its mounts, which need the disk. Otherwise it sees this machine, read-only.
+    pub container: Option<Container>,
     /// Whether its standard output goes to the log too.
     pub logs_stdout: bool,
     /// Advice for a user whose machine lacks the program.
@@ -142,6 +147,9 @@ impl Process {
             ctx.set_recovering(true);
         }
 
+        if let Err(problem) = setup::prepare_disk(ctx, spec) {
+            give_up(ctx, SETUP_FAILED, &problem);
+        }
         let files = ctx.file_system();
         let launch = Launch {
             command: spec.command.clone(),
@@ -150,6 +158,7 @@ impl Process {
             host_name: ctx.me().to_string(),
             hosts: sockets.map_or_else(Vec::new, list_hosts),
             has_disk: spec.has_disk,
+            container: spec.container.clone(),
             logs_stdout: spec.logs_stdout,
             seed: ctx.rng().next(),
             user: spec.user.clone(),

@@ -16,7 +16,9 @@ use seedbed_sim::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The working directory of a program.
+use crate::container::Container;
+
+/// The working directory of a program without a container.
 pub const DATA_FOLDER: &str = "/seedbed/data";
 /// The path under which a program sees the folder in which seedbed runs. It is read-only.
 pub const PROJECT_FOLDER: &str = "/seedbed/up3/up2/up1/project";
@@ -34,6 +36,7 @@ pub(crate) struct Launch {
     pub(crate) hosts: Vec<(String, Ipv4Addr)>,
     /// Whether the working directory is the simulated disk.
     pub(crate) has_disk: bool,
+    pub(crate) container: Option<Container>,
     pub(crate) is_daemon: bool,
     /// Whether standard output counts as standard error.
     pub(crate) logs_stdout: bool,

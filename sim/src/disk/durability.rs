@@ -344,6 +344,7 @@ impl Contents {
         self.unseen_error = None;
         self.cache = Tree::EMPTY;
         self.durable = Tree::EMPTY;
+        self.origins.clear();
         self.journal.clear();
         if let Some(fault_state) = &mut self.fault_state {
             fault_state.blank();

@@ -1,7 +1,9 @@
 //! The requests to a [`Volume`](super::Volume). The process runtime sends them through a socket.
 
+use std::collections::BTreeMap;
+
 use seedbed_sim::codec;
-use seedbed_sim::disk::FileTimes;
+use seedbed_sim::disk::{FileTimes, InstalledInode};
 use serde::{Deserialize, Serialize};
 
 use super::file_calls::{FileDescription, Operation};
@@ -22,8 +24,17 @@ pub enum DiskRequest {
     Status(u64),
     /// Asks for [`DiskReply::space`].
     Space,
-    /// Asks for [`DiskReply::tree`].
+    /// Asks for [`DiskReply::tree`] and [`DiskReply::origins`].
     Tree,
+    /// Creates an inode that counts as older than the run. The answer is [`DiskReply::status`].
+    Install {
+        /// The inode of its folder.
+        folder: u64,
+        /// A name that is free there.
+        name: Vec<u8>,
+        /// Its attributes and data.
+        inode: Box<InstalledInode>,
+    },
     /// Frees an inode of [`DiskReply::orphan`], because the program no longer uses it.
     Release(u64),
 }
@@ -81,6 +92,8 @@ pub struct DiskReply {
     pub space: Option<DiskSpace>,
     /// All names on the disk, parents first. The root has an empty path.
     pub tree: Vec<TreeEntry>,
+    /// Each [`InstalledInode::origin`] by its inode, which may no longer exist.
+    pub origins: BTreeMap<u64, Vec<u8>>,
 }
 
 impl DiskReply {

@@ -1,12 +1,11 @@
 //! Further commands beside the main program. Each is a child of the supervisor.
 
-use std::env;
 use std::fs::File;
-use std::path::{self, Path, PathBuf};
+use std::path;
 
 use nix::libc;
 use nix::sys::stat::FileStat;
-use seedbed_format::programs::{PROJECT_PLACEHOLDER, is_executable};
+use seedbed_format::programs::PROJECT_PLACEHOLDER;
 
 use super::calls::OutputPipe;
 use super::supervisor::Supervisor;
@@ -40,7 +39,7 @@ impl Supervisor {
         }
         let program = self.find_program(&words[0])?;
         self.record_file(&path::absolute(&program).map_err(cannot("find the program"))?);
-        words[0] = program.to_string_lossy().into_owned();
+        words[0] = program;
 
         let input = File::open("/dev/null").map_err(cannot("open /dev/null"))?.into();
         let (output, writer) = OutputPipe::new().map_err(cannot("create a pipe"))?;
@@ -65,17 +64,6 @@ impl Supervisor {
         }
         self.commands.insert(id, RunningCommand { first: Some(first), output });
         Ok(())
-    }
-
-    fn find_program(&self, name: &str) -> Result<PathBuf, String> {
-        if name.contains('/') {
-            Path::new(name).metadata().map_err(cannot(&format!("find `{name}`")))?;
-            return Ok(name.into());
-        }
-        let variable = self.launch.environment.iter().find(|(variable, _)| variable == "PATH");
-        let (_, folders) = variable.expect("each program has a PATH");
-        let mut paths = env::split_paths(folders).map(|folder| folder.join(name));
-        paths.find(|path| is_executable(path)).ok_or(format!("`{name}` is not in PATH ({folders})"))
     }
 
     fn kill_command(&mut self, id: CommandId) {

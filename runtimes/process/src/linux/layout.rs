@@ -18,6 +18,7 @@ use std::path::{self, Path, PathBuf};
 use seedbed_format::programs::{PROJECT_PLACEHOLDER, SYSTEM_PATH, find_in_path, is_executable};
 
 use super::cannot;
+use crate::container::Root;
 use crate::wire::{Launch, PROJECT_FOLDER, RealFile};
 
 /// The default of `HOME`. It is empty and writable.
@@ -63,6 +64,9 @@ pub(super) struct Layout {
 impl Layout {
     /// Finds the program, and rewrites the command and the environment for the sandbox.
     pub(super) fn arrange(launch: &mut Launch) -> Result<Layout, String> {
+        if launch.container.is_some() {
+            return Ok(Layout::for_container(launch));
+        }
         let name = launch.command[0].clone();
         let real = locate(&name)?;
         let mut layout = Layout { moved: project_folders(), ..Layout::default() };
@@ -92,15 +96,34 @@ impl Layout {
         for text in launch.command[1..].iter_mut().chain(variables.values_mut()) {
             *text = text.replace(PROJECT_PLACEHOLDER, PROJECT_FOLDER);
         }
-        let own_path = String::from_iter(layout.search_path.iter().map(|path| text_of(path) + ":"));
-        variables.entry("PATH".to_owned()).or_insert(own_path + SYSTEM_PATH);
-        let home = layout.home.as_deref().unwrap_or(Path::new(HOME_FOLDER));
-        variables.entry("HOME".to_owned()).or_insert(text_of(home));
-        launch.environment = variables.into_iter().collect();
+        launch.environment = layout.with_defaults(variables);
 
         let project = if is_root(Path::new(".")) { "/" } else { PROJECT_FOLDER };
         layout.settings.insert("the project's path".to_owned(), project.to_owned());
         Ok(layout)
+    }
+
+    /// The supervisor finds the program later, inside the container. Only the root `host` shows
+    /// the project and the user's own programs.
+    fn for_container(launch: &mut Launch) -> Layout {
+        let mut layout = Layout::default();
+        let variables = BTreeMap::from_iter(launch.environment.clone());
+        if launch.container.as_ref().is_some_and(|container| container.root == Root::Host) {
+            layout.moved = project_folders();
+            layout.note_named_paths(launch);
+            layout.add_later_tools(&launch.command[..1]);
+            layout.add_later_tools(&launch.tools);
+        }
+        launch.environment = layout.with_defaults(variables);
+        layout
+    }
+
+    fn with_defaults(&self, mut variables: BTreeMap<String, String>) -> Vec<(String, String)> {
+        let own_path = String::from_iter(self.search_path.iter().map(|path| text_of(path) + ":"));
+        variables.entry("PATH".to_owned()).or_insert(own_path + SYSTEM_PATH);
+        let home = self.home.as_deref().unwrap_or(Path::new(HOME_FOLDER));
+        variables.entry("HOME".to_owned()).or_insert(text_of(home));
+        variables.into_iter().collect()
     }
 
     fn note_named_paths(&mut self, launch: &Launch) {
@@ -203,6 +226,11 @@ impl Layout {
 /// Whether a path lies in Python's cache of compiled modules.
 pub(super) fn is_compiled_python(path: &Path) -> bool {
     path.iter().any(|part| part == "__pycache__")
+}
+
+/// Installed Python packages keep their times and caches. Each boot would otherwise compile them.
+pub(super) fn is_installed_python(path: &Path) -> bool {
+    path.iter().any(|part| part == "site-packages")
 }
 
 pub(super) fn is_root(folder: &Path) -> bool {

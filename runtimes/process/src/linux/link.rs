@@ -58,9 +58,17 @@ impl SupervisorLink {
             disk: DiskDevice::new(files),
             _core: core,
         };
-        let started: io::Result<Result<(), String>> = link.ask(launch);
-        started.map_err(cannot("reach its supervisor"))??;
-        Ok(link)
+        let mut report = link.ask(launch);
+        loop {
+            match report.map_err(cannot("reach its supervisor"))? {
+                Report::Started(result) => return result.and(Ok(link)),
+                Report::Disk(request, now) => {
+                    let reply = link.disk.volume.answer(request, now);
+                    report = link.ask(&reply);
+                }
+                _ => unreachable!("no program runs before the first step"),
+            }
+        }
     }
 
     /// Runs one step, and answers the supervisor's queries meanwhile.
@@ -77,6 +85,7 @@ impl SupervisorLink {
         let mut report = self.ask(&start);
         loop {
             match report.map_err(|error| format!("has lost its supervisor: {error}"))? {
+                Report::Started(_) => unreachable!("a supervisor starts once"),
                 Report::Done(output) => return Ok(output),
                 Report::Disk(request, now) => {
                     let reply = self.disk.volume.answer(request, now);

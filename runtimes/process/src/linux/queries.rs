@@ -32,12 +32,13 @@ pub(super) struct FinishedSync {
     pub(super) has_failed: bool,
 }
 
-/// A supervisor's message during a step.
+/// A supervisor's message during its start or a step.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Report {
     /// A request with its time. The node answers with a [`DiskReply`].
     Disk(DiskRequest, FileTime),
     Network(SocketQuery),
+    Started(Result<(), String>),
     Done(StepOutput),
 }
 

@@ -8,6 +8,8 @@
 //! | `/tmp`, `/dev/shm`, `/seedbed/home` | empty and writable |
 //! | `/proc`, `/sys`, `/dev` | a few fixed files |
 //! | all others | the real machine, read-only |
+//!
+//! A container has a second root inside this one; see `calls/disk/container`.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -38,7 +40,7 @@ pub(super) const PRIVATE_MOUNTS: [&str; 7] =
 
 /// The new root is built over this folder, which every system has and no program needs.
 const STAGE: &str = "/sys";
-const NONE: Option<&str> = None;
+pub(super) const NONE: Option<&str> = None;
 
 /// Enters new namespaces, and returns in a child that is process 1 there. Process ids therefore
 /// repeat, and all programs die with that child. The parent only waits for it.
@@ -107,11 +109,15 @@ fn staged(path: impl AsRef<Path>) -> PathBuf {
 }
 
 fn mount_memory(path: &str) -> io::Result<()> {
-    let options = Some("size=1g,nr_inodes=1m,mode=755");
-    Ok(mount(Some("tmpfs"), &staged(path), Some("tmpfs"), MsFlags::empty(), options)?)
+    mount_tmpfs(&staged(path))
 }
 
-fn bind(source: &Path, target: &Path) -> io::Result<()> {
+pub(super) fn mount_tmpfs(target: &Path) -> io::Result<()> {
+    let options = Some("size=1g,nr_inodes=1m,mode=755");
+    Ok(mount(Some("tmpfs"), target, Some("tmpfs"), MsFlags::empty(), options)?)
+}
+
+pub(super) fn bind(source: &Path, target: &Path) -> io::Result<()> {
     Ok(mount(Some(source), target, NONE, MsFlags::MS_BIND | MsFlags::MS_REC, NONE)?)
 }
 

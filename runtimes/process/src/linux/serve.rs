@@ -8,7 +8,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::{Mode, umask};
 use nix::unistd::Pid;
 
-use super::calls::limits;
+use super::calls::{OpenSources, limits};
 use super::layout::Layout;
 use super::native::{cpu, kernel};
 use super::probes::FEATURES;
@@ -43,7 +43,10 @@ fn supervise() -> io::Result<()> {
     // A response follows its query at once, so neither reader buffers bytes of the other.
     let queries = NodeChannel(BufReader::new(channel.get_ref().try_clone()?));
     let started = start(launch, queries);
-    wire::send(channel.get_mut(), &started.as_ref().map(drop))?;
+    wire::send(
+        channel.get_mut(),
+        &Report::Started(started.as_ref().map(drop).map_err(String::clone)),
+    )?;
     let Ok(mut supervisor) = started else { return Ok(()) };
     loop {
         let output = supervisor.step(wire::receive(&mut channel)?);
@@ -60,9 +63,16 @@ fn start(mut launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
 
     let advise = |problem: String| format!("{problem}. `seedbed doctor` says what to change");
     sandbox::enter_namespaces().map_err(advise)?;
+    let sources = launch.container.as_ref().map(OpenSources::open).transpose()?;
     sandbox::build_root(&layout, launch.cpus, &launch.hosts).map_err(advise)?;
     cpu::trap_in_supervisor().map_err(cannot("trap RDTSC")).map_err(advise)?;
-    Supervisor::new(launch, layout, node).map_err(advise)
+    let (mut supervisor, stdio) = Supervisor::new(launch, layout, node).map_err(advise)?;
+    if let Some(sources) = sources {
+        supervisor.enter_container(sources)?;
+        supervisor.find_main_program()?;
+    }
+    supervisor.start_program(stdio).map_err(advise)?;
+    Ok(supervisor)
 }
 
 /// Kills and reaps all processes of the host, so that their CPU time counts as that of seedbed.

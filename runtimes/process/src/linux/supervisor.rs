@@ -119,18 +119,15 @@ pub(super) struct Supervisor {
 }
 
 impl Supervisor {
-    /// Starts the program inside the sandbox.
+    /// Also returns the program's ends of its standard streams.
     pub(super) fn new(
         launch: Launch,
         mut layout: Layout,
         node: NodeChannel,
-    ) -> Result<Supervisor, String> {
+    ) -> Result<(Supervisor, [OwnedFd; 3]), String> {
         let clock = Clock::new().map_err(cannot("create the clock"))?;
-        let (streams, [stdin, stdout, stderr]) =
-            StandardStreams::new().map_err(cannot("create pipes"))?;
-        let data = DataFiles::new(launch.has_disk).map_err(cannot("inspect the data folder"))?;
-        let first = image::spawn(&launch, &launch.command, [&stdin, &stdout, &stderr])?;
-        kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
+        let (streams, stdio) = StandardStreams::new().map_err(cannot("create pipes"))?;
+        let data = DataFiles::new(&launch).map_err(cannot("inspect the data folder"))?;
         let output = StepOutput {
             settings: std::mem::take(&mut layout.settings).into_iter().collect(),
             files_read: Vec::from_iter(layout.program.take()),
@@ -138,7 +135,7 @@ impl Supervisor {
         };
         let stall_rng = Streams::new(launch.seed).open_named(Purpose::Host, 0, "stalls");
         let stalls = Stalls::new(stall_rng, launch.stall_max_ns);
-        let mut supervisor = Supervisor {
+        let supervisor = Supervisor {
             layout,
             usage: UsageWatch::default(),
             entropy: Streams::new(launch.seed).open_named(Purpose::Host, 0, "entropy"),
@@ -170,10 +167,14 @@ impl Supervisor {
             call_details: String::new(),
             output,
         };
-        if !supervisor.adopt(first) {
-            return Err(supervisor.streams.startup_error());
-        }
-        Ok(supervisor)
+        Ok((supervisor, stdio))
+    }
+
+    /// Starts the program inside the sandbox.
+    pub(super) fn start_program(&mut self, stdio: [OwnedFd; 3]) -> Result<(), String> {
+        let first = image::spawn(&self.launch, &self.launch.command, stdio.each_ref())?;
+        kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
+        if self.adopt(first) { Ok(()) } else { Err(self.streams.startup_error()) }
     }
 
     /// Runs threads until all of them wait, or until the step is long enough.

@@ -9,6 +9,7 @@
 mod bounds;
 mod busy_loops;
 mod commands;
+mod containers;
 mod disk;
 mod faults;
 mod guest;

@@ -1,9 +1,11 @@
 //! A disk by inode numbers, for the runtimes that simulate Linux.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::disk::{
-    Attributes, Contents, DiskOperation, DiskResult, FileTimes, InodeId, Metadata, SyncPart,
+    Attributes, Contents, DiskOperation, DiskResult, DiskSnapshot, FileTimes, InodeId,
+    InstalledInode, Metadata, SyncPart,
 };
 use crate::node::files::{FileSystem, SyncToken};
 
@@ -126,6 +128,22 @@ impl Inodes {
         self.0.mount.call(DiskOperation::Open, name, |contents| {
             Ok(contents.create_in(InodeId(directory), name, is_directory)?.0)
         })
+    }
+
+    /// Creates a durable inode. The name must be free, and that of a file must have no change that
+    /// is not yet durable.
+    pub fn install(&self, directory: u64, name: &str, new: InstalledInode) -> u64 {
+        self.inspect(|contents| contents.install(InodeId(directory), name, new))
+    }
+
+    /// Each [`InstalledInode::origin`] by its inode, which may no longer exist.
+    pub fn origins(&self) -> BTreeMap<u64, Vec<u8>> {
+        self.inspect(|contents| contents.origins().clone())
+    }
+
+    /// Replaces all files of the disk. The new ones are durable.
+    pub fn restore(&self, snapshot: &DiskSnapshot) {
+        self.inspect(|contents| contents.restore(snapshot));
     }
 
     /// Creates a file without a name, which has one [hold](Inodes::hold).

@@ -62,7 +62,14 @@ impl Volume {
             }
             DiskRequest::Status(inode) => reply.status = Some(self.status(inode)),
             DiskRequest::Space => reply.space = Some(self.space()),
-            DiskRequest::Tree => self.list_tree(self.root(), Vec::new(), &mut reply.tree),
+            DiskRequest::Tree => {
+                self.list_tree(self.root(), Vec::new(), &mut reply.tree);
+                reply.origins = self.inodes.origins();
+            }
+            DiskRequest::Install { folder, name, inode } => {
+                let inode = self.inodes.install(folder, &to_disk(&name), *inode);
+                reply.status = Some(self.status(inode));
+            }
             DiskRequest::Xattr(inode, request) => match self.use_xattrs(inode, request) {
                 Ok(bytes) => reply.bytes = bytes,
                 Err(error) => reply.error = Some(error),

@@ -48,6 +48,10 @@ impl FileTable {
         *self.inodes.entry([device, inode]).or_insert(unused)
     }
 
+    pub(super) fn add_private(&mut self, device: u64) {
+        self.private_devices.insert(device);
+    }
+
     /// Whether a device is one of the host's own mounts.
     pub(super) fn is_private(&self, device: u64) -> bool {
         self.private_devices.contains(&device)
@@ -107,7 +111,11 @@ impl Supervisor {
         let Ok(metadata) = fs::metadata(path) else { return };
         let is_real = !self.files.is_private(metadata.dev());
         if is_real && (metadata.is_file() || metadata.is_dir()) {
-            self.output.files_read.push(self.layout.real_file(path));
+            let file = match self.launch.container {
+                Some(_) if !path.starts_with("/seedbed") => self.data.container.real_file(path),
+                _ => Some(self.layout.real_file(path)),
+            };
+            self.output.files_read.extend(file);
         }
     }
 

@@ -38,7 +38,7 @@ use seedbed_linux::stalls::StallPoint;
 use seedbed_linux::time::Timeout;
 use syscalls::Sysno;
 
-pub(super) use disk::DataFiles;
+pub(super) use disk::{DataFiles, OpenSources};
 pub(super) use files::FileTable;
 pub(super) use futex::FutexKey;
 pub(super) use ipc::IpcTimes;
@@ -171,6 +171,7 @@ impl Supervisor {
         if seedbed_linux::files::has_negative_offset(call.number(), call.arguments) {
             return Err(Errno::EINVAL);
         }
+        self.provide_paths(call)?;
         let subjects = [
             Supervisor::resume_socket_call,
             Supervisor::stand_in_call,
@@ -222,7 +223,7 @@ impl Supervisor {
             if let Some(result) = result {
                 let _ = write!(line, " = {result}");
             }
-            if let Some(file) = disk::file_of(call) {
+            if let Some(file) = self.data.file_of(call) {
                 let _ = write!(line, " on {}", file.display());
             }
             self.output.calls.push(format!("{line} at {now_ns}ns"));

@@ -19,7 +19,7 @@ use syscalls::Sysno;
 use super::disk::canonical_path;
 use super::{Call, CallResult, Outcome, skip_call};
 use crate::linux::clock::WALL_CLOCK_AT_START_S;
-use crate::linux::layout::{PARENT_MOUNT, PARENTS_FOLDER, is_compiled_python};
+use crate::linux::layout::{PARENT_MOUNT, PARENTS_FOLDER, is_compiled_python, is_installed_python};
 use crate::linux::supervisor::Supervisor;
 
 /// The device number of the project's files. Other devices count from 1.
@@ -69,16 +69,8 @@ impl FileArgument {
     }
 }
 
-/// Whether a resolved path belongs to the project or its parents. Installed Python packages keep
-/// their times and caches, because each boot would otherwise compile them.
-fn is_in_project(path: &Path) -> bool {
-    let outermost = Path::new(PARENTS_FOLDER);
-    (path.starts_with(outermost) || path.starts_with(outermost.with_file_name(PARENT_MOUNT)))
-        && !path.iter().any(|part| part == "site-packages")
-}
-
 /// The number fits a JavaScript number, and no unrelated file changes it.
-fn inode_of(path: &Path) -> u64 {
+pub(super) fn inode_of(path: &Path) -> u64 {
     mix(hash_name(&path.to_string_lossy()), 0) >> 11 | 1
 }
 
@@ -103,7 +95,7 @@ impl Supervisor {
         {
             return Some(self.fail_call(error));
         }
-        if !is_in_project(&path) {
+        if !self.is_in_project(&path) {
             return None;
         }
         if is_compiled_python(&path) {
@@ -118,6 +110,15 @@ impl Supervisor {
             Sysno::getdents64 => Some(self.list_in_project(call, &path)),
             _ => None,
         }
+    }
+
+    /// Whether a resolved path belongs to the project, its parents, or a read-only bind mount.
+    fn is_in_project(&self, path: &Path) -> bool {
+        let outermost = Path::new(PARENTS_FOLDER);
+        let is_real = path.starts_with(outermost)
+            || path.starts_with(outermost.with_file_name(PARENT_MOUNT))
+            || self.data.container.real_path(path).is_some();
+        is_real && !is_installed_python(path)
     }
 
     /// Executes a call that fills a `stat` at `address`, and keeps what a clone keeps.

@@ -142,7 +142,7 @@ impl Supervisor {
 
     /// Handles `sync`.
     pub(super) fn sync_all(&mut self, call: &Call) -> CallResult {
-        if self.data.device.is_none() {
+        if self.data.mirror_devices.is_empty() {
             return SUCCESS;
         }
         let operation = Operation::SyncAll { reports_errors: false };

@@ -12,6 +12,7 @@ use seedbed_linux::files::{PathArgument, file_time};
 use seedbed_sim::disk::FileTime;
 use syscalls::Sysno;
 
+use super::container::dynamic_linker;
 use super::locate::Located;
 use super::{errno_of, kind_of, own_path};
 use crate::linux::calls::{Call, CallResult, Outcome};
@@ -132,8 +133,13 @@ impl Supervisor {
             }
             self.load_executable(&found)?;
             let line = interpreter_line(&found.path()).unwrap_or_default();
-            let interpreter = line.split_whitespace().next();
-            next = interpreter.and_then(|path| Located::follow(call, path.as_bytes()).ok());
+            let mut interpreter = line.split_whitespace().next().map(str::to_owned);
+            if interpreter.is_none() && self.launch.container.is_some() {
+                interpreter = dynamic_linker(&found.path());
+            }
+            let Some(path) = interpreter else { break };
+            self.provide_path(call, libc::AT_FDCWD, path.as_bytes());
+            next = Located::follow(call, path.as_bytes()).ok();
         }
         Ok(())
     }

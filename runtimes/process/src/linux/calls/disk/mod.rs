@@ -9,6 +9,7 @@
 //! The real kernel handles all calls in folders such as `/tmp`. The supervisor adds virtual times,
 //! and the seed's order of listings.
 
+mod container;
 mod copy;
 mod data;
 mod locate;
@@ -37,6 +38,8 @@ use seedbed_linux::files::{CallerMemory, Mappings, Operation, PathCall, XattrCal
 use seedbed_sim::disk::FileTimes;
 use syscalls::Sysno;
 
+use self::container::ContainerFiles;
+pub(in crate::linux) use self::container::OpenSources;
 pub(super) use self::locate::canonical_path;
 use super::transfer::WRITES;
 use super::{Call, CallResult};
@@ -45,7 +48,7 @@ use crate::linux::sandbox::PRIVATE_MOUNTS;
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::ThreadState;
 use crate::linux::tracee::{Registers, Tracee};
-use crate::wire::DATA_FOLDER;
+use crate::wire::{DATA_FOLDER, Launch};
 
 /// The calls apart from [`WRITES`] that change the file in their first argument.
 const OTHER_CHANGES: [Sysno; 4] =
@@ -53,12 +56,13 @@ const OTHER_CHANGES: [Sysno; 4] =
 
 #[derive(Debug, Default)]
 pub(in crate::linux) struct DataFiles {
-    /// The device of the mirror. `None` if the program has no simulated disk.
-    device: Option<u64>,
+    /// The device of each mirror. Only a container has several, and a program without a disk none.
+    mirror_devices: BTreeSet<u64>,
+    pub(super) container: ContainerFiles,
     /// The devices of all writable mounts, including the mirror.
     writable_devices: BTreeSet<u64>,
-    /// The inodes on the simulated disk, by those in the mirror. Empty before the first step.
-    inodes: BTreeMap<u64, u64>,
+    /// The inodes on the simulated disk, by the real device and inode in a mirror.
+    inodes: BTreeMap<[u64; 2], u64>,
     mappings: Mappings,
     /// The files of the mirror that have no name. They take space until no process uses them.
     removed: Vec<FileStat>,
@@ -69,21 +73,45 @@ pub(in crate::linux) struct DataFiles {
 }
 
 impl DataFiles {
-    pub(in crate::linux) fn new(has_disk: bool) -> io::Result<DataFiles> {
+    pub(in crate::linux) fn new(launch: &Launch) -> io::Result<DataFiles> {
         let mut data = DataFiles::default();
         for mount in PRIVATE_MOUNTS {
             if !statvfs(mount)?.flags().contains(FsFlags::ST_RDONLY) {
                 data.writable_devices.insert(fs::metadata(mount)?.dev());
             }
         }
-        data.device = has_disk.then_some(fs::metadata(DATA_FOLDER)?.dev());
+        if launch.has_disk && launch.container.is_none() {
+            data.mirror_devices.insert(fs::metadata(DATA_FOLDER)?.dev());
+        }
         Ok(data)
     }
 
     /// Whether the simulated disk has the content of this file. It has only the name of a pipe.
     pub(super) fn has(&self, file: &FileStat) -> bool {
-        self.device == Some(file.st_dev) && kind_of(file) != libc::S_IFIFO
+        self.is_mirror(file.st_dev) && kind_of(file) != libc::S_IFIFO
     }
+
+    fn is_mirror(&self, device: u64) -> bool {
+        self.mirror_devices.contains(&device)
+    }
+
+    /// The file of the simulated disk that a call writes or syncs, for the trace.
+    pub(super) fn file_of(&self, call: &Call) -> Option<PathBuf> {
+        let syncs = [Sysno::fsync, Sysno::fdatasync, Sysno::sync_file_range];
+        if !WRITES.iter().chain(&OTHER_CHANGES).chain(&syncs).any(|name| *name == call.name) {
+            return None;
+        }
+        let link = call.thread.proc_file(&format!("fd/{}", call.arguments[0]));
+        let path = fs::read_link(&link).ok()?;
+        match path.strip_prefix(DATA_FOLDER) {
+            Ok(rest) => Some(Path::new(".").join(rest)),
+            Err(_) => self.is_mirror(link.metadata().ok()?.dev()).then_some(path),
+        }
+    }
+}
+
+fn identity_of(file: &FileStat) -> [u64; 2] {
+    [file.st_dev, file.st_ino]
 }
 
 fn kind_of(file: &FileStat) -> u32 {
@@ -118,17 +146,6 @@ impl CallerMemory for Tracee {
         }
         self.write(address, bytes).map_err(as_rule)
     }
-}
-
-/// The file of the simulated disk that a call writes or syncs, for the trace.
-pub(super) fn file_of(call: &Call) -> Option<PathBuf> {
-    let syncs = [Sysno::fsync, Sysno::fdatasync, Sysno::sync_file_range];
-    if !WRITES.iter().chain(&OTHER_CHANGES).chain(&syncs).any(|name| *name == call.name) {
-        return None;
-    }
-    let link = call.thread.proc_file(&format!("fd/{}", call.arguments[0]));
-    let path = fs::read_link(link).ok()?;
-    Some(Path::new(".").join(path.strip_prefix(DATA_FOLDER).ok()?))
 }
 
 impl Supervisor {

@@ -12,7 +12,7 @@ use seedbed_linux::files::{
 };
 
 use super::locate::Located;
-use super::{errno_of, kind_of};
+use super::{errno_of, identity_of, kind_of};
 use crate::linux::calls::transfer::flags_of;
 use crate::linux::calls::{Call, CallResult, Outcome};
 use crate::linux::native::{file_tag, kernel};
@@ -89,6 +89,7 @@ impl Supervisor {
 
     /// Handles `bind` for a Unix socket. Its name outlasts the process, like that of a file.
     pub(in crate::linux::calls) fn bind_to_path(&mut self, call: &Call, path: &[u8]) -> CallResult {
+        self.provide_path(call, libc::AT_FDCWD, path);
         match self.use_paths(call, &PathCall::bind(path)) {
             Err(Errno::EEXIST) => Err(Errno::EADDRINUSE),
             result => Ok(result?.unwrap_or(Outcome::Pass)),
@@ -125,7 +126,9 @@ impl Supervisor {
             }
             // The real kernel would fail with `EINVAL`, because the namespace has only one user.
             (Action::SetOwner { gives_away: true }, Some(_)) => Err(Errno::EPERM),
-            _ if self.data.device == Some(located.target.device()) => self.on_disk(call, &located),
+            // Programs search many folders for a file, and the mirror knows the answer.
+            (Action::Open { flags, .. }, None) if flags & libc::O_CREAT == 0 => Err(Errno::ENOENT),
+            _ if self.data.is_mirror(located.target.device()) => self.on_disk(call, &located),
             _ => self.in_memory(call, &located),
         };
         result.map(Some)
@@ -181,13 +184,13 @@ impl Supervisor {
                 self.lack(&format!("`{name}` for `{file}` with the result {error:?}"));
             }
         } else if creates {
-            self.data.inodes.insert(located.target.look_up()?.st_ino, reply.file.inode);
+            self.data.inodes.insert(identity_of(&located.target.look_up()?), reply.file.inode);
         } else if is_unnamed {
             let file = fstat(self.borrow(call, result as u64)?)?;
-            self.data.inodes.insert(file.st_ino, reply.file.inode);
+            self.data.inodes.insert(identity_of(&file), reply.file.inode);
             self.data.removed.push(file);
         } else if let Some(inode) = reply.adopted {
-            self.data.removed.retain(|file| self.data.inodes[&file.st_ino] != inode);
+            self.data.removed.retain(|file| self.data.inodes[&identity_of(file)] != inode);
         } else if reply.orphan.is_some() {
             self.data.removed.extend(located.target.file);
             self.close_removed_files();

@@ -52,7 +52,8 @@ impl Supervisor {
     }
 
     /// Whether a path leads to a file on one of the host's own mounts.
-    pub(in crate::linux::calls) fn is_own_file(&self, call: &Call, path: &[u8]) -> bool {
+    pub(in crate::linux::calls) fn is_own_file(&mut self, call: &Call, path: &[u8]) -> bool {
+        self.provide_path(call, libc::AT_FDCWD, path);
         let file = Located::follow(call, path).ok().and_then(|found| found.file);
         file.is_some_and(|file| self.files.is_private(file.st_dev))
     }

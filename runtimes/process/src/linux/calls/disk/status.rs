@@ -15,8 +15,8 @@ use seedbed_sim::disk::FileTimes;
 use syscalls::Sysno;
 
 use super::locate::Located;
-use super::{as_rule, errno_of, kind_of, own_path};
-use crate::linux::calls::{Call, CallResult, Outcome};
+use super::{as_rule, errno_of, identity_of, kind_of, own_path};
+use crate::linux::calls::{Call, CallResult, Outcome, skip_call};
 use crate::linux::supervisor::Supervisor;
 
 /// The names in a real folder, sorted, because the order of tmpfs depends on the kernel.
@@ -62,14 +62,19 @@ impl Supervisor {
         self.data.times.get(&file).copied().unwrap_or(INSTALLED)
     }
 
-    fn known_inode(&self, [device, inode]: [u64; 2]) -> Option<u64> {
-        self.data.inodes.get(&inode).copied().filter(|_| self.data.device == Some(device))
+    fn known_inode(&self, file: [u64; 2]) -> Option<u64> {
+        self.data.inodes.get(&file).copied()
     }
 
     /// `None` unless the file with this real device and inode is on the simulated disk.
     pub(in crate::linux::calls) fn status_on_disk(&mut self, file: [u64; 2]) -> Option<FileStatus> {
         let reply = self.ask_disk(DiskRequest::Status(self.known_inode(file)?));
-        self.file_result(reply.checked()).ok()?.status
+        let mut status = self.file_result(reply.checked()).ok()?.status?;
+        // The disk lacks some subfolders. As on overlayfs, 1 means that their number is unknown.
+        if status.mode & libc::S_IFMT == libc::S_IFDIR && self.origin_of(file).is_some() {
+            status.links = status.links.min(1);
+        }
+        Some(status)
     }
 
     /// Handles `getdents64`.
@@ -91,11 +96,20 @@ impl Supervisor {
                     .unwrap_or_else(|| self.files.visible_inode(real.dev(), real.ino()));
                 ListedName { name, inode, mode: real.mode() }
             };
-            Ok(names.into_iter().map(describe).collect())
+            let mut listed = Vec::from_iter(names.into_iter().map(describe));
+            listed.extend(self.names_in_source(&folder).unwrap_or_default());
+            listed.sort_by(|one, other| one.name.cmp(&other.name));
+            listed.dedup_by(|one, other| one.name == other.name);
+            Ok(listed)
         });
         let Listing { records, position } = self.file_result(listing)?;
         call.thread.write(address, &records)?;
         lseek(&descriptor, position as i64, Whence::SeekSet)?;
+        if self.origin_of(identity_of(&folder)).is_some() {
+            // An unrelated new file in the real folder must not change the digest.
+            skip_call(call.thread, call.registers, records.len() as i64);
+            return Ok(Outcome::Pass);
+        }
         Ok(Outcome::Return(records.len() as i64))
     }
 
@@ -111,7 +125,7 @@ impl Supervisor {
         let result = self.execute(call, None);
         if result == 0 {
             let (mut space, mut kind) = (DiskSpace::default(), libc::EXT4_SUPER_MAGIC);
-            if self.data.device == Some(device) {
+            if self.data.is_mirror(device) {
                 let reply = self.ask_disk(DiskRequest::Space).checked();
                 space = self.file_result(reply)?.space.unwrap_or(space);
             } else if self.files.is_private(device) {

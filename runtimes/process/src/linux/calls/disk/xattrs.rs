@@ -20,7 +20,7 @@ impl Supervisor {
         if found.has_trailing_slash && kind_of(&file) != libc::S_IFDIR {
             return Err(Errno::ENOTDIR);
         }
-        let answer = if self.data.device == Some(file.st_dev) {
+        let answer = if self.data.is_mirror(file.st_dev) {
             let inode = self.inode_on_disk(&file)?;
             let reply = self.ask_disk(DiskRequest::Xattr(inode, request.clone()));
             reply.checked().map(|reply| reply.bytes)

@@ -237,7 +237,7 @@ impl Supervisor {
     }
 
     /// Hides the sockets of the real machine. The C library looks for some, such as that of `nscd`.
-    fn require_own_socket(&self, call: &Call, address: &RawAddress) -> errno::CallResult {
+    fn require_own_socket(&mut self, call: &Call, address: &RawAddress) -> errno::CallResult {
         // An abstract name belongs to the host's network namespace.
         let Some(path) = address.path() else { return Ok(()) };
         if self.is_own_file(call, path) { Ok(()) } else { Err(CallError::Errno(libc::ENOENT)) }

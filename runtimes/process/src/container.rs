@@ -1,0 +1,208 @@
+//! The files that a service sees: a root, and the mounts on it.
+
+use std::collections::BTreeSet;
+use std::path::{Component, Path, PathBuf};
+use std::{env, fs};
+
+use seedbed_format::programs::is_executable;
+use serde::{Deserialize, Serialize};
+
+/// A mount at or around one of these paths can change the code that a program's name stands for.
+const CODE_PATHS: [&str; 8] = [
+    "/bin",
+    "/sbin",
+    "/usr/bin",
+    "/usr/sbin",
+    "/usr/local/bin",
+    "/usr/local/sbin",
+    "/etc/alternatives",
+    "/etc/ld.so.preload",
+];
+/// As on Linux, a path may lead through this many symbolic links.
+const LINKS_MAX: u32 = 40;
+
+/// A file tree like that of a Docker container. All changes go to the host's simulated disk.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Container {
+    /// The files outside all mounts.
+    pub root: Root,
+    /// Whether the program can write only to mounts.
+    pub is_read_only: bool,
+    /// The mounts, in any order. They may be nested.
+    pub mounts: Vec<Mount>,
+    /// The working directory, or else `/`. It is created if it is missing.
+    pub working_dir: Option<String>,
+    /// A command that prepares the disk, unless it is empty. It runs once for all seeds.
+    pub setup: Vec<String>,
+}
+
+/// The origin of the files of a [`Container`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Root {
+    /// This machine.
+    #[default]
+    Host,
+    /// A folder of this machine.
+    Folder(PathBuf),
+    /// An image.
+    Image {
+        /// The folder with its unpacked files.
+        folder: PathBuf,
+        /// Failure files record this instead of the files.
+        digest: String,
+    },
+}
+
+/// A file or folder that hides a path of the root.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mount {
+    /// The absolute path that the program sees. It is created if it is missing.
+    pub target: String,
+    /// The content.
+    pub source: MountSource,
+    /// Whether changes fail with `EROFS`.
+    pub is_read_only: bool,
+}
+
+/// The content of a [`Mount`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MountSource {
+    /// The folder of the simulated disk with this name. It starts with the files that it hides,
+    /// unless those belong to this machine.
+    Volume(String),
+    /// A file or folder of this machine. If it does not exist, the mount is an empty folder.
+    Bind(PathBuf),
+    /// A folder in memory, which is empty at each start.
+    Tmpfs,
+    /// A file in memory, which has this text at each start.
+    Text(String),
+}
+
+/// A name in the result of [`Container::list_folder`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FolderEntry {
+    /// The name.
+    pub name: String,
+    /// Whether it leads to a folder.
+    pub is_folder: bool,
+    /// Whether it leads to an executable file.
+    pub is_executable: bool,
+}
+
+impl Root {
+    pub(crate) fn folder(&self) -> &Path {
+        match self {
+            Root::Host => Path::new("/"),
+            Root::Folder(folder) | Root::Image { folder, .. } => folder,
+        }
+    }
+}
+
+impl Container {
+    /// The real paths that only the command line can allow: those outside the project, and those
+    /// that take the place of this machine's programs. A text counts under its target.
+    pub fn paths_needing_consent(&self) -> Vec<String> {
+        let mut paths = Vec::new();
+        if let Root::Folder(folder) = &self.root
+            && !is_in_project(folder)
+        {
+            paths.push(folder.display().to_string());
+        }
+        for mount in &self.mounts {
+            let replaces_code = self.root == Root::Host && self.hides_code(&mount.target);
+            match &mount.source {
+                MountSource::Bind(source) if replaces_code || !is_in_project(source) => {
+                    paths.push(source.display().to_string());
+                }
+                MountSource::Text(_) if replaces_code => paths.push(mount.target.clone()),
+                _ => {}
+            }
+        }
+        paths
+    }
+
+    fn hides_code(&self, target: &str) -> bool {
+        // A link in another mount may lead the target to any place.
+        let mut others = self.clone();
+        others.mounts.retain(|mount| mount.target != target);
+        let target = others.resolve(Path::new(target));
+        let overlaps =
+            |code: &&str| target.starts_with(code) || Path::new(code).starts_with(&target);
+        let is_library = ["/lib", "/usr/lib"].iter().any(|folder| target.starts_with(folder));
+        CODE_PATHS.iter().any(overlaps) || is_executable(&target) || (is_library && target.exists())
+    }
+
+    /// The names that a folder has before the first start, sorted. This runs no program.
+    pub fn list_folder(&self, path: &str) -> Vec<FolderEntry> {
+        let folder = self.resolve(Path::new(path));
+        let entries = self.real_path(&folder).and_then(|real| fs::read_dir(real).ok());
+        let entries = entries.into_iter().flatten().flatten();
+        let mut names = BTreeSet::from_iter(entries.map(|entry| entry.file_name()));
+        for mount in &self.mounts {
+            if let Ok(rest) = Path::new(&mount.target).strip_prefix(&folder) {
+                names.extend(rest.iter().next().map(ToOwned::to_owned));
+            }
+        }
+        let describe = |name: String| {
+            let path = self.resolve(&folder.join(&name));
+            let real = self.real_path(&path).unwrap_or_default();
+            let mut parents =
+                self.mounts.iter().filter_map(|mount| Path::new(&mount.target).parent());
+            let is_folder = real.is_dir() || parents.any(|parent| parent.starts_with(&path));
+            FolderEntry { name, is_folder, is_executable: is_executable(&real) }
+        };
+        names.into_iter().filter_map(|name| name.into_string().ok()).map(describe).collect()
+    }
+
+    /// Follows the links in an absolute path. None of them leads out of the container.
+    fn resolve(&self, path: &Path) -> PathBuf {
+        let (mut resolved, mut links_left) = (PathBuf::from("/"), LINKS_MAX);
+        self.walk(&mut resolved, path, &mut links_left);
+        resolved
+    }
+
+    fn walk(&self, resolved: &mut PathBuf, path: &Path, links_left: &mut u32) {
+        for part in path.components() {
+            match part {
+                Component::CurDir => {}
+                Component::ParentDir => _ = resolved.pop(),
+                _ => resolved.push(part),
+            }
+            if let Some(target) = self.real_path(resolved).and_then(|real| real.read_link().ok()) {
+                resolved.pop();
+                if *links_left > 0 {
+                    *links_left -= 1;
+                    self.walk(resolved, &target, links_left);
+                }
+            }
+        }
+    }
+
+    /// The file of this machine behind a path whose folders are not links.
+    fn real_path(&self, path: &Path) -> Option<PathBuf> {
+        let around = self.mounts.iter().filter(|mount| path.starts_with(&mount.target));
+        let (source, target) = match around.max_by_key(|mount| mount.target.len()) {
+            Some(Mount { source: MountSource::Bind(source), target, .. }) => (&**source, &**target),
+            Some(Mount { source: MountSource::Volume(_), .. }) if self.root != Root::Host => {
+                (self.root.folder(), "/")
+            }
+            Some(_) => return None,
+            None => (self.root.folder(), "/"),
+        };
+        let mut real = source.canonicalize().ok()?;
+        real.extend(path.strip_prefix(target).ok()?);
+        Some(real)
+    }
+}
+
+/// Whether a path leads into the folder in which seedbed runs. The home folder and its parents do
+/// not count as projects, because they hold keys and passwords.
+pub fn is_in_project(path: &Path) -> bool {
+    let Ok(project) = env::current_dir().and_then(fs::canonicalize) else { return false };
+    let home = env::home_dir().and_then(|home| home.canonicalize().ok());
+    if project.parent().is_none() || home.is_some_and(|home| home.starts_with(&project)) {
+        return false;
+    }
+    let existing = project.join(path).ancestors().find_map(|path| path.canonicalize().ok());
+    existing.is_some_and(|path| path.starts_with(&project))
+}

@@ -1,0 +1,179 @@
+//! Brings the names of a source into its layer.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::path::{Path, PathBuf};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::mount::{MntFlags, umount2};
+use nix::sys::stat::{FileStat, lstat, stat};
+use seedbed_linux::files::{DiskRequest, INSTALLED, ListedName, TreeEntry, split_path};
+use seedbed_sim::disk::{Attributes, InstalledInode};
+
+use super::as_path;
+use super::sources::{Original, Source};
+use crate::linux::calls::disk::{identity_of, mirror};
+use crate::linux::calls::real_files::inode_of;
+use crate::linux::sandbox;
+use crate::linux::supervisor::Supervisor;
+
+/// The treatment of a name that neither a layer nor its source has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum IfMissing {
+    Leave,
+    CreateFolder,
+    /// Creates an empty file only in the mirror. A mount must then hide it.
+    CreatePlaceholder,
+}
+
+impl Supervisor {
+    /// Imports all names along an absolute path, and follows all links. The container is the
+    /// supervisor's root too, so no link leads out of it. Returns the file at the end.
+    pub(super) fn provide(&mut self, path: &Path, rule: IfMissing) -> io::Result<Option<FileStat>> {
+        match stat(path) {
+            Err(Errno::ENOENT) => {}
+            // `ELOOP` ends the recursion once all links of a cycle are imported.
+            result => return Ok(result.ok()),
+        }
+        let [parent, name] = split_path(path.as_os_str().as_bytes()).map(as_path);
+        let for_parent = if rule == IfMissing::Leave { rule } else { IfMissing::CreateFolder };
+        let Some(folder) = self.provide(parent, for_parent)? else { return Ok(None) };
+        let path = parent.join(name);
+        let is_missing = matches!(lstat(&path), Err(Errno::ENOENT));
+        if is_missing && !self.import(&folder, &path, true)? {
+            match rule {
+                IfMissing::Leave => return Ok(None),
+                IfMissing::CreatePlaceholder => _ = File::create_new(&path)?,
+                IfMissing::CreateFolder if self.data.is_mirror(folder.st_dev) => {
+                    self.install_at(&folder, &path, self.empty_folder())?;
+                }
+                IfMissing::CreateFolder => fs::create_dir(&path)?,
+            }
+        }
+        match path.read_link() {
+            Ok(target) => self.provide(&parent.join(target), rule),
+            Err(_) => Ok(stat(&path).ok()),
+        }
+    }
+
+    pub(super) fn empty_folder(&self) -> InstalledInode {
+        let mode = libc::S_IFDIR | 0o755;
+        let attributes = Attributes { mode, times: INSTALLED, ..Attributes::default() };
+        InstalledInode { is_directory: true, attributes, ..InstalledInode::default() }
+    }
+
+    /// The origin of a file or folder in a mirror, which has this real device and inode.
+    pub(in crate::linux::calls::disk) fn origin_of(&self, file: [u64; 2]) -> Option<&Path> {
+        self.data.container.origins.get(self.data.inodes.get(&file)?).map(PathBuf::as_path)
+    }
+
+    /// The origin that the last name of `path` in `folder` would have.
+    pub(super) fn origin_at(&self, folder: &FileStat, path: &Path) -> Option<PathBuf> {
+        Some(self.origin_of(identity_of(folder))?.join(path.file_name()?))
+    }
+
+    /// Imports a name that is missing in `folder`. Returns whether the source has it.
+    fn import(&mut self, folder: &FileStat, path: &Path, may_bind: bool) -> io::Result<bool> {
+        let container = &self.data.container;
+        let origin = self.origin_at(folder, path).filter(|new| !container.imported.contains(new));
+        let Some(origin) = origin else { return Ok(false) };
+        let Some((source, inner)) = container.source_of(&origin) else { return Ok(false) };
+        let Some(original) = source.find(inner) else { return Ok(false) };
+        let source = source.clone();
+        if original.kind() == libc::S_IFREG {
+            self.record_original(&source, inner, &original);
+            if may_bind && source.binds_files {
+                File::create_new(path)?;
+                sandbox::bind(&original.path(), path)?;
+                self.data.container.bound.insert(origin, identity_of(&original.status));
+                return Ok(true);
+            }
+        }
+        let copy = self.copy_original(&source, &origin, &original)?;
+        self.install_at(folder, path, copy)?;
+        Ok(true)
+    }
+
+    pub(super) fn copy_original(
+        &self,
+        source: &Source,
+        origin: &Path,
+        original: &Original,
+    ) -> io::Result<InstalledInode> {
+        let inner = PathBuf::from_iter(origin.iter().skip(1));
+        let mut copy = source.copy(&inner, original)?;
+        copy.origin = Some(origin.as_os_str().as_bytes().to_vec());
+        Ok(copy)
+    }
+
+    /// Puts a name of the source on the disk, even if it is a file that is or would be bound.
+    pub(super) fn copy_to_disk(&mut self, folder: &FileStat, path: &Path) -> io::Result<()> {
+        let origin = self.origin_at(folder, path).unwrap_or_default();
+        if self.data.container.bound.remove(&origin).is_some() {
+            umount2(path, MntFlags::MNT_DETACH)?;
+            fs::remove_file(path)?;
+        }
+        if lstat(path).is_err() {
+            self.import(folder, path, false)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn record_original(&mut self, source: &Source, path: &Path, original: &Original) {
+        if !self.files.is_private(original.status.st_dev) {
+            self.output.files_read.extend(source.real_file(path, original));
+        }
+    }
+
+    /// Creates an inode on the disk and in the mirror.
+    pub(super) fn install_at(
+        &mut self,
+        folder: &FileStat,
+        path: &Path,
+        new: InstalledInode,
+    ) -> io::Result<()> {
+        let folder = self.inode_on_disk(folder)?;
+        let entry = self.install(folder, path.file_name().unwrap_or_default().as_bytes(), new);
+        mirror::create(path, &entry)?;
+        self.data.inodes.insert(identity_of(&lstat(path)?), entry.status.inode);
+        Ok(())
+    }
+
+    /// Creates an inode on the disk. The path of the result is only its name.
+    pub(super) fn install(&mut self, folder: u64, name: &[u8], new: InstalledInode) -> TreeEntry {
+        let (origin, target) = (new.origin.clone(), new.attributes.target.clone());
+        let request = DiskRequest::Install { folder, name: name.to_vec(), inode: Box::new(new) };
+        let status = self.node.ask_disk(request, INSTALLED.changed).status.expect("it cannot fail");
+        if let Some(origin) = origin {
+            self.data.container.note_import(status.inode, as_path(&origin));
+        }
+        TreeEntry { path: name.to_vec(), status, target }
+    }
+
+    /// The names in a folder's source that have never been on the disk, sorted. `None` if the
+    /// folder has no source.
+    pub(in crate::linux::calls::disk) fn names_in_source(
+        &mut self,
+        folder: &FileStat,
+    ) -> Option<Vec<ListedName>> {
+        let origin = self.origin_of(identity_of(folder))?.to_owned();
+        let (source, inner) = self.data.container.source_of(&origin)?;
+        let (source, original) = (source.clone(), source.find(inner)?);
+        self.record_original(&source, inner, &original);
+        let mut names = Vec::new();
+        for entry in fs::read_dir(original.path()).ok()?.flatten() {
+            let name = entry.file_name();
+            let origin = origin.join(&name);
+            if !self.data.container.imported.contains(&origin)
+                && let Some(child) = source.find(&inner.join(&name))
+            {
+                let (inode, mode) = (inode_of(&origin), child.kind());
+                names.push(ListedName { name: name.into_vec(), inode, mode });
+            }
+        }
+        names.sort();
+        Some(names)
+    }
+}

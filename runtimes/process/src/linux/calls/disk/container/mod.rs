@@ -1,0 +1,90 @@
+//! The file tree of a [`Container`](crate::Container).
+//!
+//! The root, each volume and each writable bind mount is a *layer*: a top-level folder of the
+//! simulated disk, with a mirror of its own. A layer starts empty. When a path first leads to a
+//! name, the supervisor *imports* it from the layer's *source*, which is a real folder.
+//!
+//! An imported inode is durable at once, so the program cannot tell that it was missing. The disk
+//! keeps its *origin* for ever. A removed name therefore does not return, and a renamed folder
+//! keeps its source.
+//!
+//! The regular files of the root are large and rarely change. They are *bound*: the mirror has a
+//! read-only mount of the real file, until a call is about to change it.
+//!
+//! overlayfs cannot do this. Without privileges it changes nothing in a folder that root owns, and
+//! its writes would not reach the simulated disk.
+
+mod imports;
+mod mounts;
+mod paths;
+mod programs;
+mod sources;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+pub(super) use self::paths::dynamic_linker;
+pub(in crate::linux) use self::sources::OpenSources;
+use self::sources::Source;
+use crate::linux::layout::is_compiled_python;
+use crate::wire::RealFile;
+
+/// All fields are empty for a program without a container.
+#[derive(Debug, Default)]
+pub(in crate::linux::calls) struct ContainerFiles {
+    /// The source of each layer that has one, by the layer's name.
+    sources: BTreeMap<PathBuf, Source>,
+    /// The origins by inode on the disk. An origin is a layer's name, and a path in its source.
+    origins: BTreeMap<u64, PathBuf>,
+    /// The values of `origins`.
+    imported: BTreeSet<PathBuf>,
+    /// The real device and inode of each bound file, by its origin.
+    bound: BTreeMap<PathBuf, [u64; 2]>,
+    /// The mirrors that only the supervisor may change.
+    read_only_devices: BTreeSet<u64>,
+    /// Invariant: a mount precedes those that hide a part of it.
+    mounts: Vec<MountPoint>,
+}
+
+#[derive(Debug)]
+struct MountPoint {
+    /// The path in the container, without links.
+    path: PathBuf,
+    /// The source of a read-only bind mount.
+    real: Option<PathBuf>,
+}
+
+impl ContainerFiles {
+    /// The real path of a file in a read-only bind mount. `path` has no links.
+    pub(in crate::linux::calls) fn real_path(&self, path: &Path) -> Option<PathBuf> {
+        let mount = self.mounts.iter().rfind(|mount| path.starts_with(&mount.path))?;
+        let mut real = mount.real.clone()?;
+        real.extend(path.strip_prefix(&mount.path).ok()?);
+        Some(real)
+    }
+
+    /// The entry of the footprint for a file in a read-only bind mount. An import records the others.
+    pub(in crate::linux::calls) fn real_file(&self, path: &Path) -> Option<RealFile> {
+        let name = self.real_path(&path.canonicalize().ok()?)?.display().to_string();
+        let is_program = path.is_file() && !is_compiled_python(path);
+        Some(RealFile { path: name.clone(), name, is_program })
+    }
+
+    /// The source of an origin, and the path in it.
+    fn source_of<'a>(&self, origin: &'a Path) -> Option<(&Source, &'a Path)> {
+        let mut parts = origin.iter();
+        let source = self.sources.get(Path::new(parts.next()?))?;
+        Some((source, parts.as_path()))
+    }
+
+    fn note_import(&mut self, inode: u64, origin: &Path) {
+        self.origins.insert(inode, origin.to_owned());
+        self.imported.insert(origin.to_owned());
+    }
+}
+
+fn as_path(bytes: &[u8]) -> &Path {
+    Path::new(OsStr::from_bytes(bytes))
+}

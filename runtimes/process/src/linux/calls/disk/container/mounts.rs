@@ -1,0 +1,289 @@
+//! Builds the root and the mounts of a container, inside the root that `sandbox.rs` has built.
+
+use std::collections::BTreeMap;
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::mount::{MsFlags, mount};
+use nix::sys::stat::stat;
+use nix::unistd::{chdir, chroot};
+use seedbed_linux::files::{DiskRequest, TreeEntry};
+use seedbed_sim::rng::hash_name;
+
+use super::imports::IfMissing;
+use super::sources::{OpenMount, OpenSources, Source, SourceKind};
+use super::{MountPoint, as_path};
+use crate::container::{Container, Mount, MountSource, Root};
+use crate::linux::calls::disk::{identity_of, mirror};
+use crate::linux::cannot;
+use crate::linux::layout::HOME_FOLDER;
+use crate::linux::native::kernel;
+use crate::linux::sandbox::{self, NONE, bind};
+use crate::linux::supervisor::Supervisor;
+use crate::wire::DATA_FOLDER;
+
+/// A container shares these folders with the outer root.
+const SYSTEM_FOLDERS: [&str; 4] = ["dev", "proc", "seedbed", "sys"];
+
+/// The real folder with which a layer starts.
+struct LayerSource {
+    source: Source,
+    /// The path of that folder in `source`.
+    path: PathBuf,
+}
+
+struct TreeBuilder<'a> {
+    supervisor: &'a mut Supervisor,
+    /// All names on the disk, beginning with its root.
+    tree: Vec<TreeEntry>,
+    /// The first mount point of each layer, by its name.
+    layers: BTreeMap<String, PathBuf>,
+}
+
+/// As in Docker, a service loses the changes to its root when it gets another image.
+fn name_of_root(root: &Root) -> String {
+    match root {
+        Root::Host => "root".to_owned(),
+        Root::Folder(folder) => format!("root-{:08x}", hash_name(&folder.to_string_lossy()) as u32),
+        Root::Image { digest, .. } => format!("root-{:08x}", hash_name(digest) as u32),
+    }
+}
+
+fn name_of_layer(kind: &str, name: &str) -> String {
+    format!("{kind}-{}", name.replace('%', "%25").replace('/', "%2F"))
+}
+
+impl Supervisor {
+    /// Makes the container the supervisor's root, and changes to its working directory.
+    pub(in crate::linux) fn enter_container(&mut self, sources: OpenSources) -> Result<(), String> {
+        let container = self.launch.container.clone().expect("the sources belong to it");
+        if let Root::Image { digest, .. } = &container.root {
+            let setting = format!("the image of {}", self.launch.host_name);
+            self.output.settings.push((setting, digest.clone()));
+        }
+        let mut mounts = self.standard_mounts();
+        mounts.extend(sources.mounts);
+        mounts.sort_by_key(|open| Path::new(&open.mount.target).components().count());
+
+        let disk = self.ask_disk(DiskRequest::Tree);
+        for (inode, origin) in &disk.origins {
+            self.data.container.note_import(*inode, as_path(origin));
+        }
+        let mut builder =
+            TreeBuilder { supervisor: self, tree: disk.tree, layers: BTreeMap::new() };
+        builder.enter_root(&container, sources.root).map_err(cannot("build its root"))?;
+        for open in mounts {
+            let action = format!("mount `{}`", open.mount.target);
+            builder.add_mount(open).map_err(cannot(&action))?;
+        }
+        let folder = container.working_dir.as_deref().unwrap_or("/");
+        builder
+            .resolve(folder, IfMissing::CreateFolder)
+            .and_then(|path| Ok(chdir(&path)?))
+            .map_err(cannot(&format!("enter the working directory `{folder}`")))
+    }
+
+    fn standard_mounts(&self) -> Vec<OpenMount> {
+        let mut mounts = Vec::new();
+        let mut add = |target: String, source| {
+            let mount = Mount { target, source, is_read_only: false };
+            mounts.push(OpenMount { mount, source: None });
+        };
+        add(HOME_FOLDER.to_owned(), MountSource::Volume(HOME_FOLDER.to_owned()));
+        add("/etc/hostname".to_owned(), MountSource::Text(format!("{}\n", self.launch.host_name)));
+        for (name, text) in fs::read_to_string("/etc/hosts").map(|text| ("hosts", text)).into_iter()
+        {
+            add(format!("/etc/{name}"), MountSource::Text(text));
+        }
+        mounts
+    }
+}
+
+impl TreeBuilder<'_> {
+    fn enter_root(&mut self, container: &Container, source: Option<Source>) -> io::Result<()> {
+        let source = source.map_or_else(|| Source::open(Path::new("/"), SourceKind::Host), Ok)?;
+        let (root, source) = (Path::new(DATA_FOLDER), LayerSource { source, path: PathBuf::new() });
+        self.mount_layer(
+            &name_of_root(&container.root),
+            root,
+            Some(source),
+            container.is_read_only,
+        )?;
+        // The mount of `/seedbed` must not contain the root again.
+        mount(NONE, root, NONE, MsFlags::MS_UNBINDABLE, NONE)?;
+        for name in SYSTEM_FOLDERS {
+            fs::create_dir(root.join(name))?;
+            bind(&Path::new("/").join(name), &root.join(name))?;
+        }
+        fs::set_permissions("/dev/shm", Permissions::from_mode(0o1777))?;
+        Ok(chroot(root).and_then(|()| chdir("/"))?)
+    }
+
+    /// Creates a path if it is missing, and returns it without links.
+    fn resolve(&mut self, path: &str, rule: IfMissing) -> io::Result<PathBuf> {
+        let path = Path::new("/").join(path);
+        self.supervisor.provide(&path, rule).map_err(|error| match error.kind() {
+            io::ErrorKind::ReadOnlyFilesystem => io::Error::other(
+                "it is missing in a read-only mount. Create it in the source of that mount",
+            ),
+            _ => error,
+        })?;
+        // This reads each link as text, so not even one in `/proc` leads out of the root.
+        path.canonicalize()
+    }
+
+    fn mount_point(&mut self, target: &str, is_folder: bool) -> io::Result<PathBuf> {
+        let rule = if is_folder { IfMissing::CreateFolder } else { IfMissing::CreatePlaceholder };
+        let path = self.resolve(target, rule)?;
+        let is_reserved = ["/proc", "/seedbed"].iter().any(|folder| path.starts_with(folder));
+        let Some(parent) = path.parent().filter(|_| !is_reserved || target == HOME_FOLDER) else {
+            return Err(io::Error::other(format!("seedbed needs `{}` itself", path.display())));
+        };
+        match (is_folder, path.is_dir()) {
+            (true, false) => Err(io::Error::other("it is a file, but its source is not a file")),
+            (false, true) => Err(io::Error::other("it is a folder, but its source is a file")),
+            _ => {
+                // A later change concerns the mount, and not the bound file below it.
+                if let Some(origin) = self.supervisor.origin_at(&stat(parent)?, &path) {
+                    self.supervisor.data.container.bound.remove(&origin);
+                }
+                Ok(path)
+            }
+        }
+    }
+
+    fn add_mount(&mut self, OpenMount { mount, source }: OpenMount) -> io::Result<()> {
+        let original = source.as_ref().and_then(|source| source.find(Path::new("")));
+        let is_file = matches!(mount.source, MountSource::Text(_))
+            || original.as_ref().is_some_and(|original| original.kind() == libc::S_IFREG);
+        let path = self.mount_point(&mount.target, !is_file)?;
+        let mut real = None;
+        match (&mount.source, source) {
+            (MountSource::Tmpfs, _) => _ = self.mount_memory(&path)?,
+            (MountSource::Text(text), _) => {
+                fs::write(self.spare_path(), text)?;
+                bind(&self.spare_path(), &path)?;
+            }
+            (MountSource::Volume(name), _) => {
+                let hidden = self.source_of_volume(&path);
+                self.mount_layer(
+                    &name_of_layer("volume", name),
+                    &path,
+                    hidden,
+                    mount.is_read_only,
+                )?;
+            }
+            (_, Some(Source { kind: SourceKind::Bind(name), .. })) if mount.is_read_only => {
+                bind(&original.ok_or(Errno::ENOENT)?.path(), &path)?;
+                real = Some(name);
+            }
+            (MountSource::Bind(_), Some(source)) if is_file => {
+                self.mount_file(&name_of_layer("bind", &mount.target), &path, &source)?;
+            }
+            (MountSource::Bind(_), source) => {
+                let name = name_of_layer("bind", &mount.target);
+                let source = source.map(|source| LayerSource { source, path: PathBuf::new() });
+                self.mount_layer(&name, &path, source, mount.is_read_only)?;
+            }
+        }
+        if mount.is_read_only && matches!(mount.source, MountSource::Tmpfs | MountSource::Text(_)) {
+            kernel::make_read_only(&path)?;
+        }
+        self.supervisor.data.container.mounts.push(MountPoint { path, real });
+        Ok(())
+    }
+
+    /// An unused path in memory for the current mount.
+    fn spare_path(&self) -> PathBuf {
+        Path::new(DATA_FOLDER).join(self.supervisor.data.container.mounts.len().to_string())
+    }
+
+    /// The files with which a volume at `path` starts: those of the image. This machine's data must
+    /// stay out. Only a folder of the project, such as `node_modules`, stands in for an image's.
+    fn source_of_volume(&self, path: &Path) -> Option<LayerSource> {
+        let source_at = |path: &Path| {
+            let origin = self.supervisor.origin_of(identity_of(&stat(path).ok()?))?;
+            self.supervisor.data.container.source_of(origin)
+        };
+        let (source, path) = match source_at(Path::new("/"))? {
+            (root, _) if root.kind != SourceKind::Host => (root, path.strip_prefix("/").ok()?),
+            _ => source_at(path).filter(|(source, _)| source.kind != SourceKind::Host)?,
+        };
+        source.find(path).filter(|original| original.kind() == libc::S_IFDIR)?;
+        let mut source = source.clone();
+        source.binds_files = false;
+        Some(LayerSource { source, path: path.to_owned() })
+    }
+
+    /// Returns the device.
+    fn mount_memory(&mut self, path: &Path) -> io::Result<u64> {
+        sandbox::mount_tmpfs(path)?;
+        fs::set_permissions(path, Permissions::from_mode(0o1777))?;
+        let device = stat(path)?.st_dev;
+        self.supervisor.data.writable_devices.insert(device);
+        self.supervisor.files.add_private(device);
+        Ok(device)
+    }
+
+    fn mount_layer(
+        &mut self,
+        name: &str,
+        path: &Path,
+        source: Option<LayerSource>,
+        is_read_only: bool,
+    ) -> io::Result<()> {
+        if let Some(first) = self.layers.get(name) {
+            let read_only_devices = &self.supervisor.data.container.read_only_devices;
+            if read_only_devices.contains(&stat(first)?.st_dev) != is_read_only {
+                return Err(io::Error::other("all mounts of a volume need the same `read_only`"));
+            }
+            return Ok(mount(Some(first), path, NONE, MsFlags::MS_BIND, NONE)?);
+        }
+        if !self.tree.iter().any(|entry| entry.path == name.as_bytes()) {
+            self.create_layer(name, source.as_ref())?;
+        }
+        self.layers.insert(name.to_owned(), path.to_owned());
+        let device = self.mount_memory(path)?;
+        let data = &mut self.supervisor.data;
+        data.mirror_devices.insert(device);
+        data.inodes.extend(mirror::create_all(&self.tree, Path::new(name), path)?);
+        if is_read_only {
+            data.container.read_only_devices.insert(device);
+        }
+        if let Some(LayerSource { source, .. }) = source {
+            data.container.sources.insert(name.into(), source);
+        }
+        Ok(())
+    }
+
+    fn create_layer(&mut self, name: &str, source: Option<&LayerSource>) -> io::Result<()> {
+        let top = match source {
+            Some(LayerSource { source, path }) => {
+                let original = source.find(path).ok_or(Errno::ENOENT)?;
+                self.supervisor.copy_original(source, &Path::new(name).join(path), &original)?
+            }
+            None => self.supervisor.empty_folder(),
+        };
+        let entry = self.supervisor.install(self.tree[0].status.inode, name.as_bytes(), top);
+        self.tree.push(entry);
+        Ok(())
+    }
+
+    /// Mounts a writable copy of a real file, which has a layer of its own.
+    fn mount_file(&mut self, name: &str, path: &Path, source: &Source) -> io::Result<()> {
+        let (folder, itself) = (self.spare_path(), Path::new(""));
+        fs::create_dir(&folder)?;
+        self.mount_layer(name, &folder, None, false)?;
+        let file = folder.join("file");
+        if !file.exists() {
+            let original = source.find(itself).ok_or(Errno::ENOENT)?;
+            self.supervisor.record_original(source, itself, &original);
+            self.supervisor.install_at(&stat(&folder)?, &file, source.copy(itself, &original)?)?;
+        }
+        bind(&file, path)
+    }
+}

@@ -1,0 +1,194 @@
+//! Prepares the layers for a call, before any handler looks at its paths.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use elf::ElfStream;
+use elf::abi::PT_INTERP;
+use elf::endian::LittleEndian;
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::stat::FileStat;
+use seedbed_linux::files::{Action, PathArgument, PathCall, XattrCall};
+use syscalls::Sysno;
+
+use super::as_path;
+use super::imports::IfMissing;
+use crate::linux::calls::Call;
+use crate::linux::calls::disk::locate::Located;
+use crate::linux::calls::disk::{identity_of, kind_of};
+use crate::linux::supervisor::Supervisor;
+
+/// The effect of a call on the file at one of its paths.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PathUse {
+    Read,
+    /// It creates the file if that is missing, and otherwise leaves it.
+    Create,
+    /// It may change the data.
+    Write {
+        creates: bool,
+    },
+    /// It changes the name or the attributes.
+    Change,
+    /// It removes or replaces the file. A folder must be empty for that.
+    Replace,
+}
+
+impl PathUse {
+    fn of(action: &Action) -> PathUse {
+        match *action {
+            Action::Open { flags, .. } => {
+                let creates = flags & libc::O_CREAT != 0;
+                let writes = flags & (libc::O_ACCMODE | libc::O_TRUNC) != 0;
+                match creates {
+                    true if !writes || flags & libc::O_EXCL != 0 => PathUse::Create,
+                    false if !writes => PathUse::Read,
+                    _ => PathUse::Write { creates },
+                }
+            }
+            Action::SetLength(_) => PathUse::Write { creates: false },
+            Action::Create { .. } | Action::Link => PathUse::Create,
+            Action::RemoveFolder | Action::Rename { .. } => PathUse::Replace,
+            _ => PathUse::Change,
+        }
+    }
+
+    fn changes(self, file: Option<FileStat>) -> bool {
+        match (self, file) {
+            (PathUse::Write { .. }, Some(file)) => kind_of(&file) != libc::S_IFIFO,
+            (PathUse::Write { creates }, None) => creates,
+            (PathUse::Create, None) | (PathUse::Change | PathUse::Replace, Some(_)) => true,
+            _ => false,
+        }
+    }
+}
+
+/// The paths of a call. Empty if its arguments are invalid, which its handler then reports.
+fn paths_of(call: &Call) -> Vec<(PathArgument, PathUse)> {
+    let Call { name, arguments, thread, .. } = *call;
+    if let Ok(Some(decoded)) = PathCall::decode(name, arguments, &thread) {
+        let source = decoded.source.map(|path| (path, PathUse::Change));
+        return source.into_iter().chain([(decoded.path, PathUse::of(&decoded.action))]).collect();
+    }
+    let use_if = |changes| if changes { PathUse::Change } else { PathUse::Read };
+    if let Ok(Some(decoded)) = XattrCall::decode(name, arguments, &thread) {
+        return vec![(decoded.path, use_if(decoded.request.is_change()))];
+    }
+    let ([first, second, third, ..], here) = (arguments, libc::AT_FDCWD as u64);
+    let [base, address, access] = match name {
+        Sysno::stat | Sysno::lstat | Sysno::statfs | Sysno::readlink => [here, first, 0],
+        Sysno::chdir | Sysno::execve => [here, first, 0],
+        Sysno::inotify_add_watch => [here, second, 0],
+        Sysno::newfstatat | Sysno::readlinkat | Sysno::execveat => [first, second, 0],
+        Sysno::access => [here, first, second],
+        Sysno::faccessat | Sysno::faccessat2 => [first, second, third],
+        _ => return Vec::new(),
+    };
+    // A bound file would not be writable.
+    let usage = use_if(access as i32 & libc::W_OK != 0);
+    Vec::from_iter(PathArgument::read(&thread, base, address, 0).map(|path| (path, usage)))
+}
+
+/// The supervisor's absolute path for a path of the caller.
+fn path_for_supervisor(call: &Call, base: i32, path: &Path) -> PathBuf {
+    for (prefix, entry) in [("/proc/self", ""), ("/proc/thread-self", ""), ("/dev/fd", "fd")] {
+        if let Ok(rest) = path.strip_prefix(prefix) {
+            return call.thread.proc_file(entry).join(rest);
+        }
+    }
+    let link = if base == libc::AT_FDCWD { "cwd".to_owned() } else { format!("fd/{base}") };
+    call.thread.proc_file(&link).join(path)
+}
+
+/// The path of the program that the kernel loads along with an ELF file.
+pub(in crate::linux::calls::disk) fn dynamic_linker(program: &Path) -> Option<String> {
+    let file = File::open(program).ok()?;
+    let headers = ElfStream::<LittleEndian, _>::open_stream(&file).ok()?;
+    let segment = headers.segments().iter().find(|segment| segment.p_type == PT_INTERP)?;
+    let mut path = vec![0; segment.p_filesz.min(libc::PATH_MAX as u64) as usize];
+    file.read_exact_at(&mut path, segment.p_offset).ok()?;
+    String::from_utf8(path).ok()?.split('\0').next().map(str::to_owned)
+}
+
+impl Supervisor {
+    /// Makes the files exist that a call names, and moves those that it changes to the disk.
+    pub(in crate::linux::calls) fn provide_paths(&mut self, call: &Call) -> nix::Result<()> {
+        if self.launch.container.is_none() {
+            return Ok(());
+        }
+        for (argument, usage) in paths_of(call) {
+            self.provide_path(call, argument.base, &argument.path);
+            if usage != PathUse::Read
+                && let Ok(found) = Located::find(call, &argument)
+                && usage.changes(found.file)
+            {
+                self.prepare_change(call, &found, usage)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(in crate::linux::calls::disk) fn provide_path(
+        &mut self,
+        call: &Call,
+        base: i32,
+        path: &[u8],
+    ) {
+        if !path.is_empty() {
+            self.provide_file(&path_for_supervisor(call, base, as_path(path)));
+        }
+    }
+
+    /// Lets the supervisor see the file of a container that has this absolute path.
+    pub(in crate::linux) fn provide_file(&mut self, path: &Path) {
+        if self.launch.container.is_some() {
+            let result = self.provide(path, IfMissing::Leave);
+            self.require_import(path, result.map(drop));
+        }
+    }
+
+    fn require_import(&mut self, path: &Path, result: io::Result<()>) {
+        if let Err(error) = result {
+            let name = path.file_name().unwrap_or_default().display();
+            self.give_up(format!("cannot bring `{name}` to its simulated disk: {error}"));
+        }
+    }
+
+    fn prepare_change(&mut self, call: &Call, found: &Located, usage: PathUse) -> nix::Result<()> {
+        let (container, path) = (&self.data.container, found.path());
+        let folder_of_bound = found.folder.filter(|folder| {
+            self.origin_at(folder, &path)
+                .is_some_and(|origin| container.bound.contains_key(&origin))
+        });
+        let device = folder_of_bound.map_or(found.device(), |folder| folder.st_dev);
+        if container.read_only_devices.contains(&device) {
+            return Err(Errno::EROFS);
+        }
+        let Some(file) = found.file else { return Ok(()) };
+        // An open descriptor keeps the real file, and would not show the change.
+        let is_in_use = match (found.folder, usage) {
+            (None, _) => container.bound.values().any(|bound| *bound == identity_of(&file)),
+            (_, PathUse::Write { .. }) => folder_of_bound.is_some() && self.is_open_anywhere(&file),
+            _ => false,
+        };
+        if is_in_use {
+            let name = call.name;
+            return Err(self.lack(&format!("`{name}` to change an open file outside its volumes")));
+        }
+        if let Some(folder) = folder_of_bound {
+            let result = self.copy_to_disk(&folder, &path);
+            self.require_import(&path, result);
+        } else if usage == PathUse::Replace
+            && kind_of(&file) == libc::S_IFDIR
+            && let Some(first) = self.names_in_source(&file).unwrap_or_default().first()
+        {
+            // One name tells the disk that the folder is not empty.
+            let result = self.copy_to_disk(&file, &path.join(as_path(&first.name)));
+            self.require_import(&path, result);
+        }
+        Ok(())
+    }
+}

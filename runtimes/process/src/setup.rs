@@ -1,0 +1,176 @@
+//! The setup command of a container, which prepares the disk once for all runs of this process.
+//!
+//! The command runs in a simulation of its own, with one host and a fixed seed. Its result depends
+//! on no run, so it does not matter which run asks first, and a replay gets the same disk.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+use std::{panic, thread};
+
+use seedbed_linux::exits::{CHILD_INVARIANT, ExitReason};
+use seedbed_sim::disk::DiskSnapshot;
+use seedbed_sim::sockets::{Payload, Sockets};
+use seedbed_sim::{
+    Config, ConnectionEvent, ConnectionId, Context, DiskResult, Footprint, Inodes, Message, Node,
+    NodeId, Sim, SimTime, SyncToken, TransportNeeds,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::process::{Process, ProcessOptions, ProcessSpec, quote_line};
+
+const SEED: u64 = 0;
+const HOST: NodeId = NodeId::host(0);
+/// The simulated time that a command may take.
+const TIME_MAX: Duration = Duration::from_secs(300);
+
+struct PreparedDisk {
+    files: DiskSnapshot,
+    digest: u64,
+    footprint: Footprint,
+}
+
+/// The runs that need a setup wait here while the first of them executes it.
+type SharedSetup = Arc<OnceLock<Result<PreparedDisk, String>>>;
+
+/// Gives a disk that no container has used the result of the setup command, if there is one. The
+/// error continues a sentence that begins with the host.
+pub(crate) fn prepare_disk<N: Node>(
+    ctx: &mut Context<'_, N>,
+    spec: &ProcessSpec,
+) -> Result<(), String> {
+    static SETUPS: Mutex<BTreeMap<String, SharedSetup>> = Mutex::new(BTreeMap::new());
+
+    let Some(spec) = setup_spec(spec) else { return Ok(()) };
+    let disk = Inodes::new(ctx.file_system());
+    if !disk.origins().is_empty() {
+        return Ok(());
+    }
+    let name = ctx.me().to_string();
+    let key = format!("{name} {spec:?}");
+    let setup =
+        SETUPS.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default().clone();
+    let result = setup.get_or_init(|| {
+        // The thread of the current run has its log capture, which must not see the setup.
+        let result = thread::scope(|scope| scope.spawn(|| run(&name, &spec)).join());
+        result.unwrap_or_else(|payload| panic::resume_unwind(payload))
+    });
+    let prepared = result.as_ref().map_err(|problem| {
+        let command = quote_line(&spec.command.join(" ").replace('\n', " "));
+        format!("cannot start: its setup command `{command}` {problem}")
+    })?;
+    disk.restore(&prepared.files);
+    ctx.add_to_digest(prepared.digest);
+    ctx.footprint().merge(prepared.footprint.clone());
+    Ok(())
+}
+
+fn setup_spec(service: &ProcessSpec) -> Option<ProcessSpec> {
+    let mut container =
+        service.container.clone().filter(|container| !container.setup.is_empty())?;
+    // The other options may vary with the seed, and each variant would repeat the setup.
+    let ProcessOptions { memory, cpu_limit, .. } = service.options;
+    Some(ProcessSpec {
+        command: std::mem::take(&mut container.setup),
+        container: Some(container),
+        options: ProcessOptions { memory, cpu_limit, ..ProcessOptions::default() },
+        logs_stdout: true,
+        ..service.clone()
+    })
+}
+
+fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
+    let mut config = Config::new(SEED, 1);
+    // The times of the files and of a database's rows must lie in the past of each run.
+    config.hosts[0].clock_offset_ns = -(TIME_MAX.as_nanos() as i64);
+    let mut sim = Sim::<SetupHost>::new(config, spec.clone());
+    sim.run(SimTime::ZERO + TIME_MAX);
+
+    let obstacle = sim.obstacle().map(|obstacle| &obstacle.message);
+    if let Some(message) = obstacle.or(sim.violations().first().map(|found| &found.message)) {
+        return Err(format!("has failed: {}", message.replacen(&HOST.to_string(), name, 1)));
+    }
+    let Some(SetupHost { process, exit, .. }) = sim.view().node(HOST) else {
+        return Err("has ended after an error of its disk".to_owned());
+    };
+    match exit {
+        Some(ExitReason::Code(0)) => Ok(PreparedDisk {
+            files: sim.disk(HOST).snapshot(),
+            digest: sim.digest(),
+            footprint: sim.footprint(),
+        }),
+        Some(exit) => Err(process.describe_exit(exit) + &process.describe_log()),
+        None => Err(format!(
+            "has not ended after {TIME_MAX:?} of simulated time. It must exit, and it cannot reach \
+             other services{}",
+            process.describe_log()
+        )),
+    }
+}
+
+/// It has sockets, because a setup often starts its server to load a schema.
+#[derive(Serialize)]
+struct SetupHost {
+    #[serde(skip)]
+    process: Process,
+    #[serde(skip)]
+    sockets: Sockets,
+    exit: Option<ExitReason>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Message)]
+struct LoopbackPacket(Payload);
+
+type SetupContext<'a> = Context<'a, SetupHost>;
+
+impl SetupHost {
+    fn step(&mut self, ctx: &mut SetupContext<'_>) {
+        while let Some(socket) = self.sockets.take_changed() {
+            self.process.on_socket_change(socket);
+        }
+        if let Some(exit) = self.process.step(ctx, Some(&mut self.sockets), ()).exit {
+            self.exit = Some(exit);
+        }
+        self.sockets.flush(ctx, |_, payload| LoopbackPacket(payload));
+    }
+}
+
+impl Node for SetupHost {
+    type Service = ();
+    type Message = LoopbackPacket;
+    type Timer = ();
+    type Params = ProcessSpec;
+
+    const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
+    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[CHILD_INVARIANT];
+
+    fn boot(ctx: &mut SetupContext<'_>, spec: &ProcessSpec) -> SetupHost {
+        let sockets = Sockets::new(ctx);
+        SetupHost { process: Process::start(ctx, spec, Some(&sockets), ()), sockets, exit: None }
+    }
+
+    fn on_message(&mut self, ctx: &mut SetupContext<'_>, _: NodeId, packet: LoopbackPacket) {
+        self.sockets.begin_step(ctx);
+        self.sockets.on_datagram(packet.0);
+        self.step(ctx);
+    }
+
+    fn on_connection(
+        &mut self,
+        ctx: &mut SetupContext<'_>,
+        connection: ConnectionId,
+        event: ConnectionEvent<LoopbackPacket>,
+    ) {
+        self.sockets.on_connection(ctx, connection, event.map(|packet| packet.0));
+        self.step(ctx);
+    }
+
+    fn on_timer(&mut self, ctx: &mut SetupContext<'_>, (): ()) {
+        self.step(ctx);
+    }
+
+    fn on_synced(&mut self, ctx: &mut SetupContext<'_>, token: SyncToken, result: DiskResult) {
+        self.process.on_synced(token, result);
+        self.step(ctx);
+    }
+}
