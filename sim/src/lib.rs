@@ -163,6 +163,7 @@ pub use seedbed_derive::Message;
 pub use seedbed_derive::MessageOfSeedbed;
 pub use util::debug_tree::DebugTree;
 pub use util::distribution::Distribution;
+pub use util::host_names::HostNames;
 pub use util::id::{HoldId, NodeId, OpId};
 pub use util::limit::Limit;
 pub use util::rng::{Probability, Rng};

@@ -155,8 +155,8 @@ impl Process {
             command: spec.command.clone(),
             tools: spec.tools.clone(),
             environment: spec.environment.clone().into_iter().collect(),
-            host_name: ctx.me().to_string(),
-            hosts: sockets.map_or_else(Vec::new, list_hosts),
+            host_name: ctx.host_name(),
+            hosts: sockets.map_or_else(Vec::new, |sockets| list_hosts(sockets, ctx.host_names())),
             has_disk: spec.has_disk,
             container: spec.container.clone(),
             logs_stdout: spec.logs_stdout,
@@ -352,9 +352,18 @@ fn last_error(log: &VecDeque<String>) -> Option<String> {
     }
 }
 
-fn list_hosts(sockets: &Sockets) -> Vec<(String, Ipv4Addr)> {
-    let names = (0..).map(|index| NodeId::host(index).to_string());
-    names.map_while(|name| Some((name.clone(), sockets.resolve(&name)?))).collect()
+fn list_hosts(sockets: &Sockets, names: &seedbed_sim::HostNames) -> Vec<(String, Ipv4Addr)> {
+    let mut entries = Vec::new();
+    for host in (0..).map(NodeId::host) {
+        let id = host.to_string();
+        let Some(address) = sockets.resolve(&id) else { break };
+        entries.extend(names.get(host).map(|name| (name.to_owned(), address)));
+        entries.extend(names.aliases(host).iter().map(|alias| (alias.clone(), address)));
+        if names.lookup(&id).is_empty() {
+            entries.push((id, address));
+        }
+    }
+    entries
 }
 
 /// Shortens a line of a program for a message.

@@ -8,6 +8,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, SeqAccess};
 use serde::{Serialize, Serializer};
 
+use super::host_names::check_host_name;
 use super::notation::{Notations, deserialize_by_notations, read_list, write_one_or_many};
 
 /// An expression that matches hosts or clients.
@@ -17,6 +18,8 @@ pub enum Selector {
     Host(u32),
     /// `n2..n40`: an inclusive range of hosts.
     Hosts(u32, u32),
+    /// `host:all`: the host of that name, even if the name is also a selector.
+    HostName(String),
     /// `c1`: the client of that number, from 1. A partition affects only the clients that it names.
     Client(u32),
     /// `random`: one random host. Each occurrence is chosen independently.
@@ -40,7 +43,8 @@ pub enum Selector {
         /// The offset in the host list, which wraps around.
         offset: u32,
     },
-    /// `worker`, `east`, `leader+1`: a host role, else a zone, else a selector of the protocol.
+    /// `db`, `worker`, `east`, `leader+1`: the name of a host, else a host role, else a zone, else
+    /// a selector of the protocol.
     Named {
         /// The word.
         name: String,
@@ -100,6 +104,22 @@ impl Selector {
         matches!(self, Selector::Host(_) | Selector::Hosts(..))
     }
 
+    /// The shortest selector for the host of this name.
+    #[must_use]
+    pub fn for_host_name(name: &str) -> Selector {
+        let word = Selector::parse(name).ok().filter(|word| word.plain_name() == Some(name));
+        word.unwrap_or_else(|| Selector::HostName(name.to_owned()))
+    }
+
+    /// The word, if it can be one of the scenario's `names`.
+    #[must_use]
+    pub fn host_name(&self) -> Option<&str> {
+        match self {
+            Selector::HostName(name) => Some(name),
+            _ => self.plain_name(),
+        }
+    }
+
     /// The words with a fixed meaning, for hints and completion.
     pub fn words() -> impl Iterator<Item = &'static str> {
         WORDS.iter().map(|(word, _)| *word)
@@ -120,6 +140,9 @@ impl Selector {
     /// # Errors
     /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Selector, String> {
+        if let Some(name) = text.strip_prefix("host:") {
+            return check_host_name(name).map(|()| Selector::HostName(name.to_owned()));
+        }
         if let Some(count) = text.strip_prefix("random:") {
             return SampleSize::parse(count).map(Selector::Several).ok_or_else(|| {
                 format!("invalid selector `{text}`: write `random:12` or `random:30%`")
@@ -197,6 +220,7 @@ impl fmt::Display for Selector {
         match self {
             Selector::Host(number) => write!(formatter, "n{number}"),
             Selector::Hosts(first, last) => write!(formatter, "n{first}..n{last}"),
+            Selector::HostName(name) => write!(formatter, "host:{name}"),
             Selector::Client(number) => write!(formatter, "c{number}"),
             Selector::Random => formatter.write_str("random"),
             Selector::Several(SampleSize::Count(count)) => write!(formatter, "random:{count}"),
@@ -239,12 +263,13 @@ impl JsonSchema for Selector {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "Selects hosts when the fault fires: `n1`, `n2..n40`, `c1`, a host \
+            "description": "Selects hosts when the fault fires: `n1`, `n2..n40`, `c1`, one of \
+                            `names` (`db`, `host:db`), a host \
                             role, a zone, a selector of the protocol (`leader`, `leader+1`), \
                             `random`, `random:12`, `random:30%`, `majority`, `minority`, `all`, \
                             `rest`, `clients`, or a script variable (`$L1`, `$L1+1`).",
             "type": "string",
-            "pattern": r"^(random:[1-9][0-9]*%?|\$?[^\W\d][\w./-]*(\+[0-9]+)?)$",
+            "pattern": r"^(random:[1-9][0-9]*%?|host:[\w.-]+|\$?[^\W\d][\w./-]*(\+[0-9]+)?)$",
         })
     }
 }

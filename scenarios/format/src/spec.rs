@@ -17,6 +17,7 @@ use super::end::{End, Limits};
 use super::expect::{Check, Contract, Expect, Measure};
 use super::faults::{Fault, FaultKind, RandomKind};
 use super::generate::{GeneratedFields, Template};
+use super::host_names::NamedHost;
 use super::hosts::{HOSTS_MAX, HostSettings, Nodes};
 use super::inputs::{Input, LoadedInputs};
 use super::known::KnownBug;
@@ -69,6 +70,10 @@ pub struct Scenario {
     pub params: Value,
     /// The hosts: a number, a list of names, or an object that maps roles to hosts.
     pub nodes: Nodes,
+    /// Names for the hosts `n1`, `n2` and so on: `["db", "web"]`. Selectors, name lookups and
+    /// reports use them. Select a host with a name such as `all` or `n2` as `host:all`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub names: Vec<NamedHost>,
     /// The number of extra hosts, which stay off until a `join` fault boots them.
     #[schemars(extend("range" = Ranges { valid: "0..1000000", usual: "0..1000" }))]
     #[serde(default, skip_serializing_if = "is_default")]

@@ -63,7 +63,7 @@ pub fn host_groups(scenario: &Scenario) -> Vec<HostGroup> {
     let mut zones = vec![None; hosts.len()];
     for (zone, targets) in &scenario.zones {
         for selector in &targets.0 {
-            for position in positions(selector, &hosts) {
+            for position in positions(&scenario.with_host_id(selector), &hosts) {
                 zones[position] = Some(zone);
             }
         }

@@ -1,71 +1,64 @@
-//! The names that a test gives its hosts.
+//! Puts the names of hosts into the texts of a finished run. During the run, all texts use ids.
 
-use std::collections::BTreeMap;
-
-use seedbed_sim::NodeId;
-use serde::{Deserialize, Serialize};
+use seedbed_sim::HostNames;
+use serde_json::{Value, json};
 
 use super::{RunOutput, TraceKind};
+use crate::format::Selector;
 
-/// The name of each host, by its id such as `n2`. Empty unless a test has named its hosts.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct HostNames(BTreeMap<String, String>);
-
-impl HostNames {
-    pub(super) fn insert(&mut self, host: NodeId, name: String) {
-        self.0.insert(host.to_string(), name);
+pub(super) fn use_names(output: &mut RunOutput) {
+    let names = &output.host_names;
+    if names.is_empty() {
+        return;
     }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+    if let Some(message) = &mut output.record.message {
+        *message = name_in_message(names, message);
     }
-
-    /// The name of a host, or else its id.
-    #[must_use]
-    pub fn of(&self, host: NodeId) -> String {
-        let id = host.to_string();
-        self.0.get(&id).cloned().unwrap_or(id)
+    let lists = [&mut output.faults_active, &mut output.conditions, &mut output.drawn];
+    for text in lists.into_iter().flatten().chain(output.record.warnings.values_mut()) {
+        *text = names.substitute(text);
     }
+    for fault in output.decisions.iter_mut().flat_map(|decision| &mut decision.placed) {
+        name_in_selectors(names, fault);
+    }
+    let Some(recording) = &mut output.recording else { return };
+    recording.host_names = names.clone();
+    for line in &mut recording.lines {
+        match line.what {
+            TraceKind::Violation => line.text = name_in_message(names, &line.text),
+            TraceKind::Fault | TraceKind::Connection | TraceKind::ConnectionCall => {
+                line.text = names.substitute(&line.text);
+            }
+            _ => {}
+        }
+    }
+}
 
-    /// Replaces the first `count` ids in a text.
-    fn replace(&self, text: &mut String, mut count: usize) {
-        let is_separator = |letter: char| !letter.is_alphanumeric();
-        for piece in std::mem::take(text).split_inclusive(is_separator) {
-            let word = piece.trim_end_matches(is_separator);
-            match self.0.get(word).filter(|_| count > 0) {
-                Some(name) => {
-                    count -= 1;
-                    text.extend([name, &piece[word.len()..]]);
-                }
-                None => text.push_str(piece),
+/// A message begins with our own words. It may then quote a program, whose words must not change.
+fn name_in_message(names: &HostNames, message: &str) -> String {
+    // The user of a hosted program has written no handlers.
+    let message = message.trim_start_matches("a handler of ");
+    let (own, quoted) = message.split_at(message.find([':', '"', '`']).unwrap_or(message.len()));
+    names.substitute(own) + quoted
+}
+
+fn name_in_selectors(names: &HostNames, value: &mut Value) {
+    match value {
+        Value::String(text) => {
+            if let Some(name) = text.parse().ok().and_then(|host| names.get(host)) {
+                *value = json!(Selector::for_host_name(name));
             }
         }
-    }
-
-    /// Uses the names in seedbed's own texts. The text of a violation begins with its host, and may
-    /// then quote the test, whose words must stay as they are.
-    pub(super) fn apply(self, mut output: RunOutput) -> RunOutput {
-        if self.is_empty() {
-            return output;
-        }
-        if let Some(message) = &mut output.record.message {
-            // The hosts of a test have programs, and not handlers.
-            *message = message.trim_start_matches("a handler of ").to_owned();
-            self.replace(message, 1);
-        }
-        let lists = [&mut output.faults_active, &mut output.conditions, &mut output.drawn];
-        for text in lists.into_iter().flatten() {
-            self.replace(text, usize::MAX);
-        }
-        for line in output.recording.iter_mut().flat_map(|recording| &mut recording.lines) {
-            match line.what {
-                TraceKind::Violation => self.replace(&mut line.text, 1),
-                TraceKind::Fault | TraceKind::Connection | TraceKind::ConnectionCall => {
-                    self.replace(&mut line.text, usize::MAX);
-                }
-                _ => {}
+        Value::Array(items) => {
+            for item in items {
+                name_in_selectors(names, item);
             }
         }
-        RunOutput { host_names: self, ..output }
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                name_in_selectors(names, field);
+            }
+        }
+        _ => {}
     }
 }

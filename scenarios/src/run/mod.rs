@@ -54,7 +54,6 @@ pub use checks::report::CheckReport;
 pub(crate) use drive::qualities::QUALITY_CHECKS;
 pub use faults::Decision;
 pub use faults::manual::{ActionReport, ManualReply, can_postpone_heal};
-pub use host_names::HostNames;
 pub use measure::main_measures::MainMeasure;
 pub(crate) use measure::received::add_received;
 pub use measure::received::{KindSet, Received};
@@ -64,7 +63,7 @@ pub(crate) use panics::stable_location;
 pub use record::digest::RunDigest;
 pub use record::run_record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
-pub use seedbed_sim::{MessageFate, OutcomeKind};
+pub use seedbed_sim::{HostNames, MessageFate, OutcomeKind};
 pub use trace::pictures::ShapeChange;
 pub use trace::recording::{
     Change, FaultInterval, FaultSource, Omission, Recording, Success, TraceKind, TraceLevel,
@@ -208,7 +207,7 @@ pub struct RunOutput {
     pub decisions: Vec<Decision>,
     /// The crash points of all hosts, if a fault has the field `point`.
     pub crash_points: Vec<PassedPoint>,
-    /// The names that a test has given its hosts.
+    /// The names that the scenario or test has given its hosts.
     pub host_names: HostNames,
     /// The external programs of the scenario.
     pub programs: Vec<String>,

@@ -152,7 +152,7 @@ pub fn note(value: &Value, schema: &Value, root: &Value, owner: &str, found: &mu
 
 fn selector_form(text: &str) -> &'static str {
     match Selector::parse(text).expect("a loaded scenario has valid selectors") {
-        Selector::Host(_) => "host",
+        Selector::Host(_) | Selector::HostName(_) => "host",
         Selector::Hosts(..) => "hosts",
         Selector::Client(_) => "client",
         Selector::Random => "random",

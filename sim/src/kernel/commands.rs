@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use crate::kernel::Kernel;
 use crate::kernel::core::InternalEvent;
+use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
 
 impl Kernel {
@@ -13,9 +14,15 @@ impl Kernel {
         self.core.commands.pop_front().expect("each `Stop::Command` has a command")
     }
 
-    /// Boots a spare host that has never joined, and treats it like an initial member from now on.
-    /// Ignores any other host.
-    pub fn admit(&mut self, host: NodeId) {
+    /// The names and aliases of all hosts.
+    pub fn host_names(&self) -> &HostNames {
+        &self.core.shared.host_names
+    }
+
+    /// Names a host. If it is a spare that has never joined, it boots, and counts as an initial
+    /// member from now on.
+    pub fn admit(&mut self, host: NodeId, name: &str) {
+        self.core.shared.host_names.insert(host, name, &[]);
         let state = &mut self.core.hosts[host.index()];
         if !state.is_spare || self.joined.contains(&host) {
             return;

@@ -10,6 +10,7 @@ use crate::disk::{CrashModel, FileSystemKind};
 use crate::network::NetworkConfig;
 use crate::node::shared::Buggify;
 use crate::util::distribution::Distribution;
+use crate::util::host_names::HostNames;
 use crate::util::time::duration_nanos;
 
 /// The initial settings of a simulation. Workloads, invariants and observers are added separately.
@@ -17,8 +18,10 @@ use crate::util::time::duration_nanos;
 pub struct Config {
     /// The seed of every random stream.
     pub seed: u64,
-    /// The hosts by index; names are `n1`, `n2`, ...
+    /// The hosts by index; their ids are `n1`, `n2`, ...
     pub hosts: Vec<HostConfig>,
+    /// The names of the hosts, if they have any.
+    pub host_names: HostNames,
     /// How many client hosts there are on the network.
     pub clients: u32,
     /// The network at the start.
@@ -197,6 +200,7 @@ impl Config {
         Config {
             seed,
             hosts: (0..count).map(|_| HostConfig::new("node")).collect(),
+            host_names: HostNames::default(),
             clients: 0,
             network: NetworkConfig::default(),
             boot_spread: Duration::from_millis(10),

@@ -283,6 +283,7 @@ impl Core {
             "`Config::crash_model` must be a power failure; name `CrashModel::Process` in a fault"
         );
         let mut shared = Shared::new(config.seed, config.buggify);
+        shared.host_names = config.host_names.clone();
         shared.zones.clone_from(&config.network.zones.hosts);
         let mut hosts = Vec::with_capacity(config.hosts.len());
         for host in &config.hosts {

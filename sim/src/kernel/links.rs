@@ -39,7 +39,7 @@ impl Kernel {
         {
             route.fate = Delivery::Queued(at.nanos() - now.nanos());
         }
-        self.trace_sent(slot, fate_of(route.fate));
+        self.trace_sent(slot, fate_of(route.fate), None);
         if let Delivery::Lost | Delivery::Cut = route.fate {
             self.core.occupy_link(from, to, size);
         }

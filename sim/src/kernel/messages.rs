@@ -16,7 +16,7 @@ use crate::kernel::core::{Clogged, Core, Slot};
 use crate::kernel::erased_nodes::{Event, Nodes};
 use crate::kernel::trace::TraceEvent;
 use crate::network::{
-    CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Delivery, Route,
+    CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Delivery, EndId, Route,
 };
 use crate::node::Answer;
 use crate::node::effects::MessageInfo;
@@ -380,11 +380,11 @@ impl Kernel {
             self.core.show(&ObserverEvent::Sent { from, to, kind, size });
         }
         if route.fate != Delivery::SlowPath {
-            self.trace_sent(slot, fate_of(route.fate));
+            self.trace_sent(slot, fate_of(route.fate), None);
         }
     }
 
-    pub(super) fn trace_sent(&mut self, slot: u32, fate: MessageFate) {
+    pub(super) fn trace_sent(&mut self, slot: u32, fate: MessageFate, end: Option<EndId>) {
         self.number_message(slot);
         if self.core.tracer.is_some() {
             let (InFlight { from, to, .. }, kind, text) = self.describe(slot);
@@ -396,6 +396,7 @@ impl Kernel {
                     kind: &kind,
                     message_id,
                     fate,
+                    ports: end.and_then(|end| self.core.socket_ports(end)),
                     operation: self.core.operation_of(slot),
                 },
                 &text,

@@ -125,7 +125,7 @@ impl Kernel {
     pub(super) fn hold_for_schedule(&mut self, slot: u32) {
         let now = self.core.now;
         self.scheduled().held.push((slot, now));
-        self.trace_sent(slot, MessageFate::Arrives);
+        self.trace_sent(slot, MessageFate::Arrives, None);
     }
 
     #[cold]

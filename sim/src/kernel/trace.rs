@@ -97,6 +97,8 @@ pub enum TraceEvent<'a> {
         fate: MessageFate,
         /// The operation of a client request or reply.
         operation: Option<OpId>,
+        /// For a TCP socket: the port of this host, and that of the peer.
+        ports: Option<[u16; 2]>,
     },
     /// The network made a copy of a message.
     Copied {
@@ -151,12 +153,16 @@ pub enum TraceEvent<'a> {
     Connection {
         /// The host at the other end.
         peer: NodeId,
+        /// For a TCP socket: the port of this host, and that of the peer.
+        ports: Option<[u16; 2]>,
     },
     /// A node opened, shut down, closed or aborted a connection. The entry's text describes the
     /// call: `closes its connection to n2:80`.
     ConnectionCall {
         /// The host at the other end.
         peer: NodeId,
+        /// For a TCP socket: the port of this host, and that of the peer.
+        ports: Option<[u16; 2]>,
     },
     /// A timer was set.
     TimerSet {

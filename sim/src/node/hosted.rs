@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::node::Node;
 use crate::node::context::Context;
 use crate::node::effects::RawEffect;
+use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
 
 /// The property that a host which has been ready is ready again after the heal.
@@ -36,6 +37,16 @@ pub(crate) enum HostedEvent {
 
 /// Methods for runtimes of hosted programs.
 impl<N: Node> Context<'_, N> {
+    /// The names and aliases of all hosts.
+    pub fn host_names(&self) -> &HostNames {
+        &self.shared.host_names
+    }
+
+    /// The name of this host, or else its id.
+    pub fn host_name(&self) -> String {
+        self.shared.host_names.of(self.me)
+    }
+
     /// Violates one of the [`Node::RUNTIME_INVARIANTS`], unless the run does not check it.
     pub fn violate(&mut self, property: &'static str, message: String) {
         let event = HostedEvent::Violation { property, message };

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::node::logs::LogBridges;
+use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
 use crate::util::rng::{Probability, Streams};
 
@@ -29,6 +30,7 @@ pub(crate) struct Shared {
     pub(crate) first_streams: Streams,
     /// The initial members, in order.
     pub(crate) members: Vec<NodeId>,
+    pub(crate) host_names: HostNames,
     /// See [`crate::Context::hosts_gone_down`].
     pub(crate) gone_down: Vec<NodeId>,
     /// The number of clients that have been added.

@@ -4,6 +4,7 @@ pub mod codec;
 pub(crate) mod debug_tree;
 pub mod digest;
 pub mod distribution;
+pub(crate) mod host_names;
 pub(crate) mod id;
 pub(crate) mod limit;
 mod probability;

@@ -187,7 +187,8 @@ impl FaultSettings for Join {
         }
         // Selectors such as `all` match only hosts that have already joined.
         for (selector, at) in at.each(&self.select.0) {
-            if !selector.names_hosts() && !matches!(selector, Selector::Bound { .. }) {
+            let names_hosts = scenario.with_host_id(selector).names_hosts();
+            if !names_hosts && !matches!(selector, Selector::Bound { .. }) {
                 let message = format!("`{selector}` matches only hosts that have already joined");
                 let example = scenario.spare_hosts().next().unwrap_or(1);
                 at.error_with_help(message, format!("name the hosts, as in `n{example}`"));

@@ -211,7 +211,8 @@ pub(crate) fn check_overlap(groups: &[Targets], at: &Cursor<'_>) {
             let known = hosts.filter_map(|host| Some((host, group_of_host[host].replace(number)?)));
             let mut elsewhere = known.filter(|(_, earlier)| *earlier != number);
             if let Some((host, earlier)) = elsewhere.next() {
-                overlap(&Selector::Host(at.vocabulary.hosts[host]), earlier);
+                let host = seedbed_sim::NodeId::host(at.vocabulary.hosts[host] - 1);
+                overlap(&at.scenario.host_names().of(host), earlier);
             }
         }
     }

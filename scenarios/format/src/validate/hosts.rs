@@ -1,11 +1,12 @@
 //! Validates hosts, roles and zones. A host has at most one role and one zone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use serde_json::Value;
 
 use crate::catalog::Entry;
+use crate::host_names::NamedHost;
 use crate::hosts::{DiskSettings, HOSTS_MAX, HostSet, Nodes, PAIRWISE_HOSTS_MAX};
 use crate::names::list_names;
 use crate::selector::Selector;
@@ -19,6 +20,7 @@ const ZONES_MAX: usize = 65_535;
 
 pub(super) fn check(root: &Cursor<'_>) {
     check_nodes(&root.key("nodes"));
+    check_names(&root.key("names"));
     check_zones(&root.key("zones"));
     for (host, at) in root.key("hosts").each(&root.scenario.hosts) {
         if let Some(disk) = &host.disk {
@@ -93,6 +95,21 @@ fn check_nodes(at: &Cursor<'_>) {
             if let Some(earlier) = role_of.insert(*number, role) {
                 at.error(format!("`n{number}` already has the role `{earlier}`"));
             }
+        }
+    }
+}
+
+fn check_names(at: &Cursor<'_>) {
+    let mut seen = BTreeSet::new();
+    for (number, (NamedHost { name, .. }, at)) in (1..).zip(at.each(&at.scenario.names)) {
+        if !at.vocabulary.has_host(number) {
+            let message = format!("`{name}` would name the host `n{number}`, which does not exist");
+            at.error_with_help(message, "add a host to `nodes`, or remove the name");
+        } else if !seen.insert(name.to_ascii_lowercase()) {
+            let help = "names must differ in more than case; only an alias can be shared";
+            at.error_with_help(format!("two hosts have the name `{name}`"), help);
+        } else if at.vocabulary.has_zone(name) {
+            at.error(format!("invalid host name `{name}`: it is already a zone"));
         }
     }
 }
@@ -206,7 +223,7 @@ pub(super) fn static_hosts(selector: &Selector, at: &Cursor<'_>) -> Option<Vec<u
         let hosts = scenario.nodes.hosts();
         (0..hosts.len()).filter(|host| hosts[*host].role.as_deref() == Some(role)).collect()
     };
-    match selector {
+    match &*scenario.with_host_id(selector) {
         Selector::Host(number) => Some(numbers.binary_search(number).into_iter().collect()),
         Selector::Hosts(first, last) => Some(positions(numbers, *first, *last).collect()),
         Selector::All => Some((0..numbers.len().min(scenario.nodes.count() as usize)).collect()),
@@ -220,6 +237,7 @@ pub(super) fn static_hosts(selector: &Selector, at: &Cursor<'_>) -> Option<Vec<u
             Some(plain.filter_map(|member| static_hosts(member, at)).flatten().collect())
         }
         Selector::Client(_)
+        | Selector::HostName(_)
         | Selector::Random
         | Selector::Several(_)
         | Selector::Majority

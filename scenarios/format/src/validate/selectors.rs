@@ -83,6 +83,7 @@ pub(super) fn check(root: &Cursor<'_>) {
     for (selectors, list) in root.selectors() {
         let context = SelectorContext::of(&list.path);
         for (selector, at) in list.each(selectors) {
+            let selector = &*at.scenario.with_host_id(selector);
             if let Err((message, help)) = check_exists(selector, at.vocabulary) {
                 at.note(Problem::value(&at.path, message).help(help));
             } else if let Some(message) = misplaced(context, selector, at.vocabulary) {
@@ -106,6 +107,12 @@ fn check_exists(selector: &Selector, vocabulary: &Vocabulary<'_>) -> Result<(), 
         Selector::Hosts(first, last) if is_missing(*first) || is_missing(*last) => {
             let message = format!("the range `n{first}..n{last}` includes unknown hosts");
             Err((message, Some(describe_hosts(hosts))))
+        }
+        // A known name has already become an id.
+        Selector::HostName(name) => {
+            let help = suggest(name, vocabulary.host_names.iter().map(String::as_str));
+            let help = help.unwrap_or_else(|| "name the hosts in `names`".to_owned());
+            Err((format!("unknown host `{name}`"), Some(help)))
         }
         Selector::Client(number) => match vocabulary.clients {
             Some(count) if u64::from(*number) > count => {
@@ -147,7 +154,11 @@ fn check_name(name: &str, offset: u32, vocabulary: &Vocabulary<'_>) -> Result<()
     if is_set || vocabulary.selectors.contains(&name) || !vocabulary.is_complete {
         return Ok(());
     }
-    let sets = vocabulary.host_roles.iter().chain(&vocabulary.zones).map(String::as_str);
+    let Vocabulary { host_names, host_roles, zones, .. } = vocabulary;
+    if host_names.iter().any(|host| host == name) {
+        return Err((format!("invalid selector `{name}+{offset}`: a host takes no offset"), None));
+    }
+    let sets = host_names.iter().chain(host_roles).chain(zones).map(String::as_str);
     let own = vocabulary.selectors.iter().copied();
     let valid: Vec<&str> =
         own.chain(sets).chain(Selector::words().map(|word| -> &str { word })).collect();
@@ -172,7 +183,7 @@ fn misplaced(
         _ => false,
     };
     let is_fixed = match selector {
-        Selector::Host(_) | Selector::Hosts(..) | Selector::All => true,
+        Selector::Host(_) | Selector::Hosts(..) | Selector::HostName(_) | Selector::All => true,
         Selector::Named { name, .. } => vocabulary.has_host_role(name) || vocabulary.has_zone(name),
         Selector::Client(_) | Selector::Clients => place == SelectorContext::Links,
         Selector::Random

@@ -28,6 +28,7 @@ pub(super) struct Vocabulary<'a> {
     pub(super) properties: Vec<&'a str>,
     /// The host roles that the scenario gives.
     pub(super) host_roles: Vec<String>,
+    pub(super) host_names: Vec<String>,
     pub(super) zones: Vec<String>,
     /// The number of clients, if every workload specifies it.
     pub(super) clients: Option<u64>,
@@ -94,6 +95,7 @@ impl<'a> Vocabulary<'a> {
             checks,
             properties,
             host_roles: scenario.nodes.roles().map(str::to_owned).collect(),
+            host_names: scenario.names.iter().map(|host| host.name.clone()).collect(),
             zones: scenario.zones.keys().cloned().collect(),
             clients: clients
                 .map(|count| count?.as_u64())

@@ -162,7 +162,7 @@ impl EventGraph {
             return vec![format!("none was injected before the violation{loss}")];
         }
         // The code of a test injects these faults, so no edit of the scenario removes one.
-        if !self.host_names.is_empty() {
+        if self.is_directed_by_test {
             let mut lines = vec!["perhaps only some of the test's faults:".to_owned()];
             lines.extend(faults.into_iter().take(REMOVALS_MAX as usize).map(describe));
             return lines;

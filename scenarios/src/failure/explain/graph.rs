@@ -18,8 +18,10 @@ use crate::run::{Change, CutLinks, FaultSource, HostNames, Omission, Status, Tim
 pub struct EventGraph {
     /// The hosts in order, then the clients in order of appearance. All operators share one lane.
     pub lanes: Vec<Lane>,
-    /// The names that a test has given its hosts.
+    /// The names that the scenario or test has given its hosts.
     pub host_names: HostNames,
+    /// Whether the code of a test has added the hosts and injected the faults.
+    pub is_directed_by_test: bool,
     /// The events in order.
     pub events: Vec<Event>,
     /// The messages between different lanes, in order of departure.

@@ -226,6 +226,7 @@ fn explain_graph(
     states: Range<u64>,
     effort: Effort,
 ) -> Option<ExplainedRun> {
+    graph.is_directed_by_test = unit.scenario.names.is_empty() && !graph.host_names.is_empty();
     let point = output.violation.as_ref()?;
     let message = output.record.message.as_deref().unwrap_or_default();
     let last = Citation::new(&graph, point, message).event;

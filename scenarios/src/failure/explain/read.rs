@@ -189,7 +189,7 @@ impl GraphBuilder {
             self.graph.events[event].own_kind = line.kind.clone().unwrap_or_default();
         }
         self.graph.events[event].text = match (trigger, &line.peer, &line.kind) {
-            (Trigger::Disconnect, Some(peer), _) => peer.to_string(),
+            (Trigger::Disconnect, Some(peer), _) => self.graph.host_names.of(*peer),
             (Trigger::Message, _, Some(kind)) => {
                 let message =
                     Message { kind: kind.clone(), text: line.text.clone(), ..Message::default() };

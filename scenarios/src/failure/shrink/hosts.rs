@@ -18,6 +18,10 @@ const NAMED_MAX: usize = 50;
 
 /// Proposes smaller clusters: first by count, and then by name.
 pub(super) fn fewer_hosts(case: &Case) -> Vec<Value> {
+    // Named hosts are not interchangeable, and programs look each other up by name.
+    if !case.parsed.names.is_empty() {
+        return Vec::new();
+    }
     // If clients are stuck even without faults, the control run cannot reveal a missing host.
     if !case.control.is_live || needs_all_hosts(case) {
         return Vec::new();

@@ -9,8 +9,8 @@ use super::fire::repaired;
 use super::holds::list;
 use super::{Action, FaultInjector};
 use crate::format::{Fault, FaultKind, Heal, Selector, Targets};
+use crate::run::FaultSource;
 use crate::run::world::World;
-use crate::run::{FaultSource, HostNames};
 
 /// The variable with the default hosts of random faults. No script can spell this name.
 const SERVERS: &str = "the servers";
@@ -18,7 +18,6 @@ const SERVERS: &str = "the servers";
 /// The results of the commands so far.
 #[derive(Default)]
 pub(crate) struct CommandLog {
-    pub(crate) host_names: HostNames,
     goals: BTreeMap<String, bool>,
     /// The goal of each fault that must take effect with some seed, by fault id.
     required: BTreeMap<usize, String>,
@@ -36,8 +35,7 @@ impl FaultInjector {
         let command = world.take_command();
         match command.downcast_ref().expect("a command for the runner") {
             RunnerCommand::AddHost { host, name } => {
-                self.commands.host_names.insert(*host, name.clone());
-                world.admit(*host);
+                world.admit(*host, name);
                 self.topology.members = NodeSet::new(world.members());
             }
             RunnerCommand::AddServer(host) => {

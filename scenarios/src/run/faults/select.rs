@@ -45,7 +45,7 @@ impl Resolver<'_> {
     pub(crate) fn selector(&mut self, selector: &Selector) -> Vec<NodeId> {
         if let Some(mut fixed) = self.injector.topology.fixed(selector) {
             // Host names always match. Sets only include hosts that are currently members.
-            if !selector.names_hosts() {
+            if !selector.names_hosts() && self.injector.topology.named_host(selector).is_none() {
                 // The name of their role also matches auxiliary hosts.
                 let auxiliary = &self.injector.topology.auxiliary;
                 let is_named = |host| selector.plain_name().is_some() && auxiliary.contains(&host);
@@ -70,6 +70,7 @@ impl Resolver<'_> {
             // Handled above.
             Selector::Host(_)
             | Selector::Hosts(..)
+            | Selector::HostName(_)
             | Selector::Client(_)
             | Selector::All
             | Selector::Clients => Vec::new(),

@@ -9,13 +9,14 @@ use serde_json::Value;
 use self::digest::RunDigest;
 use self::run_record::{RECORD_VERSION, RunRecord};
 use super::drive::FinishedRun;
+use super::host_names::use_names;
 use super::measure::Measurements;
 use super::measure::convergence::series_end;
 use super::measure::received::received_in;
 use super::programs::hash_program_files;
 use super::verdict::{Conclusion, FailedRun};
 use super::world::World;
-use super::{HostNames, RunOutput, ViolationPoint};
+use super::{RunOutput, ViolationPoint};
 
 pub(super) fn output_of(
     mut run: FinishedRun<'_>,
@@ -39,7 +40,7 @@ pub(super) fn output_of(
     if let Some(recording) = &mut recording {
         run.injector.annotate(&mut recording.lines, world);
     }
-    let output = RunOutput {
+    let mut output = RunOutput {
         record,
         violation: first.map(|first| locate(world, first)),
         recording,
@@ -56,9 +57,10 @@ pub(super) fn output_of(
         crash_points: world.passed_points().to_vec(),
         programs: world.programs.clone(),
         footprint: world.footprint(),
-        host_names: HostNames::default(),
+        host_names: world.host_names().clone(),
     };
-    run.injector.commands.host_names.apply(output)
+    use_names(&mut output);
+    output
 }
 
 /// The record without its series.
@@ -139,6 +141,7 @@ fn locate(world: &World, violation: Violation) -> ViolationPoint {
         world.violations().iter().any(|found| found.event == event && found.property == property);
     let recorder = world.recorder.as_ref().filter(|_| is_invariant);
     let host = recorder.and_then(|recorder| recorder.borrow().host_of(event));
+    let host = host.map(|host| world.host_names().of(host));
     ViolationPoint { event, time_ns: time.nanos(), host, subject, is_invariant }
 }
 
@@ -151,7 +154,8 @@ fn further_properties(violations: &[Violation]) -> Vec<String> {
 
 /// The node on a host, as JSON; `null` while the host is down.
 fn show(world: &World, name: &str) -> Value {
-    let host = name.parse::<NodeId>().ok().filter(|node| !node.is_client());
+    let id = name.parse::<NodeId>().ok().filter(|node| !node.is_client());
+    let host = world.host_names().find(name).or(id);
     let node = host.and_then(|host| world.any_node(host));
     node.map_or(Value::Null, |node| world.protocol.state(node, usize::MAX))
 }

@@ -72,6 +72,7 @@ pub(crate) fn build(
     let config = Config {
         seed,
         hosts,
+        host_names: scenario.host_names(),
         clients,
         network,
         boot_spread: duration(scenario.boot_spread),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_sim::{NodeId, NodeSet, VecMap};
+use seedbed_sim::{HostNames, NodeId, NodeSet, VecMap};
 
 use crate::format::{Scenario, Selector, Targets};
 
@@ -19,6 +19,7 @@ pub(crate) struct Topology {
     /// The hosts that support the cluster without being members.
     pub(crate) auxiliary: Vec<NodeId>,
     pub(crate) clients: u32,
+    names: HostNames,
     roles: VecMap<String, Vec<NodeId>>,
     zones: VecMap<String, Targets>,
 }
@@ -44,6 +45,7 @@ impl Topology {
             hosts,
             auxiliary,
             clients,
+            names: scenario.host_names(),
             roles,
             zones: scenario.zones.clone(),
         }
@@ -71,9 +73,18 @@ impl Topology {
         endpoints
     }
 
+    /// The host whose name the selector is.
+    pub(crate) fn named_host(&self, selector: &Selector) -> Option<NodeId> {
+        self.names.find(selector.host_name()?)
+    }
+
     /// Resolves a static selector. Returns `None` if the result can change during the run.
     pub(crate) fn fixed(&self, selector: &Selector) -> Option<Vec<NodeId>> {
+        if let Some(host) = self.named_host(selector) {
+            return Some(vec![host]);
+        }
         let found = match selector {
+            Selector::HostName(_) => Vec::new(),
             Selector::Host(number) => return self.fixed(&Selector::Hosts(*number, *number)),
             Selector::Hosts(first, last) => {
                 let up_to = |number| self.hosts.partition_point(|host| host.number() < number);

@@ -22,6 +22,7 @@ fn classify(event: TraceEvent<'_>) -> TraceLine {
     let plain = |what| TraceLine { what, ..TraceLine::default() };
     let named = |what, kind: &str| TraceLine { kind: Some(kind.to_owned()), ..plain(what) };
     let with_peer = |peer, line| TraceLine { peer: Some(peer), ..line };
+    let on_socket = |peer, ports, line| TraceLine { ports, ..with_peer(peer, line) };
     match event {
         E::Boot { .. } => plain(K::Boot),
         E::Crash { is_reboot: true, .. } => named(K::Crash, "reboot"),
@@ -32,15 +33,15 @@ fn classify(event: TraceEvent<'_>) -> TraceLine {
         E::Resume => plain(K::Resume),
         // The recorder only learns the cause of the later `sent` line from this one, and drops it.
         E::Queued { .. } => plain(K::Sent),
-        E::Sent { to, kind, .. } => with_peer(to, named(K::Sent, kind)),
+        E::Sent { to, kind, ports, .. } => on_socket(to, ports, named(K::Sent, kind)),
         E::Copied { .. } => plain(K::Copied),
         E::Corrupted { .. } => plain(K::Corrupted),
         E::Misdirected { to, .. } => with_peer(to, plain(K::Misdirected)),
         E::Handled { from, kind, .. } => with_peer(from, named(K::Handled, kind)),
         E::Dropped { from, kind, .. } => with_peer(from, named(K::Dropped, kind)),
         E::Disconnected { peer } => with_peer(peer, plain(K::Disconnected)),
-        E::Connection { peer } => with_peer(peer, plain(K::Connection)),
-        E::ConnectionCall { peer } => with_peer(peer, plain(K::ConnectionCall)),
+        E::Connection { peer, ports } => on_socket(peer, ports, plain(K::Connection)),
+        E::ConnectionCall { peer, ports } => on_socket(peer, ports, plain(K::ConnectionCall)),
         E::TimerSet { .. } => plain(K::TimerSet),
         E::TimerFired { .. } => plain(K::TimerFired),
         E::SyncStarted { .. } => plain(K::Sync),

@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Range;
 
 use seedbed_interface::Status;
-use seedbed_sim::{MessageFate, NodeId, OpId, OutcomeKind};
+use seedbed_sim::{HostNames, MessageFate, NodeId, OpId, OutcomeKind};
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 
@@ -45,6 +45,19 @@ pub struct Recording {
     pub timers: Vec<TimerSpan>,
     /// The cut links after each change.
     pub cuts: Vec<CutLinks>,
+    /// The names of the hosts.
+    pub host_names: HostNames,
+}
+
+/// A line in the file of a trace.
+#[derive(Serialize)]
+struct NamedLine<'a> {
+    #[serde(flatten)]
+    line: &'a TraceLine,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    host_name: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    peer_name: Option<&'a str>,
 }
 
 /// The end of a successful operation.
@@ -85,8 +98,10 @@ impl Recording {
     #[must_use]
     pub fn to_json_lines(&self) -> String {
         let mut bytes = Vec::new();
+        let name = |host: Option<NodeId>| self.host_names.get(host?);
         for line in &self.lines {
-            serde_json::to_writer(&mut bytes, line).expect("a trace line has only text keys");
+            let line = NamedLine { line, host_name: name(line.host), peer_name: name(line.peer) };
+            serde_json::to_writer(&mut bytes, &line).expect("a trace line has only text keys");
             bytes.push(b'\n');
         }
         String::from_utf8(bytes).expect("JSON is UTF-8")
@@ -187,6 +202,9 @@ pub struct TraceLine {
     /// The other end of a message.
     #[serde(skip_serializing_if = "Option::is_none", with = "ByName")]
     pub peer: Option<NodeId>,
+    /// For a TCP socket: the port of the host, and that of the peer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ports: Option<[u16; 2]>,
     /// The event that caused this one: it sent the message, set the timer or started the sync.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<u64>,

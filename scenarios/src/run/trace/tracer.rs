@@ -391,8 +391,8 @@ impl Recorder {
     }
 
     /// The host that handled an event.
-    pub(crate) fn host_of(&self, event: u64) -> Option<String> {
-        Some((*self.hosts.get(event as usize)?)?.to_string())
+    pub(crate) fn host_of(&self, event: u64) -> Option<NodeId> {
+        *self.hosts.get(event as usize)?
     }
 
     pub(crate) fn finish(&mut self) -> Recording {

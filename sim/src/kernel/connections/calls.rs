@@ -272,7 +272,7 @@ impl Kernel {
         let port = self.core.connections[id.peer()].address.port();
         let detail = code << 48 | u64::from(port) << 32 | u64::from(peer.number());
         self.core.digest.fold2(TAG | u64::from(host.number()), detail);
-        let what = TraceEvent::ConnectionCall { peer };
+        let what = TraceEvent::ConnectionCall { peer, ports: self.core.socket_ports(id) };
         self.core.trace(Some(host), what, &format_args!("{verb} {peer}:{port}"));
     }
 }

@@ -109,6 +109,7 @@ impl Kernel {
         self.core.event(TAG | u64::from(host.number()), codec::digest_of(&(handle, event)));
         if self.core.tracer.is_some() {
             let port = self.core.connections[id.peer()].address.port();
+            let ports = self.core.socket_ports(id);
             let text = match event {
                 ConnectionEvent::Accepted { port: own, .. } => {
                     format!("accepts a connection from {peer}:{port} on port {own}")
@@ -123,7 +124,7 @@ impl Kernel {
                 }
                 ConnectionEvent::Message(_) => unreachable!("messages have their own entries"),
             };
-            self.core.trace(Some(host), TraceEvent::Connection { peer }, &text);
+            self.core.trace(Some(host), TraceEvent::Connection { peer, ports }, &text);
         }
         self.handle(host, |nodes, core| {
             nodes.connection(host, handle, event, core);

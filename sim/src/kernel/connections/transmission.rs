@@ -28,7 +28,8 @@ impl Kernel {
         let InFlight { kind, word, size, on_network, .. } = *self.core.messages.get(slot);
         let is_closed = self.core.connections[id].phase == Phase::Closed;
         if on_network {
-            self.trace_sent(slot, if is_closed { MessageFate::Lost } else { MessageFate::Streams });
+            let fate = if is_closed { MessageFate::Lost } else { MessageFate::Streams };
+            self.trace_sent(slot, fate, Some(id));
         }
         if is_closed {
             self.core.counts.lost += u64::from(on_network);
@@ -169,6 +170,12 @@ impl Kernel {
 }
 
 impl Core {
+    /// The ports of an end and of its peer, if they are sockets.
+    pub(in crate::kernel) fn socket_ports(&self, id: EndId) -> Option<[u16; 2]> {
+        let port = |end: EndId| self.connections[end].address.port();
+        self.connections[id].is_socket().then(|| [port(id), port(id.peer())])
+    }
+
     /// The first segment that is not in flight, unless the end must keep it back.
     fn next_segment(&self, id: EndId) -> Option<Segment> {
         let end = &self.connections[id];
