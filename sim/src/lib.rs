@@ -140,6 +140,9 @@ pub use network::{
     LinkFilter, Links, MessageAction, MessageRule, NetworkConfig, NodeSet, PortsConfig, Shaping,
     Transport, TransportNeeds, ZonesConfig,
 };
+pub use node::assertions::{
+    ASSERTIONS, ASSERTIONS_INVARIANT, Assertion, AssertionKind, AssertionOutcome, SourceLocation,
+};
 pub use node::client::{
     AnyWorkload, ClientConfig, ClientRecord, ClientView, HistoryEvent, Next, OperationCounts,
     Outcome, Target, Workload,

@@ -50,13 +50,6 @@ pub enum RunnerCommand {
         /// The receivers.
         to: Vec<NodeId>,
     },
-    /// Reports something that at least one run of a sweep must achieve.
-    Goal {
-        /// A statement that follows "no seed shows that".
-        goal: String,
-        /// Whether this run has achieved it.
-        is_met: bool,
-    },
 }
 
 /// A fault that starts now.

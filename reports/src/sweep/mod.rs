@@ -1,6 +1,7 @@
 //! The page of a sweep: verdicts, failures, faults, milestones and plots. It has no script.
 //! The page of a study starts with its question, its table and its plots.
 
+mod assertions;
 mod coverage;
 mod opening;
 mod verdicts;
@@ -69,6 +70,7 @@ pub fn page(
                 @if let Some(overview) = *overview {
                     @if study.is_none() { (verdicts::headline(source, overview)) }
                     (verdicts::counts(overview))
+                    (assertions::section(overview))
                     @if opens_with_measures { (opening) }
                     (verdicts::sections(source, overview, links))
                     (coverage::tables(overview))

@@ -148,7 +148,7 @@ pub(super) fn counts(overview: Overview<'_>) -> Markup {
     }
 }
 
-fn unit_name(unit: &UnitInfo) -> String {
+pub(super) fn unit_name(unit: &UnitInfo) -> String {
     let point: String =
         unit.point.iter().map(|(path, value)| format!(", {path}={value}")).collect();
     format!("{} ({}{point})", unit.scenario, unit.protocol)

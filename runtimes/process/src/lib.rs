@@ -49,6 +49,7 @@ mod container;
 #[cfg(has_runtime)]
 mod linux;
 mod process;
+mod sdk;
 mod setup;
 #[cfg(not(has_runtime))]
 mod unsupported;

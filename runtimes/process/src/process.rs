@@ -20,6 +20,7 @@ pub use self::commands::CommandProgress;
 use self::commands::Commands;
 use crate::container::Container;
 use crate::platform::{SupervisorLink, describe_machine};
+use crate::sdk::{self, SdkReader};
 use crate::setup;
 use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput};
 
@@ -30,7 +31,7 @@ const LOG_LINES_KEPT: usize = 12;
 /// A message shows at most this many characters of one line.
 const QUOTE_CHARS_MAX: usize = 300;
 /// A longer line is split, so that a program cannot fill the memory with one line.
-const LINE_BYTES_MAX: usize = 64 << 20;
+pub(crate) const LINE_BYTES_MAX: usize = 64 << 20;
 /// A log line with one of these words probably reports an error.
 const ERROR_WORDS: [&str; 7] =
     ["error", "exception", "panic", "fatal", "assert", "corrupt", "fail"];
@@ -95,6 +96,8 @@ pub struct ProcessSpec {
     pub container: Option<Container>,
     /// Whether its standard output goes to the log too.
     pub logs_stdout: bool,
+    /// Whether the run judges the assertions that it makes with one of Antithesis' SDKs.
+    pub reads_sdk_output: bool,
     /// Advice for a user whose machine lacks the program.
     pub install_hint: Option<String>,
 }
@@ -111,6 +114,7 @@ pub struct Process {
     stdout: LineBuffer,
     stderr: LineBuffer,
     last_log_lines: VecDeque<String>,
+    sdk: Option<SdkReader>,
     excuses: Excuses,
     reboots_after_failed_sync: bool,
     has_exited: bool,
@@ -123,6 +127,8 @@ pub struct Progress {
     pub lines: Vec<String>,
     /// Its new log lines. The trace already has them.
     pub log: Vec<String>,
+    /// Whether the program has told its SDK in this step that setup is complete.
+    pub is_setup_complete: bool,
     /// Set if the program has ended in this step, unless a fault of the disk explains that.
     pub exit: Option<ExitReason>,
     /// The further commands that have news, oldest first.
@@ -151,15 +157,18 @@ impl Process {
             give_up(ctx, SETUP_FAILED, &problem);
         }
         let files = ctx.file_system();
+        let mut environment = spec.environment.clone();
+        let sdk = spec.reads_sdk_output.then(|| SdkReader::new(&mut environment));
         let launch = Launch {
             command: spec.command.clone(),
             tools: spec.tools.clone(),
-            environment: spec.environment.clone().into_iter().collect(),
+            environment: environment.into_iter().collect(),
             host_name: ctx.host_name(),
             hosts: sockets.map_or_else(Vec::new, |sockets| list_hosts(sockets, ctx.host_names())),
             has_disk: spec.has_disk,
             container: spec.container.clone(),
             logs_stdout: spec.logs_stdout,
+            reads_sdk_output: spec.reads_sdk_output,
             seed: ctx.rng().next(),
             user: spec.user.clone(),
             owners: spec.owners.as_deref().cloned(),
@@ -186,6 +195,7 @@ impl Process {
             stdout: LineBuffer::default(),
             stderr: LineBuffer::default(),
             last_log_lines: VecDeque::new(),
+            sdk,
             excuses: Excuses::default(),
             reboots_after_failed_sync: spec.options.reboots_after_failed_sync,
             has_exited: false,
@@ -252,6 +262,7 @@ impl Process {
             self.excuses.note_disk_trouble(trouble, now);
         }
         record(ctx, &mut output);
+        let is_setup_complete = self.sdk.as_mut().is_some_and(|sdk| sdk.read(ctx, &mut output));
         self.has_exited = output.ending.is_some();
         let log = self.stderr.push(&output.stderr, self.has_exited);
         for line in &log {
@@ -273,7 +284,9 @@ impl Process {
         }
         let exit = output.ending.and_then(|ending| self.end(ctx, ending));
         let commands = self.commands.progress(output.commands, self.has_exited);
-        Progress { lines: self.stdout.push(&output.stdout, self.has_exited), log, exit, commands }
+        let mut lines = self.stdout.push(&output.stdout, self.has_exited);
+        lines.retain(|line| !sdk::is_notice(line));
+        Progress { lines, log, is_setup_complete, exit, commands }
     }
 
     /// Returns the reason for the program's end, if the node must handle it.

@@ -22,6 +22,12 @@ use crate::container::Container;
 pub const DATA_FOLDER: &str = "/seedbed/data";
 /// The path under which a program sees the folder in which seedbed runs. It is read-only.
 pub const PROJECT_FOLDER: &str = "/seedbed/up3/up2/up1/project";
+/// The folder of [`SDK_FILE`].
+pub(crate) const SDK_FOLDER: &str = "/seedbed/sdk";
+/// The file to which Antithesis' SDKs write.
+pub(crate) const SDK_FILE: &str = "/seedbed/sdk/sdk.jsonl";
+/// The environment variable that names this file.
+pub(crate) const SDK_FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 
 /// The program to start, and its simulated machine.
 #[derive(Debug, Serialize, Deserialize)]
@@ -40,6 +46,7 @@ pub(crate) struct Launch {
     pub(crate) is_daemon: bool,
     /// Whether standard output counts as standard error.
     pub(crate) logs_stdout: bool,
+    pub(crate) reads_sdk_output: bool,
     pub(crate) seed: u64,
     /// The first user, if the host has simulated users.
     pub(crate) user: Option<String>,
@@ -114,6 +121,9 @@ pub(crate) struct StepOutput {
     pub(crate) settings: Vec<(String, String)>,
     pub(crate) files_read: Vec<RealFile>,
     pub(crate) refused_calls: Vec<String>,
+    pub(crate) sdk_writes: Vec<SdkWrite>,
+    /// A reason why `sdk_writes` may lack an assertion.
+    pub(crate) sdk_problem: Option<String>,
     pub(crate) stalls: Vec<ThreadStall>,
     pub(crate) crashes: Vec<ChildCrash>,
     pub(crate) commands: BTreeMap<CommandId, CommandOutput>,
@@ -129,6 +139,14 @@ pub(crate) struct RealFile {
     pub(crate) path: String,
     /// Whether it is a part of the program under test.
     pub(crate) is_program: bool,
+}
+
+/// One write to [`SDK_FILE`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SdkWrite {
+    pub(crate) thread: i32,
+    #[serde(with = "codec::bytes")]
+    pub(crate) bytes: Vec<u8>,
 }
 
 /// Why a supervisor takes no further step.

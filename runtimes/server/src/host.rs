@@ -8,8 +8,8 @@ use seedbed_process::exits::{CHILD_INVARIANT, STOP_GRACE};
 use seedbed_process::{DATA_FOLDER, PROJECT_FOLDER, Process, ProcessSpec, quote_line};
 use seedbed_sim::sockets::{SocketKind, Sockets, address_of};
 use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, DiskResult, FileSystem, Node, NodeId, Obstacle, Op,
-    OpId, RECOVERS, SyncToken, TransportNeeds,
+    ASSERTIONS_INVARIANT, ConnectionEvent, ConnectionId, Context, DiskResult, FileSystem, Node,
+    NodeId, Obstacle, Op, OpId, RECOVERS, SyncToken, TransportNeeds,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -112,6 +112,7 @@ fn process_spec(ctx: &mut HostContext<'_>, params: &ServerParams, words: &[Strin
     let mut spec = ProcessSpec {
         command: vec![words[0].clone()],
         options: params.process.clone(),
+        reads_sdk_output: true,
         install_hint: params.install.clone(),
         ..ProcessSpec::default()
     };
@@ -296,8 +297,11 @@ impl Node for ServerHost {
     const STOP_TIMER: Option<HostTimer> = Some(HostTimer::Stop);
     const WAKE_TIMER: Option<HostTimer> = Some(HostTimer::ClockChange);
     const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
-    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] =
-        &[CHILD_INVARIANT, (RECOVERS, "after the heal, each server becomes ready again")];
+    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[
+        ASSERTIONS_INVARIANT,
+        CHILD_INVARIANT,
+        (RECOVERS, "after the heal, each server becomes ready again"),
+    ];
 
     fn boot(ctx: &mut HostContext<'_>, params: &ServerParams) -> ServerHost {
         let mut host = ServerHost {

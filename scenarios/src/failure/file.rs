@@ -160,6 +160,7 @@ impl FailureReport {
 /// The hash ignores punctuation and every word with a digit, such as hosts, numbers and times. It
 /// also ignores `and` and a plural `s`, so that the length of a list does not matter.
 /// For a panic it includes the place, because all `unwrap`s share one message.
+/// The first line of a false assertion has only its id, so each character counts.
 #[must_use]
 pub fn signature(property: &str, message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
@@ -168,6 +169,8 @@ pub fn signature(property: &str, message: &str) -> String {
     let mut text: String = words.map(|word| word.trim_end_matches('s')).collect();
     if property == seedbed_sim::NODE_PANICKED {
         text += crate::run::stable_location(message).unwrap_or_default();
+    } else if property == seedbed_sim::ASSERTIONS {
+        line.clone_into(&mut text);
     }
     format!("{property}/{:08x}", hash_name(&text) >> 32)
 }

@@ -12,6 +12,7 @@
 //! failures.rs   the shortest failures and their files
 //! tally.rs      running totals
 //! checks.rs     the totals of checked and skipped properties
+//! assertions.rs the totals of the programs' own assertions
 //! verdict.rs    `expect`, `sometimes` and `measures`
 //! unreached.rs  the milestones and message kinds that no run reached
 //! outcome.rs    the entry point, and summary.json
@@ -26,6 +27,7 @@
 //! Runs are independent, and the results do not depend on the order in which they finish. So any
 //! number of threads writes the same bytes.
 
+mod assertions;
 mod checks;
 pub mod crash_points;
 pub mod determinism;
@@ -51,13 +53,17 @@ mod unreached;
 mod verdict;
 mod workers;
 
+pub use assertions::{
+    AssertionStatus, AssertionSummary, AssertionTally, OutcomeCounts, count_statuses,
+};
 pub use checks::{CheckTally, SkippedCheck};
 pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
 pub use grid::{Vary, grid_points};
 pub use header::{GridSettings, Header, PlannedScenario, SweepSettings, header_of};
 pub use merge::{MergeOutcome, holds_other_sweep, merge};
 pub use outcome::{
-    DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, run_sweep,
+    DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, UnitAssertions,
+    run_sweep,
 };
 pub use over_time::{OverTime, Reach};
 pub use overview::{Overview, recount};

@@ -11,6 +11,7 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::assertions::AssertionSummary;
 use super::checks::CheckTally;
 use super::failures::{WrittenFailure, remove_displaced};
 use super::header::Header;
@@ -28,7 +29,7 @@ use super::verdict::{UnitVerdict, evaluate};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::failure::Build;
 use crate::failure::difference::EventDifference;
-use crate::load::{Convergence, Runner};
+use crate::load::{Convergence, Point, Runner};
 use crate::run::{RunDigest, RunRecord, Warning};
 use crate::util::canonical;
 
@@ -258,6 +259,9 @@ pub struct Summary {
     /// The checked and the skipped properties of all runs.
     #[serde(default)]
     pub checks: CheckTally,
+    /// The assertions in hosted code, for each unit that has any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assertions: Vec<UnitAssertions>,
     /// Whether each scenario met its criteria. Undecided scenarios are omitted.
     pub as_expected: VecMap<String, bool>,
     /// Events of all runs.
@@ -279,6 +283,30 @@ pub struct Summary {
     pub histograms: Vec<Spread>,
     /// Timings, which depend on the machine.
     pub host: HostSummary,
+}
+
+/// The assertions of one unit.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UnitAssertions {
+    /// The scenario's name.
+    pub scenario: String,
+    /// The protocol that ran.
+    pub protocol: String,
+    /// The values of `--set` and `--vary`.
+    pub point: Point,
+    /// The result of each assertion, the worst first.
+    pub properties: Vec<AssertionSummary>,
+}
+
+impl UnitAssertions {
+    fn of(verdict: &UnitVerdict) -> Option<UnitAssertions> {
+        if verdict.assertions.is_empty() {
+            return None;
+        }
+        let UnitInfo { scenario, protocol, point, .. } = verdict.unit.clone();
+        Some(UnitAssertions { scenario, protocol, point, properties: verdict.assertions.clone() })
+    }
 }
 
 /// Failures that most likely have one cause.
@@ -364,6 +392,7 @@ impl Summary {
             vacuous: sum(|unit| unit.vacuous),
             warnings,
             checks: CheckTally::sum(verdicts.iter().map(|verdict| &verdict.checks)),
+            assertions: verdicts.iter().filter_map(UnitAssertions::of).collect(),
             as_expected,
             events: tally.events,
             signatures,

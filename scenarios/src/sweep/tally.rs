@@ -3,6 +3,7 @@
 use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
+use super::assertions::AssertionTally;
 use super::checks::CheckTally;
 use super::outcome::SignatureSummary;
 use super::plan::{Job, UnitInfo};
@@ -59,8 +60,8 @@ pub struct UnitTally {
     pub received: Received,
     /// The system calls that were refused in any run.
     pub refused_calls: VecSet<String>,
-    /// Whether any run has met each goal of hosted code.
-    pub goals: VecMap<String, bool>,
+    /// The outcomes of the assertions in hosted code.
+    pub assertions: AssertionTally,
     /// The histograms.
     pub spread: Spread,
     /// The values of each measure that is judged. An unfinished run has an infinite value.
@@ -201,9 +202,7 @@ impl UnitTally {
             .saturating_add(committed.map_or(record.operations.ok, |count| *count as u64));
         add_received(&mut self.received, &record.received);
         self.refused_calls.extend(record.refused_calls.iter().cloned());
-        for (goal, is_met) in &record.goals {
-            *self.goals.entry(goal.clone()).or_default() |= is_met;
-        }
+        self.assertions.add(&record.assertions);
         if let Some(report) = &record.checks {
             self.checks.add(report);
         }

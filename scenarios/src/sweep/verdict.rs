@@ -1,5 +1,6 @@
 //! Checks `expect`, `sometimes` and `measures` over all runs of a scenario.
 
+use super::assertions::AssertionSummary;
 use super::checks::CheckTally;
 use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally, WarningTally};
@@ -24,6 +25,8 @@ pub struct UnitVerdict {
     pub runs: u64,
     /// The checked and the skipped properties.
     pub checks: CheckTally,
+    /// The assertions in hosted code, the worst first.
+    pub assertions: Vec<AssertionSummary>,
     /// The unmet criteria.
     pub findings: Vec<Finding>,
     /// One line for each known bug, and for each kind of warning. They do not affect the result.
@@ -97,7 +100,8 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         let seeds = count_of(criteria.seeds, "seed");
         warnings.push(format!("warning: `sometimes` was not checked; it needs {seeds}"));
     }
-    check_goals(tally, has_all_seeds, &mut findings, &mut warnings);
+    let assertions = tally.assertions.summarize(tally.runs);
+    check_assertions(&assertions, tally, has_all_seeds, &mut findings, &mut warnings);
     // A unit without runs and without findings stays undecided.
     let decided =
         !findings.is_empty() || (tally.runs > 0 && (whole || !criteria.expects_violation()));
@@ -105,6 +109,7 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         unit: unit.clone(),
         runs: tally.runs,
         checks,
+        assertions,
         as_expected: decided.then_some(findings.is_empty()),
         findings,
         warnings,
@@ -112,21 +117,19 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     }
 }
 
-fn check_goals(
+fn check_assertions(
+    assertions: &[AssertionSummary],
     tally: &UnitTally,
     has_all_seeds: bool,
     findings: &mut Vec<Finding>,
     warnings: &mut Vec<String>,
 ) {
-    // A run that has ended early could still have met a goal.
-    let is_complete = has_all_seeds && tally.fail + tally.unknown == 0;
-    for (goal, _) in tally.goals.iter().filter(|(_, is_met)| !**is_met) {
-        let text = format!("no seed shows that {goal} ({} ran)", count_of(tally.runs, "seed"));
-        if is_complete {
-            findings.push(not_shown(text));
-        } else {
-            warnings.push(format!("warning: {text}"));
-        }
+    let unmet = assertions.iter().filter_map(|assertion| assertion.describe_unmet(tally.runs));
+    // A run that has ended early could still have reached an assertion.
+    if has_all_seeds && tally.fail + tally.unknown == 0 {
+        findings.extend(unmet.map(not_shown));
+    } else if findings.is_empty() {
+        warnings.extend(unmet.map(|text| format!("warning: {text}")));
     }
 }
 

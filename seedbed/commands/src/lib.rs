@@ -3,6 +3,7 @@
 //!
 //! This crate depends on no protocol, so editing a protocol does not recompile it.
 
+mod assertions;
 mod canary;
 mod ci;
 pub mod commands;

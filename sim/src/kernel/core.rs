@@ -224,6 +224,7 @@ pub(crate) struct Core {
     /// One entry for each pending [`Stop::Command`].
     pub(crate) commands: std::collections::VecDeque<std::rc::Rc<dyn std::any::Any>>,
     pub(crate) host_watcher: Option<NodeId>,
+    pub(crate) assertions: super::assertions::AssertionTable,
     /// The host whose handler is running. A panic is attributed to this host.
     pub(crate) running: Option<NodeId>,
     /// When each milestone was reached.
@@ -319,6 +320,7 @@ impl Core {
             pending_stops: Vec::new(),
             commands: Default::default(),
             host_watcher: None,
+            assertions: Default::default(),
             running: None,
             milestones: Vec::new(),
             host_times: Vec::new(),

@@ -5,6 +5,7 @@
 //! watched conditions and violations.
 
 pub(crate) mod activity;
+mod assertions;
 mod blocking;
 mod clients;
 mod clocks;

@@ -222,6 +222,9 @@ impl Kernel {
             machine.disk_folded = machine.disk.fingerprint();
             self.core.digest.fold2(tag::DISK | u64::from(id.number()), machine.disk_folded);
         }
+        if machine.assertion_reports().is_some_and(|reports| !reports.new.is_empty()) {
+            self.take_assertions(id);
+        }
         if self.always_slow {
             self.apply_step_faults(id);
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::clock::Clocks;
 use crate::disk::{CrashLoss, CrashModel, Disk};
+use crate::node::assertions::AssertionReports;
 use crate::node::connections::ConnectionTable;
 use crate::node::effects::RawEffect;
 use crate::node::files::mount::Mount;
@@ -61,6 +62,7 @@ struct RareState {
     nested: BTreeMap<u64, Rng>,
     connections: ConnectionTable,
     obstacle: Option<Obstacle>,
+    assertions: AssertionReports,
     footprint: Footprint,
     startup: Startup,
 }
@@ -215,6 +217,14 @@ impl Machine {
 
     pub(crate) fn set_obstacle(&mut self, obstacle: Obstacle) {
         self.rare.get_or_insert_default().obstacle = Some(obstacle);
+    }
+
+    pub(crate) fn assertion_reports(&self) -> Option<&AssertionReports> {
+        Some(&self.rare.as_ref()?.assertions)
+    }
+
+    pub(crate) fn assertion_reports_mut(&mut self) -> &mut AssertionReports {
+        &mut self.rare.get_or_insert_default().assertions
     }
 
     pub(crate) fn footprint(&self) -> Option<&Footprint> {

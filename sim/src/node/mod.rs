@@ -3,6 +3,7 @@
 //! The modules below have everything else that protocol code sees: its context, embedded protocols,
 //! client workloads, and a harness for unit tests.
 
+pub(crate) mod assertions;
 pub(crate) mod client;
 pub(crate) mod connections;
 pub(crate) mod context;

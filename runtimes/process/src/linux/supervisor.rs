@@ -15,7 +15,7 @@ use seedbed_sim::rng::{Purpose, Streams};
 use syscalls::Sysno;
 
 use super::calls::{
-    DataFiles, FileTable, IpcTimes, SocketMirrors, StandIns, StandardStreams, Timers,
+    DataFiles, FileTable, IpcTimes, SdkFile, SocketMirrors, StandIns, StandardStreams, Timers,
 };
 use super::clock::Clock;
 use super::commands::RunningCommand;
@@ -93,6 +93,7 @@ pub(super) struct Supervisor {
     pub(super) streams: StandardStreams,
     pub(super) files: FileTable,
     pub(super) data: DataFiles,
+    pub(super) sdk_file: Option<SdkFile>,
     pub(super) sockets: SocketMirrors,
     pub(super) timers: Timers,
     pub(super) stand_ins: StandIns,
@@ -125,6 +126,7 @@ impl Supervisor {
         mut layout: Layout,
         node: NodeChannel,
     ) -> Result<(Supervisor, [OwnedFd; 3]), String> {
+        let sdk_file = launch.reads_sdk_output.then(SdkFile::create).transpose();
         let clock = Clock::new().map_err(cannot("create the clock"))?;
         let (streams, stdio) = StandardStreams::new().map_err(cannot("create pipes"))?;
         let data = DataFiles::new(&launch).map_err(cannot("inspect the data folder"))?;
@@ -151,6 +153,7 @@ impl Supervisor {
             streams,
             files: FileTable::new().map_err(cannot("inspect the mounts"))?,
             data,
+            sdk_file: sdk_file.map_err(cannot("create the file for SDK output"))?,
             sockets: SocketMirrors::new().map_err(cannot("prepare the sockets"))?,
             timers: Timers::default(),
             stand_ins: StandIns::default(),

@@ -261,7 +261,7 @@ impl<P: Program> Instance<P> {
                 ctx.note_stall(|| stall.to_string());
             }
             ending = self.process.take_ending();
-            // The goals of a test must reach the runner before the milestone that ends the run.
+            // A test's commands must reach the runner before the milestone that ends the run.
             testing::after_turn(self.process, ctx);
             self.outputs.apply(state, ctx, |refused| {
                 self.process.run.started_operations.borrow_mut().remove(&refused);

@@ -104,6 +104,7 @@ pub(super) fn after_turn<P: Program>(process: &Process, ctx: &mut Context<'_, P>
             // The copies free the hosted memory now, as in a run without a trace.
             TestEffect::Note(text) => ctx.note(|| text.clone()),
             TestEffect::Violation { property, message } => ctx.violate(property, message.clone()),
+            TestEffect::Assertion(assertion) => ctx.report_assertion(assertion.clone()),
             TestEffect::GiveUp(obstacle) => ctx.give_up(obstacle),
         }
     }

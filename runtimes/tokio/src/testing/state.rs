@@ -11,7 +11,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use seedbed_interface::RunnerCommand;
-use seedbed_sim::{NodeId, Obstacle};
+use seedbed_sim::{Assertion, NodeId, Obstacle};
 
 use super::fault::InjectedFault;
 use super::shortcuts::LinkSetting;
@@ -105,6 +105,7 @@ pub(crate) enum TestEffect {
     /// Gives the running host another step at this instant.
     NextStep,
     Note(String),
+    Assertion(Assertion),
     Violation {
         property: &'static str,
         message: String,
@@ -206,7 +207,7 @@ impl TestState {
         let is_news = self.goals.get(&goal).is_none_or(|was_met| is_met && !was_met);
         if is_news {
             self.goals.insert(goal.clone(), is_met);
-            self.effects.push(TestEffect::Command(RunnerCommand::Goal { goal, is_met }));
+            self.effects.push(TestEffect::Assertion(Assertion::sometimes(goal, is_met)));
         }
     }
 

@@ -31,13 +31,16 @@ pub enum Effort {
 }
 
 impl Effort {
+    /// Whether the explanation may take any run beyond the traced one. An event of an external
+    /// program costs about a hundred times as much as one of a node.
+    pub(super) fn allows_reruns(self, output: &RunOutput) -> bool {
+        self == Effort::Thorough || output.programs.is_empty()
+    }
+
     /// The total event budget of those runs. The latest fault and the group of all others are
     /// tested even without a budget.
-    fn events_max(self, output: &RunOutput) -> u64 {
-        // An event of an external program costs about a hundred times as much as one of a node.
-        let has_programs = !output.footprint.files.is_empty();
+    fn events_max(self) -> u64 {
         match self {
-            Effort::Quick if has_programs => 0,
             Effort::Quick => 400_000,
             Effort::Thorough => 2_000_000,
         }
@@ -67,7 +70,7 @@ pub(super) fn test(
     for fault in graph.earlier_faults(time_ns).rev() {
         sources.extend(fault.source.filter(|source| !sources.contains(source)));
     }
-    let count = (effort.events_max(output) / events_max).clamp(1, REMOVALS_MAX) as usize;
+    let count = (effort.events_max() / events_max).clamp(1, REMOVALS_MAX) as usize;
     // A group of one fault would cost as much as a test of that fault.
     let count = if sources.len() > count + 1 { count } else { sources.len() };
     let (latest, earlier) = sources.split_at(count);
@@ -196,6 +199,17 @@ impl EventGraph {
         let fixed =
             faults.iter().find(|fault| fault.is_needed.is_none() && !fault.is_in_needed_group);
         lines.extend(fixed.map(|fault| format!("cannot be removed: {}", describe(fault))));
+        lines
+    }
+
+    /// Like [`Self::needed_faults`], if no run has tested the faults.
+    pub(super) fn untested_faults(&self, time_ns: u64) -> Vec<String> {
+        let latest = self.earlier_faults(time_ns).rev().take(REMOVALS_MAX as usize);
+        let mut lines = Vec::from_iter(latest.map(describe));
+        if lines.is_empty() {
+            return self.needed_faults(time_ns);
+        }
+        lines.insert(0, "perhaps only some of these; `explain` and `shrink` test them:".to_owned());
         lines
     }
 

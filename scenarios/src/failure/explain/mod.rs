@@ -197,7 +197,9 @@ pub fn explain_within(
     let message = output.record.message.clone().unwrap_or_default();
     // The window only estimates where a failed check of the history shows.
     let last = Citation::new(&graph, output.violation.as_ref()?, &message).event;
-    if let Some(moved) = last.and_then(|index| window.moved_to(graph.events[index].number)) {
+    if effort.allows_reruns(&output)
+        && let Some(moved) = last.and_then(|index| window.moved_to(graph.events[index].number))
+    {
         drop((graph, output));
         (graph, output, states) = trace(&moved);
     }
@@ -231,6 +233,11 @@ fn explain_graph(
     let message = output.record.message.as_deref().unwrap_or_default();
     let last = Citation::new(&graph, point, message).event;
     let time_ns = last.map_or(point.time_ns, |index| graph.events[index].time_ns);
+    if !effort.allows_reruns(&output) {
+        let mut explanation = select::explanation(&graph, point, &output.record);
+        explanation.faults = graph.untested_faults(time_ns);
+        return Some(ExplainedRun { output, graph, states, explanation, without: Vec::new() });
+    }
     let without = faults::test(loader, unit, &output, &mut graph, time_ns, effort);
     let explanation = select::explanation(&graph, point, &output.record);
     Some(ExplainedRun { output, graph, states, explanation, without })

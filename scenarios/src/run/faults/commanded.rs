@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use seedbed_interface::{FaultCommand, RunnerCommand, decode};
-use seedbed_sim::{Links, NodeSet, VecMap};
+use seedbed_sim::{Assertion, Links, NodeSet, VecMap};
 
 use super::fire::repaired;
 use super::holds::list;
@@ -18,7 +18,6 @@ const SERVERS: &str = "the servers";
 /// The results of the commands so far.
 #[derive(Default)]
 pub(crate) struct CommandLog {
-    goals: BTreeMap<String, bool>,
     /// The goal of each fault that must take effect with some seed, by fault id.
     required: BTreeMap<usize, String>,
     /// The number of faults of each kind.
@@ -58,9 +57,6 @@ impl FaultInjector {
                 if any {
                     self.mark(FaultKind::Heal, world);
                 }
-            }
-            RunnerCommand::Goal { goal, is_met } => {
-                *self.commands.goals.entry(goal.clone()).or_default() |= is_met;
             }
         }
     }
@@ -120,12 +116,12 @@ impl FaultInjector {
         });
     }
 
-    /// Whether the run has met each goal of the test.
-    pub(crate) fn goals(&self) -> VecMap<String, bool> {
-        let mut goals = self.commands.goals.clone();
+    /// For each line of the test that injects a fault, whether the fault has taken effect.
+    pub(crate) fn assertions(&self) -> impl Iterator<Item = Assertion> {
+        let mut goals = BTreeMap::<String, bool>::new();
         for (fault_id, goal) in &self.commands.required {
             *goals.entry(goal.clone()).or_default() |= self.faults[*fault_id].took > 0;
         }
-        goals.into_iter().collect()
+        goals.into_iter().map(|(goal, is_met)| Assertion::sometimes(goal, is_met))
     }
 }

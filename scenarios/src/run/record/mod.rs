@@ -95,7 +95,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         received: received_in(world),
         operations: measured.operations,
         faults: count_faults(run),
-        goals: injector.goals(),
+        assertions: world.assertions().cloned().chain(injector.assertions()).collect(),
         swarm_off: injector.swarm_off.iter().map(ToString::to_string).collect(),
         refused_calls: world.footprint().refused_calls.into_iter().collect(),
         reseeds: request.scenario.reseeds.clone(),

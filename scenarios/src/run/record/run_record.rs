@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use seedbed_sim::VecMap;
+use seedbed_sim::{Assertion, VecMap};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
@@ -70,10 +70,9 @@ pub struct RunRecord {
     pub operations: Operations,
     /// How often each kind of fault took effect.
     pub faults: VecMap<String, u64>,
-    /// Whether the run has met each goal of hosted code, such as a `sometimes!`. At least one run
-    /// of a sweep must meet each.
-    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
-    pub goals: VecMap<String, bool>,
+    /// The outcome of each assertion in hosted code, such as a `sometimes!`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assertions: Vec<Assertion>,
     /// The fault kinds that `swarm` switched off for this seed.
     pub swarm_off: Vec<String>,
     /// The system calls of external programs that failed because seedbed does not simulate them.

@@ -5,7 +5,7 @@ mod evidence;
 pub(super) mod limits;
 
 use seedbed_interface::Verdict as CheckVerdict;
-use seedbed_sim::{CLIENTS_DONE, NODE_PANICKED, VecMap, Violation};
+use seedbed_sim::{ASSERTIONS, CLIENTS_DONE, NODE_PANICKED, VecMap, Violation};
 
 pub(super) use self::conditions::FailedRun;
 use super::checks::growing::earliest_violation;
@@ -30,6 +30,9 @@ pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusi
     let mut violations = violations_during(run);
     assert!(run.end != RunEnd::Violation || !violations.is_empty(), "a violation was lost");
     let mut unknown = why_incomplete(run).or_else(|| run.excused.clone());
+    if let Some(problem) = run.world.assertion_problem() {
+        unknown.get_or_insert(Reason::new(ASSERTIONS, problem));
+    }
     if run.request.options.checks_growing_history
         && let Some(found) = earliest_violation(&run.world)
     {

@@ -12,7 +12,7 @@ use super::sweep_text;
 use crate::flags::{JunitFlag, OutputFlags, ReachedFlag, with_note};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
-use crate::{CommandError, Console, Exit, Format, ci, junit};
+use crate::{CommandError, Console, Exit, Format, assertions, ci, junit};
 
 /// The arguments of `merge`.
 #[derive(Debug, Args)]
@@ -77,7 +77,9 @@ impl MergeArgs {
         if let Some(file) = &self.junit.file {
             let mut tests = problems.for_junit();
             for verdict in &merged.verdicts {
-                tests.push(ci::test_of(&sweep_text::merged_name(verdict), verdict));
+                let name = sweep_text::merged_name(verdict);
+                tests.push(ci::test_of(&name, verdict));
+                tests.extend(assertions::tests(&name, verdict));
             }
             problems
                 .add(junit::write(console, file, "scenarios", &tests), SweepProblems::UNWRITTEN);

@@ -214,7 +214,7 @@ impl RunArgs {
         console.print_aside(&run_text::shown_states(&output));
         console.conclude(run_text::conclusion(record, is_one_of_several));
 
-        // The page takes several more runs, so the verdict comes first.
+        // The page takes at least one more run, so the verdict comes first.
         if let Some((path, report)) = &kept {
             write_pages(testbed, console, &[(path, report)], 1);
         } else if let Some(page) = page {

@@ -51,6 +51,7 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     line("faults", &pairs(&record.faults, |name, count| format!("{name} {count}")));
     line("swarm off", &record.swarm_off.join(", "));
     if !has_failed {
+        line("assertions", &crate::assertions::count_in_run(record));
         line("refused", &record.refused_calls.join(", "));
     }
     if is_verbose {

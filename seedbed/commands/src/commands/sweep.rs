@@ -32,7 +32,9 @@ use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
 use crate::testbed::{describe_dropped, describe_skip, read_settings, require_unique_name};
-use crate::{CommandError, Console, Exit, Format, Testbed, canary, ci, junit, regressions};
+use crate::{
+    CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, junit, regressions,
+};
 
 const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
 
@@ -321,6 +323,9 @@ impl SweepArgs {
             let mut tests: Vec<_> = invalid.iter().map(ci::test_of_invalid).collect();
             tests.extend(ci::tests_of_unreached(unreached));
             tests.extend(ci::tests_of_sweep(console, plan, outcome));
+            for (unit, verdict) in plan.units.iter().zip(&outcome.verdicts) {
+                tests.extend(assertions::tests(&sweep_text::unit_name(plan, unit), verdict));
+            }
             exit = exit.or(junit::write(console, file, "scenarios", &tests));
         }
         if let Err(error) = ci::report_to_github(console, plan, outcome) {

@@ -24,7 +24,7 @@ use crate::text::{
     failure_block, glossary_hint, indented, push_field, push_wrapped, replay_command, seconds,
     shell_path, wrap_list,
 };
-use crate::{Console, Exit};
+use crate::{Console, Exit, assertions};
 
 /// The message of an expected violation is abridged to this length.
 const EXAMPLE_CHARS_MAX: usize = 200;
@@ -67,6 +67,7 @@ pub fn describe(
     let names: Vec<String> = plan.units.iter().map(|unit| unit_name(plan, unit)).collect();
     failure_blocks(console, plan, outcome)
         + &scenario_lines(console, plan, outcome)
+        + &assertions::tables(&outcome.verdicts, &names, is_verbose)
         + &describe_measures(&outcome.summary, &names, is_verbose)
         + &counts(&outcome.summary)
         + &coverage(plan, outcome, is_verbose)
@@ -199,6 +200,7 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     let rows: Vec<Vec<String>> = merged.verdicts.iter().map(row).collect();
     let mut text = verdict_lines(console, &rows, &merged.verdicts, &|_| None);
     let names: Vec<String> = merged.verdicts.iter().map(merged_name).collect();
+    text += &assertions::tables(&merged.verdicts, &names, false);
     text += &describe_measures(&merged.summary, &names, false);
     for signature in &merged.summary.signatures {
         let seeds = count_of(signature.seeds, "seed");

@@ -18,6 +18,7 @@ mod proc_files;
 mod processes;
 mod real_files;
 mod scheduling;
+mod sdk_output;
 mod signals;
 mod stand_ins;
 mod streams;
@@ -43,6 +44,7 @@ pub(super) use files::FileTable;
 pub(super) use futex::FutexKey;
 pub(super) use ipc::IpcTimes;
 pub(super) use network::SocketMirrors;
+pub(super) use sdk_output::SdkFile;
 pub(super) use stand_ins::StandIns;
 pub(super) use streams::{OutputPipe, StandardStreams};
 pub(super) use timers::Timers;
@@ -175,6 +177,7 @@ impl Supervisor {
         let subjects = [
             Supervisor::resume_socket_call,
             Supervisor::stand_in_call,
+            Supervisor::sdk_call,
             Supervisor::real_file_call,
             Supervisor::proc_link_call,
             Supervisor::time_call,

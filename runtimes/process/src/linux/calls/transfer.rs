@@ -211,6 +211,7 @@ impl Supervisor {
         let bytes = gather(call, &buffers_of(call)?, 0..TRANSFER_BYTES_MAX)?;
         if !self.thread(call.thread).call.has_blocked {
             self.record_argument(&bytes);
+            self.capture_sdk_output(call, &file, &bytes);
         }
 
         if self.data.has(&file) {

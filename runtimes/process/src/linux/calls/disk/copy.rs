@@ -49,8 +49,9 @@ impl CopyCaller for Copier<'_> {
     }
 
     fn write_at(&mut self, number: i32, offset: u64, bytes: Vec<u8>) -> RuleResult<u64> {
-        self.with_file(number, |Copier { supervisor, sync, .. }, descriptor, file| {
+        self.with_file(number, |Copier { supervisor, sync, call }, descriptor, file| {
             if !supervisor.data.has(file) {
+                supervisor.capture_sdk_output(call, file, &bytes);
                 supervisor.touch_inode([file.st_dev, file.st_ino], TimeChange::Content);
                 return Ok(pwrite(descriptor, &bytes, offset as i64)? as u64);
             }
