@@ -33,3 +33,5 @@ pub mod sockets;
 pub mod stalls;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod time;
+#[cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
+pub mod users;

@@ -28,10 +28,14 @@ pub fn system_info(uptime_ns: u64, memory_bytes: u64) -> [u64; 14] {
     [uptime_ns / SECOND_NS, 0, 0, 0, memory_bytes, memory_bytes, 0, 0, 0, 0, 1, 0, 0, 1]
 }
 
+/// Decodes a user or group id, for which -1 means "unchanged".
+pub fn optional_id(argument: u64) -> Option<u32> {
+    Some(argument as u32).filter(|id| *id != u32::MAX)
+}
+
 /// Whether an unprivileged program may pass these ids to a call such as `setresuid`.
 pub fn may_assume_ids(ids: impl IntoIterator<Item = u32>) -> bool {
-    const UNCHANGED: u32 = u32::MAX;
-    ids.into_iter().all(|id| id == USER_ID || id == UNCHANGED)
+    ids.into_iter().filter_map(|id| optional_id(id.into())).all(|id| id == USER_ID)
 }
 
 /// The meaning of a clock's id.

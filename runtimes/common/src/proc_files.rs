@@ -95,6 +95,8 @@ pub struct ProcessFacts {
     pub threads: usize,
     /// The simulated CPU time.
     pub cpu_time_ns: u64,
+    /// The lines of `status` about ids and capabilities, if the host has simulated users.
+    pub credentials: Option<String>,
 }
 
 impl ProcessFacts {
@@ -135,9 +137,11 @@ impl ProcessFacts {
     fn status(&self) -> String {
         let ProcessFacts { thread, process, parent, name, state, threads, .. } = self;
         let ids = format!("\t{USER_ID}").repeat(4);
+        let of_only_user = format!("Uid:{ids}\nGid:{ids}\nGroups:\t\n");
+        let credentials = self.credentials.as_ref().unwrap_or(&of_only_user);
         format!(
             "Name:\t{name}\nState:\t{state}\nTgid:\t{process}\nPid:\t{thread}\nPPid:\t{parent}\n\
-             TracerPid:\t0\nUid:{ids}\nGid:{ids}\nGroups:\t\nVmPeak:\t{VIRTUAL_KIB} kB\n\
+             TracerPid:\t0\n{credentials}VmPeak:\t{VIRTUAL_KIB} kB\n\
              VmSize:\t{VIRTUAL_KIB} kB\nVmHWM:\t{RESIDENT_KIB} kB\nVmRSS:\t{RESIDENT_KIB} kB\n\
              VmSwap:\t0 kB\nThreads:\t{threads}\nvoluntary_ctxt_switches:\t0\n\
              nonvoluntary_ctxt_switches:\t0\n"

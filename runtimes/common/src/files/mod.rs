@@ -4,7 +4,8 @@
 //! descriptors. It then sends a [`DiskRequest`] to the [`Volume`], which applies the rules of Linux
 //! to the host's disk. Where file systems differ, the rules are those of ext4.
 //!
-//! A host has one user without privileges, who owns all files.
+//! A host has one user without privileges, who owns all files. If it has simulated users instead,
+//! its runtime checks the permissions with the rules in `users/`.
 
 mod copy;
 mod devices;
@@ -56,11 +57,11 @@ pub const HARMLESS: &[(&str, &str)] = &[
     ("`AT_EACCESS` of `faccessat2`", "The real and the effective user are the same."),
 ];
 
-fn fail<T>(code: i32) -> CallResult<T> {
+pub(crate) fn fail<T>(code: i32) -> CallResult<T> {
     Err(CallError::Errno(code))
 }
 
-fn require(condition: bool, code: i32) -> CallResult {
+pub(crate) fn require(condition: bool, code: i32) -> CallResult {
     if condition { Ok(()) } else { fail(code) }
 }
 

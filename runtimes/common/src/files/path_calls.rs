@@ -8,7 +8,7 @@ use syscalls::Sysno;
 use super::times::NewTime;
 use super::{CallerMemory, fail, non_negative, require};
 use crate::errno::CallResult;
-use crate::machine::{SECOND_NS, may_assume_ids};
+use crate::machine::{SECOND_NS, may_assume_ids, optional_id};
 
 const PERMISSIONS: u32 = 0o7777;
 const WORKING_FOLDER: u64 = AT_FDCWD as u64;
@@ -31,8 +31,8 @@ pub enum Action {
     Rename { flags: u32 },
     /// `chmod`.
     SetMode(u32),
-    /// `chown`. Only root may give a file away.
-    SetOwner { gives_away: bool },
+    /// `chown`. `None` keeps an id.
+    SetOwner { user: Option<u32>, group: Option<u32> },
     /// `utimensat`.
     SetTimes([NewTime; 2]),
     /// `truncate`.
@@ -40,6 +40,30 @@ pub enum Action {
 }
 
 impl Action {
+    /// The permissions that `open` needs for an existing file.
+    pub(crate) fn access_of_open(flags: i32) -> i32 {
+        match flags & libc::O_ACCMODE {
+            libc::O_RDONLY if flags & libc::O_TRUNC == 0 => libc::R_OK,
+            libc::O_WRONLY => libc::W_OK,
+            _ => libc::R_OK | libc::W_OK,
+        }
+    }
+
+    /// Whether the action creates an inode if its name is free.
+    pub fn may_create(&self) -> bool {
+        match self {
+            Action::Open { flags, .. } => flags & libc::O_CREAT != 0,
+            Action::Create { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Whether this is a `chown` that the only user of a host may not make.
+    pub fn gives_away(&self) -> bool {
+        let Action::SetOwner { user, group } = *self else { return false };
+        !may_assume_ids(user.into_iter().chain(group))
+    }
+
     /// Whether this is an `open` with `O_TMPFILE`.
     pub fn opens_unnamed_file(&self) -> bool {
         matches!(self, Action::Open { flags, .. } if flags & libc::O_TMPFILE == libc::O_TMPFILE)
@@ -272,7 +296,8 @@ fn mode_of_node(mode: u32) -> CallResult<u32> {
 }
 
 fn set_owner(ids: [u64; 2]) -> Action {
-    Action::SetOwner { gives_away: !may_assume_ids(ids.map(|id| id as u32)) }
+    let [user, group] = ids.map(optional_id);
+    Action::SetOwner { user, group }
 }
 
 fn set_times(name: Sysno, memory: &impl CallerMemory, address: u64) -> CallResult<Action> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use seedbed_sim::codec;
-use seedbed_sim::disk::{FileTimes, InstalledInode};
+use seedbed_sim::disk::{FileOwner, FileTimes, InstalledInode};
 use serde::{Deserialize, Serialize};
 
 use super::file_calls::{FileDescription, Operation};
@@ -50,17 +50,14 @@ pub struct PathRequest {
     pub source: Option<Place>,
     /// The permissions that a new file does not get.
     pub umask: u32,
+    /// The owner of a new file, or the result of `chown`, if the host has simulated users.
+    pub owner: Option<FileOwner>,
 }
 
 impl PathRequest {
     /// Whether the call creates an inode with a name if it succeeds.
     pub fn creates(&self) -> bool {
-        let may_create = match self.action {
-            Action::Open { flags, .. } => flags & libc::O_CREAT != 0,
-            Action::Create { .. } => true,
-            _ => false,
-        };
-        may_create && self.place.inode.is_none()
+        self.action.may_create() && self.place.inode.is_none()
     }
 }
 
@@ -110,6 +107,8 @@ pub struct FileStatus {
     pub inode: u64,
     /// The kind and the permissions.
     pub mode: u32,
+    /// `None` if the file belongs to each user of the host.
+    pub owner: Option<FileOwner>,
     /// The number of hard links.
     pub links: u32,
     /// The length in bytes.

@@ -21,7 +21,7 @@ use seccompiler::{
 };
 use syscalls::Sysno;
 
-use super::calls::{UNTRACED, limits};
+use super::calls::{ID_QUERIES, UNTRACED, limits};
 use super::cannot;
 use super::native::clock_page::{PAGE_BYTES, replacement_of};
 use super::native::{cpu, kernel};
@@ -54,7 +54,7 @@ pub(super) fn spawn(
         drop(release);
         // The end of this pipe means that the supervisor traces the child.
         let _ = read(&wait_here, &mut [0]);
-        let Err(problem) = become_program(&arguments, &environment, stdio);
+        let Err(problem) = become_program(launch, &arguments, &environment, stdio);
         eprintln!("{problem}");
         kernel::exit(127);
     };
@@ -75,6 +75,7 @@ fn c_strings(texts: impl Iterator<Item = String>) -> Result<Vec<CString>, String
 
 /// Gives the child the same state in every run, and executes the program.
 fn become_program(
+    launch: &Launch,
     arguments: &[CString],
     environment: &[CString],
     [stdin, stdout, stderr]: [&OwnedFd; 3],
@@ -88,7 +89,7 @@ fn become_program(
     kernel::reset_signals();
     SigSet::empty().thread_set_mask().map_err(cannot("unblock signals"))?;
     limits::set_program_limits().map_err(cannot("set a limit"))?;
-    let untraced = untraced_calls().map_err(cannot("build a seccomp rule"))?;
+    let untraced = untraced_calls(launch).map_err(cannot("build a seccomp rule"))?;
     install_filter(untraced, SeccompAction::Trace(0), SeccompAction::Allow)?;
 
     let Err(error) = execve(&arguments[0], arguments, environment);
@@ -108,7 +109,7 @@ pub(super) fn disable_aslr() -> Result<(), String> {
 /// Calls by their number. A call without rules matches with any arguments.
 type FilterRules = BTreeMap<i64, Vec<SeccompRule>>;
 
-fn untraced_calls() -> Result<FilterRules, BackendError> {
+fn untraced_calls(launch: &Launch) -> Result<FilterRules, BackendError> {
     let only_if = |argument, comparison, value: i32| {
         let condition =
             SeccompCondition::new(argument, SeccompCmpArgLen::Dword, comparison, value as u64)?;
@@ -116,6 +117,9 @@ fn untraced_calls() -> Result<FilterRules, BackendError> {
     };
     let mut rules =
         FilterRules::from_iter(UNTRACED.iter().map(|call| (call.id().into(), Vec::new())));
+    if launch.user.is_none() {
+        rules.extend(ID_QUERIES.map(|call| (call.id().into(), Vec::new())));
+    }
     let is_anonymous = SeccompCmpOp::MaskedEq(libc::MAP_ANONYMOUS as u64);
     rules.insert(libc::SYS_mmap, only_if(3, is_anonymous, libc::MAP_ANONYMOUS)?);
     let is_writable = SeccompCmpOp::MaskedEq(libc::PROT_WRITE as u64);
@@ -141,7 +145,8 @@ pub(super) fn prepare(waiter: &mut Waiter, process: Tracee, random: &[u8; 16]) -
     // An injected call would discard a signal that has arrived just before `execve`.
     let mask = kernel::swap_signal_mask(process.0, u64::MAX)?;
     let stack = process.registers().rsp;
-    process.write(auxiliary_value(process, stack, libc::AT_RANDOM)?, random)?;
+    let [address] = process.read_words(auxiliary_addresses(process, stack)?[&libc::AT_RANDOM])?;
+    process.write(address, random)?;
     if cpu::can_trap_cpuid() {
         waiter.inject(process, Sysno::arch_prctl, [cpu::ARCH_SET_CPUID, 0, 0, 0, 0, 0]);
     }
@@ -161,22 +166,32 @@ pub(super) fn prepare(waiter: &mut Waiter, process: Tracee, random: &[u8; 16]) -
     redirect_vdso(process)
 }
 
-/// Finds an entry of the auxiliary vector, which follows the arguments and the environment on the
-/// initial stack (System V ABI for AMD64, section 3.4.1).
-fn auxiliary_value(process: Tracee, stack: u64, wanted: u64) -> nix::Result<u64> {
+/// Changes the auxiliary vector of a program that has not executed its first instruction.
+pub(super) fn replace_auxiliary_values(process: Tracee, values: &[(u64, u32)]) -> nix::Result<()> {
+    let addresses = auxiliary_addresses(process, process.registers().rsp)?;
+    for (key, value) in values {
+        process.write_words(addresses[key], [u64::from(*value)])?;
+    }
+    Ok(())
+}
+
+/// The address of each value in the auxiliary vector, by its key. The vector follows the arguments
+/// and the environment on the initial stack (System V ABI for AMD64, section 3.4.1).
+fn auxiliary_addresses(process: Tracee, stack: u64) -> nix::Result<BTreeMap<u64, u64>> {
     let [argument_count] = process.read_words(stack)?;
     let mut address = stack + 8 * (argument_count + 2);
     while process.read_words(address)? != [0] {
         address += 8;
     }
     address += 8;
-    loop {
-        match process.read_words(address)? {
-            [libc::AT_NULL, _] => return Err(Errno::ENOENT),
-            [key, value] if key == wanted => return Ok(value),
-            _ => address += 16,
-        }
+    let mut addresses = BTreeMap::new();
+    while let [key] = process.read_words(address)?
+        && key != libc::AT_NULL
+    {
+        addresses.insert(key, address + 8);
+        address += 16;
     }
+    Ok(addresses)
 }
 
 /// Makes the functions of the vDSO jump to their replacements. Hiding the vDSO would also work, but

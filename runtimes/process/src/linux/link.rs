@@ -58,6 +58,9 @@ impl SupervisorLink {
             disk: DiskDevice::new(files),
             _core: core,
         };
+        if launch.user.is_some() {
+            link.disk.volume.skip_permissions();
+        }
         let mut report = link.ask(launch);
         loop {
             match report.map_err(cannot("reach its supervisor"))? {

@@ -71,6 +71,7 @@ fn start(mut launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
         supervisor.enter_container(sources)?;
         supervisor.find_main_program()?;
     }
+    supervisor.start_users()?;
     supervisor.start_program(stdio).map_err(advise)?;
     Ok(supervisor)
 }

@@ -79,6 +79,7 @@ impl Supervisor {
             thread.exit_futex = registers.r10;
         }
         self.threads.insert(child, thread);
+        self.inherit_credentials(id, child);
         if process == child {
             let handle = kernel::open_process(child.0).expect("the child exists");
             let TracedProcess { is_dumpable, command, .. } = self.processes[&parent_process];
@@ -115,6 +116,7 @@ impl Supervisor {
         if let Err(error) = image::prepare(&mut self.waiter, process, &random) {
             return self.give_up(format!("runs a program whose clock cannot be replaced: {error}"));
         }
+        self.execute_as_user(id, process);
         for map in process.memory_maps() {
             if let MMapPath::Path(path) = map.pathname {
                 self.record_file(&path);

@@ -15,7 +15,8 @@ use seedbed_sim::rng::{Purpose, Streams};
 use syscalls::Sysno;
 
 use super::calls::{
-    DataFiles, FileTable, IpcTimes, SdkFile, SocketMirrors, StandIns, StandardStreams, Timers,
+    DataFiles, FileTable, IpcObjects, SdkFile, SocketMirrors, StandIns, StandardStreams, Timers,
+    Users,
 };
 use super::clock::Clock;
 use super::commands::RunningCommand;
@@ -97,7 +98,9 @@ pub(super) struct Supervisor {
     pub(super) sockets: SocketMirrors,
     pub(super) timers: Timers,
     pub(super) stand_ins: StandIns,
-    pub(super) ipc_times: IpcTimes,
+    pub(super) ipc: IpcObjects,
+    /// `None` if the host has only one user.
+    pub(super) users: Option<Users>,
     stalls: Stalls,
     /// Whether the current turn may close the last descriptor of a socket or a file.
     pub(super) may_close: bool,
@@ -157,7 +160,8 @@ impl Supervisor {
             sockets: SocketMirrors::new().map_err(cannot("prepare the sockets"))?,
             timers: Timers::default(),
             stand_ins: StandIns::default(),
-            ipc_times: IpcTimes::default(),
+            ipc: IpcObjects::default(),
+            users: None,
             stalls,
             may_close: false,
             has_async_socket: false,

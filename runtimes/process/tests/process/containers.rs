@@ -21,13 +21,13 @@ fn shell(script: &str) -> Vec<String> {
     vec!["sh".to_owned(), "-c".to_owned(), format!("{HELPERS}{script}")]
 }
 
-fn service(container: &Container, script: &str) -> Cluster {
+pub fn service(container: &Container, script: &str) -> Cluster {
     let mut cluster = Cluster::new(shell(script));
     cluster.spec.container = Some(container.clone());
     cluster
 }
 
-fn on_host(mounts: Vec<Mount>) -> Container {
+pub fn on_host(mounts: Vec<Mount>) -> Container {
     Container { mounts, ..Container::default() }
 }
 
@@ -35,7 +35,7 @@ fn writable(target: &str, source: MountSource) -> Mount {
     Mount { target: target.to_owned(), source, is_read_only: false }
 }
 
-fn volume(target: &str) -> Mount {
+pub fn volume(target: &str) -> Mount {
     writable(target, MountSource::Volume(target.to_owned()))
 }
 
@@ -48,7 +48,7 @@ fn read_only(mount: Mount) -> Mount {
 }
 
 /// Each file has the line `old`.
-fn folder_with(files: &[&str]) -> TempDir {
+pub fn folder_with(files: &[&str]) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     for file in files {
         let path = folder.path().join(file);
@@ -59,7 +59,7 @@ fn folder_with(files: &[&str]) -> TempDir {
 }
 
 /// Adds a few programs of this machine to a folder, with their libraries.
-fn as_root(folder: &Path) -> Container {
+pub fn as_root(folder: &Path) -> Container {
     let programs = ["sh", "cat", "mv", "rm", "rmdir", "sync"].map(|name| format!("/bin/{name}"));
     let listing = String::from_utf8(Command::new("ldd").args(programs).output().unwrap().stdout);
     for file in listing.unwrap().split([' ', '\t', '\n', ':']).filter(|word| word.starts_with('/'))
@@ -73,7 +73,7 @@ fn as_root(folder: &Path) -> Container {
     Container { root: Root::Folder(folder.to_owned()), ..Container::default() }
 }
 
-fn lines_after_crash(cluster: &Cluster, model: CrashModel) -> Vec<String> {
+pub fn lines_after_crash(cluster: &Cluster, model: CrashModel) -> Vec<String> {
     let mut run = cluster.start(1);
     run.until_ms(5_000);
     run.lines();
@@ -82,7 +82,7 @@ fn lines_after_crash(cluster: &Cluster, model: CrashModel) -> Vec<String> {
     run.lines().to_vec()
 }
 
-fn obstacle_of(cluster: &Cluster) -> String {
+pub fn obstacle_of(cluster: &Cluster) -> String {
     cluster.run(1).sim.obstacle().expect("the run is unknown").message.clone()
 }
 

@@ -17,4 +17,5 @@ mod host;
 mod network;
 mod sandbox;
 mod seeds;
+mod users;
 mod waiting;

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
-use seedbed_sim::disk::{Attributes, FileTime, SECTOR_BYTES};
+use seedbed_sim::disk::{Attributes, FileOwner, FileTime, SECTOR_BYTES};
 use seedbed_sim::{FileSystem, Inodes};
 
 use self::spelling::{from_disk, to_disk};
@@ -28,6 +28,9 @@ pub struct Volume {
     inodes: Inodes,
     /// The time of the current request.
     now: FileTime,
+    /// The owner of a file that the current request creates.
+    creator: Option<FileOwner>,
+    checks_permissions: bool,
     trouble: Option<DiskTrouble>,
     has_failed_sync: bool,
     /// The files from `O_TMPFILE` that may get their first name.
@@ -40,10 +43,17 @@ impl Volume {
         Volume {
             inodes: Inodes::new(files),
             now: INSTALLED.changed,
+            creator: None,
+            checks_permissions: true,
             trouble: None,
             has_failed_sync: false,
             linkable: BTreeSet::new(),
         }
+    }
+
+    /// Allows every request, for a runtime that checks the permissions of several users itself.
+    pub fn skip_permissions(&mut self) {
+        self.checks_permissions = false;
     }
 
     /// Executes a request at the time `now`.
@@ -173,12 +183,12 @@ impl Volume {
     /// Checks the owner's permissions. `wanted` combines `R_OK`, `W_OK` and `X_OK`.
     pub fn require_access(&self, inode: u64, wanted: i32) -> CallResult {
         let granted = (self.attributes(inode).mode >> 6) as i32;
-        require(granted & wanted == wanted, libc::EACCES)
+        require(granted & wanted == wanted || !self.checks_permissions, libc::EACCES)
     }
 
     /// The answer to `stat`.
     pub fn status(&self, inode: u64) -> FileStatus {
-        let Attributes { mode, times, target, .. } = self.attributes(inode);
+        let Attributes { mode, owner, times, target, .. } = self.attributes(inode);
         let (length, space) = match mode & S_IFMT {
             S_IFDIR => (PAGE_BYTES, PAGE_BYTES),
             S_IFLNK => (target.len() as u64, 0),
@@ -188,7 +198,7 @@ impl Volume {
             }
         };
         let links = self.inodes.links(inode);
-        FileStatus { inode, mode, links, length, blocks: space / SECTOR_BYTES, times }
+        FileStatus { inode, mode, owner, links, length, blocks: space / SECTOR_BYTES, times }
     }
 
     /// The runs of pages that take space, in order.

@@ -19,7 +19,8 @@ fn is_entry(place: &Place) -> bool {
 
 impl Volume {
     pub(super) fn use_path(&mut self, request: &PathRequest, reply: &mut DiskReply) -> CallResult {
-        let PathRequest { action, place, source, umask } = request;
+        let PathRequest { action, place, source, umask, owner } = request;
+        self.creator = *owner;
         let source = || source.as_ref().expect("the call has two paths");
         reply.file.inode = place.inode.unwrap_or_default();
         match *action {
@@ -43,10 +44,14 @@ impl Volume {
                 require(self.kind(inode) != S_IFLNK, libc::EOPNOTSUPP)?;
                 self.change_attributes(inode, permissions, TimeChange::Status)?;
             }
-            Action::SetOwner { gives_away } => {
+            Action::SetOwner { .. } => {
                 let inode = self.existing(place)?;
-                require(!gives_away, libc::EPERM)?;
+                require(owner.is_some() || !action.gives_away(), libc::EPERM)?;
                 self.drop_privileges(inode)?;
+                if owner.is_some() {
+                    let attributes = Attributes { owner: *owner, ..self.attributes(inode) };
+                    self.inodes.change_attributes(inode, attributes)?;
+                }
             }
             Action::SetTimes(times) => {
                 let inode = self.existing(place)?;
@@ -83,11 +88,7 @@ impl Volume {
             return Ok(file);
         }
 
-        let wanted = match flags & libc::O_ACCMODE {
-            libc::O_RDONLY if !file.has(libc::O_TRUNC) => R_OK,
-            libc::O_WRONLY => W_OK,
-            _ => R_OK | W_OK,
-        };
+        let wanted = Action::access_of_open(flags);
         require(kind != S_IFLNK, libc::ELOOP)?;
         require(kind != S_IFDIR || (wanted == R_OK && !file.has(libc::O_CREAT)), EISDIR)?;
         self.require_access(file.inode, wanted)?;
@@ -119,7 +120,8 @@ impl Volume {
 
     fn initialize(&self, inode: u64, mode: u32, target: &[u8]) {
         let (times, target) = (TimeChange::Creation.apply(INSTALLED, self.now), target.to_vec());
-        let attributes = Attributes { mode, times, target, ..Attributes::default() };
+        let attributes =
+            Attributes { mode, owner: self.creator, times, target, ..Attributes::default() };
         self.inodes.initialize_attributes(inode, attributes);
     }
 

@@ -178,6 +178,7 @@ impl Supervisor {
         let unused = self.files.devices.len() as u64 + 1;
         words[DEVICE] = *self.files.devices.entry(words[DEVICE]).or_insert(unused);
         call.thread.write_words(address, words)?;
+        self.show_owner(call, real, address)?;
         Ok(Outcome::Executed(0))
     }
 }

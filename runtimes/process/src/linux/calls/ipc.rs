@@ -1,14 +1,17 @@
 //! Shared memory and semaphores of System V.
 //!
 //! Each boot has its own IPC namespace, so the objects are real. The supervisor replaces their
-//! times, and does the waiting.
+//! times and owners, and does the waiting.
 
 use std::collections::BTreeMap;
 use std::mem::offset_of;
 
 use nix::errno::Errno;
 use nix::libc;
+use seedbed_linux::machine::USER_ID;
 use seedbed_linux::time::Fraction;
+use seedbed_linux::users::{FileRights, write_numbers};
+use seedbed_sim::disk::FileOwner;
 use syscalls::Sysno;
 
 use super::time::read_timeout;
@@ -19,6 +22,8 @@ use crate::linux::supervisor::Supervisor;
 
 /// Linux's `SEMOPM`.
 const OPERATIONS_MAX: usize = 500;
+/// From this offset, an `ipc_perm` has the owner's two ids, those of the creator, and the mode.
+const OWNER_OFFSET: u64 = offset_of!(libc::ipc_perm, uid) as u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum IpcObject {
@@ -35,8 +40,19 @@ struct ObjectTimes {
     detached: u64,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct ObjectRights {
+    owner: FileOwner,
+    creator: FileOwner,
+    mode: u32,
+}
+
 #[derive(Debug, Default)]
-pub(in crate::linux) struct IpcTimes(BTreeMap<IpcObject, ObjectTimes>);
+pub(in crate::linux) struct IpcObjects {
+    times: BTreeMap<IpcObject, ObjectTimes>,
+    /// Empty on a host without simulated users.
+    rights: BTreeMap<IpcObject, ObjectRights>,
+}
 
 /// Whether a `semop` would wait. If it has an error instead, the real call reports that.
 fn would_wait(call: &Call) -> nix::Result<bool> {
@@ -67,6 +83,16 @@ impl Supervisor {
         let [first, second, third, fourth, ..] = call.arguments;
         let (segment, set) =
             (IpcObject::Segment(first as i32), IpcObject::Semaphores(first as i32));
+        let permitted = match call.name {
+            Sysno::shmat => self.check_object(call, segment, None),
+            Sysno::semop | Sysno::semtimedop => self.check_object(call, set, None),
+            Sysno::shmctl => self.check_object(call, segment, Some(second as i32)),
+            Sysno::semctl => self.check_object(call, set, Some(third as i32)),
+            _ => Ok(()),
+        };
+        if let Err(error) = permitted {
+            return Some(Err(error));
+        }
         Some(match call.name {
             // The simulated machine has reserved no huge pages.
             Sysno::shmget if third as i32 & libc::SHM_HUGETLB != 0 => Err(Errno::ENOMEM),
@@ -82,12 +108,49 @@ impl Supervisor {
         })
     }
 
+    /// The real kernel checks each caller as the owner. Root has no privilege here in a container.
+    fn check_object(
+        &mut self,
+        call: &Call,
+        object: IpcObject,
+        command: Option<i32>,
+    ) -> nix::Result<()> {
+        let Some(rights) = self.ipc.rights.get(&object) else { return Ok(()) };
+        let ObjectRights { owner, creator, mode } = *rights;
+        let caller = self.credentials(call.thread).expect("the host has users");
+        let granted = |owner| caller.granted_by(FileRights { owner, mode }) & !libc::X_OK;
+        match granted(Some(owner)) | granted(Some(creator)) {
+            _ if [owner.user, creator.user].contains(&caller.user.effective) => Ok(()),
+            _ if matches!(command, Some(libc::IPC_SET | libc::IPC_RMID)) => Err(Errno::EPERM),
+            0 => Err(Errno::EACCES),
+            bits if bits == granted(None) => Ok(()),
+            _ => Err(self.lack("limited access to a System V object of another user")),
+        }
+    }
+
+    /// Handles `IPC_SET`. The real call must name the only user of the namespace.
+    fn set_rights(&mut self, call: &Call, object: IpcObject, address: u64) -> CallResult {
+        let address = address.saturating_add(OWNER_OFFSET);
+        let [ids, _creator, mode] = call.thread.read_words(address)?;
+        self.file_result(write_numbers(&call.thread, address, &[USER_ID; 2]))?;
+        let outcome = self.use_object(call, object, |times| &mut times.changed)?;
+        if let (Outcome::Executed(0), Some(rights)) = (outcome, self.ipc.rights.get_mut(&object)) {
+            rights.owner = FileOwner { user: ids as u32, group: (ids >> 32) as u32 };
+            rights.mode = mode as u32;
+        }
+        call.thread.write_words(address, [ids]).and(Ok(outcome))
+    }
+
     fn get_object(&mut self, call: &Call, object_of: fn(i32) -> IpcObject) -> CallResult {
         let id = self.execute(call, None);
         if id >= 0 {
             let changed = self.clock.read(libc::CLOCK_REALTIME) / SECOND_NS;
             let times = ObjectTimes { changed, ..ObjectTimes::default() };
-            self.ipc_times.0.entry(object_of(id as i32)).or_insert(times);
+            self.ipc.times.entry(object_of(id as i32)).or_insert(times);
+            if let Some(owner) = self.credentials(call.thread).map(|caller| caller.effective()) {
+                let rights = ObjectRights { owner, creator: owner, mode: call.arguments[2] as u32 };
+                self.ipc.rights.entry(object_of(id as i32)).or_insert(rights);
+            }
         }
         Ok(Outcome::Executed(id))
     }
@@ -100,7 +163,7 @@ impl Supervisor {
         time_in: fn(&mut ObjectTimes) -> &mut u64,
     ) -> CallResult {
         let result = self.execute(call, None);
-        if let Some(times) = self.ipc_times.0.get_mut(&object).filter(|_| result >= 0) {
+        if let Some(times) = self.ipc.times.get_mut(&object).filter(|_| result >= 0) {
             *time_in(times) = self.clock.read(libc::CLOCK_REALTIME) / SECOND_NS;
             self.epoch += 1;
         }
@@ -125,6 +188,7 @@ impl Supervisor {
         match (object, command) {
             (_, libc::IPC_STAT) => self.describe_object(call, object, address),
             (_, libc::IPC_RMID) => self.pass_with_change(),
+            (_, libc::IPC_SET) if self.users.is_some() => self.set_rights(call, object, address),
             (_, libc::IPC_SET) | (IpcObject::Semaphores(_), libc::SETVAL | libc::SETALL) => {
                 self.use_object(call, object, |times| &mut times.changed)
             }
@@ -137,7 +201,7 @@ impl Supervisor {
 
     fn describe_object(&mut self, call: &Call, object: IpcObject, address: u64) -> CallResult {
         let result = self.execute(call, None);
-        if let Some(times) = self.ipc_times.0.get(&object).filter(|_| result == 0) {
+        if let Some(times) = self.ipc.times.get(&object).filter(|_| result == 0) {
             // A set of semaphores has a reserved word in place of the second time.
             let offset = match object {
                 IpcObject::Segment(_) => offset_of!(libc::shmid_ds, shm_atime),
@@ -145,6 +209,10 @@ impl Supervisor {
             };
             let words = [times.used, times.detached, times.changed];
             call.thread.write_words(address + offset as u64, words)?;
+            if let Some(ObjectRights { owner, creator, .. }) = self.ipc.rights.get(&object) {
+                let ids = [owner.user, owner.group, creator.user, creator.group];
+                self.file_result(write_numbers(&call.thread, address + OWNER_OFFSET, &ids))?;
+            }
         }
         Ok(Outcome::Executed(result))
     }

@@ -26,6 +26,7 @@ mod system;
 mod time;
 mod timers;
 mod transfer;
+mod users;
 
 use std::fmt::Write as _;
 use std::os::fd::OwnedFd;
@@ -42,12 +43,13 @@ use syscalls::Sysno;
 pub(super) use disk::{DataFiles, OpenSources};
 pub(super) use files::FileTable;
 pub(super) use futex::FutexKey;
-pub(super) use ipc::IpcTimes;
+pub(super) use ipc::IpcObjects;
 pub(super) use network::SocketMirrors;
 pub(super) use sdk_output::SdkFile;
 pub(super) use stand_ins::StandIns;
 pub(super) use streams::{OutputPipe, StandardStreams};
 pub(super) use timers::Timers;
+pub(super) use users::{ID_QUERIES, Users};
 
 use super::native::kernel;
 use super::supervisor::Supervisor;
@@ -62,13 +64,9 @@ const DETAIL_CHARS_MAX: usize = 1_000;
 pub(super) const UNTRACED: &[Sysno] = &[
     Sysno::arch_prctl,
     Sysno::brk,
-    Sysno::getegid,
-    Sysno::geteuid,
-    Sysno::getgid,
     Sysno::getpid,
     Sysno::getppid,
     Sysno::gettid,
-    Sysno::getuid,
     Sysno::madvise,
     Sysno::mremap,
     Sysno::munmap,
@@ -174,8 +172,10 @@ impl Supervisor {
             return Err(Errno::EINVAL);
         }
         self.provide_paths(call)?;
+        self.check_permissions(call)?;
         let subjects = [
             Supervisor::resume_socket_call,
+            Supervisor::user_call,
             Supervisor::stand_in_call,
             Supervisor::sdk_call,
             Supervisor::real_file_call,

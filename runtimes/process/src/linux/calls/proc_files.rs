@@ -133,6 +133,7 @@ impl Supervisor {
             },
             threads: real.num_threads as usize,
             cpu_time_ns: self.clock.read(process_clock(process)),
+            credentials: self.credentials(id).map(|credentials| credentials.status_lines()),
         })
     }
 

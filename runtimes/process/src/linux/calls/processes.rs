@@ -153,6 +153,9 @@ impl Supervisor {
         let result = self.execute(call, None);
         if result >= 0 {
             call.thread.write(usage, &[0; USAGE_BYTES])?;
+            if call.name == Sysno::waitid {
+                self.show_sender(call, call.arguments[2])?;
+            }
         }
         Ok(Outcome::Executed(result))
     }

@@ -129,7 +129,7 @@ impl Supervisor {
         if result != 0 {
             return Ok(Outcome::Executed(result));
         }
-        let [_, _, _, mode_and_owner, group, _, size] = call.thread.read_words(address)?;
+        let [device, inode, _, mode_and_owner, group, _, size] = call.thread.read_words(address)?;
         let kind = mode_and_owner as u32 & libc::S_IFMT;
         if kind == libc::S_IFREG {
             self.record_file(path);
@@ -142,6 +142,7 @@ impl Supervisor {
         let rest = [size, BLOCK_BYTES, blocks, time, 0, time, 0, time, 0];
         call.thread.write_words(address, identity)?;
         call.thread.write_words(address + size_of_val(&identity) as u64, rest)?;
+        self.show_owner(call, [device, inode], address)?;
         Ok(Outcome::Executed(0))
     }
 

@@ -118,6 +118,9 @@ impl Supervisor {
             // Process 1 is the supervisor.
             return Err(Errno::EPERM);
         }
+        if signal != libc::SIGCONT {
+            self.check_signal(call, &targets)?;
+        }
         if targets.is_empty() || !(1..=libc::SIGRTMAX()).contains(&signal) {
             return Ok(Outcome::Pass);
         }
@@ -181,8 +184,11 @@ impl Supervisor {
             return self
                 .give_up("stops a process with a signal, which is not simulated".to_owned());
         }
-        let thread = self.thread(id);
         let mut info = SignalInfo::arriving_at(id.0).expect("the thread has a signal");
+        if let Some(user) = self.user_of_sender(signal, info.code, info.source) {
+            info.overruns_or_user = user as i32;
+        }
+        let thread = self.thread(id);
         if thread.redirected_signals & bit(signal) != 0 {
             thread.redirected_signals &= !bit(signal);
             info.code = libc::SI_USER;
@@ -214,6 +220,7 @@ impl Supervisor {
         let [wanted] = call.thread.read_words(set)?;
         if SignalSets::of(call.thread).pending & wanted != 0 {
             let signal = self.execute(call, None);
+            self.show_sender(call, info)?;
             if signal == i64::from(libc::SIGCHLD) && info != 0 {
                 call.thread
                     .write_words(info + offset_of!(SignalInfo, child_times) as u64, [0; 2])?;

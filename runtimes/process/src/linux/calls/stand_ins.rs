@@ -279,6 +279,10 @@ impl Supervisor {
         let mut records = thread.read(SCRATCH_ADDRESS, length as usize)?;
         for record in records.chunks_mut(RECORD_BYTES) {
             record[CPU_TIMES..CPU_TIMES + 16].fill(0);
+            if let [signal, _errno, code, sender, user, ..] = record.as_chunks_mut().0 {
+                let [signal, code, sender] = [*signal, *code, *sender].map(i32::from_ne_bytes);
+                *user = self.user_of_sender(signal, code, sender).map_or(*user, u32::to_ne_bytes);
+            }
         }
         // The real times must not stay in the program's memory either.
         thread.write(SCRATCH_ADDRESS, &records)?;

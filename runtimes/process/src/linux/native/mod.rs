@@ -1,5 +1,6 @@
 //! All `unsafe` code of this crate.
 
+pub(super) mod capabilities;
 pub(super) mod clock_page;
 pub(super) mod cpu;
 pub(super) mod entry;

@@ -15,7 +15,7 @@ pub(in crate::linux) struct SignalInfo {
     /// The sending process, or the id of a timer.
     pub(in crate::linux) source: i32,
     /// The overruns of a timer, or the sender's user.
-    overruns: i32,
+    pub(in crate::linux) overruns_or_user: i32,
     value: u64,
     /// The real CPU times of a child that has ended.
     pub(in crate::linux) child_times: [u64; 2],
@@ -30,7 +30,7 @@ impl SignalInfo {
             signal,
             code: libc::SI_TIMER,
             source: timer,
-            overruns,
+            overruns_or_user: overruns,
             value,
             ..SignalInfo::default()
         }

@@ -73,7 +73,7 @@ fn on_disk(process: &Process, call: &PathCall) -> CallResult<DiskReply> {
         call.source.as_ref().map(|path| locate(process, path).map(writable)).transpose()?;
     let place = writable(locate(process, &call.path)?);
     let (action, umask) = (call.action.clone(), process.io.borrow().disk.umask);
-    let request = PathRequest { action, place, source, umask };
+    let request = PathRequest { action, place, source, umask, owner: None };
     Ok(process.ask_disk(DiskRequest::Path(request)).checked()?)
 }
 

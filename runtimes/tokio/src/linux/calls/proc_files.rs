@@ -65,5 +65,6 @@ fn facts_of(process: &Process) -> ProcessFacts {
         state: "R (running)",
         threads: process.thread_count(),
         cpu_time_ns: process.cpu_time_ns.get(),
+        credentials: None,
     }
 }

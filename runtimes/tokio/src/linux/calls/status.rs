@@ -20,7 +20,8 @@ const DEVICE_MAJOR: u32 = 8;
 
 /// `kind` is a constant such as `S_IFSOCK`.
 pub(super) fn special(kind: u32) -> FileStatus {
-    FileStatus { inode: 0, mode: kind | 0o666, links: 1, length: 0, blocks: 0, times: INSTALLED }
+    let mode = kind | 0o666;
+    FileStatus { inode: 0, mode, owner: None, links: 1, length: 0, blocks: 0, times: INSTALLED }
 }
 
 /// Omits the properties that differ between machines.

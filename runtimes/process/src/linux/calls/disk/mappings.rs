@@ -6,7 +6,7 @@ use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::stat::{FileStat, fstat};
+use nix::sys::stat::{FileStat, fstat, stat};
 use seedbed_linux::files::{DiskReply, DiskRequest, MappedRange, Mappings, MappingsHost};
 use seedbed_linux::files::{PathArgument, file_time};
 use seedbed_sim::disk::FileTime;
@@ -131,7 +131,7 @@ impl Supervisor {
             if found.file.is_none_or(|file| kind_of(&file) != libc::S_IFREG) {
                 break;
             }
-            self.load_executable(&found)?;
+            self.load_content(&found.path())?;
             let line = interpreter_line(&found.path()).unwrap_or_default();
             let mut interpreter = line.split_whitespace().next().map(str::to_owned);
             if interpreter.is_none() && self.launch.container.is_some() {
@@ -144,10 +144,11 @@ impl Supervisor {
         Ok(())
     }
 
-    fn load_executable(&mut self, found: &Located) -> nix::Result<()> {
-        if let Some(file) = found.file
+    /// Copies the content of a file to the mirror, if it is on the simulated disk.
+    pub(in crate::linux::calls) fn load_content(&mut self, path: &Path) -> nix::Result<()> {
+        if let Ok(file) = stat(path)
             && self.data.has(&file)
-            && let Some(mirror) = open_mirror(&found.path())?
+            && let Some(mirror) = open_mirror(path)?
         {
             let inode = self.inode_on_disk(&file)?;
             let loaded = self.with_mappings(|mappings, host| {

@@ -82,6 +82,7 @@ impl Supervisor {
             if !is_freed {
                 self.data.removed.push(file);
             } else if kind_of(&file) != libc::S_IFDIR {
+                self.data.owners.remove(&identity_of(&file));
                 self.data.inodes.remove(&identity_of(&file));
             }
         }

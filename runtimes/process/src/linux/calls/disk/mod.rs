@@ -14,10 +14,12 @@ mod copy;
 mod data;
 mod locate;
 mod locks;
+mod lookups;
 mod mappings;
 mod mirror;
 mod names;
 mod outside;
+mod owners;
 mod status;
 mod xattrs;
 
@@ -35,7 +37,7 @@ use nix::sys::stat::{FileStat, fstat};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use seedbed_linux::errno::{CallError, CallResult as RuleResult};
 use seedbed_linux::files::{CallerMemory, Mappings, Operation, PathCall, XattrCall};
-use seedbed_sim::disk::FileTimes;
+use seedbed_sim::disk::{FileOwner, FileTimes};
 use syscalls::Sysno;
 
 use self::container::ContainerFiles;
@@ -70,6 +72,8 @@ pub(in crate::linux) struct DataFiles {
     syncs: BTreeMap<u64, Tracee>,
     /// The times on the other writable mounts, by the real device and inode.
     times: BTreeMap<[u64; 2], FileTimes>,
+    /// The owners by the real device and inode. For the simulated disk, this is only a cache.
+    owners: BTreeMap<[u64; 2], Option<FileOwner>>,
 }
 
 impl DataFiles {

@@ -10,8 +10,10 @@ use nix::sys::stat::{FileStat, fstat};
 use seedbed_linux::files::{
     Action, DiskRequest, PathArgument, PathCall, PathRequest, Place, TimeChange,
 };
+use seedbed_sim::disk::FileOwner;
 
 use super::locate::Located;
+use super::owners::without_ids;
 use super::{errno_of, identity_of, kind_of};
 use crate::linux::calls::transfer::flags_of;
 use crate::linux::calls::{Call, CallResult, Outcome};
@@ -23,13 +25,15 @@ struct LocatedCall {
     action: Action,
     target: Located,
     source: Option<Located>,
+    /// The owner that the call gives to its file, if the host has simulated users.
+    owner: Option<FileOwner>,
 }
 
 impl LocatedCall {
     fn new(call: &Call, decoded: &PathCall) -> nix::Result<LocatedCall> {
         let source = decoded.source.as_ref().map(|path| Located::find(call, path)).transpose()?;
         let target = Located::find(call, &decoded.path)?;
-        Ok(LocatedCall { action: decoded.action.clone(), target, source })
+        Ok(LocatedCall { action: decoded.action.clone(), target, source, owner: None })
     }
 
     /// Whether the call crosses a mount point, so that the real kernel fails it.
@@ -60,7 +64,7 @@ impl LocatedCall {
         };
         let source = self.source.as_ref().map(&mut place).transpose()?;
         let (action, place) = (self.action.clone(), place(&self.target)?);
-        Ok(PathRequest { action, place, source, umask: 0 })
+        Ok(PathRequest { action, place, source, umask: 0, owner: self.owner })
     }
 }
 
@@ -90,7 +94,9 @@ impl Supervisor {
     /// Handles `bind` for a Unix socket. Its name outlasts the process, like that of a file.
     pub(in crate::linux::calls) fn bind_to_path(&mut self, call: &Call, path: &[u8]) -> CallResult {
         self.provide_path(call, libc::AT_FDCWD, path);
-        match self.use_paths(call, &PathCall::bind(path)) {
+        let decoded = PathCall::bind(path);
+        self.check_path_call(call, &decoded)?;
+        match self.use_paths(call, &decoded) {
             Err(Errno::EEXIST) => Err(Errno::EADDRINUSE),
             result => Ok(result?.unwrap_or(Outcome::Pass)),
         }
@@ -115,22 +121,34 @@ impl Supervisor {
             self.data.writable_devices.contains(&located.target.device())
                 && !located.crosses_mounts()
         };
-        let Some(located) = located.filter(is_writable) else {
+        let Some(mut located) = located.filter(is_writable) else {
+            // Entry scripts give `/dev/stdout` to the next user, who can open it here anyway.
+            if let Some(changed) = self.users.as_ref().and(without_ids(call)) {
+                return Ok(Some(Outcome::Executed(self.execute(call, Some(changed)))));
+            }
             let opens = matches!(decoded.action, Action::Open { .. });
             return Ok(if opens { None } else { Some(Outcome::Pass) });
         };
         self.record_argument(&decoded.path.path);
+        located.owner = self.new_owner(call, &located.action, &located.target);
         let result = match (&located.action, located.target.file) {
             (&Action::Open { flags, .. }, Some(file)) if kind_of(&file) == libc::S_IFIFO => {
                 self.open_named_pipe(&file, flags)
             }
             // The real kernel would fail with `EINVAL`, because the namespace has only one user.
-            (Action::SetOwner { gives_away: true }, Some(_)) => Err(Errno::EPERM),
+            (action, Some(_)) if self.users.is_none() && action.gives_away() => Err(Errno::EPERM),
             // Programs search many folders for a file, and the mirror knows the answer.
             (Action::Open { flags, .. }, None) if flags & libc::O_CREAT == 0 => Err(Errno::ENOENT),
             _ if self.data.is_mirror(located.target.device()) => self.on_disk(call, &located),
             _ => self.in_memory(call, &located),
         };
+        if let (Some(_), Ok(Outcome::Executed(number @ 0..))) = (located.owner, result) {
+            let file = match located.action {
+                Action::Open { .. } => fstat(self.borrow(call, number as u64)?)?,
+                _ => located.target.look_up()?,
+            };
+            self.data.owners.insert(identity_of(&file), located.owner);
+        }
         result.map(Some)
     }
 
@@ -144,7 +162,7 @@ impl Supervisor {
 
     fn in_memory(&mut self, call: &Call, located: &LocatedCall) -> CallResult {
         let request = located.request(|file| Ok(file.st_ino))?;
-        let result = self.execute(call, None);
+        let result = self.execute(call, without_ids(call));
         if result >= 0 {
             let mut changes = request.time_changes();
             if request.creates() {
@@ -175,7 +193,7 @@ impl Supervisor {
         let reply = self.ask_disk(DiskRequest::Path(request)).checked();
         let reply = self.file_result(reply)?;
 
-        let result = self.execute(call, None);
+        let result = self.execute(call, without_ids(call));
         if result < 0 {
             // The mirror rejects `O_DIRECT` before Linux 6.6.
             let error = Errno::from_raw(-result as i32);

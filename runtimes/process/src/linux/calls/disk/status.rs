@@ -70,6 +70,7 @@ impl Supervisor {
     pub(in crate::linux::calls) fn status_on_disk(&mut self, file: [u64; 2]) -> Option<FileStatus> {
         let reply = self.ask_disk(DiskRequest::Status(self.known_inode(file)?));
         let mut status = self.file_result(reply.checked()).ok()?.status?;
+        self.data.owners.insert(file, status.owner);
         // The disk lacks some subfolders. As on overlayfs, 1 means that their number is unknown.
         if status.mode & libc::S_IFMT == libc::S_IFDIR && self.origin_of(file).is_some() {
             status.links = status.links.min(1);

@@ -102,6 +102,9 @@ fn check_wait(call: &Call, socket: &OwnedFd) -> errno::CallResult {
 
 impl Supervisor {
     pub(super) fn call_on_local_socket(&mut self, call: &Call, socket: &OwnedFd) -> CallResult {
+        if let Some(result) = self.peer_call(call) {
+            return result;
+        }
         match call.name {
             Sysno::bind => return self.bind_locally(call, socket),
             Sysno::setsockopt => return self.set_local_option(call),
@@ -240,7 +243,9 @@ impl Supervisor {
     fn require_own_socket(&mut self, call: &Call, address: &RawAddress) -> errno::CallResult {
         // An abstract name belongs to the host's network namespace.
         let Some(path) = address.path() else { return Ok(()) };
-        if self.is_own_file(call, path) { Ok(()) } else { Err(CallError::Errno(libc::ENOENT)) }
+        let is_own = self.is_own_file(call, path);
+        self.check_socket(call, path).map_err(|error| CallError::Errno(error as i32))?;
+        if is_own { Ok(()) } else { Err(CallError::Errno(libc::ENOENT)) }
     }
 
     fn bind_locally(&mut self, call: &Call, socket: &OwnedFd) -> CallResult {

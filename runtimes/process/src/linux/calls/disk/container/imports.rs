@@ -10,10 +10,11 @@ use nix::libc;
 use nix::mount::{MntFlags, umount2};
 use nix::sys::stat::{FileStat, lstat, stat};
 use seedbed_linux::files::{DiskRequest, INSTALLED, ListedName, TreeEntry, split_path};
-use seedbed_sim::disk::{Attributes, InstalledInode};
+use seedbed_linux::owners::Ownership;
+use seedbed_sim::disk::{Attributes, FileOwner, InstalledInode};
 
 use super::as_path;
-use super::sources::{Original, Source};
+use super::sources::{Original, Source, SourceKind};
 use crate::linux::calls::disk::{identity_of, mirror};
 use crate::linux::calls::real_files::inode_of;
 use crate::linux::sandbox;
@@ -60,7 +61,8 @@ impl Supervisor {
 
     pub(super) fn empty_folder(&self) -> InstalledInode {
         let mode = libc::S_IFDIR | 0o755;
-        let attributes = Attributes { mode, times: INSTALLED, ..Attributes::default() };
+        let owner = self.launch.owners.as_ref().and(Some(FileOwner::ROOT));
+        let attributes = Attributes { mode, owner, times: INSTALLED, ..Attributes::default() };
         InstalledInode { is_directory: true, attributes, ..InstalledInode::default() }
     }
 
@@ -87,6 +89,10 @@ impl Supervisor {
             if may_bind && source.binds_files {
                 File::create_new(path)?;
                 sandbox::bind(&original.path(), path)?;
+                if let Some(ownership) = self.ownership_in_image(&source, inner, &original) {
+                    let file = identity_of(&original.status);
+                    self.data.container.bound_owners.insert(file, ownership);
+                }
                 self.data.container.bound.insert(origin, identity_of(&original.status));
                 return Ok(true);
             }
@@ -94,6 +100,17 @@ impl Supervisor {
         let copy = self.copy_original(&source, &origin, &original)?;
         self.install_at(folder, path, copy)?;
         Ok(true)
+    }
+
+    /// Only an image has known owners. The user namespace hides those of real files.
+    fn ownership_in_image(
+        &self,
+        source: &Source,
+        path: &Path,
+        original: &Original,
+    ) -> Option<Ownership> {
+        let owners = self.launch.owners.as_ref().filter(|_| source.kind == SourceKind::Image)?;
+        Some(owners.of(&Path::new("/").join(path), original.status.st_mode))
     }
 
     pub(super) fn copy_original(
@@ -104,6 +121,10 @@ impl Supervisor {
     ) -> io::Result<InstalledInode> {
         let inner = PathBuf::from_iter(origin.iter().skip(1));
         let mut copy = source.copy(&inner, original)?;
+        if let Some(Ownership { owner, mode }) = self.ownership_in_image(source, &inner, original) {
+            copy.attributes.owner = Some(owner);
+            copy.attributes.mode = mode;
+        }
         copy.origin = Some(origin.as_os_str().as_bytes().to_vec());
         Ok(copy)
     }

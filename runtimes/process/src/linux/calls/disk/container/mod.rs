@@ -25,6 +25,8 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
+use seedbed_linux::owners::Ownership;
+
 pub(super) use self::paths::dynamic_linker;
 pub(in crate::linux) use self::sources::OpenSources;
 use self::sources::Source;
@@ -42,6 +44,8 @@ pub(in crate::linux::calls) struct ContainerFiles {
     imported: BTreeSet<PathBuf>,
     /// The real device and inode of each bound file, by its origin.
     bound: BTreeMap<PathBuf, [u64; 2]>,
+    /// The owners and modes of an image's bound files, by the real device and inode.
+    pub(super) bound_owners: BTreeMap<[u64; 2], Ownership>,
     /// The mirrors that only the supervisor may change.
     read_only_devices: BTreeSet<u64>,
     /// Invariant: a mount precedes those that hide a part of it.

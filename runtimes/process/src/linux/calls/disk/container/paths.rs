@@ -12,12 +12,12 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::stat::FileStat;
 use seedbed_linux::files::{Action, PathArgument, PathCall, XattrCall};
-use syscalls::Sysno;
 
 use super::as_path;
 use super::imports::IfMissing;
 use crate::linux::calls::Call;
 use crate::linux::calls::disk::locate::Located;
+use crate::linux::calls::disk::lookups::Lookup;
 use crate::linux::calls::disk::{identity_of, kind_of};
 use crate::linux::supervisor::Supervisor;
 
@@ -77,19 +77,9 @@ fn paths_of(call: &Call) -> Vec<(PathArgument, PathUse)> {
     if let Ok(Some(decoded)) = XattrCall::decode(name, arguments, &thread) {
         return vec![(decoded.path, use_if(decoded.request.is_change()))];
     }
-    let ([first, second, third, ..], here) = (arguments, libc::AT_FDCWD as u64);
-    let [base, address, access] = match name {
-        Sysno::stat | Sysno::lstat | Sysno::statfs | Sysno::readlink => [here, first, 0],
-        Sysno::chdir | Sysno::execve => [here, first, 0],
-        Sysno::inotify_add_watch => [here, second, 0],
-        Sysno::newfstatat | Sysno::readlinkat | Sysno::execveat => [first, second, 0],
-        Sysno::access => [here, first, second],
-        Sysno::faccessat | Sysno::faccessat2 => [first, second, third],
-        _ => return Vec::new(),
-    };
     // A bound file would not be writable.
-    let usage = use_if(access as i32 & libc::W_OK != 0);
-    Vec::from_iter(PathArgument::read(&thread, base, address, 0).map(|path| (path, usage)))
+    let with_use = |lookup: Lookup| (lookup.path, use_if(lookup.access & libc::W_OK != 0));
+    Vec::from_iter(Lookup::of(call).map(with_use))
 }
 
 /// The supervisor's absolute path for a path of the caller.
