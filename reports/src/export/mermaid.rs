@@ -44,14 +44,18 @@ pub fn mermaid(graph: &EventGraph, explanation: Option<&Explanation>) -> String 
     }
     let is_used = |lane: &usize| rows.iter().any(|row| row.lanes.contains(lane));
     let lanes = (0..graph.lanes.len()).filter(is_used);
-    let names: Vec<&str> = lanes.map(|lane| graph.lanes[lane].name.as_str()).collect();
-    let all = match names[..] {
+    // A name may be a keyword of Mermaid, or have a `-`. So the rows use ids.
+    let ids: Vec<String> = lanes.clone().map(|lane| graph.id_of(lane)).collect();
+    let all = match &ids[..] {
         [first, .., last] => format!("{first},{last}"),
         [only] => only.to_owned(),
         [] => "cluster".to_owned(),
     };
     let mut text = "sequenceDiagram\n".to_owned();
-    text.extend(names.iter().map(|name| format!("  participant {name}\n")));
+    for (id, name) in ids.iter().zip(lanes.map(|lane| &graph.lanes[lane].name)) {
+        let alias = if id == name { String::new() } else { format!(" as {name}") };
+        text += &format!("  participant {id}{alias}\n");
+    }
     for row in rows {
         let start = if row.lanes.is_empty() { format!("Note over {all}: ") } else { String::new() };
         text += &format!("  {start}{}\n", row.text);
@@ -118,7 +122,7 @@ fn truncate(rows: &mut Vec<SequenceRow>, noun: &str) {
 fn arrow(graph: &EventGraph, message: &Message) -> SequenceRow {
     let late = format!("sent at {}", seconds(graph.events[message.sent].time_ns));
     let remarks = [
-        (true, message.kind.as_str()),
+        (true, if graph.is_application { message.text.as_str() } else { &message.kind }),
         (message.is_copy, "duplicate"),
         (message.is_damaged, "damaged"),
         (message.is_late, &late),
@@ -131,13 +135,13 @@ fn arrow(graph: &EventGraph, message: &Message) -> SequenceRow {
         Fate::InFlight => "--)",
         Fate::Lost | Fate::Cut | Fate::HostDown | Fate::Dropped => "--x",
     };
-    let (from, to) = (&graph.lanes[message.from].name, &graph.lanes[message.to].name);
+    let (from, to) = (graph.id_of(message.from), graph.id_of(message.to));
     let text = format!("{from}{shape}{to}: {}", wrap(&label.join(", ")));
     SequenceRow { lanes: vec![message.from, message.to], text }
 }
 
 fn note(graph: &EventGraph, lane: usize, text: &str) -> SequenceRow {
-    let text = format!("Note over {}: {}", graph.lanes[lane].name, wrap(text));
+    let text = format!("Note over {}: {}", graph.id_of(lane), wrap(text));
     SequenceRow { lanes: vec![lane], text }
 }
 

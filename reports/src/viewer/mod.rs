@@ -41,6 +41,8 @@ pub const ASSETS: &[(&str, &str)] = &[
     asset!("failure.js"),
     asset!("inspector.js"),
     asset!("layout.js"),
+    asset!("logs.css"),
+    asset!("logs.js"),
     asset!("menu.js"),
     asset!("panels.js"),
     asset!("preact.LICENSE.txt"),

@@ -119,6 +119,21 @@ impl Packer {
         self.texts("text", &|row| lines[row].1.text.as_str());
     }
 
+    fn merged_log(&mut self, Scene { graph, explanation, .. }: &Scene<'_>) {
+        let has_log =
+            graph.is_application || graph.events.iter().any(|event| !event.log.is_empty());
+        let lines = if has_log { graph.merged_log(Some(explanation)) } else { Vec::new() };
+        let is_told = |message| explanation.messages.contains(&message);
+        self.table("lines", lines.len());
+        self.numbers("time", &|row| lines[row].time_ns);
+        self.indices("event", &|row| lines[row].event);
+        self.indices("message", &|row| lines[row].message);
+        self.numbers("isTold", &|row| lines[row].message.is_some_and(is_told).into());
+        self.texts("kind", &|row| <&str>::from(lines[row].kind));
+        self.texts("source", &|row| lines[row].source(graph));
+        self.texts("text", &|row| &*lines[row].text);
+    }
+
     fn messages(&mut self, Scene { graph, arrows, .. }: &Scene<'_>) {
         let messages = &graph.messages;
         self.table("messages", messages.len());
@@ -202,6 +217,7 @@ pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
     let mut packer = Packer { json: format!("[{head}"), ..Packer::default() };
     packer.table("lanes", graph.lanes.len());
     packer.texts("name", &|row| graph.lanes[row].name.as_str());
+    packer.texts("id", &|row| graph.id_of(row));
     packer.numbers("isClient", &|row| graph.lanes[row].is_client.into());
     packer.numbers("isShown", &|row| scene.lanes.contains(&row).into());
     packer.numbers("isTold", &|row| explanation.lanes.contains(&row).into());
@@ -214,6 +230,7 @@ pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
     packer.bands("shades", &scene.shades);
     packer.events(scene);
     packer.log(scene);
+    packer.merged_log(scene);
     packer.messages(scene);
     packer.json.push(']');
     packer.json

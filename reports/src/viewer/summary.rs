@@ -21,6 +21,9 @@ pub(crate) struct RunSummary<'a> {
     checked: Option<String>,
     title: &'a str,
     how: &'a str,
+    clue: Option<&'a str>,
+    #[serde(rename = "isApplication")]
+    is_application: bool,
     faults: &'a [String],
     sections: Vec<SummarySection>,
 }
@@ -47,6 +50,8 @@ impl RunSummary<'_> {
             checked: record.checks.as_ref().map(CheckReport::describe_checked),
             title: &explanation.title,
             how: &explanation.how,
+            clue: explanation.clue.as_deref(),
+            is_application: explained.graph.is_application,
             faults: &explanation.faults,
             sections: sections(explained),
         }
@@ -96,7 +101,7 @@ fn log(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> Vec<String> {
     });
     let mut texts = Vec::new();
     if total > LOG_LINES_MAX {
-        let hint = "Select an event or search for the others.";
+        let hint = "The tab Logs has the others.";
         texts.push(format!("{LOG_LINES_MAX} of {total} lines. {hint}"));
     }
     for (event, line) in &lines[surplus..] {

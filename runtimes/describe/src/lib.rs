@@ -1,6 +1,17 @@
 //! Describes the bytes of a connection for traces and pages.
+//!
+//! Every tokio test builds this package, so it uses no database driver. A driver's parser also
+//! reads only the server's direction, and only complete messages.
 
+mod http1;
 mod http2;
+mod mysql;
+mod postgres;
+mod redis;
+mod stream;
+#[cfg(test)]
+mod tests;
+mod values;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
@@ -8,6 +19,7 @@ use std::net::SocketAddrV4;
 use seedbed_sim::sockets::{DatagramRole, Payload, SocketKind};
 
 use self::http2::Http2Decoder;
+use self::stream::StreamDecoder;
 
 /// The most characters of a text that a description quotes.
 const QUOTED_MAX: usize = 200;
@@ -43,7 +55,7 @@ pub struct Decoders(BTreeMap<(SocketAddrV4, SocketAddrV4), Box<dyn Decoder>>);
 
 impl Decoders {
     /// Describes a datagram, or the next bytes of a connection. `custom` may choose a decoder from
-    /// the first bytes. Otherwise HTTP and text are recognised.
+    /// the first bytes. Otherwise HTTP, PostgreSQL, MySQL, Redis and text are recognised.
     pub fn describe(
         &mut self,
         kind: SocketKind,
@@ -68,14 +80,13 @@ impl Decoders {
 fn detect(first: &[u8]) -> Box<dyn Decoder> {
     match Http2Decoder::detect(first) {
         Some(decoder) => Box::new(decoder),
-        None => Box::new(Http1Decoder),
+        None => Box::new(StreamDecoder::default()),
     }
 }
 
 /// Quotes the bytes if they are text, and counts them otherwise.
 pub fn describe_raw(bytes: &[u8]) -> String {
-    let is_printable = |letter: char| !letter.is_control() || letter.is_ascii_whitespace();
-    let text = str::from_utf8(bytes).ok().filter(|text| text.chars().all(is_printable));
+    let text = values::as_text(bytes);
     let words: Vec<&str> = text.unwrap_or_default().split_whitespace().collect();
     let text = words.join(" ");
     match text.char_indices().nth(QUOTED_MAX) {
@@ -83,53 +94,5 @@ pub fn describe_raw(bytes: &[u8]) -> String {
         None if !text.is_empty() => text,
         None if bytes.len() == 1 => "1 byte".to_owned(),
         None => format!("{} bytes", bytes.len()),
-    }
-}
-
-/// Recognises a write that begins with the head of a request or a response.
-struct Http1Decoder;
-
-impl Decoder for Http1Decoder {
-    fn describe(&mut self, bytes: &[u8]) -> Option<String> {
-        let mut headers = [httparse::EMPTY_HEADER; 64];
-        let (head, status) = if bytes.starts_with(b"HTTP/1") {
-            let mut response = httparse::Response::new(&mut headers);
-            let status = response.parse(bytes).ok()?;
-            (format!("{} {}", response.code?, response.reason?), status)
-        } else {
-            let mut request = httparse::Request::new(&mut headers);
-            let status = request.parse(bytes).ok()?;
-            // Any two words could be a method and a path.
-            request.version?;
-            (format!("{} {}", request.method?, request.path?), status)
-        };
-        match status {
-            httparse::Status::Complete(len) if len < bytes.len() => {
-                Some(format!("{head}, {}", describe_raw(&bytes[len..])))
-            }
-            _ => Some(head),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn describe_first(bytes: &[u8]) -> String {
-        detect(bytes).describe(bytes).unwrap_or_else(|| describe_raw(bytes))
-    }
-
-    #[test]
-    fn http_1_is_shown_by_method_path_and_status() {
-        assert_eq!(describe_first(b"GET /a?b HTTP/1.1\r\nhost: n1\r\n\r\n"), "GET /a?b");
-        assert_eq!(describe_first(b"HTTP/1.1 404 Not Found\r\n\r\nsorry"), "404 Not Found, sorry");
-    }
-
-    #[test]
-    fn other_bytes_are_quoted_or_counted() {
-        assert_eq!(describe_first(b"SET x 1\r\n"), "SET x 1");
-        assert_eq!(describe_first(&[0, 159, 3]), "3 bytes");
-        assert!(describe_first("é".repeat(300).as_bytes()).ends_with("é..., 600 bytes"));
     }
 }

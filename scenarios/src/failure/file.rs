@@ -4,6 +4,7 @@
 //! contains the scenario, digests of the run, and the identity of the build.
 
 use std::path::Path;
+use std::sync::OnceLock;
 
 use seedbed_sim::VecMap;
 use seedbed_sim::rng::{STREAM_LAYOUT, hash_name};
@@ -109,6 +110,9 @@ pub struct FailureReport {
     pub faults_active: Vec<String>,
     /// Other facts that may explain the failure.
     pub conditions: Vec<String>,
+    /// The faults and log lines of external programs, as text. They need a traced run, so the
+    /// writer of the page sets them.
+    pub excerpt: OnceLock<String>,
 }
 
 impl FailureReport {
@@ -151,6 +155,7 @@ impl FailureReport {
             host: at.and_then(|at| at.host.clone()),
             faults_active: output.faults_active.clone(),
             conditions: output.conditions.clone(),
+            excerpt: OnceLock::new(),
         }
     }
 }

@@ -26,6 +26,7 @@ mod library;
 mod limits;
 mod links;
 mod liveness;
+mod names;
 mod network;
 mod partitions;
 mod placements;

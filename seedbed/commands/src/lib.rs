@@ -18,6 +18,7 @@ pub mod junit;
 mod next_steps;
 pub mod pages;
 mod panics;
+mod program_failure;
 pub mod progress;
 mod regressions;
 mod renamed;

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::files::replace_file;
+use crate::program_failure::excerpt;
 use crate::reruns::Reruns;
 use crate::signals::STOP;
 use crate::text::{allow_inputs, permissions, shell_path};
@@ -151,6 +152,9 @@ pub fn write_pages(
     failures: &[(&Path, &FailureReport)],
     jobs: usize,
 ) {
+    if failures.is_empty() {
+        return;
+    }
     let (errors, program) = (Mutex::new(Vec::new()), &console.portable_program);
     let reruns = Reruns::new(testbed, console, "writing failure pages");
     parallel_for(jobs, failures.len(), &|index| {
@@ -158,6 +162,9 @@ pub fn write_pages(
         let write = AssertUnwindSafe(|| {
             let window = report.window.as_ref();
             let runs = explain_runs_within(&reruns, program, path, &report.failure, window)?;
+            if let Some(original) = runs.last().filter(|_| report.failure.external.is_some()) {
+                report.excerpt.get_or_init(|| excerpt(&original.explained));
+            }
             replace_file(&path.with_extension("html"), page(&runs).as_bytes())
         });
         // Ignore a panic here, because the panic hook has already printed it.

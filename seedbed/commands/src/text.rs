@@ -52,15 +52,23 @@ pub fn failure_block(
     }
     text = text + "\n" + &indented(&failure.message, 5);
     text += &indented(&report.conditions.join("\n"), 5);
-    let faults = report.faults_active.join("; ");
-    let faults = if faults.is_empty() { "none" } else { &faults };
-    let _ = writeln!(text, "     faults active: {faults}");
+    if let Some(excerpt) = report.excerpt.get() {
+        text += excerpt;
+    } else {
+        let faults = report.faults_active.join("; ");
+        let faults = if faults.is_empty() { "none" } else { &faults };
+        let _ = writeln!(text, "     faults active: {faults}");
+    }
     push_field(&mut text, "help", panic_help(failure));
     let _ = write!(text, "  signature  {}", failure.signature);
     if let Some((seeds, of)) = frequency {
         let _ = write!(text, "  ({seeds} of {of} seeds fail this way; shortest: seed {seed})");
     }
     let _ = writeln!(text, "\n  replay     {}", replay_command(console, path));
+    if failure.external.is_some() {
+        push_field(&mut text, "all logs", &failure_command(console, "export --to log", path));
+        push_field(&mut text, "shrink", &failure_command(console, "shrink", path));
+    }
     text
 }
 

@@ -31,9 +31,11 @@ export function Verdict({ run, clock }) {
 }
 
 export function Cause({ run: { summary } }) {
+  const details = summary.isApplication && summary.message.split("\n").slice(1).join("\n");
   return html`
     <section id="cause" role="alert">
       <h1 class=${summary.title.length > SHORT_TITLE_MAX ? "long" : ""}>${summary.title}</h1>
+      ${details && html`<pre>${details}</pre>`}
       <p class="how">${summary.how}</p>
       <p class="faults muted">Faults needed: ${summary.faults.join("; ")}</p>
     </section>`;
@@ -47,7 +49,7 @@ function Step({ run, step, moment, select }) {
         onClick=${() => select(event)}>
         <b>${step.index + 1}</b>
         <span>${step.text} <time>${seconds(event.time)}</time></span>
-        ${isCurrent && html`<small>${step.details}</small>`}
+        ${(isCurrent || run.summary.isApplication) && html`<small>${step.details}</small>`}
       </button>
     </li>`;
 }
@@ -59,7 +61,9 @@ export function Steps(props) {
   useLayoutEffect(() => {
     const outer = panel.current.getBoundingClientRect();
     const inner = panel.current.querySelector('[aria-current="true"]')?.getBoundingClientRect();
-    if (!inner) return;
+    // The requests of an application are read from the top.
+    const { run, moment } = props;
+    if (!inner || (run.summary.isApplication && moment.event === run.violation)) return;
     panel.current.scrollTop += clamp(0, inner.bottom - outer.bottom, inner.top - outer.top);
   });
   return html`

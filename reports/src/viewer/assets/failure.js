@@ -66,7 +66,7 @@ function FailurePage({ run, article, start }) {
       <nav class="row trailing">${articles.map(tab)}</nav>
     </header>
     <${Viewer} run=${run} clock=${clock}>
-      <${Fold} id="commands" title="Commands">
+      <${Fold} id="commands" title="Commands" startsOpen=${run.summary.isApplication}>
         ${commands.map((code) => html`<${Command} code=${code} />`)}
       <//>
     <//>`;

@@ -27,10 +27,10 @@ export function StatePanel({ run, moment, selected }) {
   const event = run.events[moment.event];
   if (!event) return null;
   const views = viewsAt(run.pictures, event.number);
-  const hosts = run.hosts.filter(({ name }) => views.has(name)).map((host) => ({
+  const hosts = run.hosts.filter(({ id }) => views.has(id)).map((host) => ({
     name: host.name,
     isDown: phaseAt(host, moment).style === "down",
-    view: views.get(host.name),
+    view: views.get(host.id),
   }));
   return html`
     <section id="picture" class="card">

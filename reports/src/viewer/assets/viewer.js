@@ -4,6 +4,7 @@ import { Cluster } from "./cluster.js";
 import { isViolated } from "./data.js";
 import { Cause, Details, Steps, Verdict } from "./explanation.js";
 import { Explorer } from "./explorer.js";
+import { Logs } from "./logs.js";
 import { Menu } from "./menu.js";
 import { LatestChanges, Requests, StatePanel } from "./panels.js";
 import { html, useMemo, useRef, useState } from "./preact.js";
@@ -11,9 +12,11 @@ import { Transport } from "./transport.js";
 
 const TABS = { cluster: "Cluster", diagram: "Diagram" };
 
-const Tabs = ({ tab, setTab }) => html`
+const tabsOf = (run) => (run.lines.length ? { ...TABS, logs: "Logs" } : TABS);
+
+const Tabs = ({ run, tab, setTab }) => html`
   <div class="joined tabs">
-    ${Object.entries(TABS).map(([name, label]) => html`
+    ${Object.entries(tabsOf(run)).map(([name, label]) => html`
       <button id="show-${name}" aria-pressed=${String(name === tab)} onClick=${() => setTab(name)}>
         ${label}
       </button>`)}
@@ -24,7 +27,9 @@ const Tabs = ({ tab, setTab }) => html`
 // - `actionsFor(subject, close)` returns the controls in a menu. Without it, the run is read-only.
 export function Viewer({ run, clock, toolbar, cards, actionsFor, children }) {
   const { moment, select } = clock;
-  const [tab, setTab] = useState("cluster");
+  // External programs show no state, so their logs come first.
+  const { isApplication } = run.summary;
+  const [tab, setTab] = useState(isApplication ? "logs" : "cluster");
   const [menu, setMenu] = useState();
   function openMenu(subject, anchor) {
     clock.setHeld(true);
@@ -43,21 +48,22 @@ export function Viewer({ run, clock, toolbar, cards, actionsFor, children }) {
   const [event, selected] = [run.events[moment.event], menu?.subject.host?.name];
   const shared = { run, moment, event, select, selected };
   const parts = useMemo(() => ({
-    state: html`<${StatePanel} ...${shared} />`,
+    state: !isApplication && html`<${StatePanel} ...${shared} />`,
     story: isExplained
       ? html`<${Steps} ...${shared} />`
       : html`<${Requests} ...${shared} /><${LatestChanges} ...${shared} />`,
-    explorer: html`<${Explorer} ...${shared} />`,
+    logs: html`<${Logs} ...${shared} />`,
+    diagram: html`<${Explorer} ...${shared} />`,
   }), [run, event, selected, isExplained]);
   return html`
     <main>
       <div class="screen" data-tab=${tab}>
         ${isExplained && html`<${Cause} run=${run} />`}
         <section class="card scene">
-          <div id="toolbar" class="row"><${Tabs} tab=${tab} setTab=${setTab} />${toolbar}</div>
+          <div id="toolbar" class="row"><${Tabs} ...${{ run, tab, setTab }} />${toolbar}</div>
           ${tab === "cluster"
             ? html`<${Cluster} run=${run} moment=${moment} onPick=${openMenu} />`
-            : parts.explorer}
+            : parts[tab]}
         </section>
         <aside>${parts.state}${isExplained ? [parts.story, cards] : [cards, parts.story]}</aside>
       </div>

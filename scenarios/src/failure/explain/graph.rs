@@ -38,6 +38,23 @@ pub struct EventGraph {
     pub timers: Vec<TimerSpan>,
     /// The cut links after each change.
     pub cuts: Vec<CutLinks>,
+    /// The calls and events of TCP sockets, in order.
+    pub socket_notes: Vec<SocketNote>,
+    /// Whether the hosts run external programs, and the scenario has added no clients.
+    pub is_application: bool,
+}
+
+/// A call or an event of a TCP socket, other than a message.
+#[derive(Clone, Debug)]
+pub struct SocketNote {
+    /// The event of the socket's host.
+    pub event: usize,
+    /// The lane of the other end.
+    pub peer: usize,
+    /// The port of the socket, and that of the other end.
+    pub ports: [u16; 2],
+    /// A phrase without a subject.
+    pub text: String,
 }
 
 /// A host or a client.
@@ -213,6 +230,8 @@ pub struct Message {
     pub from: usize,
     /// The receiver's lane.
     pub to: usize,
+    /// For TCP: the port of the sender, and that of the receiver.
+    pub ports: Option<[u16; 2]>,
     /// The kind, such as `raft/vote-reply`.
     pub kind: String,
     /// The content.
@@ -317,6 +336,14 @@ impl EventGraph {
     #[must_use]
     pub fn actor(&self, event: usize) -> &str {
         &self.lanes[self.events[event].lane].name
+    }
+
+    /// The id of a lane, such as `n2`, even if its host has a name.
+    #[must_use]
+    pub fn id_of(&self, lane: usize) -> String {
+        let Lane { name, is_client, .. } = &self.lanes[lane];
+        let host = self.host_names.find(name).filter(|_| !is_client);
+        host.map_or_else(|| name.clone(), |host| host.to_string())
     }
 
     /// Whether an event belongs to a client or an operator.

@@ -18,6 +18,9 @@
 //! states    the state of the hosts at the end
 //! envelope  the fields of a foreign message that matter
 //! phrases   events -> sentences
+//! exchanges requests on TCP connections, with their replies
+//! trail     the steps for programs that make their own load
+//! log       the logs of all hosts on one time line
 //! tour      the first steps of a run without a violation
 //! causality the point of no return, from continuations with other seeds
 //! ```
@@ -28,12 +31,14 @@
 pub mod causality;
 mod cited;
 mod envelope;
+mod exchanges;
 mod faults;
 mod fields;
 mod graph;
 mod history;
 mod layers;
 mod liveness;
+mod log;
 mod phrases;
 mod read;
 mod rules;
@@ -44,6 +49,7 @@ mod symptom;
 mod thread;
 mod topic;
 mod tour;
+mod trail;
 mod waits;
 
 use std::ops::Range;
@@ -54,8 +60,9 @@ use serde_json::Value;
 use self::cited::Citation;
 pub use self::faults::Effort;
 pub use self::graph::{
-    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, Trigger,
+    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, SocketNote, Trigger,
 };
+pub use self::log::{LineKind, MergedLine};
 pub use self::tour::tour;
 use crate::failure::replay::run_with_digests;
 use crate::load::{ScenarioLoader, Unit};
@@ -86,6 +93,8 @@ pub struct Explanation {
     pub how: String,
     /// Whether the run has no violation, so that the steps only show how it begins.
     pub is_tour: bool,
+    /// The value from the violation's message that the steps follow through the traffic.
+    pub clue: Option<String>,
     /// The violating event. `None` if a deadline passed or a check of the whole run failed.
     pub violation: Option<usize>,
     /// The time of the violation. If a history check failed, this is the end of the last

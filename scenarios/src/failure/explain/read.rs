@@ -7,7 +7,7 @@ use seedbed_sim::{MessageFate, NodeId, OpId};
 
 use super::envelope::UsualValues;
 use super::graph::{
-    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, Trigger,
+    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, SocketNote, Trigger,
 };
 use super::topic::Topic;
 use crate::format::Nodes;
@@ -40,6 +40,7 @@ impl EventGraph {
         }
         for line in output.recording.iter().flat_map(|recording| &recording.lines) {
             builder.add(line);
+            builder.add_socket_note(line);
         }
         let mut graph = builder.graph;
         if let Some(recording) = &output.recording {
@@ -47,6 +48,7 @@ impl EventGraph {
             graph.timers.clone_from(&recording.timers);
             graph.cuts.clone_from(&recording.cuts);
         }
+        graph.is_application = !output.programs.is_empty() && graph.operations.is_empty();
         graph.mark_snapshots(0);
         if let Some(end) = graph.omission.as_ref().map(|omission| omission.events.end) {
             graph.mark_snapshots(end);
@@ -199,6 +201,13 @@ impl GraphBuilder {
         };
     }
 
+    fn add_socket_note(&mut self, line: &TraceLine) {
+        let (Some(host), Some(ports), None) = (line.host, line.ports, line.message) else { return };
+        let (lane, peer) = (self.lane(host), self.lane_of_peer(line));
+        let (event, _) = self.current(lane, line);
+        self.graph.socket_notes.push(SocketNote { event, peer, ports, text: line.text.clone() });
+    }
+
     fn add_effect(&mut self, lane: usize, line: &TraceLine) {
         // An operator's request and reply may share an event number. Start a new event, so that the
         // reply comes after the host's step.
@@ -273,6 +282,7 @@ impl GraphBuilder {
         self.push(Message {
             from,
             to,
+            ports: line.ports,
             kind: line.kind.clone().unwrap_or_default(),
             text: line.text.clone(),
             producer,

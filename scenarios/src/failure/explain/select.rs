@@ -114,6 +114,9 @@ pub(super) fn explanation(
     let Some(last) = citation.event.or(graph.events.len().checked_sub(1)) else {
         return explanation;
     };
+    if graph.is_application {
+        return super::trail::follow(graph, point, message, explanation);
+    }
     let mut names: Vec<String> =
         point.subject.hosts.iter().map(|host| graph.host_names.of(*host)).collect();
     let line = message.lines().next().unwrap_or_default();

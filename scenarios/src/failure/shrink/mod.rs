@@ -20,12 +20,14 @@
 //! values.rs      lowers the load, and heals earlier
 //! control.rs     describes the run without faults
 //! trials.rs      runs candidates in parallel
+//! application.rs spends the few runs of a whole application on its faults
 //! commanded.rs   removes the random faults of a `#[seedbed::test]`
 //! ```
 //!
 //! Runs are cheap, so a candidate that passes with the current seed is also tried with other seeds.
 //! The result is a scenario and the lowest failing seed that was found.
 
+mod application;
 mod commanded;
 mod control;
 mod faults;
@@ -43,7 +45,7 @@ use serde_json::{Value, json};
 
 pub use self::commanded::{ShrunkTest, shrink_test};
 use self::control::Control;
-use self::reductions::{REDUCTIONS, UNROLL};
+use self::reductions::{REDUCTIONS, Reduction, UNROLL};
 use self::trials::Trials;
 use crate::failure::Failure;
 use crate::failure::edit::{self, top};
@@ -191,7 +193,12 @@ pub fn shrink(
     options: ShrinkOptions,
     watch: &mut dyn FnMut(&Case),
 ) -> Option<ShrinkOutcome> {
-    let own = single_protocol(&failure.scenario, &failure.protocol);
+    let mut own = single_protocol(&failure.scenario, &failure.protocol);
+    let is_application = application::is_application(failure);
+    if is_application {
+        // As a separate step, this would cost a trial and a control run.
+        own = strip_sweep_fields(&own, &failure.property);
+    }
     let (trials, before) = Trials::start(loader, failure, &own, options)?;
     let bare = || {
         let bare = strip_sweep_fields(&own, &failure.property);
@@ -204,7 +211,11 @@ pub fn shrink(
     let step = from.and_then(|(scenario, seed)| trials.beginning(&scenario, seed));
     let case = step.or_else(bare).unwrap_or_else(|| before.clone());
     let mut shrinker = Shrinker { trials, case, watch };
-    shrinker.work();
+    if is_application {
+        shrinker.work_on_application();
+    } else {
+        shrinker.work();
+    }
     let Shrinker { trials, case, .. } = shrinker;
     let after = titled(&case);
     Some(ShrinkOutcome { before, after, runs: trials.runs(), is_done: !trials.is_over() })
@@ -271,11 +282,20 @@ impl Shrinker<'_> {
     /// Applies the reductions until none shrinks the scenario further. Returns whether any
     /// succeeded.
     fn reduce(&mut self, more_seeds: u64) -> bool {
+        self.reduce_by(REDUCTIONS, more_seeds)
+    }
+
+    /// The current seed, and then the lowest ones.
+    fn seeds(&self, more_seeds: u64) -> Vec<u64> {
+        let others = (0..more_seeds).filter(|seed| *seed != self.case.seed);
+        std::iter::once(self.case.seed).chain(others).collect()
+    }
+
+    fn reduce_by(&mut self, reductions: &[Reduction], more_seeds: u64) -> bool {
         let mut has_helped = false;
-        for reduction in REDUCTIONS {
+        for reduction in reductions {
             loop {
-                let others = (0..more_seeds).filter(|seed| *seed != self.case.seed);
-                let seeds: Vec<u64> = std::iter::once(self.case.seed).chain(others).collect();
+                let seeds = self.seeds(more_seeds);
                 let candidates = reduction.propose(&self.case);
                 let Some(case) = self.trials.first(&self.case, &candidates, &seeds) else { break };
                 self.accept(case);

@@ -51,6 +51,20 @@ pub(super) const REDUCTIONS: &[Reduction] = &[
     Reduction { effect: Effect::Faults, candidates: faults::rounder_times },
 ];
 
+/// The reductions that leave an application with fewer faults.
+pub(super) const OF_APPLICATIONS: &[Reduction] = &[
+    Reduction { effect: Effect::Faults, candidates: faults::fewer_faults },
+    Reduction { effect: Effect::Faults, candidates: faults::fewer_draws },
+    Reduction { effect: Effect::Faults, candidates: faults::make_explicit },
+    Reduction { effect: Effect::Faults, candidates: noise::less_noise },
+];
+
+/// The reductions that only make the remaining faults easier to read.
+pub(super) const POLISH: &[Reduction] = &[
+    Reduction { effect: Effect::Faults, candidates: faults::narrower_faults },
+    Reduction { effect: Effect::Faults, candidates: faults::rounder_times },
+];
+
 /// This reduction makes a scenario longer, so it only prepares the removal of faults.
 pub(super) const UNROLL: Reduction =
     Reduction { effect: Effect::Faults, candidates: faults::unroll_repeats };

@@ -8,6 +8,7 @@ use std::time::Instant;
 use seedbed_sim::{NODE_PANICKED, VecMap, VecSet};
 use serde_json::Value;
 
+use super::application::is_application;
 use super::control::{Control, expectations, without_faults};
 use super::{Case, ScenarioLoader, ShrinkOptions, hosts};
 use crate::failure::{Failure, signature};
@@ -25,6 +26,9 @@ const CONTROL_SEEDS: u64 = 8;
 const CONTROL_EVENTS: u64 = 1_000_000;
 /// The event limit also counts the steps of a script, so a trial gets this many events more.
 const SCRIPT_STEPS: u64 = 1_000;
+/// With fewer faults, an application gets more work done. Its trials may have this many times the
+/// events of the original failure.
+const APPLICATION_GROWTH: u64 = 10;
 
 /// Runs candidates and checks whether they fail the same way.
 pub(super) struct Trials<'a> {
@@ -70,7 +74,8 @@ impl<'a> Trials<'a> {
             known: Mutex::default(),
             controls: Mutex::default(),
             signature: signature_of(record),
-            events_max: record.events,
+            events_max: record.events
+                * if is_application(failure) { APPLICATION_GROWTH } else { 1 },
         };
         let case = trials.case((scenario, failure.seed), &unit, output);
         trials.mark_tried((canonical::hash_value(scenario), failure.seed));
@@ -204,6 +209,9 @@ impl<'a> Trials<'a> {
             is_live: holds(&record, CLIENTS_FINISHED),
             meets_expectations: meets(&record) || (0..CONTROL_SEEDS).any(|seed| meets(&run(seed))),
         };
+        if is_application(self.failure) && !control.violates {
+            self.mark_tried((hash, seed));
+        }
         controls().insert((hash, seed), control);
         control
     }

@@ -16,6 +16,8 @@ const MARGIN_PER_HOST: u64 = 10;
 /// The start of such a stretch keeps a tenth of its events, up to this number. That tenth reaches
 /// the time by which the protocol should have recovered.
 const HEAD_MAX: u64 = 30_000;
+/// Up to this many events, the trace of an application omits nothing.
+const COMPLETE_EVENTS_MAX: u64 = 300_000;
 
 /// The parts of a failing run that its explanation traces.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,9 +46,12 @@ impl TraceWindow {
             [] => None,
             _ => successes.find(|success| cited.contains(&success.operation.to_string())),
         };
+        // Programs that make their own load progress without any operation of a client.
+        let hides_progress = !output.programs.is_empty() && recording.successes.is_empty();
+        let is_complete = hides_progress && output.record.events <= COMPLETE_EVENTS_MAX;
         Some(TraceWindow {
             focus: last_cited.map_or(point.event, |success| success.event),
-            idle: recording.idle.clone(),
+            idle: if is_complete { 0..0 } else { recording.idle.clone() },
             margin: MARGIN_MIN.max(hosts.saturating_mul(MARGIN_PER_HOST)),
             events: output.record.events,
         })

@@ -6,6 +6,8 @@ mod challenges;
 mod chromium;
 mod extremes;
 mod failure;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod logs;
 mod player;
 mod playground;
 mod site;

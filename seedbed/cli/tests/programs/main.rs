@@ -11,6 +11,7 @@ mod labs;
 mod misbehaviour;
 mod races;
 mod replay;
+mod reports;
 mod safety;
 mod servers;
 mod travel;

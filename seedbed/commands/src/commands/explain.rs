@@ -11,6 +11,7 @@ use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput};
 use serde_json::{Value, json};
 
 use crate::flags::{JobsFlag, NamedRun, OneRunArgs, with_note};
+use crate::program_failure::last_log_lines;
 use crate::reruns::Reruns;
 use crate::text::{indented, seconds};
 use crate::{CommandError, Console, Exit, Format, Testbed};
@@ -106,7 +107,7 @@ fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> Strin
     if !explanation.script.is_empty() {
         text += &format!("\nScript\n{}", indented(&explanation.script.join("\n"), 2));
     }
-    text += &format!("\nSteps{}\n", roles(nodes));
+    text += &format!("\nSteps{}\n", graph.host_names.substitute(&roles(nodes)));
     for (number, step) in (1..).zip(&explanation.steps) {
         let time = seconds(graph.events[step.event].time_ns);
         let mark = if step.is_decisive { '*' } else { ' ' };
@@ -122,6 +123,10 @@ fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> Strin
     if !explanation.waits.is_empty() {
         text += "\nWho waits for whom\n";
         text.extend(explanation.waits.iter().map(|wait| indented(&wait.text, 2)));
+    }
+    if !explained.output.programs.is_empty() {
+        text +=
+            &format!("\nLast log lines\n{}", indented(&last_log_lines(explained).join("\n"), 2));
     }
     if let Some(omission) = &graph.omission {
         text += &format!("\n{omission}\n");

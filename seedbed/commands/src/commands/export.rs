@@ -2,7 +2,9 @@
 
 use clap::{Args, ValueEnum};
 use seedbed_reports::export::{mermaid, perfetto, shiviz};
-use seedbed_scenarios::failure::explain::{Effort, EventGraph, Explanation, explain_within};
+use seedbed_scenarios::failure::explain::{
+    Effort, EventGraph, Explanation, LineKind, explain_within,
+};
 use seedbed_scenarios::failure::replay::run_with_digests;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel, TraceWindow};
@@ -34,6 +36,10 @@ enum ExportFormat {
     Mermaid,
     /// The trace that `run --trace` writes.
     Jsonl,
+    /// The logs of all hosts and the faults, as text in order of time.
+    Log,
+    /// The same, with the requests and replies on TCP connections.
+    Traffic,
 }
 
 /// A trace of more events would need several gigabytes.
@@ -80,6 +86,10 @@ impl ExportArgs {
             ExportFormat::Perfetto => convert(perfetto)?,
             ExportFormat::Shiviz => convert(shiviz)?,
             ExportFormat::Mermaid => convert(mermaid)?,
+            ExportFormat::Log | ExportFormat::Traffic => {
+                let graph = EventGraph::new(&trace(0..0)?, &unit.scenario.nodes);
+                merged_log(&graph, matches!(self.to, ExportFormat::Traffic))
+            }
             ExportFormat::Jsonl => {
                 trace(0..u64::MAX)?.recording.unwrap_or_default().to_json_lines()
             }
@@ -90,4 +100,10 @@ impl ExportArgs {
         }
         Ok(Exit::Success)
     }
+}
+
+fn merged_log(graph: &EventGraph, has_traffic: bool) -> String {
+    let mut lines = graph.merged_log(None);
+    lines.retain(|line| has_traffic || line.kind != LineKind::Traffic);
+    graph.format_log(&lines).into_iter().map(|line| line + "\n").collect()
 }

@@ -163,10 +163,10 @@ impl ReplayArgs {
         if let Some(found) = records.last().filter(|record| record.violates(&failure.property)) {
             let (_, report) = trace_failure(testbed, unit, found.seed, &testbed.build()?);
             let path = save_failure(Path::new("failures"), &unit.file_stem, &report.failure)?;
+            write_pages(testbed, console, &[(&path, &report)], 1);
             let block = failure_block(console, &report, &unit.scenario.name, None, &path);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));
             console.conclude(format!("seed {} violates {}", found.seed, failure.property));
-            write_pages(testbed, console, &[(&path, &report)], 1);
             return Ok(Exit::Violated);
         }
         let count = |verdict| records.iter().filter(|record| record.verdict == verdict).count();

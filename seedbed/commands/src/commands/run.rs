@@ -156,6 +156,24 @@ impl RunArgs {
         }
     }
 
+    fn next_command(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        run: &NamedRun,
+        failure_file: Option<&Path>,
+        exit: Exit,
+    ) -> String {
+        match failure_file {
+            Some(path) => failure_command(console, "explain", path),
+            // One passing run does not prove a fix, and `replay` tries other seeds.
+            None if run.stored.is_some() => self.run.suggest(testbed, console, "replay"),
+            None if exit == Exit::Success => self.run.suggest(testbed, console, "sweep"),
+            // The message of an unknown or vacuous run says what to change.
+            None => String::new(),
+        }
+    }
+
     /// Runs one protocol, writes its files, and prints its result.
     fn run_one(
         &self,
@@ -183,6 +201,11 @@ impl RunArgs {
             }
         }
 
+        // The page takes more runs, so the verdict comes first unless it quotes a program's log.
+        let needs_log = !output.programs.is_empty();
+        if let Some((path, report)) = kept.as_ref().filter(|_| needs_log) {
+            write_pages(testbed, console, &[(path, report)], 1);
+        }
         let mut text = match &kept {
             Some((path, report)) => failure_block(console, report, &record.scenario, None, path),
             None => run_text::headline(console, record),
@@ -198,14 +221,8 @@ impl RunArgs {
             push_field(&mut text, "warning", "this run differs from the one in the failure file");
         }
         push_wrapped(&mut text, "wrote", &written.join(", "));
-        let next = match &kept {
-            Some((path, _)) => failure_command(console, "explain", path),
-            // One passing run does not prove a fix, and `replay` tries other seeds.
-            None if run.stored.is_some() => self.run.suggest(testbed, console, "replay"),
-            None if exit == Exit::Success => self.run.suggest(testbed, console, "sweep"),
-            // The message of an unknown or vacuous run says what to change.
-            None => String::new(),
-        };
+        let failure_file = kept.as_ref().map(|(path, _)| path.as_path());
+        let next = self.next_command(testbed, console, run, failure_file, exit);
         push_field(&mut text, "next", &next);
         if !self.verbose.is_set {
             push_field(&mut text, "details", run_text::verbose_hint(run.is_generated));
@@ -214,8 +231,7 @@ impl RunArgs {
         console.print_aside(&run_text::shown_states(&output));
         console.conclude(run_text::conclusion(record, is_one_of_several));
 
-        // The page takes at least one more run, so the verdict comes first.
-        if let Some((path, report)) = &kept {
+        if let Some((path, report)) = kept.as_ref().filter(|_| !needs_log) {
             write_pages(testbed, console, &[(path, report)], 1);
         } else if let Some(page) = page {
             write_tour(&page, &run.unit, output)?;

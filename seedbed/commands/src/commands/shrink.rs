@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use seedbed_reports::align_columns;
+use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::shrink::{
     Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of,
 };
@@ -19,10 +20,17 @@ use crate::text::{permissions, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
 const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(60);
+/// A run of external programs takes seconds.
+const TIME_LIMIT_OF_PROGRAMS: Duration = Duration::from_secs(300);
+/// Longer `params` would hide the faults in the terminal.
+const PARAMS_LINES_MAX: usize = 20;
 
 /// The arguments of `shrink`.
 #[derive(Debug, Args)]
-#[command(mut_arg("for", with_note("Defaults to 60s. The same command then resumes")))]
+#[command(mut_arg(
+    "for",
+    with_note("Defaults to 60s, or 5min for programs. The same command then resumes")
+))]
 #[command(mut_arg(
     "out",
     with_note(
@@ -53,13 +61,19 @@ impl ShrinkArgs {
         Ok(())
     }
 
+    fn options(&self, failure: &Failure) -> ShrinkOptions {
+        let default =
+            if failure.external.is_some() { TIME_LIMIT_OF_PROGRAMS } else { DEFAULT_TIME_LIMIT };
+        let seconds = self.time_limit.get().unwrap_or(default).as_secs_f64();
+        ShrinkOptions { seconds, runs: u64::MAX, jobs: self.jobs.get() }
+    }
+
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let run = self.run.load(testbed, console)?;
         self.claim_output()?;
         let StoredFailure { path, failure } = run.into_failure(testbed, console)?;
         let output = self.output.out.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
-        let seconds = self.time_limit.get().unwrap_or(DEFAULT_TIME_LIMIT).as_secs_f64();
-        let options = ShrinkOptions { seconds, runs: u64::MAX, jobs: self.jobs.get() };
+        let options = self.options(&failure);
         // Save the progress after every step, so that `shrink` can resume if it is killed.
         let progress = output.with_extension("progress");
         let from = ShrunkRun::read(&progress, &failure).map(|run| (run.scenario, run.seed));
@@ -76,12 +90,12 @@ impl ShrinkArgs {
             self.output.claim_files(&self.output.out)?;
         }
         let mut written = Ok(());
-        let mut fewest = usize::MAX;
+        let mut fewest = (usize::MAX, u64::MAX);
         let mut keep = |case: &Case| {
             written = write(&output, &text_of(&case.scenario)).and_then(|()| save(&progress, case));
             let Extent { events, hosts, faults, lines, .. } = case.extent();
-            if lines < fewest {
-                fewest = lines;
+            if lines < fewest.0 || faults < fewest.1 {
+                fewest = (lines, faults);
                 console.print_stderr(&format!(
                     "shrink: lines {lines}, hosts {hosts}, faults {faults}, events {events}\n"
                 ));
@@ -155,8 +169,15 @@ fn describe(shrunk: &ShrinkOutcome, output: &Path, permissions: &str, console: &
         text += "Time limit reached. Run the same command again to continue.\n";
     }
     let (program, file) = (&console.program, shell_path(output));
-    let scenario = text_of(&shrunk.after.scenario);
-    text += &format!("\n{scenario}\n");
+    let scenario = &shrunk.after.scenario;
+    if text_of(&scenario["params"]).lines().count() <= PARAMS_LINES_MAX {
+        text += &format!("\n{}\n", text_of(scenario));
+    } else {
+        let mut fields = scenario.as_object().cloned().unwrap_or_default();
+        fields.remove("params");
+        text +=
+            &format!("\nWithout its `params`, which are unchanged:\n{}\n", text_of(&fields.into()));
+    }
     if shrunk.after.scenario.get("expect").is_some() {
         text += "`sweep` expects this file to fail. After your fix, remove its `expect`.\n";
     }

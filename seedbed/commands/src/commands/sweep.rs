@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use seedbed_reports::results::Results;
+use seedbed_scenarios::failure::FailureReport;
 use seedbed_scenarios::format::{Errors, Nanos, Study, StudyVariant, settings_at};
 use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::load::{Point, ScenarioGrid, Unit, plan_units};
@@ -165,6 +166,10 @@ impl SweepArgs {
             problems.add(exit, "the check of determinism was interrupted");
         }
 
+        // The text of a program's failure quotes the trace for its page.
+        let (of_programs, others): (Vec<_>, Vec<_>) = failures_with_pages(&plan, &outcome)
+            .partition(|(_, report)| report.failure.external.is_some());
+        write_pages(testbed, console, &of_programs, options.jobs);
         self.print_outcome(console, asked.study.as_ref(), &plan, &outcome, &mut problems);
         let unreached = self.unreached(console, shard, &outcome);
         problems.add(sweep_text::report_unreached(console, &unreached), SweepProblems::UNREACHED);
@@ -174,8 +179,9 @@ impl SweepArgs {
             let exit = CommandError::Scenarios(invalid).report(console);
             problems.add(exit, SweepProblems::INVALID_FILES);
         }
-        // Write the pages last. If a CI job is killed meanwhile, the results are already out.
-        write_all_pages(testbed, console, &plan, &outcome, &options, &problems);
+        // Write these pages last. If a CI job is killed meanwhile, the results are already out.
+        write_pages(testbed, console, &others, options.jobs);
+        write_sweep_page(console, &plan, &outcome, &options, &problems);
         let exit = problems.conclude(console, &outcome.verdicts, &outcome.summary);
         if exit == Exit::Success && self.is_first_look(&asked) {
             suggest_next_steps(testbed, console, &plan.units[0].scenario.name);
@@ -388,15 +394,11 @@ impl SweepArgs {
     }
 }
 
-/// Writes a page for each group of failures, and the page of the sweep.
-fn write_all_pages(
-    testbed: &Testbed,
-    console: &Console,
-    plan: &SweepPlan,
-    outcome: &SweepOutcome,
-    options: &SweepOptions<'_>,
-    problems: &SweepProblems,
-) {
+/// One failure of each group.
+fn failures_with_pages<'a>(
+    plan: &'a SweepPlan,
+    outcome: &'a SweepOutcome,
+) -> impl Iterator<Item = (&'a Path, &'a FailureReport)> {
     let groups = outcome.summary.signatures.iter();
     let shown =
         groups.filter_map(|group| sweep_text::representative(plan, outcome, &group.signature));
@@ -404,8 +406,16 @@ fn write_all_pages(
     let shown = shown.filter(|failure| {
         outcome.ended != SweepEnd::TimeUp || sweep_text::is_unexpected(plan, failure)
     });
-    let shown: Vec<_> = shown.map(|written| (written.path.as_path(), &written.report)).collect();
-    write_pages(testbed, console, &shown, options.jobs);
+    shown.map(|written| (written.path.as_path(), &written.report))
+}
+
+fn write_sweep_page(
+    console: &Console,
+    plan: &SweepPlan,
+    outcome: &SweepOutcome,
+    options: &SweepOptions<'_>,
+    problems: &SweepProblems,
+) {
     if let Some(out) = &options.out {
         let SweepOutcome { tallies, verdicts, .. } = outcome;
         let overview = Overview { tallies, verdicts };

@@ -1,0 +1,129 @@
+//! Pairs the requests on TCP connections with their replies.
+//!
+//! The end with the higher port counts as the client, because ephemeral ports are high.
+
+use std::collections::BTreeMap;
+
+use super::graph::{EventGraph, Fate, Trigger};
+use crate::format::Nanos;
+
+/// Writes of a client within this time form one request, as the head and the body of HTTP do.
+const REQUEST_NS: u64 = 1_000_000;
+/// An outcome mentions a wait of at least this time.
+const SLOW_NS: u64 = 100_000_000;
+/// An outcome quotes this many writes of the server.
+const REPLIES_MAX: usize = 3;
+
+/// A request, and all that the server sends before the next one.
+#[derive(Default)]
+pub(super) struct Exchange<'a> {
+    /// Invariant: not empty.
+    pub(super) requests: Vec<usize>,
+    pub(super) replies: Vec<usize>,
+    /// The client's next event on the connection, such as closing it, and its description.
+    sequel: Option<(usize, &'a str)>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ConnectionKey {
+    client: usize,
+    server: usize,
+    /// The port of the client, and that of the server.
+    ports: [u16; 2],
+}
+
+impl EventGraph {
+    /// All exchanges, in the order of their requests.
+    pub(super) fn exchanges(&self) -> Vec<Exchange<'_>> {
+        let mut exchanges: Vec<Exchange<'_>> = Vec::new();
+        let mut latest: BTreeMap<ConnectionKey, usize> = BTreeMap::new();
+        let mut messages = self.messages.iter().enumerate().peekable();
+        let mut notes = self.socket_notes.iter().peekable();
+        for (index, event) in self.events.iter().enumerate() {
+            // A new process uses the same ports again.
+            if event.trigger == Trigger::Restart {
+                latest.retain(|key, _| key.client != event.lane);
+            }
+            while let Some((number, message)) = messages.next_if(|(_, next)| next.sent <= index) {
+                let Some(ports @ [own, peer]) = message.ports else { continue };
+                if own < peer {
+                    let ports = [peer, own];
+                    let key = ConnectionKey { client: message.to, server: message.from, ports };
+                    if let Some(open) = latest.get(&key) {
+                        exchanges[*open].replies.push(number);
+                    }
+                    continue;
+                }
+                let key = ConnectionKey { client: message.from, server: message.to, ports };
+                match latest.get(&key).map(|open| &mut exchanges[*open]) {
+                    Some(open) if open.is_unfinished(self, event.time_ns) => {
+                        open.requests.push(number);
+                    }
+                    _ => {
+                        latest.insert(key, exchanges.len());
+                        exchanges.push(Exchange { requests: vec![number], ..Exchange::default() });
+                    }
+                }
+            }
+            while let Some(note) = notes.next_if(|next| next.event <= index) {
+                let client = self.events[note.event].lane;
+                let key = ConnectionKey { client, server: note.peer, ports: note.ports };
+                if let Some(open) = latest.get(&key) {
+                    exchanges[*open].sequel.get_or_insert((note.event, &note.text));
+                }
+            }
+        }
+        exchanges
+    }
+
+    /// The texts of several writes as one.
+    pub(super) fn join_texts(&self, messages: &[usize]) -> String {
+        let texts = messages.iter().map(|index| self.messages[*index].text.as_str());
+        texts.collect::<Vec<&str>>().join(", ")
+    }
+}
+
+impl Exchange<'_> {
+    /// The event in which the request left.
+    pub(super) fn event(&self, graph: &EventGraph) -> usize {
+        graph.messages[self.requests[0]].sent
+    }
+
+    fn is_unfinished(&self, graph: &EventGraph, now_ns: u64) -> bool {
+        self.replies.is_empty() && now_ns <= graph.events[self.event(graph)].time_ns + REQUEST_NS
+    }
+
+    /// The event in which the first reply reached the client.
+    fn answer(&self, graph: &EventGraph) -> Option<usize> {
+        graph.messages[*self.replies.first()?].handled
+    }
+
+    /// The event in which the client stopped waiting without a reply, and its description.
+    pub(super) fn abandonment(&self, graph: &EventGraph) -> Option<(usize, &str)> {
+        self.sequel.filter(|_| self.answer(graph).is_none())
+    }
+
+    /// The result as the client saw it. `None` for a request that may need no reply of its own.
+    pub(super) fn outcome(&self, graph: &EventGraph) -> Option<String> {
+        let after = |event: usize| {
+            let wait_ns = graph.events[event].time_ns - graph.events[self.event(graph)].time_ns;
+            let wait = Nanos(wait_ns).approximate();
+            if wait_ns < SLOW_NS { String::new() } else { format!(" after {wait}") }
+        };
+        let reply = graph.join_texts(&self.replies[..self.replies.len().min(REPLIES_MAX)]);
+        if let Some(answer) = self.answer(graph) {
+            return Some(format!("reply{}: {reply}", after(answer)));
+        }
+        let mut reasons = Vec::new();
+        if let Some((event, text)) = self.sequel {
+            reasons.push(format!("{} {text}{}", graph.actor(event), after(event)));
+        }
+        let request = &graph.messages[self.requests[0]];
+        if !reply.is_empty() {
+            reasons.push(format!("{} still answers {reply}", graph.lanes[request.to].name));
+        } else if request.fate != Fate::Delivered {
+            reasons.push("the request never arrives".to_owned());
+        }
+        (!reasons.is_empty()).then(|| format!("no reply: {}", reasons.join("; ")))
+    }
+}

@@ -1,0 +1,53 @@
+//! The failure of external programs in the terminal: its faults, its steps and its last log lines.
+
+use seedbed_scenarios::failure::explain::ExplainedRun;
+use seedbed_scenarios::util::text::{abridge, count_of, seconds};
+
+use crate::text::{indented, wrap};
+
+const FAULTS_MAX: usize = 10;
+const STEPS_MAX: usize = 10;
+const LOG_LINES_MAX: usize = 12;
+const LINES_PER_HOST: usize = 4;
+/// A longer line loses its middle.
+const LINE_CHARS_MAX: usize = 190;
+
+/// The sections below the message of a failure.
+pub(crate) fn excerpt(explained: &ExplainedRun) -> String {
+    let mut faults = explained.graph.describe_faults();
+    let earlier = faults.drain(..faults.len().saturating_sub(FAULTS_MAX)).len();
+    let mut text = match earlier {
+        0 if faults.is_empty() => "\n  No fault was injected.\n".to_owned(),
+        0 => section("Faults:", &faults),
+        _ => section(&format!("Faults, after {earlier} earlier ones:"), &faults),
+    };
+    if explained.explanation.clue.is_some() {
+        text += &section(&wrap(&explained.explanation.how, 2), &first_steps(explained));
+    }
+    text + &section("Last log lines:", &last_log_lines(explained)) + "\n"
+}
+
+pub(crate) fn last_log_lines(ExplainedRun { graph, .. }: &ExplainedRun) -> Vec<String> {
+    graph.format_log(&graph.log_tail(LINES_PER_HOST, LOG_LINES_MAX))
+}
+
+fn first_steps(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> Vec<String> {
+    // The decisive step only repeats the message.
+    let mut steps = explanation.steps.iter().filter(|step| !step.is_decisive);
+    let mut lines = Vec::new();
+    for step in steps.by_ref().take(STEPS_MAX) {
+        lines.push(format!("{:>8}  {}", seconds(graph.events[step.event].time_ns), step.text));
+        lines.extend(step.details.iter().map(|detail| format!("{:12}{detail}", "")));
+    }
+    let others = steps.count() as u64;
+    if others > 0 {
+        lines.push(format!("{:10}and {} on the page", "", count_of(others, "more step")));
+    }
+    lines
+}
+
+fn section(title: &str, lines: &[String]) -> String {
+    let body: String =
+        lines.iter().map(|line| indented(&abridge(line, LINE_CHARS_MAX), 3)).collect();
+    if body.is_empty() { body } else { format!("\n  {title}\n{body}") }
+}
