@@ -290,7 +290,7 @@ impl MysqlServer {
 impl Parser for MysqlServer {
     fn parse(&mut self, bytes: &[u8], parts: &mut Vec<String>) -> Result<usize, Unparsed> {
         // The packets of a login are short. The header of TLS would read as a long one.
-        if self.phase == Phase::Login && matches!(bytes, [_, _, 1.., ..]) {
+        if self.phase == Phase::Login && matches!(bytes, [_, _, 1..=u8::MAX, ..]) {
             return Err(Unparsed::Invalid);
         }
         let Packet { sequence, mut fields, len } = read_packet(bytes)?;
