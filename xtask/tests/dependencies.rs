@@ -89,9 +89,13 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         ],
         "runtimes/maelstrom" | "runtimes/server" if is_for_protocols(to) => return Some(true),
         "runtimes/maelstrom" => &["runtimes/process"],
-        "runtimes/server" => {
-            &["runtimes/common", "runtimes/describe", "runtimes/maelstrom", "runtimes/process"]
-        }
+        "runtimes/server" => &[
+            "runtimes/common",
+            "runtimes/describe",
+            "runtimes/maelstrom",
+            "runtimes/process",
+            "scenarios/format",
+        ],
         "labs" => &["checkers", "protocols/common", "sim"],
         "labs/programs" => &["labs", "protocols/common", "runtimes/process", "sim"],
         "labs/solutions" => &["labs", "seedbed", "seedbed/grader"],

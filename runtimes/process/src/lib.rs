@@ -48,6 +48,7 @@
 mod container;
 #[cfg(has_runtime)]
 mod linux;
+mod log_tail;
 mod process;
 mod sdk;
 mod setup;
@@ -62,7 +63,8 @@ use linux as platform;
 use unsupported as platform;
 
 pub use container::{Container, FolderEntry, Mount, MountSource, Root, is_in_project};
+pub use log_tail::{LogTail, quote_line};
 pub use platform::probe_machine;
-pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress, quote_line};
+pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress};
 pub use seedbed_linux::exits::{self, ExitReason};
 pub use wire::{CommandEnd, CommandId, DATA_FOLDER, PROJECT_FOLDER};

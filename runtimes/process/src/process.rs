@@ -2,7 +2,7 @@
 
 mod commands;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +19,7 @@ use seedbed_sim::{Context, DiskResult, LogLevel, Node, NodeId, Obstacle, SyncTok
 pub use self::commands::CommandProgress;
 use self::commands::Commands;
 use crate::container::Container;
+use crate::log_tail::LogTail;
 use crate::platform::{SupervisorLink, describe_machine};
 use crate::sdk::{self, SdkReader};
 use crate::setup;
@@ -26,15 +27,8 @@ use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput};
 
 /// The exit of a shell, of `env` and of the dynamic linker if a file is missing.
 const COMMAND_NOT_FOUND: ExitReason = ExitReason::Code(127);
-/// The number of lines that [`Process::describe_log`] shows.
-const LOG_LINES_KEPT: usize = 12;
-/// A message shows at most this many characters of one line.
-const QUOTE_CHARS_MAX: usize = 300;
 /// A longer line is split, so that a program cannot fill the memory with one line.
 pub(crate) const LINE_BYTES_MAX: usize = 64 << 20;
-/// A log line with one of these words probably reports an error.
-const ERROR_WORDS: [&str; 7] =
-    ["error", "exception", "panic", "fatal", "assert", "corrupt", "fail"];
 
 // The properties of runs that end as unknown.
 const CANNOT_START: &str = "cannot-start";
@@ -113,7 +107,7 @@ pub struct Process {
     has_disk: bool,
     stdout: LineBuffer,
     stderr: LineBuffer,
-    last_log_lines: VecDeque<String>,
+    log_tail: LogTail,
     sdk: Option<SdkReader>,
     excuses: Excuses,
     reboots_after_failed_sync: bool,
@@ -194,7 +188,7 @@ impl Process {
             has_disk: spec.has_disk,
             stdout: LineBuffer::default(),
             stderr: LineBuffer::default(),
-            last_log_lines: VecDeque::new(),
+            log_tail: LogTail::default(),
             sdk,
             excuses: Excuses::default(),
             reboots_after_failed_sync: spec.options.reboots_after_failed_sync,
@@ -267,11 +261,8 @@ impl Process {
         let log = self.stderr.push(&output.stderr, self.has_exited);
         for line in &log {
             ctx.log(LogLevel::Info, || line.clone());
-            if self.last_log_lines.len() == LOG_LINES_KEPT {
-                self.last_log_lines.pop_front();
-            }
-            self.last_log_lines.push_back(line.clone());
         }
+        self.log_tail.extend(&log);
         if self.has_disk && output.awaits_input {
             ctx.set_recovering(false);
         }
@@ -324,22 +315,14 @@ impl Process {
         }
     }
 
-    /// Describes the end of the program in one line, with the log line that most likely explains
-    /// it. Failures are grouped by their first line, so each error gets its own group.
+    /// Describes the end of the program in one line; see [`LogTail::describe_exit`].
     pub fn describe_exit(&self, exit: &ExitReason) -> String {
-        match last_error(&self.last_log_lines) {
-            Some(error) => format!("{exit}: {}", quote_line(&error)),
-            None => exit.to_string(),
-        }
+        self.log_tail.describe_exit(exit)
     }
 
     /// The latest lines of the program's log, as further lines of a message. Empty without a log.
     pub fn describe_log(&self) -> String {
-        if self.last_log_lines.is_empty() {
-            return String::new();
-        }
-        let lines = Vec::from_iter(self.last_log_lines.iter().map(|line| quote_line(line)));
-        format!("\nits log ends with:\n  {}", lines.join("\n  "))
+        self.log_tail.describe("its log")
     }
 
     /// The standard output after the last complete line.
@@ -350,19 +333,6 @@ impl Process {
 
 fn says_not_found(log: &str) -> bool {
     log.contains("not found") || log.contains("No such file")
-}
-
-/// The last line of a log that reports an error. If it ends in a colon, the next line continues it.
-fn last_error(log: &VecDeque<String>) -> Option<String> {
-    let index = log.iter().rposition(|line| {
-        let line = line.to_lowercase();
-        ERROR_WORDS.iter().any(|word| line.contains(word))
-    })?;
-    let line = log[index].trim();
-    match log.get(index + 1) {
-        Some(next) if line.ends_with(':') => Some(format!("{line} {}", next.trim())),
-        _ => Some(line.to_owned()),
-    }
 }
 
 fn list_hosts(sockets: &Sockets, names: &seedbed_sim::HostNames) -> Vec<(String, Ipv4Addr)> {
@@ -377,14 +347,6 @@ fn list_hosts(sockets: &Sockets, names: &seedbed_sim::HostNames) -> Vec<(String,
         }
     }
     entries
-}
-
-/// Shortens a line of a program for a message.
-pub fn quote_line(line: &str) -> String {
-    match line.char_indices().nth(QUOTE_CHARS_MAX) {
-        Some((end, _)) => format!("{}...", &line[..end]),
-        None => line.to_owned(),
-    }
 }
 
 /// Passes the time, the digest and the footprint of a step to the kernel.
@@ -444,16 +406,6 @@ impl LineBuffer {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_last_error_of_a_log_explains_an_exit() {
-        let error_in = |log: &str| last_error(&log.lines().map(str::to_owned).collect());
-        let rust = "thread 'main' panicked at a.rs:1:2:\nno page\nnote: run with RUST_BACKTRACE";
-        assert_eq!(error_in(rust).unwrap(), "thread 'main' panicked at a.rs:1:2: no page");
-        let python = "an earlier error\nTraceback:\n  line 3\nKeyError: 'missing'";
-        assert_eq!(error_in(python).unwrap(), "KeyError: 'missing'");
-        assert_eq!(error_in("ready"), None);
-    }
 
     #[test]
     fn a_line_may_arrive_in_pieces() {

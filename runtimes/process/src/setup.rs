@@ -17,7 +17,8 @@ use seedbed_sim::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::process::{Process, ProcessOptions, ProcessSpec, quote_line};
+use crate::process::{Process, ProcessOptions, ProcessSpec};
+use crate::quote_line;
 
 const SEED: u64 = 0;
 const HOST: NodeId = NodeId::host(0);

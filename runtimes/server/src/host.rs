@@ -278,9 +278,7 @@ impl ServerHost {
             if let (SocketKind::Tcp, Some(Client::Mapped(client))) = (kind, &mut self.client) {
                 client.overhear(&payload);
             }
-            let text =
-                decoders.as_mut().map(|decoders| decoders.describe(kind, &payload, |_| None));
-            Packet { payload, text }
+            Packet::new(kind, payload, decoders.as_deref_mut())
         });
         if let Some(Client::Mapped(client)) = &mut self.client {
             client.answer_overheard(ctx);

@@ -13,8 +13,10 @@
 //! log.rs         the patterns over log lines
 //! packet.rs      the messages between hosts
 //! clients/       the built-in clients, and client programs
+//! application/   the protocol `application`: the services of a whole application, without clients
 //! ```
 
+mod application;
 mod clients;
 mod host;
 mod log;
@@ -24,7 +26,12 @@ mod protocol;
 mod templates;
 mod validate;
 
+pub use application::{describe_application, is_test_command};
+
 /// The protocols of this package, for the registry.
 pub fn protocols() -> Vec<&'static dyn seedbed_common::AnyProtocol> {
-    vec![seedbed_common::entry::<host::ServerHost>()]
+    vec![
+        seedbed_common::entry::<host::ServerHost>(),
+        seedbed_common::entry::<application::ServiceHost>(),
+    ]
 }

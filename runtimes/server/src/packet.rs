@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use seedbed_describe::describe_raw;
+use seedbed_describe::{Decoders, describe_raw};
 use seedbed_sim::Message;
-use seedbed_sim::sockets::Payload;
+use seedbed_sim::sockets::{Payload, SocketKind};
 use serde::{Deserialize, Serialize};
 
 /// A datagram, or the bytes of one write to a connection.
@@ -15,6 +15,18 @@ pub(crate) struct Packet {
     /// The description. Only a traced run has it, so the digest omits it.
     #[serde(skip)]
     pub(crate) text: Option<String>,
+}
+
+impl Packet {
+    /// Only a traced run passes its `decoders`.
+    pub(crate) fn new(
+        kind: SocketKind,
+        payload: Payload,
+        decoders: Option<&mut Decoders>,
+    ) -> Packet {
+        let text = decoders.map(|decoders| decoders.describe(kind, &payload, |_| None));
+        Packet { payload, text }
+    }
 }
 
 impl Message for Packet {

@@ -15,6 +15,9 @@ use super::units::{Nanos, Size};
 pub struct End {
     /// The time at which all faults end. No fault fires after it.
     pub heal_at: Option<Nanos>,
+    /// A milestone that ends all faults before `heal_at`. A fault that has not fired by then
+    /// makes the run vacuous.
+    pub heal_when: Option<String>,
     /// How long the run continues after `heal_at`. Must be at least the protocol's liveness
     /// bound. The run continues further while clients are slow to finish.
     pub settle: Option<Nanos>,

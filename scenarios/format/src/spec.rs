@@ -105,6 +105,9 @@ pub struct Scenario {
     /// The faults to inject.
     #[serde(default, skip_serializing_if = "is_default")]
     pub faults: Vec<Fault>,
+    /// A milestone before which no entry of `faults` fires. Their times and `end.heal_at` then
+    /// count from that milestone, and not from the start of the run.
+    pub faults_after: Option<String>,
     /// The stages of a search over schedules. The search starts when the hosts have booted. A
     /// `script` or an `end` continues the run afterwards, in simulated time.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -90,6 +90,11 @@ impl<'a> CrashPoints<'a> {
                         do not expect another crash"
                 .to_owned());
         }
+        let heals_early = scenario.end.as_ref().is_some_and(|end| end.heal_when.is_some());
+        if scenario.faults_after.is_some() || heals_early {
+            return Err("crash points need fixed times: remove `faults_after` and `end.heal_when`"
+                .to_owned());
+        }
         let Some(heal_at) = heal_at.filter(|heal_at| heal_at.0 > 0) else {
             return Err("crash points need a scenario with `heal_at` after 0s".to_owned());
         };

@@ -40,7 +40,8 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
     let mut possible: VecSet<&String> =
         schema["properties"].as_object().expect("an object").keys().collect();
     // A search excludes faults and workloads. The tests of templates cover the other fields.
-    let absent = ["search", "generate", "generate_without", "known", "optional_workloads"];
+    let absent =
+        ["search", "generate", "generate_without", "known", "optional_workloads", "faults_after"];
     possible.retain(|key| !absent.contains(&key.as_str()));
     assert_eq!(written, possible);
     let scenario = load_sample(&[]).scenario;

@@ -89,6 +89,8 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.extends", "the `format` tests cover it"),
     ("Scenario.generate", "`tests/run/templates.rs` covers it"),
     ("Scenario.generate_without", "it needs `generate`"),
+    ("Scenario.faults_after", "`tests/run/ends.rs` covers it"),
+    ("End.heal_when", "`tests/run/ends.rs` covers it"),
     ("Scenario.optional_workloads", "`tests/run/evidence.rs` covers it"),
     ("Scenario.actions", "the tests of the playground cover it"),
     ("Scenario.known", "the tests of the command line cover it"),

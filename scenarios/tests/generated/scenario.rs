@@ -30,7 +30,7 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 14] = [
+const FIXED: [&str; 15] = [
     "$schema",
     "$comment",
     "actions",
@@ -39,6 +39,7 @@ const FIXED: [&str; 14] = [
     "generate_without",
     "known",
     "optional_workloads",
+    "faults_after",
     "format_version",
     "name",
     "about",

@@ -1,5 +1,6 @@
 //! How runs end (heal and settle, milestones, limits, violations) and which checks then apply.
 
+use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::{Value, json};
 
@@ -147,4 +148,28 @@ fn host_numbers_may_have_gaps() {
     assert_eq!((record.verdict, record.faults["crash"]), (Verdict::Pass, 1));
     // Three hosts with two peers each send 6 ticks every 10 ms for 4 s.
     assert!((2350..=2400).contains(&record.messages.by_kind["tick"]));
+}
+
+#[test]
+fn faults_and_the_heal_can_count_from_a_milestone() {
+    let random = json!({ "from": "0s", "until": "1ms", "kinds": ["pause"], "times": [1, 1],
+        "for": ["1ms", "1ms"] });
+    let scenario = json!({ "faults_after": "heard", "faults": [{ "random": random }],
+        "end": { "heal_at": "1s", "settle": "2s" } });
+    let output = plan(scenario).run(1, &RunOptions::default());
+    assert_eq!(output.record.verdict, Verdict::Pass);
+    assert_eq!(output.record.virtual_time_ns, output.record.milestones["heard"] + 3_000_000_000);
+    let at = output.decisions[0].placed[0]["pause"]["at"].as_str().unwrap();
+    assert!(Nanos::parse(at).unwrap() <= Nanos::from_millis(1), "{at} must count from `heard`");
+
+    let record =
+        run(json!({ "faults_after": "never", "end": { "when": "heard", "at_most": "1s" } }));
+    assert_eq!((record.verdict, record.property.as_deref()), (Verdict::Unknown, Some("never")));
+}
+
+#[test]
+fn a_fault_after_an_early_heal_makes_the_run_vacuous() {
+    let record = run(json!({ "faults": [{ "pause": { "at": "500ms", "select": "n1" } }],
+        "end": { "heal_at": "1s", "heal_when": "heard", "settle": "2s" } }));
+    assert_eq!((record.verdict, record.virtual_time_ns), (Verdict::Vacuous, 2_011_000_000));
 }

@@ -37,6 +37,16 @@ impl Kernel {
         }
     }
 
+    pub(super) fn announce_heal(&mut self) {
+        self.core.shared.has_healed = true;
+        if self.core.shared.orchestrator.get().is_some() {
+            for host in self.current_members() {
+                let incarnation = self.incarnation(host);
+                self.schedule_peer_wake(&HostedEvent::Wake { host, incarnation });
+            }
+        }
+    }
+
     pub(super) fn on_peer_wake(&mut self, slot: u32, id: NodeId, incarnation: u32) {
         let host = &self.core.hosts[id.index()];
         if !self.is_current_incarnation(id, incarnation) {

@@ -496,6 +496,7 @@ impl Kernel {
         // Buggify injects faults, so it ends with them. Otherwise it could prevent all progress.
         self.core.shared.buggify = Buggify::OFF;
         self.core.healed_at = Some(self.core.now);
+        self.announce_heal();
         self.end_socket_backoffs();
         self.release_timers();
         let now_up = self.core.up;

@@ -9,11 +9,15 @@ use crate::node::context::Context;
 use crate::node::effects::RawEffect;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
+use crate::util::rng::{Purpose, Rng};
 
 /// The property that a host which has been ready is ready again after the heal.
 pub const RECOVERS: &str = "recovers";
 /// The milestone that all hosted clients have returned, and the invariant that a run reaches it.
 pub const CLIENTS_DONE: &str = "clients-done";
+/// If a protocol has this milestone, a healed run goes on until it is reached. The protocol must
+/// limit that time itself.
+pub const TEST_COMPLETE: &str = "test-complete";
 
 /// The start-up of a host's program. See [`Context::startup`].
 #[derive(Clone, Debug, Default)]
@@ -71,6 +75,29 @@ impl<N: Node> Context<'_, N> {
     /// a running host has a [problem](Startup::problem).
     pub fn startup(&mut self) -> &mut Startup {
         self.machine.startup_mut()
+    }
+}
+
+/// Methods for a runtime that models an orchestrator, which no fault can reach.
+impl<N: Node> Context<'_, N> {
+    /// The orchestrator, which all hosts and boots share. The first call of a run creates it. From
+    /// then on, the heal fires the [`Node::WAKE_TIMER`] of each host.
+    ///
+    /// Panics if the calls of one run name different types.
+    pub fn orchestrator<T: 'static>(&self, create: impl FnOnce(Rng) -> T) -> Rc<T> {
+        let rng = self.shared.first_streams.open_named(Purpose::Fault, u64::MAX, "orchestrator");
+        let shared = self.shared.orchestrator.get_or_init(|| Rc::new(create(rng)));
+        shared.clone().downcast().expect("a run has one type of orchestrator")
+    }
+
+    /// Whether any fault has been injected in this run.
+    pub fn has_had_faults(&self) -> bool {
+        !self.shared.disturbed.is_empty()
+    }
+
+    /// Whether the final heal has happened.
+    pub fn has_healed(&self) -> bool {
+        self.shared.has_healed
     }
 }
 

@@ -1,5 +1,8 @@
 //! State that all hosts of a run share: read by handlers, changed only between steps.
 
+use std::any::Any;
+use std::cell::OnceCell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use crate::node::logs::LogBridges;
@@ -45,6 +48,9 @@ pub(crate) struct Shared {
     pub(crate) may_have_invalid_ids: bool,
     /// Whether a fault has affected each host, by index. Empty until the first fault.
     pub(crate) disturbed: Vec<bool>,
+    pub(crate) has_healed: bool,
+    /// See [`crate::Context::orchestrator`].
+    pub(crate) orchestrator: OnceCell<Rc<dyn Any>>,
     /// The zone of each host by index. Hosts without an entry have no zone.
     pub(crate) zones: Vec<Option<u16>>,
     /// Whether a tracer reads notes. If not, handlers skip formatting them.

@@ -129,7 +129,8 @@ struct ListedProtocol {
 fn list_protocols(shell: &Shell, seedbed: &Path) -> Result<Vec<String>> {
     let list: ProtocolList = expect_json(cmd!(shell, "{seedbed} list protocols"), Exit::Success)?;
     let mut names: Vec<String> = list.protocols.into_iter().map(|entry| entry.name).collect();
-    names.retain(|name| name != "maelstrom" && name != "server" && !name.ends_with("-lab-program"));
+    let with_programs = ["application", "maelstrom", "server"];
+    names.retain(|name| !with_programs.contains(&name.as_str()) && !name.ends_with("-lab-program"));
     ensure!(!names.is_empty(), "the program lists no protocol");
     Ok(names)
 }

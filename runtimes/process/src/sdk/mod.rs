@@ -11,7 +11,8 @@ use seedbed_sim::{Context, LogLevel, Node};
 use serde::de::IgnoredAny;
 
 use self::records::SdkRecord;
-use crate::process::{LINE_BYTES_MAX, quote_line};
+use crate::process::LINE_BYTES_MAX;
+use crate::quote_line;
 use crate::wire::{SDK_FILE, SDK_FILE_VARIABLE, SDK_FOLDER, SdkWrite, StepOutput};
 
 /// Programs without an SDK append to `sdk.jsonl` in the folder that this variable names.

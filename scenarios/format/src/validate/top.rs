@@ -34,6 +34,9 @@ pub(super) fn check(root: &Cursor<'_>) {
         }
         None => {}
     }
+    if let Some(name) = &scenario.faults_after {
+        root.key("faults_after").require(NameKind::Milestone, name);
+    }
     check_reseeds(&root.key("reseeds"));
     root.key("seeds").error_if(scenario.seeds == 0, "`seeds` must be at least 1");
 }
@@ -43,6 +46,7 @@ fn check_reseeds(at: &Cursor<'_>) {
         EndShape::Heal { at, settle } => Nanos(at.0.saturating_add(settle.0)),
         EndShape::Milestone { at_most, .. } => at_most,
     });
+    let over = over.filter(|_| at.scenario.faults_after.is_none());
     for (reseed, at) in at.each(&at.scenario.reseeds) {
         if let Some(over) = over.filter(|over| reseed.at >= *over) {
             let message =
@@ -196,6 +200,11 @@ fn check_end(end: &End, at: &Cursor<'_>) {
     let waits = end.when.is_some() || end.at_most.is_some();
     if end.core_only {
         check_core(waits, &at.key("core_only"));
+    }
+    if let Some(name) = &end.heal_when {
+        let at = at.key("heal_when");
+        at.require(NameKind::Milestone, name);
+        at.error_if(!heals, "`heal_when` requires `heal_at`");
     }
     if heals && waits {
         at.error("`heal_at` and `settle` cannot be combined with `when` and `at_most`");

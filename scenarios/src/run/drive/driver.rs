@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, VecMap, Violation};
+use seedbed_sim::{
+    Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, TEST_COMPLETE, VecMap, Violation,
+};
 
 use super::backlogs::BacklogTracker;
 use super::qualities::Leadership;
@@ -14,6 +16,8 @@ use crate::run::{Reason, RunOptions, Warning};
 
 /// A run that waits for a milestone continues for this long, then for twice as long, and so on.
 pub(super) const FIRST_EXTENSION: Duration = Duration::from_millis(100);
+/// A run waits this long for a milestone that has no deadline. It is then unknown.
+const MILESTONE_PATIENCE: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The reason why a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +32,8 @@ pub(crate) enum RunEnd {
     NeverReady(String),
     /// A hosted client has not returned, in a run that has not healed. The text says what to do.
     ClientsBlocked(String),
+    /// The run has not reached this milestone, without which it tests nothing.
+    Unreached(String),
     /// A property was violated.
     Violation,
     /// It has reached a limit.
@@ -66,6 +72,10 @@ pub(crate) struct Driver<'a> {
     /// The watch id and the name of the milestone that ends the run.
     end_watch: Option<(u64, String)>,
     end_reached: bool,
+    /// The same for `faults_after`, until the run reaches it.
+    faults_watch: Option<(u64, String)>,
+    /// The same for `end.heal_when`.
+    heal_watch: Option<(u64, String)>,
     /// While this is set, reaching the end milestone does not end the run.
     pub(crate) in_script: bool,
 }
@@ -97,30 +107,65 @@ impl<'a> Driver<'a> {
             milestone_checks: Vec::new(),
             end_watch: None,
             end_reached: false,
+            faults_watch: None,
+            heal_watch: None,
             in_script: !scenario.script.is_empty(),
         }
     }
 
     /// Schedules faults, reseeds and deadlines.
     pub(crate) fn start(&mut self) {
-        self.injector.start(self.scenario, self.world);
-        match self.scenario.end.as_ref().map(|end| end.shape()) {
-            Some(EndShape::Heal { at, settle }) => {
-                self.end_at = SimTime::from_nanos(at.0.saturating_add(settle.0));
+        let scenario = self.scenario;
+        match &scenario.faults_after {
+            Some(name) => {
+                self.faults_watch = self.watch_milestone(name);
+                self.end_at = self.world.now().saturating_add(MILESTONE_PATIENCE);
             }
-            Some(EndShape::Milestone { name, at_most }) => {
-                self.remind(SimTime::from_nanos(at_most.0), Reminder::EndMilestone);
-                if let Some(index) = self.world.milestone_index(name) {
-                    let watch = self.world.watch(Condition::Milestone(index));
-                    self.end_watch = Some((watch, name.to_owned()));
-                }
-            }
-            None => {}
+            None => self.start_faults(),
+        }
+        let shape = scenario.end.as_ref().map(|end| end.shape());
+        if let Some(EndShape::Milestone { name, at_most }) = shape {
+            self.remind(SimTime::from_nanos(at_most.0), Reminder::EndMilestone);
+            self.end_watch = self.watch_milestone(name);
         }
         for reseed in &self.scenario.reseeds {
             self.remind(SimTime::from_nanos(reseed.at.0), Reminder::Reseed(u64::from(reseed.seed)));
         }
         self.remind_of_milestones(Since::Start);
+    }
+
+    fn watch_milestone(&mut self, name: &str) -> Option<(u64, String)> {
+        let index = self.world.milestone_index(name)?;
+        Some((self.world.watch(Condition::Milestone(index)), name.to_owned()))
+    }
+
+    fn start_faults(&mut self) {
+        self.injector.start(self.scenario, self.world);
+        self.end_after_settling();
+        if let Some(name) = self.scenario.end.as_ref().and_then(|end| end.heal_when.as_ref()) {
+            self.heal_watch = self.watch_milestone(name);
+        }
+    }
+
+    fn end_after_settling(&mut self) {
+        let settle = self.scenario.end.as_ref().and_then(|end| end.settle).unwrap_or_default();
+        let heal_at = self.injector.heal_at.unwrap_or(SimTime::MAX);
+        self.end_at = heal_at.saturating_add(settle.duration());
+    }
+
+    fn on_condition(&mut self, watch: u64) {
+        if self.end_watch.as_ref().is_some_and(|(known, _)| *known == watch) {
+            self.end_reached = true;
+        } else if self.faults_watch.take_if(|(known, _)| *known == watch).is_some() {
+            self.start_faults();
+        } else if let Some((_, name)) = self.heal_watch.take_if(|(known, _)| *known == watch) {
+            if !self.injector.healed {
+                self.injector.heal_early(&name, self.world);
+                self.end_after_settling();
+            }
+        } else {
+            self.injector.on_condition(watch, self.world);
+        }
     }
 
     pub(super) fn remind(&mut self, at: SimTime, due: Reminder) {
@@ -172,10 +217,7 @@ impl<'a> Driver<'a> {
                     self.look_at_leader()?;
                     self.on_due(due)?;
                 }
-                Stop::Condition(watch) => match &self.end_watch {
-                    Some((known, _)) if *known == watch => self.end_reached = true,
-                    Some(_) | None => self.injector.on_condition(watch, self.world),
-                },
+                Stop::Condition(watch) => self.on_condition(watch),
                 Stop::TookEffect(hold) => self.injector.on_struck(hold, self.world),
                 Stop::Command => self.injector.on_command(self.world),
                 Stop::Violation => {
@@ -267,6 +309,10 @@ impl<'a> Driver<'a> {
         if self.scenario.end.is_some() {
             self.run_to_end()?;
         }
+        if let Some((_, name)) = self.faults_watch.take() {
+            return Err(RunEnd::Unreached(name));
+        }
+        self.await_test()?;
         // A milestone check may be due after the end. Without this, it could never fail.
         self.milestone_checks.sort_by_key(|(deadline, _)| *deadline);
         for (deadline, check) in self.milestone_checks.clone() {
@@ -277,6 +323,18 @@ impl<'a> Driver<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Extends the run of a protocol that decides by itself when its test is complete.
+    fn await_test(&mut self) -> Result<(), RunEnd> {
+        let Some(watch) = self.watch_milestone(TEST_COMPLETE) else { return Ok(()) };
+        self.end_reached = false;
+        if self.injector.healed {
+            self.end_watch = Some(watch);
+            self.end_at = self.world.now().saturating_add(MILESTONE_PATIENCE);
+            self.run_to_end()?;
+        }
+        if self.end_reached { Ok(()) } else { Err(RunEnd::Unreached(TEST_COMPLETE.to_owned())) }
     }
 
     /// Continues a run that has ended, at least until this time.

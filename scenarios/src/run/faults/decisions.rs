@@ -38,8 +38,9 @@ impl FaultInjector {
         };
         let is_partial = firing.kind == FaultKind::PartialPartition;
         let kind = if is_partial { FaultKind::Partition } else { firing.kind };
+        let at = self.offset_of(world.now());
         let placed = bodies.into_iter().map(|mut body| {
-            body["at"] = json!(Nanos(world.now().nanos()));
+            body["at"] = json!(at);
             if let Some(lasts) = firing.lasts {
                 body["for"] = json!(lasts);
             }

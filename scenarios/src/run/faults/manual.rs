@@ -102,7 +102,11 @@ pub fn can_postpone_heal(scenario: &Scenario, time: Nanos) -> bool {
     let is_random = scenario.faults.iter().any(|fault| fault.kind() == FaultKind::Random);
     let margin = if is_random { WRITE_TIMEOUT } else { Duration::ZERO };
     // Link priorities change at times between the start and the heal.
-    scenario.network.priorities.is_none() && time.duration() + margin < heal_at.duration()
+    let is_fixed = scenario.faults_after.is_none()
+        && scenario.end.as_ref().is_some_and(|end| end.heal_when.is_none());
+    is_fixed
+        && scenario.network.priorities.is_none()
+        && time.duration() + margin < heal_at.duration()
 }
 
 impl FaultInjector {

@@ -42,7 +42,7 @@ use super::setup::build::{RunSetup, duration};
 use super::setup::topology::Topology;
 use super::world::World;
 use crate::format::{
-    self, Contract, EndShape, Every, Fault, FaultKind, MilestoneCheck, Nanos, Placement, Scenario,
+    self, Contract, Every, Fault, FaultKind, MilestoneCheck, Nanos, Placement, Scenario,
     SequenceStep,
 };
 
@@ -160,7 +160,12 @@ pub(crate) struct FaultInjector {
     pub(crate) bound: VecMap<String, Vec<NodeId>>,
     pub(crate) manual: ActionLog,
     pub(crate) healed: bool,
+    /// `None` until [`FaultInjector::start`], and in a scenario without a heal.
     pub(crate) heal_at: Option<SimTime>,
+    /// The milestone that has brought the heal forward.
+    healed_by: Option<String>,
+    /// The time from which the scenario counts the times of its faults.
+    origin: SimTime,
     /// The limits of the contract. `None` if the scenario goes beyond the contract.
     tolerance: Option<Tolerance>,
     /// Whether more crashes than the contract allows can do lasting harm.
@@ -174,10 +179,6 @@ pub(crate) struct FaultInjector {
 impl FaultInjector {
     pub(crate) fn new(scenario: &Scenario, seed: u64, built: &RunSetup) -> FaultInjector {
         let (streams, topology) = (Streams::new(seed), built.topology.clone());
-        let heal_at = scenario.end.as_ref().and_then(|end| match end.shape() {
-            EndShape::Heal { at, .. } => Some(SimTime::from_nanos(at.0)),
-            EndShape::Milestone { .. } => None,
-        });
         let tolerance = built.params.tolerance(topology.members.len());
         let mut swarm_off = VecSet::new();
         if scenario.swarm {
@@ -196,7 +197,6 @@ impl FaultInjector {
             streams,
             topology,
             swarm_off,
-            heal_at,
             tolerance: Some(tolerance).filter(|_| scenario.contract == Contract::Within),
             are_crashes_unsafe: !built
                 .params
@@ -210,6 +210,10 @@ impl FaultInjector {
     /// Schedules all faults. The heal is scheduled first, so that it precedes faults at the same
     /// time.
     pub(crate) fn start(&mut self, scenario: &Scenario, world: &mut World) {
+        if scenario.faults_after.is_some() {
+            self.origin = world.now();
+        }
+        self.heal_at = scenario.end.as_ref().and_then(|end| end.heal_at).map(|at| self.time_of(at));
         if let Some(at) = self.heal_at {
             self.schedule(world, at, Action::Heal);
         }
@@ -224,6 +228,24 @@ impl FaultInjector {
         }
     }
 
+    /// Brings the final heal forward to now.
+    pub(crate) fn heal_early(&mut self, milestone: &str, world: &mut World) {
+        self.agenda.retain(|_, action| !matches!(action, Action::Heal));
+        self.heal_at = Some(world.now());
+        self.healed_by = Some(milestone.to_owned());
+        self.schedule(world, world.now(), Action::Heal);
+    }
+
+    /// Converts a time of the scenario's faults into a time of the run.
+    fn time_of(&self, offset: Nanos) -> SimTime {
+        self.origin.saturating_add(offset.duration())
+    }
+
+    /// The inverse of [`FaultInjector::time_of`].
+    fn offset_of(&self, time: SimTime) -> Nanos {
+        Nanos(time.nanos() - self.origin.nanos())
+    }
+
     fn place(&mut self, fault_id: usize, fault: &Fault, world: &mut World) {
         if let Fault::Random(random) = fault {
             return self.draw_random(fault_id, random, world);
@@ -231,7 +253,7 @@ impl FaultInjector {
         let placement = fault.common().map_or(Placement::Inline, |common| common.placement());
         match placement {
             Placement::Inline => self.fire_at(fault_id, world.now(), world),
-            Placement::At(at) => self.fire_at(fault_id, SimTime::from_nanos(at.0), world),
+            Placement::At(at) => self.fire_at(fault_id, self.time_of(at), world),
             Placement::When { condition, after } => {
                 self.faults[fault_id].awaits_condition = true;
                 if let Some(condition) = condition_in(&condition, world) {
@@ -241,7 +263,7 @@ impl FaultInjector {
             Placement::Every(every) => {
                 let first = every.from.unwrap_or(every.period);
                 let action = Action::Repeat { fault_id, every, fired: 0 };
-                self.schedule(world, SimTime::from_nanos(first.0), action);
+                self.schedule(world, self.time_of(first), action);
             }
         }
     }
@@ -321,7 +343,7 @@ impl FaultInjector {
 
     fn repeat(&mut self, fault_id: usize, every: Every, fired: u64, world: &mut World) {
         let now = world.now();
-        let over = every.until.is_some_and(|until| now >= SimTime::from_nanos(until.0))
+        let over = every.until.is_some_and(|until| now >= self.time_of(until))
             || every.times.is_some_and(|times| fired >= times);
         if over {
             return;

@@ -94,10 +94,23 @@ impl FaultInjector {
         first
     }
 
+    /// Explains a required fault that `end.heal_when` has prevented.
+    fn why_too_late(&self, fault: &FaultState) -> Option<String> {
+        let milestone = self.healed_by.as_ref()?;
+        if fault.reached > 0 || fault.optional || fault.switched_off || fault.source.in_script {
+            return None;
+        }
+        let window = self.offset_of(self.heal_at?).approximate();
+        Some(format!(
+            "never fired, because `{milestone}` ended the faults after {window}: let the faults \
+             begin sooner, or the test last longer"
+        ))
+    }
+
     /// Finds the first required fault that never took effect. The property is its path.
     pub(crate) fn vacuous(&self) -> Option<Reason> {
         let idle_fault = self.faults.iter().find_map(|fault| {
-            let why = fault.vacuous()?;
+            let why = self.why_too_late(fault).or_else(|| fault.vacuous().map(str::to_owned))?;
             Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
         });
         idle_fault.or_else(|| self.manual.first_idle.clone())

@@ -5,12 +5,12 @@
 //! a longer delay. At each change point, all links get new priorities.
 
 use seedbed_sim::rng::Purpose;
-use seedbed_sim::{Distribution, Fault, Links, Shaping, SimTime};
+use seedbed_sim::{Distribution, Fault, Links, Shaping};
 
 use super::holds::Hold;
 use super::settings::describe_delay;
 use super::{Action, FaultInjector};
-use crate::format::FaultKind;
+use crate::format::{FaultKind, Nanos};
 use crate::run::world::World;
 
 /// The name of the random streams.
@@ -25,11 +25,11 @@ const LAST_MIN_NS: u64 = 10_000_000;
 impl FaultInjector {
     /// Schedules one assignment at the start, and `times` more before the heal.
     pub(super) fn schedule_priorities(&mut self, times: u32, world: &mut World) {
-        let until = self.heal_at.map_or(0, SimTime::nanos).max(1);
+        let until = self.heal_at.map_or(0, |at| self.offset_of(at).0).max(1);
         let mut rng = self.streams.open_named(Purpose::Fault, u64::MAX, STREAM);
-        self.schedule(world, SimTime::ZERO, Action::Prioritize(0));
+        self.schedule(world, self.origin, Action::Prioritize(0));
         for number in 1..=times {
-            self.schedule(world, SimTime::from_nanos(rng.below(until)), Action::Prioritize(number));
+            self.schedule(world, self.time_of(Nanos(rng.below(until))), Action::Prioritize(number));
         }
     }
 

@@ -78,14 +78,14 @@ impl FaultInjector {
             if random.only.as_ref().is_none_or(|only| only.contains(&number)) {
                 let rng = self.stream_of_draw(fault_id, position);
                 self.draws.push(Draw { fault_id, number, kind, lasts, rng });
-                let at = Nanos(world.now().nanos() + offset as u64);
+                let at = Nanos(self.offset_of(world.now()).0 + offset as u64);
                 self.schedule_draw(self.draws.len() - 1, at, world);
             }
         }
     }
 
     fn schedule_draw(&mut self, draw: usize, at: Nanos, world: &mut World) {
-        let at = SimTime::from_nanos(at.0).max(world.now());
+        let at = self.time_of(at).max(world.now());
         self.schedule(world, at, Action::Draw { draw, deadline: at + SELECTOR_TIMEOUT });
     }
 
@@ -130,7 +130,7 @@ impl FaultInjector {
             unreachable!("only `random` draws faults")
         };
         let mut rng = self.stream_of_draw(fault_id, u64::from(number));
-        let earliest = Nanos(random.from.0.max(world.now().nanos()));
+        let earliest = random.from.max(self.offset_of(world.now()));
         let (at, kind, lasts) = draw_one(&mut rng, &random, &self.kinds_left(&random), earliest);
         self.draws[draw] = Draw { fault_id, number, kind, lasts, rng };
         self.schedule_draw(draw, at, world);
@@ -147,7 +147,7 @@ impl FaultInjector {
         // that period ends after `until`. The first fault never waits, so at least one fires.
         let quiet_until = self.faults[fault_id].quiet_until;
         if world.now() < quiet_until {
-            if quiet_until < SimTime::from_nanos(random.until.0) {
+            if quiet_until < self.time_of(random.until) {
                 self.schedule(
                     world,
                     quiet_until,

@@ -46,6 +46,7 @@ pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusi
             | RunEnd::ScriptLimit(_)
             | RunEnd::Early
             | RunEnd::NeverReady(_)
+            | RunEnd::Unreached(_)
             | RunEnd::ClientsBlocked(_)
     );
     let mut results = Vec::new();
@@ -126,6 +127,9 @@ fn why_incomplete(run: &FinishedRun<'_>) -> Option<Reason> {
         RunEnd::Early => Reason::new("until", format!("the run was stopped at {time}")),
         RunEnd::InScript(at) => {
             Reason::new("script", format!("the run ended at {time}, when the script was at {at}"))
+        }
+        RunEnd::Unreached(name) => {
+            Reason::new(name, format!("the run ended at {time}, before the milestone `{name}`"))
         }
         RunEnd::NeverReady(why) => Reason::new("never-ready", why.clone()),
         RunEnd::ClientsBlocked(why) => Reason::new(CLIENTS_DONE, why.clone()),

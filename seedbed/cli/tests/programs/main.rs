@@ -2,6 +2,7 @@
 //! `cargo test --test programs -- --include-ignored` runs them, and so does CI.
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
 
+mod applications;
 mod assertions;
 #[path = "../command/mod.rs"]
 mod command;

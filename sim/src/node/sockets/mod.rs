@@ -328,6 +328,20 @@ impl Sockets {
         self.remove(id, Action::Close(id));
     }
 
+    /// Closes all sockets, as the end of their process does.
+    pub fn close_all(&mut self) {
+        while let Some(&id) = self.sockets.keys().next() {
+            self.close(id);
+        }
+    }
+
+    /// Whether a TCP socket listens for connections from other hosts.
+    pub fn accepts_remote_connections(&self) -> bool {
+        self.sockets.values().any(|socket| {
+            matches!(socket.state, SocketState::Listening(_)) && !socket.local.ip().is_loopback()
+        })
+    }
+
     /// Closes a socket and resets its peer, like `close` with a zero `SO_LINGER`.
     pub fn abort(&mut self, id: SocketId) {
         self.remove(id, Action::Abort(id));

@@ -1,0 +1,45 @@
+//! The sentences that say what a pass has checked.
+
+use seedbed_common::words::list;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::params::ApplicationParams;
+
+/// Says what a passing run of `application` has checked, in one sentence for each kind of service.
+/// The result is empty if `params` is invalid.
+pub fn describe_application(params: &Value) -> Vec<String> {
+    let Ok(params) = ApplicationParams::deserialize(params) else { return Vec::new() };
+    let [mut drivers, mut jobs, mut checked, mut unchecked, mut testers] =
+        [const { Vec::new() }; 5];
+    for (name, service) in &params.services {
+        if service.driver {
+            drivers.push(name);
+            continue;
+        }
+        if params.is_job(name) {
+            jobs.push(name);
+            continue;
+        }
+        match service.healthcheck {
+            Some(_) => checked.push(name),
+            None => unchecked.push(name),
+        }
+        if !service.test_commands.is_empty() {
+            testers.push(name);
+        }
+    }
+    let groups = [
+        ("Each driver exited with 0", drivers, ""),
+        ("The test commands that each seed chose did not fail", testers, ""),
+        ("Each job exited with 0", jobs, ""),
+        ("Each health check passed again at the end", checked, ""),
+        (
+            "These services have no health check",
+            unchecked,
+            " Each only had to run and listen again, or to exit with 0 before any fault.",
+        ),
+    ];
+    let present = groups.into_iter().filter(|(_, names, _)| !names.is_empty());
+    present.map(|(claim, names, remark)| format!("{claim}: {}.{remark}", list(names))).collect()
+}
