@@ -79,9 +79,28 @@ pub enum RandomKind {
     Misdirect,
     /// The bandwidth of links is limited to a random rate.
     Bandwidth,
+    /// The lookups of one host, or of all, fail. Only for programs with sockets.
+    DnsErrors,
+    /// The lookups of one host, or of all, take up to 3.2 s. Only for programs with sockets.
+    DnsSlow,
+    /// The connections between two hosts are reset. Only for programs with sockets.
+    Reset,
+    /// A process is killed, and restarts with a new address. Only for programs with sockets.
+    NewAddress,
+    /// A partition cuts one TCP port on which a host listens. Only for programs with sockets.
+    PortPartition,
 }
 
 impl RandomKind {
+    /// The kinds that apply only to programs with sockets.
+    pub const FOR_SOCKETS: [RandomKind; 5] = [
+        RandomKind::DnsErrors,
+        RandomKind::DnsSlow,
+        RandomKind::Reset,
+        RandomKind::NewAddress,
+        RandomKind::PortPartition,
+    ];
+
     /// The name in scenario files.
     #[must_use]
     pub fn key(self) -> &'static str {

@@ -16,7 +16,7 @@ mod values;
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
-use seedbed_sim::sockets::{DatagramRole, Payload, SocketKind};
+use seedbed_sim::sockets::{DatagramRole, NAME_SERVER, Payload, SocketKind};
 
 use self::http2::Http2Decoder;
 use self::stream::StreamDecoder;
@@ -67,6 +67,8 @@ impl Decoders {
         }
         let new_decoder = || custom(payload).unwrap_or_else(|| detect(&payload.bytes));
         let described = match kind {
+            SocketKind::Udp if payload.destination == NAME_SERVER => Some("DNS query".to_owned()),
+            SocketKind::Udp if payload.source == NAME_SERVER => Some("DNS answer".to_owned()),
             SocketKind::Udp => new_decoder().describe(&payload.bytes),
             SocketKind::Tcp => {
                 let direction = (payload.source, payload.destination);

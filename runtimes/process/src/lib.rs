@@ -49,6 +49,7 @@ mod container;
 #[cfg(has_runtime)]
 mod linux;
 mod log_tail;
+mod name_server;
 mod process;
 mod sdk;
 mod setup;

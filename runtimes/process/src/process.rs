@@ -3,7 +3,6 @@
 mod commands;
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,12 +13,13 @@ use seedbed_linux::machine;
 use seedbed_linux::owners::FileOwners;
 use seedbed_linux::stalls::STALL_MAX;
 use seedbed_sim::sockets::{SocketId, Sockets};
-use seedbed_sim::{Context, DiskResult, LogLevel, Node, NodeId, Obstacle, SyncToken};
+use seedbed_sim::{Context, DiskResult, LogLevel, Node, Obstacle, SyncToken};
 
 pub use self::commands::CommandProgress;
 use self::commands::Commands;
 use crate::container::Container;
 use crate::log_tail::LogTail;
+use crate::name_server;
 use crate::platform::{SupervisorLink, describe_machine};
 use crate::sdk::{self, SdkReader};
 use crate::setup;
@@ -158,7 +158,7 @@ impl Process {
             tools: spec.tools.clone(),
             environment: environment.into_iter().collect(),
             host_name: ctx.host_name(),
-            hosts: sockets.map_or_else(Vec::new, |sockets| list_hosts(sockets, ctx.host_names())),
+            address: sockets.map(Sockets::own_address),
             has_disk: spec.has_disk,
             container: spec.container.clone(),
             logs_stdout: spec.logs_stdout,
@@ -236,6 +236,7 @@ impl Process {
         }
         if let Some(sockets) = &mut sockets {
             sockets.begin_step(ctx);
+            sockets.set_name_server(name_server::answer);
         }
         let input = StepInput {
             monotonic_ns: ctx.monotonic_clock().as_nanos() as u64,
@@ -333,20 +334,6 @@ impl Process {
 
 fn says_not_found(log: &str) -> bool {
     log.contains("not found") || log.contains("No such file")
-}
-
-fn list_hosts(sockets: &Sockets, names: &seedbed_sim::HostNames) -> Vec<(String, Ipv4Addr)> {
-    let mut entries = Vec::new();
-    for host in (0..).map(NodeId::host) {
-        let id = host.to_string();
-        let Some(address) = sockets.resolve(&id) else { break };
-        entries.extend(names.get(host).map(|name| (name.to_owned(), address)));
-        entries.extend(names.aliases(host).iter().map(|alias| (alias.clone(), address)));
-        if names.lookup(&id).is_empty() {
-            entries.push((id, address));
-        }
-    }
-    entries
 }
 
 /// Passes the time, the digest and the footprint of a step to the kernel.

@@ -38,8 +38,8 @@ pub(crate) struct Launch {
     /// The program's environment variables, by name.
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) host_name: String,
-    /// The names and addresses of all hosts. Empty if the program has no network.
-    pub(crate) hosts: Vec<(String, Ipv4Addr)>,
+    /// The host's address. `None` if the program has no network.
+    pub(crate) address: Option<Ipv4Addr>,
     /// Whether the working directory is the simulated disk.
     pub(crate) has_disk: bool,
     pub(crate) container: Option<Container>,

@@ -6,7 +6,7 @@ use seedbed_describe::Decoders;
 use seedbed_maelstrom::service::{KEEPS_RUNNING, Maelstrom, Misbehaviour};
 use seedbed_process::exits::{CHILD_INVARIANT, STOP_GRACE};
 use seedbed_process::{DATA_FOLDER, PROJECT_FOLDER, Process, ProcessSpec, quote_line};
-use seedbed_sim::sockets::{SocketKind, Sockets, address_of};
+use seedbed_sim::sockets::{SocketKind, Sockets};
 use seedbed_sim::{
     ASSERTIONS_INVARIANT, ConnectionEvent, ConnectionId, Context, DiskResult, FileSystem, Node,
     NodeId, Obstacle, Op, OpId, RECOVERS, SyncToken, TransportNeeds,
@@ -83,7 +83,7 @@ pub(crate) fn host_variables(ctx: &HostContext<'_>, params: &ServerParams) -> Va
         Variables::from_iter([
             ("host".to_owned(), json!(host.to_string())),
             ("number".to_owned(), json!(host.index() + 1)),
-            ("address".to_owned(), json!(address_of(host))),
+            ("address".to_owned(), json!(ctx.address_of(host))),
             ("role".to_owned(), json!(ctx.role_of(host))),
         ])
     };

@@ -40,6 +40,10 @@ impl Message for Packet {
         if destination.ip().is_loopback() || source.ip() == destination.ip() { 1 } else { 0 }
     }
 
+    fn socket_payload(&self) -> Option<&Payload> {
+        Some(&self.payload)
+    }
+
     fn refusal(&self) -> Option<Packet> {
         Some(Packet { payload: self.payload.refusal()?, text: None })
     }

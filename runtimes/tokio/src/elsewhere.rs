@@ -9,6 +9,7 @@ pub(crate) const ISOLATION: Isolation = |_| Err(IsolationError::Failed(REQUIREME
 
 pub(crate) mod node {
     use seedbed_sim::Context;
+    pub(crate) use seedbed_sim::sockets::address_of;
 
     use crate::Program;
     use crate::plumbing::Event;

@@ -6,7 +6,6 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use seedbed_sim::sockets::address_of;
 use seedbed_sim::{Answer, Context, Item, NodeId, Op, OpId, Ret};
 use tokio::sync::mpsc::UnboundedReceiver;
 
@@ -116,9 +115,10 @@ impl<P: Program> Host<P> {
         self.0.members.iter().filter(|(_, its)| its == role).map(|(host, _)| *host).collect()
     }
 
-    /// The address of a port on any host, for code that takes no names. `n1` is 10.0.0.1.
+    /// The current address of a port on any host, for code that takes no names. `n1` begins with
+    /// 10.0.0.1.
     pub fn address_of(&self, host: NodeId, port: u16) -> SocketAddr {
-        (address_of(host), port).into()
+        (platform::node::address_of(host), port).into()
     }
 
     /// The number of times this host has booted, starting at 1.

@@ -40,6 +40,10 @@ impl<P: Program> Message for Packet<P> {
         kind
     }
 
+    fn socket_payload(&self) -> Option<&Payload> {
+        Some(&self.payload)
+    }
+
     fn refusal(&self) -> Option<Packet<P>> {
         Some(Packet::new(self.payload.refusal()?, None))
     }

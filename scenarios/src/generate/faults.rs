@@ -19,7 +19,9 @@ const OPTIONAL: &str = "generated";
 
 /// Each kind of fault, with its chances in 12 to be part of a storm. Add a new kind at the end.
 /// Any change here changes the generated scenarios, and so their digests.
-const KINDS: [(RandomKind, u64); RandomKind::COUNT] = [
+///
+/// A scenario must ask for the kinds of sockets, because many setups assume fixed addresses.
+const KINDS: [(RandomKind, u64); RandomKind::COUNT - RandomKind::FOR_SOCKETS.len()] = [
     (RandomKind::Crash, 8),
     (RandomKind::Partition, 8),
     (RandomKind::Pause, 4),
@@ -182,6 +184,7 @@ fn may_crash_host(kind: RandomKind) -> bool {
     match kind {
         // A host usually crashes when its disk reports an error.
         K::Crash | K::DiskFull | K::ReadErrors | K::WriteErrors | K::FailedSync => true,
+        K::NewAddress => true,
         K::Pause
         | K::Slow
         | K::ClockStep
@@ -204,7 +207,11 @@ fn may_crash_host(kind: RandomKind) -> bool {
         | K::Delay
         | K::Corrupt
         | K::Misdirect
-        | K::Bandwidth => false,
+        | K::Bandwidth
+        | K::DnsErrors
+        | K::DnsSlow
+        | K::Reset
+        | K::PortPartition => false,
     }
 }
 

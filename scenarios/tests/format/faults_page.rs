@@ -71,6 +71,9 @@ fn title(area: Area) -> (&'static str, &'static str) {
         Area::Hosts => ("Host faults", "These faults stop, start or slow down hosts."),
         Area::Clocks => ("Clock faults", "These faults change the time that a host reads."),
         Area::Disks => ("Disk faults", "These faults affect reads, writes and stored data."),
+        Area::Sockets => {
+            ("Socket faults", "These faults need a program with [sockets](sockets.md#faults).")
+        }
         Area::Composite => ("Composite faults", "These faults combine other faults."),
     }
 }
@@ -86,7 +89,7 @@ impl Page<'_> {
              network, clocks and disks. `seedbed list faults` prints a summary, and `seedbed \
              list faults --about crash` describes one kind. [Another page](faults-and-bugs.md) \
              shows which faults find which planted bugs. A test runs every example on this page \
-             against Raft.",
+             against Raft, or against a program if it needs sockets.",
         );
         self.contents();
         for area in Area::ALL {

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::format::{
-    Fault, Latency, LoadedScenario, MemoryFiles, Nanos, Placement, Probability, Scenario, Selector,
-    Step, load, load_from, load_text, schema,
+    Area, Fault, Latency, LoadedScenario, MemoryFiles, Nanos, Placement, Probability, Scenario,
+    Selector, Step, load, load_from, load_text, schema,
 };
 use seedbed_sim::{VecMap, VecSet};
 use serde_json::Value;
@@ -46,7 +46,8 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
     assert_eq!(written, possible);
     let scenario = load_sample(&[]).scenario;
     let kinds: VecSet<&str> = scenario.faults.iter().map(Fault::key).collect();
-    assert_eq!(kinds, Fault::NAMES.iter().copied().collect());
+    let for_raft = Fault::MANUALS.iter().filter(|(_, manual)| manual.area != Area::Sockets);
+    assert_eq!(kinds, for_raft.map(|(name, _)| *name).collect());
     fn verbs<'a>(steps: &'a [Step], found: &mut VecSet<&'a str>) {
         for step in steps {
             found.insert(step.key());

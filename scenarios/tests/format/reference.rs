@@ -124,6 +124,7 @@ fn the_table_of_faults_and_bugs_has_every_row_and_column() {
     for kind in FaultKind::ALL {
         let is_exempt = kind.is_repair()
             || kind.is_composite()
+            || kind.needs_sockets()
             || matches!(kind, FaultKind::Priorities | FaultKind::Timer);
         assert!(is_exempt || columns.contains(&kind.key()), "no column for `{kind}`: {again}");
     }

@@ -19,7 +19,7 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use seedbed_scenarios::format::{Catalog, Errors, LoadedScenario, load_text, schema};
+use seedbed_scenarios::format::{Catalog, Errors, LoadedScenario, RandomKind, load_text, schema};
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::Value;
@@ -36,6 +36,25 @@ const EXTRA_SCENARIOS: u64 = 200;
 
 fn load(scenario: &Value, catalog: &Catalog) -> Result<LoadedScenario, Errors> {
     load_text(Path::new("generated.json"), &format!("{scenario:#}"), &[], catalog)
+}
+
+/// Raft has no sockets, so the tests of programs cover their faults and fields.
+fn schema_without_sockets() -> Value {
+    let mut schema = schema();
+    let definitions = schema["$defs"].as_object_mut().expect("an object");
+    for name in ["DnsErrors", "DnsSlow", "Reset", "RestartAddress"] {
+        definitions.remove(name);
+    }
+    let needs_sockets = |key: &Value| RandomKind::FOR_SOCKETS.iter().any(|kind| key == kind.key());
+    for definition in definitions.values_mut() {
+        if let Some(Value::Array(forms)) = definition.get_mut("oneOf") {
+            forms.retain(|form| !needs_sockets(form.get("const").unwrap_or(&form["required"][0])));
+        }
+        if let Some(Value::Object(fields)) = definition.get_mut("properties") {
+            fields.retain(|key, _| !["address", "ports"].contains(&key.as_str()));
+        }
+    }
+    schema
 }
 
 /// Runs a scenario twice, the second time with a full trace.
@@ -134,7 +153,7 @@ struct Batch {
 fn run_batch(numbers: impl Iterator<Item = u64>, mut wanted: coverage::Forms) -> Batch {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let catalog = registry.catalog();
-    let schema = schema();
+    let schema = schema_without_sockets();
     let names = Names::new(&catalog, "raft");
     let mut batch = Batch::default();
     let mut missing = coverage::leading_to(&schema, &wanted);
@@ -179,8 +198,8 @@ fn run_batch_in_parallel(numbers: Range<u64>, wanted: &coverage::Forms) -> Batch
 }
 
 #[test]
-fn generated_scenarios_complete_and_cover_the_schema() {
-    let mut uncovered = coverage::possible(&schema());
+fn generated_scenarios_complete_and_cover_the_schema_without_sockets() {
+    let mut uncovered = coverage::possible(&schema_without_sockets());
     uncovered.retain(|form| !is_exempt(form));
     let possible = uncovered.len();
     let Batch { outcomes, mut covered } = run_batch_in_parallel(0..SCENARIOS, &uncovered);
@@ -228,7 +247,7 @@ fn check_report(mistake: &Mistake, catalog: &Catalog) -> Result<(), String> {
 #[test]
 fn mistakes_are_reported_at_their_location() {
     let catalog = Registry::from_iter(seedbed_protocols::standard()).catalog();
-    let schema = schema();
+    let schema = schema_without_sockets();
     let names = Names::new(&catalog, "raft");
     let mut made: Tally<MistakeKind> = Tally::new();
     let mut wrong: Tally<MistakeKind> = Tally::new();

@@ -1,4 +1,5 @@
 //! Holds for every kind of fault, so a new kind is tested without an edit here.
+//! Raft has no sockets, so the tests of programs cover the kinds that need them.
 
 use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::load::Runner;
@@ -23,7 +24,7 @@ fn scenario_with(fault: &Value) -> Value {
 fn the_shrinker_can_make_each_random_fault_explicit() {
     let runner = runner();
     for kind in FaultKind::ALL {
-        let Some(random) = kind.as_random() else { continue };
+        let Some(random) = kind.as_random().filter(|_| !kind.needs_sockets()) else { continue };
         assert_eq!(random.key(), kind.key());
         let storm = json!({ "random": {
             "from": "1s", "until": "1500ms", "kinds": [random], "times": [4, 4],
@@ -48,7 +49,9 @@ fn each_kind_names_the_repairs_that_end_it() {
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
     for repair in [FaultKind::Heal, FaultKind::Restart, FaultKind::Unclog] {
         let mut ended = Vec::new();
-        for kind in FaultKind::ALL.iter().filter(|kind| kind.as_random().is_some()) {
+        for kind in
+            FaultKind::ALL.iter().filter(|kind| kind.as_random().is_some() && !kind.needs_sockets())
+        {
             let storm = json!({ "random": {
                 "from": "1s", "until": "1100ms", "kinds": [kind.key()], "times": [1, 1],
                 "for": ["800ms", "800ms"],

@@ -94,10 +94,14 @@ fn a_scenario_without_a_transport_gets_streams_and_can_set_their_timeouts() {
 
 #[test]
 fn a_scenario_cannot_contradict_the_protocol() {
+    let fault = |fault: Value| json!({ "faults": [fault] });
     let cases = [
         (json!({ "network": { "transport": "datagram" } }), "network.transport: `greeter` needs"),
         (json!({ "network": { "duplicate": "1%" } }), "network.duplicate: streams never"),
         (json!({ "search": [{}] }), "`greeter` needs them in order"),
+        (fault(json!({ "reset": { "at": "1s" } })), "`reset` needs sockets, but `greeter` has"),
+        (fault(json!({ "delay": { "at": "1s", "by": "1s", "ports": [80] } })), "`ports` needs"),
+        (fault(json!({ "crash": { "at": "1s", "select": "n1", "address": "new" } })), "`address`"),
     ];
     for (fields, expected) in cases {
         let Err(errors) = run(&fields) else { panic!("{fields} must be invalid") };

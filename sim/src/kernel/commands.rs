@@ -23,6 +23,7 @@ impl Kernel {
     /// member from now on.
     pub fn admit(&mut self, host: NodeId, name: &str) {
         self.core.shared.host_names.insert(host, name, &[]);
+        self.core.shared.address_book().borrow_mut().names = self.host_names().clone();
         let state = &mut self.core.hosts[host.index()];
         if !state.is_spare || self.joined.contains(&host) {
             return;

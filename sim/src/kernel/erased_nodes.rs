@@ -8,6 +8,7 @@ use std::any::Any;
 use crate::kernel::Core;
 use crate::kernel::blocking::DiskNotice;
 use crate::network::ConnectionId;
+use crate::network::PacketPorts;
 use crate::node::Answer;
 use crate::node::connections::ConnectionEvent;
 use crate::node::effects::{Inner, MessageInfo, RawEffect};
@@ -62,6 +63,8 @@ pub(crate) trait Nodes {
     fn decode(&mut self, bytes: &[u8]) -> Option<MessageInfo>;
     /// Stores the [`crate::Message::refusal`] of a payload.
     fn refusal(&mut self, payload: u32) -> Option<MessageInfo>;
+    /// The ports of a datagram, from [`crate::Message::socket_payload`].
+    fn ports(&self, payload: u32) -> PacketPorts;
     /// The payload as text, for traces.
     fn text(&self, payload: u32) -> String;
     /// The tag of a timer as text, for traces.

@@ -12,7 +12,10 @@ use crate::kernel::config::Cpu;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::crash_points::{CrashPoint, CrashTiming};
 use crate::kernel::trace::TraceEvent;
-use crate::network::{Capacity, LinkEffect, LinkFilter, Links, MessageRule, NodeSet, Shaping};
+use crate::network::{
+    Capacity, LinkEffect, LinkFilter, Links, MessageRule, NodeSet, PortFilter, Shaping,
+};
+use crate::node::address_book::DnsFault;
 use crate::util::codec;
 use crate::util::id::{HoldId, NodeId};
 
@@ -58,6 +61,10 @@ pub enum Fault {
     Leave(NodeId),
     /// A spare host boots, or a host that left comes back. There is no hold.
     Join(NodeId),
+    /// Directed links drop the packets of some ports.
+    CutPorts(Links, PortFilter),
+    /// A fault of the lookups that a host makes.
+    Dns(NodeId, DnsFault),
 }
 
 /// The hosts or links that a fault holds.
@@ -76,6 +83,9 @@ impl Fault {
             Fault::Clog(links) => FaultTarget::Links(links, LinkEffect::Clog),
             Fault::Shape(links, shaping) => FaultTarget::Links(links, LinkEffect::Shape(shaping)),
             Fault::CutKinds(links, kinds) => FaultTarget::Links(links, LinkEffect::CutKinds(kinds)),
+            Fault::CutPorts(links, filter) => {
+                FaultTarget::Links(links, LinkEffect::CutPorts(filter))
+            }
             Fault::Throttle(links, limit) => {
                 FaultTarget::Links(links, LinkEffect::Throttle(*limit))
             }
@@ -84,6 +94,7 @@ impl Fault {
             | Fault::Disk(host, _)
             | Fault::Slow(host, _)
             | Fault::Clock(host, _)
+            | Fault::Dns(host, _)
             | Fault::Wipe(host)
             | Fault::CrashAt(host, _)
             | Fault::Stop(host)
@@ -100,6 +111,7 @@ impl Fault {
             | Fault::Clog(links)
             | Fault::Shape(links, _)
             | Fault::CutKinds(links, _)
+            | Fault::CutPorts(links, _)
             | Fault::Throttle(links, _) => Some(links),
             _ => None,
         }
@@ -129,6 +141,8 @@ pub(super) mod tag {
     pub(in crate::kernel) const STOPPED: u64 = 40 << 56;
     pub(in crate::kernel) const PARAMS: u64 = 41 << 56;
     pub(in crate::kernel) const BLANK: u64 = 42 << 56;
+    pub(in crate::kernel) const RESET: u64 = 43 << 56;
+    pub(in crate::kernel) const ADDRESS: u64 = 44 << 56;
 }
 
 impl Core {
@@ -158,7 +172,7 @@ impl Kernel {
             self.core.network.list_if_small(links);
         }
         let takes_effect = match &fault {
-            Fault::Cut(links) | Fault::Clog(links) => !links.is_empty(),
+            Fault::Cut(links) | Fault::Clog(links) | Fault::CutPorts(links, _) => !links.is_empty(),
             Fault::CutKinds(links, kinds) => !links.is_empty() && !kinds.is_empty(),
             Fault::Shape(links, shaping) => self.core.would_shape(links, shaping),
             Fault::Throttle(links, capacity) => self.core.network.would_throttle(links, *capacity),
@@ -174,6 +188,7 @@ impl Kernel {
                 *cpu != Cpu::PLAIN && self.core.hosts.get(host.index()).is_some()
             }
             Fault::Clock(host, fault) => self.can_change_clock(*host, *fault),
+            Fault::Dns(host, _) => self.core.hosts.get(host.index()).is_some(),
             // A numbered point may lie in a boot that is still to come.
             Fault::CrashAt(host, CrashPoint { at: CrashTiming::Point(_), .. }) => {
                 self.core.hosts.get(host.index()).is_some()
@@ -203,10 +218,14 @@ impl Kernel {
             | Fault::Clog(_)
             | Fault::Shape(..)
             | Fault::CutKinds(..)
+            | Fault::CutPorts(..)
             | Fault::Throttle(..) => self.hold_links(hold, &fault),
             Fault::Message(rule) => self.core.network.add_rule(hold.0, rule),
             Fault::Slow(host, cpu) => self.begin_slow(host, hold, cpu),
             Fault::Clock(host, fault) => self.begin_clock_fault(host, hold, fault),
+            Fault::Dns(host, fault) => {
+                self.core.shared.address_book().borrow_mut().faults.insert((host, hold), fault);
+            }
             Fault::CrashAt(host, point) => self.arm(host, hold, point),
             Fault::Stop(host) | Fault::Leave(host) => self.continue_stopping(host),
             // These faults took effect when they were injected.
@@ -236,6 +255,7 @@ impl Kernel {
             | Fault::Clog(_)
             | Fault::Shape(..)
             | Fault::CutKinds(..)
+            | Fault::CutPorts(..)
             | Fault::Throttle(..) => self.free_links(hold, &fault, None),
             Fault::Message(_) => self.core.network.release(hold.0),
             Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => {
@@ -250,6 +270,9 @@ impl Kernel {
             Fault::Disk(host, _) => self.release_disk(host, hold.0),
             Fault::Slow(host, _) => self.end_slow(host, hold),
             Fault::Clock(host, _) => self.end_clock_fault(host, hold),
+            Fault::Dns(host, _) => {
+                self.core.shared.address_book().borrow_mut().faults.remove(&(host, hold));
+            }
             Fault::CrashAt(host, _) => self.disarm(host, hold),
             Fault::Leave(_) | Fault::Join(_) => unreachable!("these faults have no hold"),
         }
@@ -397,7 +420,7 @@ impl Kernel {
         let network = &mut self.core.network;
         let (mut cut, mut capacities) = (Vec::new(), Vec::new());
         match effect {
-            LinkEffect::Cut => cut = network.contacts.within(links),
+            LinkEffect::Cut | LinkEffect::CutPorts(_) => cut = network.contacts.within(links),
             LinkEffect::Throttle(_) => {
                 capacities = network.transmitter_capacities(network.contacts.within(links));
             }
@@ -419,7 +442,7 @@ impl Kernel {
         let capacities = network.transmitter_capacities(freed.clone());
         network.set_links(hold.0, effect, links, kept);
         match effect {
-            LinkEffect::Cut => {
+            LinkEffect::Cut | LinkEffect::CutPorts(_) => {
                 freed.retain(|&(from, to)| !network.is_cut(from, to));
                 for (from, to) in freed {
                     self.on_link_released(from, to);

@@ -4,7 +4,7 @@ use super::trace::MessageFate;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::messages::{InFlight, fate_of};
-use crate::network::{BusyPeriod, Capacity, Cargo, Delivery, Packet};
+use crate::network::{BusyPeriod, Capacity, Cargo, Delivery, Packet, PacketPorts};
 use crate::util::id::NodeId;
 
 impl Kernel {
@@ -18,7 +18,7 @@ impl Kernel {
         self.core.network.mean_latency_ns(from, to)
     }
 
-    /// Sends a message on a stream or on a link with limited bandwidth.
+    /// Sends a message on a stream, on a link with limited bandwidth, or through a port filter.
     #[inline(never)]
     pub(super) fn send_slow_path(&mut self, slot: u32) {
         let (from, to) = self.core.messages.get(slot).link();
@@ -31,9 +31,12 @@ impl Kernel {
 
     /// Sends a message as a datagram, on a link that may have limited bandwidth.
     pub(super) fn route_datagram(&mut self, slot: u32) {
-        let InFlight { from, to, kind, word, size, .. } = *self.core.messages.get(slot);
+        let message = *self.core.messages.get(slot);
+        let InFlight { from, to, kind, word, size, payload, .. } = message;
+        let needs_ports = self.core.network.filters_ports && !message.is_of_client();
+        let ports = if needs_ports { self.nodes.ports(payload) } else { PacketPorts::None };
         let now = self.core.now;
-        let mut route = self.core.network.route_bare((from, to), kind, word, now);
+        let mut route = self.core.network.route_bare((from, to), kind, ports, word, now);
         if let Delivery::Arrives(at) = route.fate
             && self.core.network.is_limited(from, to)
         {

@@ -182,12 +182,20 @@ impl Kernel {
 
     /// Starts a new incarnation with fresh memory and the existing disk.
     pub(super) fn boot(&mut self, id: NodeId) {
+        let address = self.renew_address_if_due(id);
         let host = &mut self.core.hosts[id.index()];
         host.has_power = true;
         host.machine.incarnation += 1;
         let incarnation = host.machine.incarnation;
         self.core.event(tag::BOOT | u64::from(id.number()), u64::from(incarnation));
         self.core.trace(Some(id), TraceEvent::Boot { incarnation }, &"");
+        if let Some(address) = address {
+            self.core.trace(
+                Some(id),
+                TraceEvent::Note,
+                &format_args!("has the new address {address}"),
+            );
+        }
         self.repeat_unseen_disk_errors(id);
         self.handle(id, |nodes, core| {
             nodes.boot(id, core);

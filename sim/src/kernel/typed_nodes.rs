@@ -15,6 +15,7 @@ use crate::kernel::milestone_tracker::MilestoneTracker;
 use crate::kernel::trace::{TraceEvent, format_truncated};
 use crate::kernel::{ClientMessage, Core};
 use crate::network::ConnectionId;
+use crate::network::PacketPorts;
 use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
 use crate::node::effects::{Effects, Inner, MessageInfo, RawEffect};
@@ -368,6 +369,14 @@ impl<N: Node> Nodes for TypedNodes<N> {
         let mut info = MessageInfo { payload, kind: 0, size: 0, digest: 0 };
         measure(&self.effects.payloads, &mut info);
         Some(info)
+    }
+
+    fn ports(&self, payload: u32) -> PacketPorts {
+        let datagram = self.effects.payloads.get(payload).socket_payload();
+        datagram.map_or(PacketPorts::None, |datagram| PacketPorts::Datagram {
+            source: datagram.source.port(),
+            destination: datagram.destination.port(),
+        })
     }
 
     fn refusal(&mut self, payload: u32) -> Option<MessageInfo> {

@@ -1,5 +1,7 @@
 //! The IP addresses of hosts: `n1` is 10.0.0.1, `n2` is 10.0.0.2, and `n256` is 10.0.1.0.
+//! A host that gets a new address takes the first one that no host has ever had.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
 
@@ -14,18 +16,51 @@ const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
 pub(crate) const EPHEMERAL_PORT_COUNT: u32 =
     (*EPHEMERAL_PORTS.end() - *EPHEMERAL_PORTS.start()) as u32 + 1;
 
-/// The IP address of a host.
+/// The IP address with which a host begins.
 pub fn address_of(host: NodeId) -> Ipv4Addr {
     Ipv4Addr::from_bits(FIRST_ADDRESS + host.index() as u32)
 }
 
-/// The host with this address, in a run of `hosts` hosts. Loopback addresses belong to `me`.
-pub(crate) fn host_at(address: Ipv4Addr, me: NodeId, hosts: usize) -> Option<NodeId> {
-    if address.is_loopback() {
-        return Some(me);
+/// The current address of each host.
+#[derive(Debug)]
+pub(crate) struct AddressTable {
+    hosts: usize,
+    /// The hosts that no longer have their first address.
+    changed: BTreeMap<NodeId, Ipv4Addr>,
+    /// The host that got each further address, in order.
+    recipients: Vec<NodeId>,
+}
+
+impl AddressTable {
+    pub(crate) fn new(hosts: usize) -> AddressTable {
+        AddressTable { hosts, changed: BTreeMap::new(), recipients: Vec::new() }
     }
-    let index = address.to_bits().checked_sub(FIRST_ADDRESS)?;
-    ((index as usize) < hosts).then(|| NodeId::host(index))
+
+    pub(crate) fn address_of(&self, host: NodeId) -> Ipv4Addr {
+        self.changed.get(&host).copied().unwrap_or_else(|| address_of(host))
+    }
+
+    /// The host with this address. Loopback addresses belong to `me`.
+    pub(crate) fn host_at(&self, address: Ipv4Addr, me: NodeId) -> Option<NodeId> {
+        if address.is_loopback() {
+            return Some(me);
+        }
+        let index = address.to_bits().checked_sub(FIRST_ADDRESS)?;
+        let host = match (index as usize).checked_sub(self.hosts) {
+            None => NodeId::host(index),
+            Some(further) => *self.recipients.get(further)?,
+        };
+        (self.address_of(host) == address).then_some(host)
+    }
+
+    /// Gives a host a new address, and returns it.
+    pub(crate) fn renew(&mut self, host: NodeId) -> Ipv4Addr {
+        let used = self.hosts + self.recipients.len();
+        let address = Ipv4Addr::from_bits(FIRST_ADDRESS + used as u32);
+        self.recipients.push(host);
+        self.changed.insert(host, address);
+        address
+    }
 }
 
 /// The ephemeral port with this sequence number. The sequence wraps around.

@@ -364,6 +364,12 @@ impl Connections {
         (self[id].host, self[id].peer)
     }
 
+    /// The port to which the connection was opened.
+    pub(crate) fn listener_port(&self, id: EndId) -> u16 {
+        let [_, accepting] = &self.slab[id.slot()].ends;
+        accepting.address.port()
+    }
+
     /// Whether neither end can cause another event.
     pub(crate) fn is_unused(&self, id: EndId) -> bool {
         self[id].is_unused() && self[id.peer()].is_unused()

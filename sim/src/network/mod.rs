@@ -13,6 +13,7 @@ mod connection;
 mod link_index;
 mod links;
 mod port_claims;
+mod port_filter;
 mod ports;
 mod shaping;
 mod tampering;
@@ -25,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 pub use self::addresses::address_of;
-pub(crate) use self::addresses::{EPHEMERAL_PORT_COUNT, ephemeral_port, host_at};
+pub(crate) use self::addresses::{AddressTable, EPHEMERAL_PORT_COUNT, ephemeral_port};
 use self::capacity::Transmitter;
 pub use self::capacity::{BusyPeriod, Capacity};
 pub(crate) use self::capacity::{Cargo, Packet};
@@ -39,6 +40,8 @@ pub(crate) use self::connection::{
 };
 pub use self::port_claims::{IPV6_LOOPBACK, IpVersions};
 pub(crate) use self::port_claims::{PortClaim, TimeWait, wildcard_for};
+pub use self::port_filter::PortFilter;
+pub(crate) use self::port_filter::{PacketPorts, PortMatches};
 pub use self::tcp_timers::TcpTimers;
 pub(crate) use self::tcp_timers::{Awaited, SocketTimer};
 pub use self::transport::{ConnectionTimeouts, Transport, TransportNeeds};
@@ -104,7 +107,7 @@ pub(crate) enum Delivery {
     Cut,
     /// Waits on a limited link, and arrives this many nanoseconds after its transmission.
     Queued(u64),
-    /// The link has a stream or limited bandwidth, so the kernel must take the slow path.
+    /// The link has a stream, limited bandwidth or a port filter, which need the slow path.
     SlowPath,
 }
 
@@ -151,6 +154,7 @@ pub(crate) enum LinkEffect<'a> {
     Clog,
     Shape(&'a Shaping),
     CutKinds(&'a [u16]),
+    CutPorts(&'a PortFilter),
     Throttle(Capacity),
 }
 
@@ -213,6 +217,10 @@ pub(crate) struct Network {
     shapings: HeldLinks<ActiveShaping>,
     /// The message kinds that each fault drops.
     kind_cuts: HeldLinks<Vec<u16>>,
+    port_cuts: HeldLinks<PortFilter>,
+    /// Whether any fault so far has had a port filter.
+    pub(crate) filters_ports: bool,
+    pub(crate) port_matches: PortMatches,
     throttles: HeldLinks<Capacity>,
     rules: Vec<ActiveRule>,
     /// Whether any class has limited capacity.
@@ -270,29 +278,43 @@ impl Network {
             let class = &self.classes[0];
             return base_route(class, class.loss.hits(word as u32), word, now);
         }
-        if self.is_stream(from, to) || self.is_limited(from, to) {
+        if self.is_stream(from, to) || self.is_limited(from, to) || self.filters_ports {
             return Route::of(Delivery::SlowPath);
         }
-        self.route_bare((from, to), kind, word, now)
+        self.route_bare((from, to), kind, PacketPorts::None, word, now)
     }
 
     /// Routes a message, ignoring streams and bandwidth.
-    pub(crate) fn route_bare(&mut self, link: LinkId, kind: u16, word: u64, now: SimTime) -> Route {
+    pub(crate) fn route_bare(
+        &mut self,
+        link: LinkId,
+        kind: u16,
+        ports: PacketPorts,
+        word: u64,
+        now: SimTime,
+    ) -> Route {
         let changes = self.apply_rules(link, kind, true);
-        self.route_changed(link, kind, changes, word, now)
+        if self.is_port_cut(link, ports) {
+            return Route::of(Delivery::Cut);
+        }
+        self.route_changed(link, kind, ports, changes, word, now)
     }
 
     fn route_changed(
         &mut self,
         (from, to): LinkId,
         kind: u16,
+        ports: PacketPorts,
         mut changes: RouteChanges,
         word: u64,
         now: SimTime,
     ) -> Route {
         let class = &self.classes[self.class_of(from, to)];
         self.shapings.for_each_mut((from, to), |active| {
-            changes.add_shaping(active, (from, to), kind, word, class);
+            let is_on_port = |filter| self.port_matches.test(filter, ports);
+            if active.shaping.is_for(kind) && active.shaping.ports.as_ref().is_none_or(is_on_port) {
+                changes.add_shaping(active, (from, to), word, class);
+            }
         });
         let lost = self.losses.hits((from, to), class.loss, class.loss_correlation, word as u32);
         let mut route = base_route(class, lost, word, now);
@@ -318,6 +340,16 @@ impl Network {
     fn is_kind_cut(&self, link: LinkId, kind: u16) -> bool {
         let mut is_cut = false;
         self.kind_cuts.for_each(link, |kinds| is_cut |= kinds.contains(&kind));
+        is_cut
+    }
+
+    /// Whether a fault cuts the link for packets with these ports.
+    #[inline(always)]
+    pub(crate) fn is_port_cut(&self, link: LinkId, ports: PacketPorts) -> bool {
+        let mut is_cut = false;
+        if ports != PacketPorts::None {
+            self.port_cuts.for_each(link, |filter| is_cut |= self.port_matches.test(filter, ports));
+        }
         is_cut
     }
 
@@ -399,11 +431,16 @@ impl Network {
             LinkEffect::Cut => self.cuts.replace(hold, old, new),
             LinkEffect::Clog => self.clogs.replace(hold, old, new),
             LinkEffect::Shape(shaping) => {
+                self.filters_ports |= shaping.ports.is_some();
                 let active =
                     ActiveShaping { shaping: shaping.clone(), losses: BurstLoss::default() };
                 self.shapings.replace(hold, old, new, active);
             }
             LinkEffect::CutKinds(kinds) => self.kind_cuts.replace(hold, old, new, kinds.to_vec()),
+            LinkEffect::CutPorts(filter) => {
+                self.filters_ports = true;
+                self.port_cuts.replace(hold, old, new, filter.clone());
+            }
             LinkEffect::Throttle(capacity) => self.throttles.replace(hold, old, new, capacity),
         }
         self.update_fast_path();
@@ -415,6 +452,7 @@ impl Network {
         &mut self,
         link: LinkId,
         Segment { content, kind, mut word, attempts, .. }: Segment,
+        ports: PacketPorts,
         now: SimTime,
     ) -> Delivery {
         let mut changes = RouteChanges::default();
@@ -424,7 +462,7 @@ impl Network {
             // Message rules count neither retransmissions nor control segments.
             changes = self.apply_rules(link, kind, false);
         }
-        let route = self.route_changed(link, kind, changes, word, now);
+        let route = self.route_changed(link, kind, ports, changes, word, now);
         // The receiver discards corrupted and misdirected segments.
         if route.tampering == Tampering::NONE { route.fate } else { Delivery::Lost }
     }
@@ -484,6 +522,7 @@ impl Network {
             && self.clogs.is_empty()
             && self.shapings.is_empty()
             && self.kind_cuts.is_empty()
+            && self.port_cuts.is_empty()
             && self.rules.is_empty()
             && !self.has_bottlenecks()
             && self.ports.is_none()

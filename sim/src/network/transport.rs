@@ -29,6 +29,8 @@ bitflags::bitflags! {
         const CONNECTIONS = 1 << 1;
         /// The node calls `ctx.send_datagram`, so duplication affects it even beside streams.
         const DATAGRAMS = 1 << 2;
+        /// The node uses [sockets](crate::sockets), so it has host names, addresses and ports.
+        const SOCKETS = 1 << 3;
     }
 }
 

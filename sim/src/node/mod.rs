@@ -3,6 +3,7 @@
 //! The modules below have everything else that protocol code sees: its context, embedded protocols,
 //! client workloads, and a harness for unit tests.
 
+pub(crate) mod address_book;
 pub(crate) mod assertions;
 pub(crate) mod client;
 pub(crate) mod connections;
@@ -205,6 +206,11 @@ pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
     /// The answer of a machine that gets this datagram while its process is down. Only a message
     /// with the [`Payload`](crate::sockets::Payload) of a socket has one.
     fn refusal(&self) -> Option<Self> {
+        None
+    }
+
+    /// The bytes and addresses, if the message comes from a socket. Faults on ports need them.
+    fn socket_payload(&self) -> Option<&sockets::Payload> {
         None
     }
 

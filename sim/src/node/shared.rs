@@ -1,10 +1,12 @@
 //! State that all hosts of a run share: read by handlers, changed only between steps.
 
 use std::any::Any;
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
+use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use crate::node::address_book::AddressBook;
 use crate::node::logs::LogBridges;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
@@ -63,12 +65,23 @@ pub(crate) struct Shared {
     pub(crate) marks_disk: bool,
     /// Whether any invariant watches the replies or deliveries of an embedded protocol.
     pub(crate) watches_inner: bool,
+    /// Created on first use, because most protocols have no addresses.
+    address_book: OnceCell<Rc<RefCell<AddressBook>>>,
 }
 
 impl Shared {
     pub(crate) fn new(seed: u64, buggify: Buggify) -> Shared {
         let streams = Streams::new(seed);
         Shared { streams, first_streams: streams, buggify, ..Shared::default() }
+    }
+
+    pub(crate) fn address_book(&self) -> &Rc<RefCell<AddressBook>> {
+        self.address_book.get_or_init(|| Rc::new(RefCell::new(AddressBook::new(self))))
+    }
+
+    /// The host that has this address now. Loopback addresses belong to `me`.
+    pub(crate) fn host_at(&self, address: Ipv4Addr, me: NodeId) -> Option<NodeId> {
+        self.address_book().borrow().addresses.host_at(address, me)
     }
 
     /// Switches notes and log lines on or off. Log lines also need each host's side channels.

@@ -12,9 +12,10 @@ use crate::world::{N1, N2};
 fn names_and_addresses_map_to_each_other() {
     Machines::new().on(N1, |sockets| {
         let second = Ipv4Addr::new(10, 0, 0, 2);
-        assert_eq!(["n2", "N2", "10.0.0.2"].map(|name| sockets.resolve(name)), [Some(second); 3]);
-        assert_eq!(sockets.resolve("localhost"), Some(Ipv4Addr::LOCALHOST));
-        assert_eq!(["n0", "n3", "n02", "x"].map(|name| sockets.resolve(name)), [None; 4]);
+        assert_eq!(["n2", "N2", "10.0.0.2"].map(|name| sockets.resolve(name)), [[second]; 3]);
+        assert_eq!(sockets.resolve("localhost"), [Ipv4Addr::LOCALHOST]);
+        assert_eq!(sockets.resolve("node"), [sockets.own_address(), second]);
+        assert_eq!(["n0", "n3", "n02", "c1"].map(|name| sockets.resolve(name).len()), [0; 4]);
         assert_eq!(sockets.name_of(second).unwrap(), "n2");
         let socket = sockets.open(SocketKind::Tcp);
         let unreachable = sockets.connect(socket, address("192.0.2.1:80"));

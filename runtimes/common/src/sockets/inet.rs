@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, SocketAddrV4};
 
 use libc::{EINVAL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
 use seedbed_sim::sockets::{
-    IPV6_LOOPBACK, IpVersions, Readiness, SocketError, SocketId, SocketKind, Sockets,
+    IPV6_LOOPBACK, IpVersions, NAME_SERVER, Readiness, SocketError, SocketId, SocketKind, Sockets,
 };
 
 use super::interfaces::Interface;
@@ -204,6 +204,9 @@ impl InetSocket {
         }
         if !self.is_connecting {
             let (own, destination) = (sockets.local_address(self.id), self.destination(address)?);
+            if self.is_tcp() && destination == NAME_SERVER {
+                return not_simulated("DNS over TCP");
+            }
             sockets.connect(self.id, destination)?;
             if self.is_tcp() && own.port() != 0 && own == destination {
                 return not_simulated("a TCP socket that connects to itself");

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `/seedbed/data` | the working directory, which stands for the simulated disk |
 //! | `/seedbed/up3`, `/seedbed/tools` | the project and the programs, read-only; see `layout.rs` |
-//! | `/etc/hosts` | the simulated hosts |
+//! | `/etc/hosts`, `/etc/resolv.conf` | the own host, and the name server for all others |
 //! | `/tmp`, `/dev/shm`, `/seedbed/home` | empty and writable |
 //! | `/proc`, `/sys`, `/dev` | a few fixed files |
 //! | all others | the real machine, read-only |
@@ -14,7 +14,6 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
-use std::net::Ipv4Addr;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
@@ -26,11 +25,12 @@ use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{chdir, chroot, getegid, geteuid};
 use seedbed_linux::machine::USER_ID;
+use seedbed_sim::sockets::NAME_SERVER;
 
 use super::cannot;
 use super::layout::{HOME_FOLDER, Layout, MovedFolder, PARENT_MOUNT, PARENTS_FOLDER, is_root};
 use super::native::kernel;
-use crate::wire::DATA_FOLDER;
+use crate::wire::{DATA_FOLDER, Launch};
 
 /// The file that holds the clock page.
 pub(super) const CLOCK_FILE: &str = "/seedbed/clock";
@@ -82,7 +82,7 @@ pub(super) fn enter_namespaces() -> Result<(), String> {
 pub(super) fn build_root(
     layout: &Layout,
     cpus: u32,
-    hosts: &[(String, Ipv4Addr)],
+    etc_files: &[(&str, String)],
 ) -> Result<(), String> {
     let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
     mount(NONE, "/", NONE, private, NONE).map_err(cannot("make the mounts private"))?;
@@ -93,7 +93,7 @@ pub(super) fn build_root(
     mount(Some("proc"), &staged("/proc"), Some("proc"), flags, NONE)
         .map_err(cannot("mount /proc"))?;
     add_hardware_files(cpus).map_err(cannot("describe the simulated hardware"))?;
-    add_host_names(hosts).map_err(cannot("replace /etc/hosts"))?;
+    replace_etc_files(etc_files).map_err(cannot("replace /etc/hosts and /etc/resolv.conf"))?;
     kernel::make_read_only(Path::new(STAGE))
         .map_err(cannot("make the mounts read-only, which needs Linux 5.12"))?;
 
@@ -136,15 +136,19 @@ fn expose(path: &Path) -> io::Result<()> {
 }
 
 fn add_real_machine() -> io::Result<()> {
-    let replaced = ["/proc", "/sys", "/dev", "/tmp", "/seedbed"];
+    for replaced in ["/proc", "/sys", "/dev", "/tmp", "/seedbed"] {
+        fs::create_dir(staged(replaced))?;
+    }
+    expose_missing_entries("/")
+}
+
+/// Shows the entries of a real folder that the new root does not have yet.
+fn expose_missing_entries(folder: &str) -> io::Result<()> {
     let mut paths = BTreeSet::new();
-    for entry in fs::read_dir("/")? {
+    for entry in fs::read_dir(folder)? {
         paths.insert(entry?.path());
     }
-    for path in replaced {
-        paths.remove(Path::new(path));
-        fs::create_dir(staged(path))?;
-    }
+    paths.retain(|path| !staged(path).exists());
     for path in paths {
         match expose(&path) {
             // The user cannot read such a folder outside either.
@@ -176,27 +180,40 @@ fn add_hardware_files(cpus: u32) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes resolvers find the simulated hosts, and keeps them from asking a name server.
-fn add_host_names(hosts: &[(String, Ipv4Addr)]) -> io::Result<()> {
-    if hosts.is_empty() {
-        return Ok(());
-    }
-    let mut addresses = "127.0.0.1 localhost\n".to_owned();
-    for (name, address) in hosts {
-        addresses += &format!("{address} {name}\n");
-    }
-    let sources = "passwd: files\ngroup: files\nhosts: files\n";
-    for (name, text) in [("hosts", addresses.as_str()), ("nsswitch.conf", sources)] {
-        let (source, real) = (staged("/sys").join(name), Path::new("/etc").join(name));
+/// The names and texts of files in `/etc`. As in a container, resolvers ask the name server for all
+/// names but the host's own.
+pub(super) fn resolver_files(launch: &Launch) -> Vec<(&'static str, String)> {
+    let Some(address) = launch.address else { return Vec::new() };
+    vec![
+        ("hosts", format!("127.0.0.1 localhost\n{address} {}\n", launch.host_name)),
+        ("nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n".to_owned()),
+        ("resolv.conf", format!("nameserver {}\noptions edns0 ndots:0\n", NAME_SERVER.ip())),
+    ]
+}
+
+fn replace_etc_files(files: &[(&str, String)]) -> io::Result<()> {
+    // A file may be a link, whose target must be found in the new root.
+    let mount_point = |name: &str| {
+        let target = staged(fs::canonicalize(Path::new("/etc").join(name)).ok()?);
+        target.is_file().then_some(target)
+    };
+    let mount_points: Option<Vec<_>> = files.iter().map(|(name, _)| mount_point(name)).collect();
+    let Some(mount_points) = mount_points else { return rebuild_etc(files) };
+    for ((name, text), target) in files.iter().zip(mount_points) {
+        let source = staged("/sys").join(name);
         fs::write(&source, text)?;
-        // The file may be a link, whose target must be found in the new root.
-        match fs::canonicalize(real) {
-            Ok(target) => bind(&source, &staged(target))?,
-            Err(error) if name == "hosts" => return Err(error),
-            Err(_) => {}
-        }
+        bind(&source, &target)?;
     }
     Ok(())
+}
+
+/// Adds files to `/etc` that the real machine may lack. It takes one mount for each other entry.
+fn rebuild_etc(files: &[(&str, String)]) -> io::Result<()> {
+    mount_memory("/etc")?;
+    for (name, text) in files {
+        fs::write(staged("/etc").join(name), text)?;
+    }
+    expose_missing_entries("/etc")
 }
 
 fn add_writable_folders(needed: &[PathBuf]) -> io::Result<()> {

@@ -64,7 +64,7 @@ fn start(mut launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
     let advise = |problem: String| format!("{problem}. `seedbed doctor` says what to change");
     sandbox::enter_namespaces().map_err(advise)?;
     let sources = launch.container.as_ref().map(OpenSources::open).transpose()?;
-    sandbox::build_root(&layout, launch.cpus, &launch.hosts).map_err(advise)?;
+    sandbox::build_root(&layout, launch.cpus, &sandbox::resolver_files(&launch)).map_err(advise)?;
     cpu::trap_in_supervisor().map_err(cannot("trap RDTSC")).map_err(advise)?;
     let (mut supervisor, stdio) = Supervisor::new(launch, layout, node).map_err(advise)?;
     if let Some(sources) = sources {

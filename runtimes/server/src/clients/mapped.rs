@@ -24,7 +24,9 @@ pub(crate) struct MappedClient {
     is_http: bool,
     /// The server's host and port, as the options name them.
     authority: String,
-    address: SocketAddrV4,
+    /// The host may get a new address, so each request looks it up.
+    server_name: String,
+    port: u16,
     timeout: Duration,
     workload: WorkloadName,
     mappings: BTreeMap<String, RequestMapping>,
@@ -43,6 +45,7 @@ struct Exchange {
     sent: usize,
     /// The socket's own address.
     local: SocketAddrV4,
+    server: SocketAddrV4,
     /// The bytes that the socket has received.
     response: Vec<u8>,
     /// The bytes that a server on this host has written. They reach the socket later.
@@ -77,10 +80,12 @@ impl MappedClient {
         let client = &params.client;
         let authority = client.http.as_ref().or(client.resp.as_ref())?;
         let authority = render(ctx, params, &Templates::new(), authority);
-        let address = authority.split_once(':').and_then(|(host, port)| {
-            Some(SocketAddrV4::new(sockets.resolve(host)?, port.parse().ok()?))
+        let server = authority.split_once(':').and_then(|(host, port)| {
+            let address = *sockets.resolve(host).first()?;
+            let name = if address.is_loopback() { None } else { sockets.name_of(address) };
+            Some((name.unwrap_or_else(|| host.to_owned()), port.parse().ok()?))
         });
-        let Some(address) = address else {
+        let Some((server_name, port)) = server else {
             reject_options(
                 ctx,
                 &format!("`{authority}` is not a host and a port, as in `localhost:80`"),
@@ -89,7 +94,8 @@ impl MappedClient {
         Some(MappedClient {
             is_http: client.http.is_some(),
             authority,
-            address,
+            server_name,
+            port,
             timeout: client.timeout.duration(),
             workload: params.workload,
             mappings: client.requests.clone(),
@@ -121,7 +127,8 @@ impl MappedClient {
         let socket = sockets.open(SocketKind::Tcp);
         // The client's closed connections must not keep the server from one of its ports.
         sockets.configure(socket, |settings| settings.reuses_address = true);
-        if let Err(error) = sockets.connect(socket, self.address) {
+        let address = SocketAddrV4::new(sockets.resolve(&self.server_name)[0], self.port);
+        if let Err(error) = sockets.connect(socket, address) {
             reject_options(ctx, &format!("cannot connect to `{}`: {error}", self.authority));
         }
         let exchange = Exchange {
@@ -131,6 +138,7 @@ impl MappedClient {
             request,
             sent: 0,
             local: sockets.local_address(socket),
+            server: address,
             response: Vec::new(),
             overheard: Vec::new(),
             is_answered: false,
@@ -182,7 +190,7 @@ impl MappedClient {
     /// Looks at the bytes that any socket of this host sends.
     pub(crate) fn overhear(&mut self, payload: &Payload) {
         let is_addressee = |exchange: &&mut Exchange| {
-            exchange.local == payload.destination && self.address == payload.source
+            exchange.local == payload.destination && exchange.server == payload.source
         };
         if let Some(exchange) = self.exchanges.values_mut().find(is_addressee) {
             exchange.overheard.extend(&payload.bytes);

@@ -7,12 +7,13 @@
 use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
+use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_describe::Decoders;
 use seedbed_linux::exits::{Excuses, ExitReason, KEEPS_RUNNING, STOP_GRACE};
-use seedbed_sim::{ConnectionEvent, Context, Obstacle, Op, OpId};
+use seedbed_sim::{ConnectionEvent, Context, NodeId, Obstacle, Op, OpId};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
 use super::calls::signals;
@@ -43,6 +44,10 @@ pub(super) fn allow_boots() {
 pub(crate) fn allow_panic(text: &str) {
     let run = Thread::current().expect("a hosted thread").process.run;
     run.allowed_panics.borrow_mut().push(text.to_owned());
+}
+
+pub(crate) fn address_of(host: NodeId) -> Ipv4Addr {
+    Thread::current().expect("a hosted thread").process.io.borrow().sockets.address_of(host)
 }
 
 pub(crate) fn limit_stalls(longest: Duration) {

@@ -49,8 +49,6 @@ pub(super) struct Process {
     pub(super) number: u32,
     pub(super) host: NodeId,
     pub(super) incarnation: u32,
-    /// The initial members with their roles.
-    pub(super) roles: Vec<(NodeId, String)>,
     pub(super) io: RefCell<Io>,
     /// The results of the threads that have ended, by handle.
     pub(super) results: RefCell<BTreeMap<usize, usize>>,
@@ -93,13 +91,11 @@ impl Process {
             let message = format!("this machine has no memory for the statics of {}", ctx.me());
             ctx.give_up(Obstacle { property: "limits", message })
         };
-        let with_role = |host: &NodeId| (*host, ctx.role_of(*host).to_owned());
         Box::leak(Box::new(Process {
             run,
             number: run.boots.replace(run.boots.get() + 1),
             host: ctx.me(),
             incarnation: ctx.incarnation(),
-            roles: ctx.members().iter().map(with_role).collect(),
             io: RefCell::new(Io::new(ctx)),
             results: RefCell::default(),
             polls: Cell::new(0),

@@ -69,6 +69,10 @@ impl Sim {
     #[track_caller]
     pub fn inject(self, fault: impl Into<Fault>) -> InjectedFault {
         let Fault { kind, mut fields, among } = fault.into();
+        assert!(
+            fields.get("address").is_none() || fields.get("in").is_none(),
+            "`with_new_address` cannot be combined with `at`: use `sim.restart_with_new_address`"
+        );
         if kind == FaultKind::Random
             && let Some(kept) = calls::with_state(|state| state.kept_faults.clone())
         {
@@ -493,7 +497,7 @@ impl Fault {
 }
 
 #[track_caller]
-fn selectors(hosts: &dyn Hosts) -> Value {
+pub(super) fn selectors(hosts: &dyn Hosts) -> Value {
     resolve_all(hosts).iter().map(NodeId::to_string).collect()
 }
 

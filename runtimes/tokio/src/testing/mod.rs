@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `sim`, `client`, `fault`, `random`, `history`, `assertions`, `options` | the API |
 //! | `shortcuts` | the methods of `Sim` for the usual faults |
+//! | `socket_faults` | the faults of lookups, connections, addresses and ports |
 //! | `state` | the hosts and clients of the run, which all hosts share |
 //! | `calls` | the ways in which hosted code waits for that state, and for the runner |
 //! | `protocol` | the program |
@@ -21,4 +22,5 @@ pub(crate) mod protocol;
 pub(crate) mod random;
 mod shortcuts;
 pub(crate) mod sim;
+mod socket_faults;
 pub(crate) mod state;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_format::{CrashLoss, FaultKind, RandomKind};
+use seedbed_format::{CrashLoss, FaultKind, RandomKind, RestartAddress};
 use seedbed_interface::RunnerCommand;
 use serde_json::json;
 
@@ -156,17 +156,23 @@ impl Sim {
     /// Boots hosts again. It first [kills](Sim::kill) those that are up.
     #[track_caller]
     pub fn restart(self, hosts: impl Hosts) -> Transition {
-        self.reboot(&hosts, CrashLoss::Nothing)
+        self.reboot(&hosts, CrashLoss::Nothing, RestartAddress::Kept)
+    }
+
+    /// Like [`Sim::restart`], and gives each host a new address. The old one no longer answers.
+    #[track_caller]
+    pub fn restart_with_new_address(self, hosts: impl Hosts) -> Transition {
+        self.reboot(&hosts, CrashLoss::Nothing, RestartAddress::New)
     }
 
     /// [Crashes](Sim::crash) hosts, and boots them again.
     #[track_caller]
     pub fn bounce(self, hosts: impl Hosts) -> Transition {
-        self.reboot(&hosts, CrashLoss::default())
+        self.reboot(&hosts, CrashLoss::default(), RestartAddress::Kept)
     }
 
     #[track_caller]
-    fn reboot(self, hosts: &dyn Hosts, loss: CrashLoss) -> Transition {
+    fn reboot(self, hosts: &dyn Hosts, loss: CrashLoss, address: RestartAddress) -> Transition {
         let ids = resolve_all(hosts);
         assert!(
             !ids.contains(&calls::me()),
@@ -174,7 +180,7 @@ impl Sim {
         );
         calls::boot_with(&ids, {
             let crash = Fault::crash(hosts).losing(loss).optional();
-            let restart = Fault::on(FaultKind::Restart, hosts);
+            let restart = Fault::on(FaultKind::Restart, hosts).with("address", json!(address));
             move || {
                 self.inject(crash);
                 self.inject(restart);

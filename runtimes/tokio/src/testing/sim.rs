@@ -10,12 +10,12 @@ use std::time::Duration;
 use seedbed_format::names::suggest;
 use seedbed_interface::RunnerCommand;
 use seedbed_sim::NodeId;
-use seedbed_sim::sockets::address_of;
 use tokio::time::Sleep;
 
 use super::calls::{self, with_state};
 use super::client::{Client, inspect_any, inspect_result};
 use super::state::{Awaited, BODY_HOST_NAME, NamedHost, ProgramPhase, TestEffect};
+use crate::platform::node::address_of;
 use crate::{Result, platform};
 
 /// A program that keeps its disk busy never looks ready, so a [`Transition`] waits only this long.
@@ -119,7 +119,7 @@ impl Sim {
         with_state(|state| state.now)
     }
 
-    /// The address of a host.
+    /// The current address of a host. Faults of DNS do not affect this call.
     #[track_caller]
     pub fn lookup(self, name: impl AsRef<str>) -> IpAddr {
         address_of(resolve(name.as_ref())).into()

@@ -8,5 +8,6 @@ mod hosts;
 #[cfg(has_runtime)]
 mod messages;
 mod network;
+mod socket_faults;
 mod support;
 mod verdicts;

@@ -4,6 +4,7 @@ use seedbed_interface::FaultClass;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 
 use super::declare::{Area, FaultSettings, fault};
+use super::sockets::{PORT_RANGES, check_ports};
 use crate::latency::Latency;
 use crate::selector::{Selector, Targets};
 use crate::units::{Probability, ProbabilitySchema};
@@ -11,7 +12,7 @@ use crate::validate::{Cursor, NameKind, check_correlation, check_latency};
 
 const AREA: Area = Area::Network;
 
-/// Declares a link fault, and appends the fields `from`, `to` and `kinds`.
+/// Declares a link fault, and appends the fields `from`, `to`, `kinds` and `ports`.
 macro_rules! shaping_fault {
     (
         $(#[$about:meta])+
@@ -29,6 +30,10 @@ macro_rules! shaping_fault {
                 /// The affected message kinds. Defaults to all. Client messages have the kinds
                 /// `client-request` and `client-reply`.
                 pub kinds: Option<Vec<String>>,
+                /// The affected ports, for programs with sockets. Defaults to all. A connection
+                /// matches by the port of its listener, and a datagram by either of its ports.
+                #[schemars(extend("range" = PORT_RANGES))]
+                pub ports: Option<Vec<u16>>,
             }
             lasts: "The duration. By default the fault lasts until a heal.",
             $($manual)+
@@ -39,7 +44,13 @@ macro_rules! shaping_fault {
             #[must_use]
             pub fn traffic(&self) -> Traffic<'_> {
                 let (from, to, kinds) = (self.from.as_ref(), self.to.as_ref(), &self.kinds);
-                Traffic { from, to, kinds: kinds.as_deref().unwrap_or_default() }
+                let ports = self.ports.as_deref().unwrap_or_default();
+                Traffic { from, to, kinds: kinds.as_deref().unwrap_or_default(), ports }
+            }
+
+            fn check_traffic(&self, at: &Cursor<'_>) {
+                check_kinds(self.kinds.as_ref(), at);
+                check_ports(self.ports.as_deref(), at);
             }
         }
     };
@@ -54,6 +65,8 @@ pub struct Traffic<'a> {
     pub to: Option<&'a Targets>,
     /// The kinds; all if empty.
     pub kinds: &'a [String],
+    /// The ports; all traffic if empty.
+    pub ports: &'a [u16],
 }
 
 /// Rejects unknown message kinds and an empty list.
@@ -113,7 +126,7 @@ shaping_fault! {
 
 impl FaultSettings for Loss {
     fn check(&self, at: &Cursor<'_>) {
-        check_kinds(self.kinds.as_ref(), at);
+        self.check_traffic(at);
         check_chance(self.chance, at);
         if let Some(correlation) = self.correlation {
             check_correlation(correlation, &at.key("correlation"));
@@ -136,7 +149,7 @@ shaping_fault! {
 
 impl FaultSettings for Duplicate {
     fn check(&self, at: &Cursor<'_>) {
-        check_kinds(self.kinds.as_ref(), at);
+        self.check_traffic(at);
         check_chance(self.chance, at);
         check_between_hosts(self.traffic(), at);
     }
@@ -161,7 +174,7 @@ shaping_fault! {
 
 impl FaultSettings for Reorder {
     fn check(&self, at: &Cursor<'_>) {
-        check_kinds(self.kinds.as_ref(), at);
+        self.check_traffic(at);
         check_chance(self.chance, at);
         if let Some(by) = &self.by {
             check_delay(by, &at.key("by"));
@@ -183,7 +196,7 @@ shaping_fault! {
 
 impl FaultSettings for Delay {
     fn check(&self, at: &Cursor<'_>) {
-        check_kinds(self.kinds.as_ref(), at);
+        self.check_traffic(at);
         check_delay(&self.by, &at.key("by"));
     }
 }
@@ -206,7 +219,7 @@ shaping_fault! {
 
 impl FaultSettings for Corrupt {
     fn check(&self, at: &Cursor<'_>) {
-        check_kinds(self.kinds.as_ref(), at);
+        self.check_traffic(at);
         check_chance(self.chance, at);
         check_between_hosts(self.traffic(), at);
     }
@@ -228,7 +241,7 @@ shaping_fault! {
 
 impl FaultSettings for Misdirect {
     fn check(&self, at: &Cursor<'_>) {
-        check_kinds(self.kinds.as_ref(), at);
+        self.check_traffic(at);
         check_chance(self.chance, at);
         check_between_hosts(self.traffic(), at);
     }

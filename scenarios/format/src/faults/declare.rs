@@ -73,14 +73,23 @@ pub enum Area {
     Clocks,
     /// Host disks.
     Disks,
+    /// The lookups and connections of programs with sockets.
+    Sockets,
     /// Faults made of other faults.
     Composite,
 }
 
 impl Area {
     /// Every area, in the order of the catalogue.
-    pub const ALL: [Area; 6] =
-        [Area::Network, Area::Partitions, Area::Hosts, Area::Clocks, Area::Disks, Area::Composite];
+    pub const ALL: [Area; 7] = [
+        Area::Network,
+        Area::Partitions,
+        Area::Hosts,
+        Area::Clocks,
+        Area::Disks,
+        Area::Sockets,
+        Area::Composite,
+    ];
 
     /// The lowercase name.
     #[must_use]
@@ -91,6 +100,7 @@ impl Area {
             Area::Hosts => "hosts",
             Area::Clocks => "clocks",
             Area::Disks => "disks",
+            Area::Sockets => "sockets",
             Area::Composite => "composite",
         }
     }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::declare::{Area, FaultSettings, fault};
-use super::{Fault, FaultKind, RandomKind};
+use super::{Fault, FaultKind, RandomKind, RestartAddress};
 use crate::notation::is_default;
 use crate::path::Path;
 use crate::ranges::Ranges;
@@ -47,6 +47,9 @@ fault! {
         /// subset. The latest operation has the number 0. `run --crash-points` writes this field.
         #[schemars(extend("range" = Ranges { valid: "0..1000000000", usual: "0..15" }))]
         pub only: Option<Vec<u32>>,
+        /// The IP address after the restart. Defaults to `kept`.
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub address: RestartAddress,
     }
     lasts: "The downtime. By default the host stays down until a restart or a heal.",
     models: "A power failure or kernel panic. `lose: nothing` models `kill -9`, and \
@@ -65,6 +68,11 @@ impl FaultSettings for Crash {
     }
 
     fn check(&self, at: &Cursor<'_>) {
+        self.address.check(at);
+        if self.address == RestartAddress::New && (self.point.is_some() || self.moment.is_some()) {
+            let message = "`address` cannot be combined with `in` or `point`";
+            at.key("address").key_error(message, Some("move it to a later `restart`"));
+        }
         if self.point.is_some() && self.moment.is_some() {
             at.key("point").key_error("`point` cannot be combined with `in`", Some("keep one"));
         }
@@ -96,6 +104,9 @@ fault! {
         /// The state of the disk at boot. Defaults to `kept`.
         #[serde(default, skip_serializing_if = "is_default")]
         pub disk: RestartDisk,
+        /// The IP address after the restart. Defaults to `kept`.
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub address: RestartAddress,
         /// Overrides fields of `params` on these hosts from the restart on.
         pub params: Option<Value>,
     }
@@ -107,6 +118,10 @@ fault! {
 }
 
 impl FaultSettings for Restart {
+    fn check(&self, at: &Cursor<'_>) {
+        self.address.check(at);
+    }
+
     fn params(&self) -> Option<&Value> {
         self.params.as_ref()
     }
@@ -212,6 +227,9 @@ fault! {
         /// The time between one host's boot and the next host's shutdown.
         #[serde(default = "default_gap")]
         pub gap: Nanos,
+        /// The IP address after the restart. Defaults to `kept`.
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub address: RestartAddress,
     }
     models: "A rolling upgrade or configuration change, during which old and new settings coexist.",
     example: r#"{ "rolling_restart": { "at": "1s", "select": ["n1", "n2"], "params": { "heartbeat":
@@ -229,6 +247,10 @@ fn default_gap() -> Nanos {
 }
 
 impl FaultSettings for RollingRestart {
+    fn check(&self, at: &Cursor<'_>) {
+        self.address.check(at);
+    }
+
     fn params(&self) -> Option<&Value> {
         self.params.as_ref()
     }

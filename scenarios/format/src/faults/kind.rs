@@ -25,10 +25,11 @@ impl FaultKind {
     pub fn ended_by(self) -> &'static [FaultKind] {
         use FaultKind as K;
         match self {
-            K::Crash | K::RollingRestart => &[K::Heal, K::Restart],
+            K::Crash | K::NewAddress | K::RollingRestart => &[K::Heal, K::Restart],
             K::Leave => &[K::Join, K::Restart],
             K::Clog | K::SwizzleClog => &[K::Heal, K::Unclog],
             K::Random => &[K::Heal, K::Restart, K::Unclog],
+            K::Reset => &[],
             // The steps of a sequence have kinds of their own.
             K::Heal | K::Restart | K::Unclog | K::Join | K::Sequence | K::Timer => &[],
             K::Partition
@@ -57,6 +58,9 @@ impl FaultKind {
             | K::Bandwidth
             | K::Message
             | K::PartialPartition
+            | K::PortPartition
+            | K::DnsErrors
+            | K::DnsSlow
             | K::Priorities => &[K::Heal],
         }
     }
@@ -95,6 +99,11 @@ impl FaultKind {
             K::Corrupt => Some(RandomKind::Corrupt),
             K::Misdirect => Some(RandomKind::Misdirect),
             K::Bandwidth => Some(RandomKind::Bandwidth),
+            K::DnsErrors => Some(RandomKind::DnsErrors),
+            K::DnsSlow => Some(RandomKind::DnsSlow),
+            K::Reset => Some(RandomKind::Reset),
+            K::NewAddress => Some(RandomKind::NewAddress),
+            K::PortPartition => Some(RandomKind::PortPartition),
             K::Unclog
             | K::Heal
             | K::Restart
@@ -107,6 +116,22 @@ impl FaultKind {
             | K::Timer
             | K::Priorities => None,
         }
+    }
+
+    /// The kind under which a scenario states this one outside of `random`.
+    #[must_use]
+    pub fn as_explicit(self) -> FaultKind {
+        match self {
+            FaultKind::PartialPartition | FaultKind::PortPartition => FaultKind::Partition,
+            FaultKind::NewAddress => FaultKind::Crash,
+            other => other,
+        }
+    }
+
+    /// Whether it applies only to programs with sockets.
+    #[must_use]
+    pub fn needs_sockets(self) -> bool {
+        self.as_random().is_some_and(|kind| RandomKind::FOR_SOCKETS.contains(&kind))
     }
 
     /// Whether it ends other faults. Swarm testing never switches off such a kind.
@@ -132,7 +157,7 @@ impl FaultKind {
     /// The class of fault that a protocol must tolerate, with the default settings of this kind.
     #[must_use]
     pub fn fault_class(self) -> Option<FaultClass> {
-        self.manual()?.fault_class
+        self.as_explicit().manual()?.fault_class
     }
 }
 

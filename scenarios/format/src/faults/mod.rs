@@ -19,6 +19,7 @@ mod hosts;
 mod kind;
 mod network;
 mod partitions;
+mod sockets;
 
 use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
@@ -36,6 +37,7 @@ pub use self::disks::*;
 pub use self::hosts::*;
 pub use self::network::*;
 pub use self::partitions::*;
+pub use self::sockets::*;
 use super::units::Nanos;
 use super::validate::Cursor;
 use crate::notation::{Notations, deserialize_by_notations, only_key};
@@ -55,6 +57,10 @@ macro_rules! faults {
             $($(#[doc = $doc])+ $variant,)+
             /// A bridge, ring or one-way partition that `random` has chosen. It is not a [`Fault`].
             PartialPartition,
+            /// A partition of one port that `random` has chosen. It is not a [`Fault`].
+            PortPartition,
+            /// A crash with a new address that `random` has chosen. It is not a [`Fault`].
+            NewAddress,
             /// The delays of `network.priorities`. They are not a [`Fault`].
             Priorities,
             /// An action that fires, holds or releases timers. It is not a [`Fault`].
@@ -66,6 +72,8 @@ macro_rules! faults {
             pub const ALL: &'static [FaultKind] = &[
                 $(FaultKind::$variant,)+
                 FaultKind::PartialPartition,
+                FaultKind::PortPartition,
+                FaultKind::NewAddress,
                 FaultKind::Priorities,
                 FaultKind::Timer,
             ];
@@ -76,6 +84,8 @@ macro_rules! faults {
                 match self {
                     $(FaultKind::$variant => $name,)+
                     FaultKind::PartialPartition => "partial_partition",
+                    FaultKind::PortPartition => "port_partition",
+                    FaultKind::NewAddress => "new_address",
                     FaultKind::Priorities => "priorities",
                     FaultKind::Timer => "timer",
                 }
@@ -87,6 +97,7 @@ macro_rules! faults {
                 match self {
                     $(FaultKind::$variant => Some($type::MANUAL),)+
                     FaultKind::PartialPartition | FaultKind::Priorities | FaultKind::Timer => None,
+                    FaultKind::PortPartition | FaultKind::NewAddress => None,
                 }
             }
         }
@@ -191,6 +202,12 @@ faults! {
     Bandwidth(Throttle) = "bandwidth",
     /// Loses, duplicates or delays one specific message.
     Message(MessageFault) = "message",
+    /// Fails the lookups of host names.
+    DnsErrors(DnsErrors) = "dns_errors",
+    /// Delays the lookups of host names.
+    DnsSlow(DnsSlow) = "dns_slow",
+    /// Resets TCP connections while both processes keep running.
+    Reset(Reset) = "reset",
     /// Runs a list of steps in order. Each step is a fault or a `wait`.
     Sequence(Sequence) = "sequence",
     /// Injects random faults. Each run chooses their number, kinds, times and targets.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::chances::check_kinds;
 use super::declare::{Area, FaultSettings, fault};
+use super::sockets::{PORT_RANGES, check_ports};
 use crate::notation::is_default;
 use crate::ranges::Ranges;
 use crate::selector::{Selector, Targets};
@@ -45,6 +46,10 @@ fault! {
         /// The affected message kinds. Defaults to all. Client messages have the kinds
         /// `client-request` and `client-reply`.
         pub kinds: Option<Vec<String>>,
+        /// The affected ports, for programs with sockets. Defaults to all. A connection
+        /// matches by the port of its listener, and a datagram by either of its ports.
+        #[schemars(extend("range" = PORT_RANGES))]
+        pub ports: Option<Vec<u16>>,
         /// Turns the partition on and off repeatedly.
         pub flap: Option<Flap>,
     }
@@ -69,6 +74,7 @@ impl FaultSettings for Partition {
         }
         self.check_hosts(at);
         check_cut_kinds(self, at);
+        check_cut_ports(self, at);
         if let Some(flap) = &self.flap {
             check_flap(flap, &at.key("flap"));
         }
@@ -232,6 +238,17 @@ fn check_cut_kinds(partition: &Partition, at: &Cursor<'_>) {
                 "this partition cuts only client links; use `client-request` or `client-reply`",
             ),
             None => {}
+        }
+    }
+}
+
+fn check_cut_ports(partition: &Partition, at: &Cursor<'_>) {
+    check_ports(partition.ports.as_deref(), at);
+    let others = [("kinds", partition.kinds.is_some()), ("clients", partition.clients.is_some())];
+    for (key, is_set) in others {
+        if is_set && partition.ports.is_some() {
+            let message = format!("a partition cannot combine `ports` with `{key}`");
+            at.key("ports").key_error(message, Some("keep one"));
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::units::Nanos;
 use super::hosts::{check_range, static_hosts};
 use super::top::check_params_over;
 use super::vocabulary::NameKind;
-use super::{Cursor, check_effect_on_streams, contract};
+use super::{Cursor, check_effect_on_streams, contract, require_sockets};
 
 /// The part of the scenario that contains a fault.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
             at.key_error("`random` chooses its own times, so it cannot be a step", Some(help));
         }
     }
-    check_effect_on_streams(fault.kind(), at);
+    check_transport(fault.kind(), at);
     fault.check_kind(at);
     if let Some(params) = fault.params() {
         check_params_over(params, &at.key("params"));
@@ -65,6 +65,14 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     }
     for (index, inner) in fault.inner() {
         check_fault(inner, &at.key("steps").index(index), FaultContext::Inline);
+    }
+}
+
+/// Rejects a kind that cannot affect the protocol's transport.
+fn check_transport(kind: FaultKind, at: &Cursor<'_>) {
+    check_effect_on_streams(kind, at);
+    if kind.needs_sockets() {
+        require_sockets(kind.key(), at);
     }
 }
 
@@ -168,7 +176,7 @@ pub(crate) fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
     at.error_if(random.kinds.is_empty(), "`kinds` must name at least one kind");
     for (index, (kind, at)) in at.each(&random.kinds).enumerate() {
         at.error_if(random.kinds[..index].contains(kind), "this kind is listed twice");
-        check_effect_on_streams(FaultKind::from(*kind), &at);
+        check_transport(FaultKind::from(*kind), &at);
         contract::check_tolerated(FaultKind::from(*kind).fault_class(), &at);
     }
 }

@@ -76,6 +76,17 @@ fn check_stream_settings(at: &Cursor<'_>) {
     }
 }
 
+/// Rejects the fault or field `key`, unless all protocols of the scenario use sockets.
+pub(crate) fn require_sockets(key: &str, at: &Cursor<'_>) {
+    for (name, protocol) in &at.vocabulary.protocols {
+        if !protocol.transport.contains(TransportNeeds::SOCKETS) {
+            let help = "remove it: only servers, applications and tokio programs have sockets";
+            return at
+                .error_with_help(format!("`{key}` needs sockets, but `{name}` has none"), help);
+        }
+    }
+}
+
 /// Rejects a fault kind that has no effect on the stream transport.
 pub(crate) fn check_effect_on_streams(kind: FaultKind, at: &Cursor<'_>) {
     if kind != FaultKind::Duplicate {

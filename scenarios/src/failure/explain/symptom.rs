@@ -23,7 +23,7 @@ impl FaultSpan {
         use FaultKind as K;
         match self.kind {
             K::Heal => Symptom::None,
-            K::Crash => Symptom::Crash,
+            K::Crash | K::NewAddress => Symptom::Crash,
             K::Delay => Symptom::LateMessages,
             K::Partition
             | K::Clog
@@ -59,6 +59,10 @@ impl FaultSpan {
             | K::Sequence
             | K::Random
             | K::PartialPartition
+            | K::PortPartition
+            | K::DnsErrors
+            | K::DnsSlow
+            | K::Reset
             | K::Timer
             | K::Priorities => Symptom::General,
         }

@@ -96,13 +96,15 @@ pub(super) fn fewer_faults(case: &Case) -> Vec<Value> {
     removals.map(|places| without(&case.scenario, places)).collect()
 }
 
-/// Restricts a fault to fewer hosts or message kinds, or removes its name.
+/// Restricts a fault to fewer hosts, message kinds or ports, or removes its name or new address.
 pub(super) fn narrower_faults(case: &Case) -> Vec<Value> {
     let all = entries(&case.scenario);
     let mut proposed = Vec::new();
     for fault in changeable(case, &all) {
-        if fault.body.get("name").is_some() {
-            proposed.push(without(&case.scenario, &[fault.inside().key("name")]));
+        for field in ["name", "address"] {
+            if fault.body.get(field).is_some() {
+                proposed.push(without(&case.scenario, &[fault.inside().key(field)]));
+            }
         }
         for &field in fault.fault().map_or(&[][..], narrowable_lists) {
             // A missing list means "all", so one item stays.
@@ -120,6 +122,7 @@ fn narrowable_lists(kind: FaultKind) -> &'static [&'static str] {
         // With fewer targets, a repair would end less, and `random` would hit the rest more often.
         K::Heal | K::Restart | K::Unclog | K::Join | K::Random => &[],
         K::Sequence | K::PartialPartition | K::Timer | K::Priorities => &[],
+        K::PortPartition | K::NewAddress => &[],
         K::Partition
         | K::Clog
         | K::Loss
@@ -129,7 +132,8 @@ fn narrowable_lists(kind: FaultKind) -> &'static [&'static str] {
         | K::Corrupt
         | K::Misdirect
         | K::Bandwidth
-        | K::Message => &["select", "from", "to", "kinds"],
+        | K::Reset
+        | K::Message => &["select", "from", "to", "kinds", "ports"],
         K::SwizzleClog
         | K::Crash
         | K::Pause
@@ -149,7 +153,9 @@ fn narrowable_lists(kind: FaultKind) -> &'static [&'static str] {
         | K::FailedSync
         | K::DiskFull
         | K::DiskSlow
-        | K::DiskStuck => &["select"],
+        | K::DiskStuck
+        | K::DnsErrors
+        | K::DnsSlow => &["select"],
     }
 }
 
@@ -184,15 +190,15 @@ pub(super) fn fewer_draws(case: &Case) -> Vec<Value> {
 
 /// Replaces random faults by explicit ones: first all at once, then one at a time.
 pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
-    // An explicit partial partition has the kind `partition`, so such a heal would no longer end
-    // it.
-    let heals_only_partial = |fault: &Fault| match fault {
+    // Some faults change their kind, such as `partial_partition` to `partition`. A heal of only the
+    // first kind would no longer end them.
+    let heals_only_random = |fault: &Fault| match fault {
         Fault::Heal(heal) => {
-            heal.ends(FaultKind::PartialPartition) && !heal.ends(FaultKind::Partition)
+            FaultKind::ALL.iter().any(|kind| heal.ends(*kind) && !heal.ends(kind.as_explicit()))
         }
         _ => false,
     };
-    if case.parsed.all_faults().iter().any(|(_, fault)| heals_only_partial(fault)) {
+    if case.parsed.all_faults().iter().any(|(_, fault)| heals_only_random(fault)) {
         return Vec::new();
     }
     let faults = items(&case.scenario, &top("faults"));

@@ -49,8 +49,9 @@ impl FaultInjector {
             }
             RunnerCommand::Repair { from, to } => {
                 let links = Links::between(&NodeSet::new(from), &NodeSet::new(to));
-                let is_cut =
-                    |fault: &seedbed_sim::Fault| matches!(fault, seedbed_sim::Fault::Cut(_));
+                let is_cut = |fault: &seedbed_sim::Fault| {
+                    matches!(fault, seedbed_sim::Fault::Cut(_) | seedbed_sim::Fault::CutPorts(..))
+                };
                 let any = self.free_links(links, is_cut, world);
                 let text = format!("{} -> {}", list(from), list(to));
                 repaired(FaultKind::Heal, from, &text, any, world);

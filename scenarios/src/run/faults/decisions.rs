@@ -6,8 +6,9 @@ use serde_json::{Value, json};
 
 use super::holds::{FaultTarget, Hold};
 use super::random::Draw;
+use super::sockets::ResetTarget;
 use super::{FaultInjector, Firing};
-use crate::format::{FaultKind, Nanos, SignedNanos};
+use crate::format::{Nanos, SignedNanos};
 use crate::run::FaultSource;
 use crate::run::world::World;
 
@@ -36,8 +37,7 @@ impl FaultInjector {
         else {
             return;
         };
-        let is_partial = firing.kind == FaultKind::PartialPartition;
-        let kind = if is_partial { FaultKind::Partition } else { firing.kind };
+        let kind = firing.kind.as_explicit();
         let at = self.offset_of(world.now());
         let placed = bodies.into_iter().map(|mut body| {
             body["at"] = json!(at);
@@ -67,6 +67,9 @@ pub(super) enum ChosenEffect {
         by_ns: i64,
     },
     SwizzleClog(Vec<NodeId>),
+    Reset(ResetTarget),
+    /// A crash after which the host has a new address.
+    NewAddress(FaultTarget),
 }
 
 impl ChosenFault {
@@ -77,6 +80,16 @@ impl ChosenFault {
     /// A fault whose explicit form has `select` and these `settings`.
     pub(super) fn on_host(target: FaultTarget, host: NodeId, mut settings: Value) -> ChosenFault {
         settings["select"] = json!(host.to_string());
+        ChosenFault::new(target, vec![settings])
+    }
+
+    /// Like [`ChosenFault::on_host`], with a list that the shrinker can shorten.
+    pub(super) fn on_hosts(
+        target: FaultTarget,
+        hosts: &[NodeId],
+        mut settings: Value,
+    ) -> ChosenFault {
+        settings["select"] = hosts.iter().map(NodeId::to_string).collect();
         ChosenFault::new(target, vec![settings])
     }
 

@@ -9,9 +9,9 @@ use super::holds::{hosts_of_links, list};
 use super::hosts::{
     once, step_clocks, target_drift, target_freeze, target_pause, target_slow, target_strobe,
 };
-use super::network::target_clog;
 use super::plan::FaultState;
 use super::select::Resolver;
+use super::sockets::{target_dns_errors, target_dns_slow};
 use super::{FaultInjector, FireResult, Firing};
 use crate::format::{Fault, FaultKind, Heal, Partition};
 use crate::run::world::World;
@@ -37,10 +37,12 @@ impl FaultInjector {
         if own.fault.kind().is_repair() && !self.swarm_off.is_empty() {
             self.faults[fault_id].optional = true;
         }
+        if let Fault::Partition(Partition { flap: Some(flap), .. }) = own.fault
+            && self.activated > activated
+        {
+            self.begin_flapping(flap, &firing, world);
+        }
         if fired == Some(FireResult::Effective) {
-            if let Fault::Partition(Partition { flap: Some(flap), .. }) = own.fault {
-                self.begin_flapping(flap, &firing, world);
-            }
             self.count(&firing);
             if self.activated == activated {
                 self.mark(kind, world);
@@ -83,10 +85,7 @@ impl FaultInjector {
                 let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
                 return Some(self.fire_unclog(links, &text, world));
             }
-            Fault::Clog(f) => {
-                let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
-                target_clog(links, &text)
-            }
+            Fault::Clog(f) => resolver.target_clog(f)?,
             Fault::Pause(f) => target_pause(&resolver.hosts(&f.select)?),
             Fault::Slow(f) => target_slow(&resolver.hosts(&f.select)?, f),
             Fault::ClockStep(f) => {
@@ -113,6 +112,9 @@ impl FaultInjector {
             Fault::Misdirect(f) => resolver.target_shaping(f.into())?,
             Fault::Bandwidth(f) => resolver.target_bandwidth(f)?,
             Fault::Message(f) => resolver.target_rule(f)?,
+            Fault::DnsErrors(f) => target_dns_errors(&resolver.hosts(&f.select)?),
+            Fault::DnsSlow(f) => target_dns_slow(&resolver.hosts(&f.select)?, f.by),
+            Fault::Reset(f) => return Some(resolver.target_reset(f)?.fire(world)),
             // The faults inside these two kinds fire individually.
             Fault::Sequence(_) | Fault::Random(_) => return Some(FireResult::Idle),
         };

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 
 use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, SimTime};
 
+use super::evidence::Evidence;
 use super::phases::Phases;
 use super::{Action, FaultInjector, FireResult, Firing};
 use crate::format::{FaultKind, Nanos};
@@ -206,7 +207,8 @@ impl FaultInjector {
         let Some((_, Hold { fault, .. })) = holds.first() else { return FireResult::Idle };
         let fired = match fault {
             Fault::Slow(..) | Fault::CrashAt(..) => FireResult::Pending,
-            Fault::Message(_) => FireResult::Open,
+            Fault::Message(_) | Fault::Dns(..) | Fault::CutPorts(..) => FireResult::Open,
+            Fault::Shape(_, shaping) if shaping.ports.is_some() => FireResult::Open,
             Fault::Disk(_, disk_fault) if !disk_fault.is_damage() => FireResult::Open,
             Fault::Cut(_)
             | Fault::CutKinds(..)
@@ -225,7 +227,10 @@ impl FaultInjector {
         // The duration of a pending crash starts when the host crashes.
         let lasts = firing.lasts.filter(|_| !matches!(fault, Fault::CrashAt(..)));
         if fired == FireResult::Open {
-            self.open.extend(holds.iter().map(|(id, hold)| (*id, hold.host, *firing)));
+            let mut awaited: Vec<_> =
+                holds.iter().filter_map(|(id, hold)| Evidence::of(*id, &hold.fault)).collect();
+            awaited.dedup();
+            self.open.extend(awaited.into_iter().map(|evidence| (evidence, *firing)));
         }
         let traced = holds.iter().filter(|_| world.fault_hosts.is_some());
         let hosts = traced.flat_map(|(_, hold)| hold.hosts(&self.topology.members)).collect();
@@ -242,22 +247,6 @@ impl FaultInjector {
         assert!(fault.reached > 0, "{} took effect without firing", fault.path);
         fault.took += 1;
         *self.effects.entry(firing.kind).or_default() += 1;
-    }
-
-    /// Counts the faults that have affected a disk or a message. Call this before releasing them.
-    pub(crate) fn count_open(&mut self, world: &World) {
-        for (hold, host, firing) in std::mem::take(&mut self.open) {
-            let has_effect = match host {
-                Some(host) => world.disk_hits(host, hold) > 0,
-                None => world.rule_met(hold),
-            };
-            if has_effect {
-                self.count(&firing);
-            } else {
-                // The fault may stay active, as a disk fault outside a core does at the heal.
-                self.open.push((hold, host, firing));
-            }
-        }
     }
 
     /// Records a fault as active, and schedules its end.

@@ -7,10 +7,11 @@ use seedbed_sim::{ClockFault, CrashModel, CrashPoint, CrashTiming, Fault, NodeId
 
 use super::fire::repaired;
 use super::holds::{FaultTarget, Hold, list};
+use super::sockets::NEW_ADDRESS;
 use super::{Action, FaultInjector, FireResult, Firing};
 use crate::format::{
     self, ClockDrift, ClockFreeze, ClockStrobe, Crash, CrashLoss, CrashMoment, FaultKind, Nanos,
-    Restart, RestartDisk, SignedNanos, Slow, WhichClocks,
+    Restart, RestartAddress, RestartDisk, SignedNanos, Slow, WhichClocks,
 };
 use crate::run::setup::build::{cpu, duration};
 use crate::run::world::World;
@@ -69,7 +70,7 @@ impl FaultInjector {
             (None, None, _) => {
                 let wipe = || FaultTarget::of_hosts("crash and wipe", &hosts, Fault::Wipe);
                 let target = if blank { wipe() } else { target_crash(&hosts, model) };
-                return Some(self.take(firing, target, world));
+                return Some(self.take_down(firing, target, crash.address, world));
             }
         };
         let point = CrashPoint { at, model, blank, salt: rng.next() };
@@ -90,8 +91,12 @@ impl FaultInjector {
         world: &mut World,
     ) -> Option<FireResult> {
         let mut hosts = self.resolver(world, rng).targets(&restart.select)?;
-        let text = list(&hosts);
+        let mut text = list(&hosts);
         hosts.retain(|host| !host.is_client());
+        if restart.address == RestartAddress::New {
+            hosts.retain(|host| world.renew_address(*host));
+            text = list(&hosts) + NEW_ADDRESS;
+        }
         for host in &hosts {
             if let Some(params) = &restart.params {
                 world.set_params(*host, params);
@@ -114,6 +119,7 @@ impl FaultInjector {
             unreachable!("only a rolling restart rolls")
         };
         let (down, gap, params) = (restart.down, restart.gap, restart.params.clone());
+        let address = restart.address;
         let firing = Firing { lasts: Some(down), ..firing };
         let mut fired = FireResult::Idle;
         while fired == FireResult::Idle
@@ -123,7 +129,7 @@ impl FaultInjector {
                 world.set_params(host, params);
             }
             let target = FaultTarget::of_hosts("rolling restart", &[host], Fault::Stop);
-            fired = self.take(&firing, target, world);
+            fired = self.take_down(&firing, target, address, world);
         }
         if !hosts.is_empty() {
             let at = world.now() + duration(down) + duration(gap);

@@ -8,7 +8,7 @@ use seedbed_sim::NodeId;
 use super::holds::{Hold, list};
 use super::hosts::{crash_model, target_crash};
 use super::{Action, FaultInjector, Firing};
-use crate::format::{Crash, CrashLoss, Fault, FaultKind};
+use crate::format::{Crash, CrashLoss, Fault, FaultKind, RestartAddress};
 use crate::run::world::World;
 
 #[derive(Default)]
@@ -69,6 +69,9 @@ impl FaultInjector {
         let Some(id) = world.hold_down(host) else { return };
         if crash.lose == CrashLoss::Everything {
             world.blank_disk(host);
+        }
+        if crash.address == RestartAddress::New {
+            world.renew_address(host);
         }
         let target = target_crash(&[host], crash_model(crash.lose));
         let holds = target.holds.into_iter().map(|hold| (id, hold)).collect();

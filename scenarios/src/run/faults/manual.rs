@@ -269,7 +269,12 @@ impl FaultInjector {
         let from = resolver.targets(&ends.from).unwrap_or_default();
         let to = resolver.targets(&ends.to).unwrap_or_default();
         let hosts = format!("{} and {}", list(&from), list(&to));
-        let is_cut = |fault: &_| matches!(fault, KernelFault::Cut(_) | KernelFault::CutKinds(..));
+        let is_cut = |fault: &_| {
+            matches!(
+                fault,
+                KernelFault::Cut(_) | KernelFault::CutKinds(..) | KernelFault::CutPorts(..)
+            )
+        };
         let mut was_cut = false;
         for (senders, receivers) in [(&from, &to), (&to, &from)] {
             let links = Links::between(&NodeSet::new(senders), &NodeSet::new(receivers));

@@ -7,6 +7,7 @@
 mod commanded;
 mod decisions;
 mod disks;
+mod evidence;
 mod fire;
 mod holds;
 mod hosts;
@@ -21,6 +22,7 @@ mod random;
 mod random_targets;
 mod select;
 mod settings;
+mod sockets;
 mod waiting;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -31,6 +33,7 @@ use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{Condition, HoldId, NodeId, SimTime, VecMap, VecSet};
 
 pub use self::decisions::Decision;
+use self::evidence::Evidence;
 use self::holds::ActiveFault;
 pub(crate) use self::holds::{Span, join_cut, list};
 use self::manual::ActionLog;
@@ -143,9 +146,8 @@ pub(crate) struct FaultInjector {
     link_priorities: Option<u64>,
     /// The active intervals of all faults, ordered by start.
     pub(crate) spans: Vec<Span>,
-    /// Injected faults whose effect is not counted yet. The host is set for disk faults and `None`
-    /// for message faults.
-    open: Vec<(HoldId, Option<NodeId>, Firing)>,
+    /// Injected faults whose effect is not counted yet.
+    open: Vec<(Evidence, Firing)>,
     /// Faults that take effect later, by hold.
     waiting: BTreeMap<HoldId, PendingFault>,
     /// The pending fault that was counted last, as `(fault id, firing number)`.

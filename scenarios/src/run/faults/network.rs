@@ -9,7 +9,8 @@ use super::holds::{FaultTarget, links_of, list};
 use super::random_targets::draw_hosts;
 use super::select::Resolver;
 use super::settings::ShapingSettings;
-use crate::format::{self, Bandwidth, MessageFault, Size, Targets, Throttle};
+use super::sockets::describe_ports;
+use crate::format::{self, Bandwidth, Clog, MessageFault, Size, Targets, Throttle};
 use crate::run::setup::network::capacity;
 use crate::run::world::World;
 
@@ -61,6 +62,11 @@ impl Resolver<'_> {
         Some((links_of(&hosts, members), list(&hosts)))
     }
 
+    pub(super) fn target_clog(&mut self, clog: &Clog) -> Option<FaultTarget> {
+        let (links, text) = self.clogged_links((&clog.select, &clog.from, &clog.to))?;
+        Some(target_clog(links, &text))
+    }
+
     pub(super) fn target_shaping(&mut self, settings: ShapingSettings<'_>) -> Option<FaultTarget> {
         let ShapingSettings { shaping, traffic, details } = settings;
         let ends = (traffic.from, traffic.to);
@@ -69,12 +75,14 @@ impl Resolver<'_> {
         if !kinds.is_empty() {
             place = format!("{place} of {}", traffic.kinds.join(", "));
         }
+        let ports = self.port_filter(traffic.ports);
+        place.push_str(&describe_ports(traffic.ports));
         let what = match effect_of(&shaping) {
             None => "delay".to_owned(),
             Some((what, of)) => format!("{what} of {of}"),
         };
         // The salt comes from the fault's own stream, so other faults do not change it.
-        let shaping = Shaping { salt: self.rng.next(), kinds, ..shaping };
+        let shaping = Shaping { salt: self.rng.next(), kinds, ports, ..shaping };
         Some(FaultTarget::of_links(
             format!("{what}{details} {place}"),
             Fault::Shape(links, shaping),

@@ -17,6 +17,7 @@ const PAIRED_GROUPS_MAX: usize = 8;
 impl Resolver<'_> {
     pub(super) fn target_partition(&mut self, partition: &Partition) -> Option<FaultTarget> {
         let target = self.target_shape(partition)?;
+        let target = self.only_ports(target, partition.ports.as_deref().unwrap_or_default());
         let names = partition.kinds.as_deref().unwrap_or_default();
         let kinds = kind_indices(names, self.world)?;
         Some(if kinds.is_empty() { target } else { only_kinds(target, &kinds, names) })

@@ -10,9 +10,10 @@ use seedbed_sim::{ClockFault, NodeId, SimTime};
 use super::decisions::{ChosenEffect, ChosenFault};
 use super::holds::list;
 use super::hosts::{describe_clock, step_clocks};
+use super::sockets::NEW_ADDRESS;
 use super::waiting::WRITE_TIMEOUT;
 use super::{Action, FaultInjector, FireResult, Firing, POLL, SELECTOR_TIMEOUT};
-use crate::format::{self, FaultKind, Nanos, RandomFaults, RandomKind};
+use crate::format::{self, FaultKind, Nanos, RandomFaults, RandomKind, RestartAddress};
 use crate::run::setup::build::duration;
 use crate::run::world::World;
 
@@ -157,11 +158,12 @@ impl FaultInjector {
             return;
         }
         self.faults[fault_id].reached += 1;
+        let is_instant = matches!(drawn.kind, RandomKind::ClockStep | RandomKind::Reset);
         let firing = Firing {
             fault_id,
             number: self.faults[fault_id].reached,
             kind: drawn.kind.into(),
-            lasts: Some(drawn.lasts).filter(|_| drawn.kind != RandomKind::ClockStep),
+            lasts: Some(drawn.lasts).filter(|_| !is_instant),
             is_random: true,
         };
         let pool = self.pool_of(&random, &mut drawn.rng, world);
@@ -213,6 +215,11 @@ impl FaultInjector {
             ChosenEffect::ClockStep { host, by_ns } => {
                 let text = format!("{} {host}", describe_clock(ClockFault::Step(by_ns)));
                 (text, step_clocks(by_ns, &[host], world))
+            }
+            ChosenEffect::Reset(target) => (target.text.clone(), target.fire(world)),
+            ChosenEffect::NewAddress(target) => {
+                let text = target.text.clone() + NEW_ADDRESS;
+                (text, self.take_down(firing, target, RestartAddress::New, world))
             }
             ChosenEffect::SwizzleClog(hosts) => {
                 let text = format!("swizzle-clog {}", list(&hosts));

@@ -82,6 +82,11 @@ impl Resolver<'_> {
             RandomKind::DiskFull => self.draw_disk(pool, DiskSeverity::full),
             RandomKind::DiskSlow => self.draw_disk(pool, DiskSeverity::slow),
             RandomKind::DiskStuck => self.draw_disk(pool, |_| FailureMode::Stuck),
+            RandomKind::DnsErrors => self.draw_dns_errors(pool),
+            RandomKind::DnsSlow => self.draw_dns_slow(pool),
+            RandomKind::Reset => self.draw_reset(pool),
+            RandomKind::NewAddress => self.draw_new_address(pool),
+            RandomKind::PortPartition => self.draw_port_partition(pool),
         }
     }
 
@@ -188,17 +193,22 @@ impl Resolver<'_> {
         down + expected < crashes_max
     }
 
-    /// Half of the random crashes wait for a point in the host's work.
-    fn draw_crash(&mut self, random: &RandomFaults, pool: &[NodeId]) -> Option<ChosenFault> {
+    /// Chooses a host that is up and awaits no crash, if the contract allows it to go down.
+    pub(super) fn draw_host_to_crash(&mut self, pool: &[NodeId]) -> Option<NodeId> {
         if !self.allows_another_crash() {
             return None;
         }
-        let (injector, world, rng) = (self.injector, self.world, &mut *self.rng);
-        let mut awaited = injector.awaited_crashes();
+        let mut awaited = self.injector.awaited_crashes();
         awaited.sort_unstable();
-        let free = |host: &NodeId| world.is_up(*host) && awaited.binary_search(host).is_err();
+        let free = |host: &NodeId| self.world.is_up(*host) && awaited.binary_search(host).is_err();
         let up: Vec<_> = pool.iter().copied().filter(free).collect();
-        let host = *rng.pick(&up)?;
+        self.rng.pick(&up).copied()
+    }
+
+    /// Half of the random crashes wait for a point in the host's work.
+    fn draw_crash(&mut self, random: &RandomFaults, pool: &[NodeId]) -> Option<ChosenFault> {
+        let host = self.draw_host_to_crash(pool)?;
+        let (injector, world, rng) = (self.injector, self.world, &mut *self.rng);
         let salt = rng.next();
         let losses = random.lose.as_deref().unwrap_or(&[CrashLoss::Torn, CrashLoss::Nothing]);
         let moments = random.moments.as_deref().unwrap_or(&[CrashMoment::Write, CrashMoment::Disk]);

@@ -15,6 +15,7 @@ mod replay;
 mod reports;
 mod safety;
 mod servers;
+mod socket_faults;
 mod travel;
 mod workloads;
 

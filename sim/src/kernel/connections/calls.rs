@@ -1,13 +1,14 @@
 //! Applies a node's calls on connections. Outputs wait for a preceding sync, and keep their order.
 
 use std::net::SocketAddrV4;
+use std::time::Duration;
 
 use crate::disk::SyncId;
 use crate::kernel::Kernel;
 use crate::kernel::core::Slot;
 use crate::kernel::messages::InFlight;
 use crate::kernel::trace::{MessageFate, TraceEvent};
-use crate::network::{ConnectionError, ConnectionId, Content, EndId, GatedOutputs, Phase, host_at};
+use crate::network::{ConnectionError, ConnectionId, Content, EndId, GatedOutputs, Phase};
 use crate::node::connections::NetworkCall;
 use crate::node::effects::MessageInfo;
 use crate::util::id::NodeId;
@@ -49,6 +50,9 @@ impl Kernel {
             NetworkCall::SendDatagram { to, message } => {
                 return self.send_datagram(host, to, message, gate);
             }
+            NetworkCall::ReceiveAnswer { delay, message } => {
+                return self.schedule_answer(host, message, delay);
+            }
             NetworkCall::Connect { connection, local, peer } => {
                 self.create_connection(host, connection, local, peer);
                 connection
@@ -69,7 +73,9 @@ impl Kernel {
         let end = &mut self.core.connections[id];
         end.is_released |= matches!(call, NetworkCall::Close(_) | NetworkCall::Abort(_));
         let output = match call {
-            NetworkCall::SendDatagram { .. } => unreachable!("a datagram has no connection"),
+            NetworkCall::SendDatagram { .. } | NetworkCall::ReceiveAnswer { .. } => {
+                unreachable!("a datagram has no connection")
+            }
             NetworkCall::Connect { .. } => ConnectionOutput::Connect,
             NetworkCall::Send { message, .. } => {
                 let peer = end.peer;
@@ -109,7 +115,7 @@ impl Kernel {
         peer: SocketAddrV4,
     ) {
         // A request for an unused address stays on its host, which ignores it.
-        let to = host_at(*peer.ip(), host, self.core.hosts.len()).unwrap_or(host);
+        let to = self.core.shared.host_at(*peer.ip(), host).unwrap_or(host);
         let word = self.draw_word(host, to);
         self.core.network.contacts.add(host, to);
         let connections = &mut self.core.connections;
@@ -150,6 +156,12 @@ impl Kernel {
             None => self.release_output(HeldOutput::Datagram(slot)),
             Some(sync) => self.hold_output(from, HeldOutput::Datagram(slot), sync),
         }
+    }
+
+    fn schedule_answer(&mut self, host: NodeId, info: MessageInfo, delay: Duration) {
+        let slot = self.store_message(host, host, info);
+        self.record_departure(slot);
+        self.core.push(self.core.now.saturating_add(delay), Slot::Message(slot));
     }
 
     /// Drops an event for a host that is down. A machine with power still refuses a datagram.

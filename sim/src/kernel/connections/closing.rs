@@ -178,6 +178,7 @@ impl Core {
         let end = &self.connections[id];
         let is_forgotten = self.connections[id.peer()].phase == Phase::Closed;
         let is_reachable = self.hosts[end.peer.index()].has_power
+            && !self.has_unused_address(id.peer())
             && !self.is_blocked(id)
             && !self.is_blocked(id.peer());
         end.phase == Phase::Open && is_forgotten && is_reachable

@@ -7,6 +7,7 @@
 //! | `arrival.rs` | the handshake, and the answer to each segment |
 //! | `reading.rs` | the receive queue, and the node's handlers |
 //! | `closing.rs` | close, reset, timeouts and crashes |
+//! | `socket_faults.rs` | injected resets, new addresses, and the effects on ports and lookups |
 //! | `socket_timers.rs` | Linux's timeouts, for the connections of sockets |
 //! | `streams.rs` | the choice of a connection for `ctx.send` |
 //!
@@ -18,6 +19,7 @@ mod arrival;
 mod calls;
 mod closing;
 mod reading;
+mod socket_faults;
 mod socket_timers;
 mod streams;
 mod transmission;
@@ -25,7 +27,7 @@ mod transmission;
 pub(crate) use self::calls::HeldOutput;
 use crate::kernel::Kernel;
 use crate::kernel::core::Core;
-use crate::network::EndId;
+use crate::network::{EndId, PacketPorts};
 use crate::util::id::NodeId;
 
 impl Kernel {
@@ -87,12 +89,21 @@ impl Core {
     /// Whether the link on which the end sends is cut.
     fn is_cut(&self, id: EndId) -> bool {
         let (from, to) = self.connections.link(id);
-        from != to && self.network.is_cut(from, to)
+        from != to && (self.network.is_cut(from, to) || self.is_port_cut(id))
     }
 
     /// Whether the link on which the end sends is cut or clogged.
     fn is_blocked(&self, id: EndId) -> bool {
         let (from, to) = self.connections.link(id);
-        from != to && self.network.is_blocked(from, to)
+        from != to && (self.network.is_blocked(from, to) || self.is_port_cut(id))
+    }
+
+    fn is_port_cut(&self, id: EndId) -> bool {
+        self.network.filters_ports
+            && self.network.is_port_cut(self.connections.link(id), self.ports_of(id))
+    }
+
+    fn ports_of(&self, id: EndId) -> PacketPorts {
+        PacketPorts::Connection { listener: self.connections.listener_port(id) }
     }
 }

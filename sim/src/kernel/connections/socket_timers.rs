@@ -2,7 +2,7 @@
 
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent};
-use crate::network::{Awaited, ConnectionError, EndId, Phase, TcpTimers, host_at};
+use crate::network::{Awaited, ConnectionError, EndId, Phase, TcpTimers};
 
 impl Kernel {
     /// Probes the peer, or fails the end at its deadline.
@@ -51,10 +51,10 @@ impl Kernel {
 }
 
 impl Core {
-    /// Whether the end stands for an address that no host has.
+    /// Whether the end stands for an address that its host never had, or no longer has.
     pub(super) fn has_unused_address(&self, id: EndId) -> bool {
         let end = &self.connections[id];
-        end.is_socket() && host_at(*end.address.ip(), end.host, self.hosts.len()).is_none()
+        end.is_socket() && self.shared.host_at(*end.address.ip(), end.host) != Some(end.host)
     }
 
     /// Whether the end is a socket that learns that no machine has the address of its peer.

@@ -208,7 +208,7 @@ impl Core {
         } else if !self.network.admits(from, to, size) {
             return Attempt::Full;
         } else if let Delivery::Arrives(at) =
-            self.network.route_segment((from, to), segment, self.now)
+            self.network.route_segment((from, to), segment, self.ports_of(id), self.now)
         {
             let cargo = Cargo::Segment { end: id, turn };
             let delay_ns = at.nanos() - self.now.nanos();

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use crate::network::{ConnectionId, TransportNeeds, address_of, ephemeral_port, host_at};
+use crate::network::{ConnectionId, TransportNeeds, ephemeral_port};
 use crate::node::connections::{Listener, NetworkCall};
 use crate::node::context::Context;
 use crate::node::effects::RawEffect;
@@ -90,8 +90,8 @@ impl<N: Node> Context<'_, N> {
             return self.connect(self.me, 0);
         }
         let local_port = ephemeral_port(self.machine.connections_mut().issued);
-        let local = SocketAddrV4::new(address_of(self.me), local_port);
-        self.connect_from(local, SocketAddrV4::new(address_of(to), port))
+        let local = SocketAddrV4::new(self.address_of(self.me), local_port);
+        self.connect_from(local, SocketAddrV4::new(self.address_of(to), port))
     }
 
     /// Accepts connections on a port, until the process ends or calls [`Context::stop_listening`].
@@ -190,9 +190,14 @@ impl<N: Node> Context<'_, N> {
         self.push_call(NetworkCall::SendDatagram { to, message });
     }
 
+    /// The current IP address of a host. `n1` begins with 10.0.0.1.
+    pub fn address_of(&self, host: NodeId) -> Ipv4Addr {
+        self.shared.address_book().borrow().addresses.address_of(host)
+    }
+
     pub(crate) fn connect_from(&mut self, local: SocketAddrV4, peer: SocketAddrV4) -> ConnectionId {
         assert_declared::<N>(TransportNeeds::CONNECTIONS, "CONNECTIONS");
-        let to = host_at(*peer.ip(), self.me, self.shared.roles.len()).unwrap_or(self.me);
+        let to = self.shared.host_at(*peer.ip(), self.me).unwrap_or(self.me);
         let owner = self.directory.to_owned();
         let connection = self.machine.connections_mut().insert(owner, to, local, peer);
         self.push_call(NetworkCall::Connect { connection, local, peer });

@@ -6,6 +6,7 @@ mod harness;
 mod table;
 
 use std::net::SocketAddrV4;
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -58,6 +59,13 @@ pub enum NetworkCall<M> {
     SendDatagram {
         /// The receiver.
         to: NodeId,
+        /// The message.
+        message: M,
+    },
+    /// Receive a datagram from the name server, which no link connects to the host.
+    ReceiveAnswer {
+        /// The time until it arrives.
+        delay: Duration,
         /// The message.
         message: M,
     },
@@ -118,7 +126,8 @@ impl<M> NetworkCall<M> {
     pub(crate) fn is_output(&self) -> bool {
         !matches!(
             self,
-            NetworkCall::SetReading { .. }
+            NetworkCall::ReceiveAnswer { .. }
+                | NetworkCall::SetReading { .. }
                 | NetworkCall::SetTimers { .. }
                 | NetworkCall::SetWindow { .. }
                 | NetworkCall::SetKeepalive { .. }
@@ -127,9 +136,9 @@ impl<M> NetworkCall<M> {
 
     pub(crate) fn message_mut(&mut self) -> Option<&mut M> {
         match self {
-            NetworkCall::SendDatagram { message, .. } | NetworkCall::Send { message, .. } => {
-                Some(message)
-            }
+            NetworkCall::SendDatagram { message, .. }
+            | NetworkCall::ReceiveAnswer { message, .. }
+            | NetworkCall::Send { message, .. } => Some(message),
             _ => None,
         }
     }
@@ -139,6 +148,9 @@ impl<M> NetworkCall<M> {
         match self {
             Call::SendDatagram { to, message } => {
                 Call::SendDatagram { to, message: change(message) }
+            }
+            Call::ReceiveAnswer { delay, message } => {
+                Call::ReceiveAnswer { delay, message: change(message) }
             }
             Call::Connect { connection, local, peer } => Call::Connect { connection, local, peer },
             Call::Send { connection, message } => {

@@ -18,6 +18,8 @@ pub(crate) struct ConnectionTable {
     /// Whether the host uses the socket layer. Its connections then have the timers of Linux.
     pub(crate) has_sockets: bool,
     pub(crate) time_wait: TimeWait,
+    /// Whether the next boot gives the host a new address.
+    pub(crate) renews_address: bool,
 }
 
 #[derive(Debug)]
@@ -50,6 +52,11 @@ impl ConnectionTable {
     /// The listener for connections to `address`.
     pub(crate) fn listener(&self, address: SocketAddrV4) -> Option<&Listener> {
         self.listeners.get(&address).or_else(|| self.listeners.get(&wildcard_for(address)))
+    }
+
+    /// The ports on which other hosts can connect.
+    pub(crate) fn public_ports(&self) -> impl Iterator<Item = u16> {
+        self.listeners.keys().filter(|local| !local.ip().is_loopback()).map(SocketAddrV4::port)
     }
 
     pub(super) fn insert(

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::net::SocketAddrV4;
+use std::time::Duration;
 
 use super::tcp::{ByteStream, StreamPhase};
 use super::{Payload, Socket, SocketId, SocketKind, SocketSettings, SocketState, Sockets};
@@ -27,6 +28,8 @@ pub(super) enum Action {
     Abort(SocketId),
     EnterTimeWait(PortClaim),
     SendDatagram { to: NodeId, payload: Payload },
+    ReceiveAnswer { delay: Duration, payload: Payload },
+    Note(String),
 }
 
 /// The calls since the last flush, in order.
@@ -207,6 +210,11 @@ impl Sockets {
             Action::SendDatagram { to, payload } => {
                 ctx.send_datagram(to, wrap(SocketKind::Udp, payload));
             }
+            Action::ReceiveAnswer { delay, payload } => {
+                let message = wrap(SocketKind::Udp, payload);
+                ctx.push_call(NetworkCall::ReceiveAnswer { delay, message });
+            }
+            Action::Note(text) => ctx.note(|| text),
         }
     }
 

@@ -70,16 +70,20 @@
 //! ```
 
 mod events;
+mod names;
 mod ports;
 mod settings;
 mod tcp;
 mod types;
 mod udp;
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
+use std::rc::Rc;
 
 use self::events::{Action, ActionQueue};
+pub use self::names::{DnsAnswer, NAME_SERVER, NameServer};
 pub use self::ports::{NETWORK_BROADCAST, is_for_many};
 pub use self::settings::{GroupMembership, SocketSettings};
 use self::tcp::{Backlog, ByteStream};
@@ -90,8 +94,10 @@ pub use self::types::{
 use self::udp::Mailbox;
 pub use self::udp::{DATAGRAM_BUFFER, ReceivedDatagram};
 use crate::network::{ConnectionId, PortClaim, TimeWait, TransportNeeds};
-pub use crate::network::{IPV6_LOOPBACK, IpVersions, TcpTimers, address_of};
+pub use crate::network::{IPV6_LOOPBACK, IpVersions, PortFilter, TcpTimers, address_of};
 use crate::node::Node;
+use crate::node::address_book::AddressBook;
+pub use crate::node::address_book::{DnsFault, LookupFate};
 use crate::node::context::Context;
 use crate::node::effects::RawEffect;
 use crate::util::id::NodeId;
@@ -108,6 +114,8 @@ const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 pub struct Sockets {
     me: NodeId,
     hosts: usize,
+    address_book: Rc<RefCell<AddressBook>>,
+    name_server: Option<NameServer>,
     now: SimTime,
     wall_clock: LocalTime,
     /// A copy of the machine's list, because `bind` has no context.
@@ -190,7 +198,7 @@ impl Socket {
 impl Sockets {
     /// The [`Node::TRANSPORT`] of a node that uses sockets.
     pub const TRANSPORT: TransportNeeds =
-        TransportNeeds::CONNECTIONS.union(TransportNeeds::DATAGRAMS);
+        TransportNeeds::CONNECTIONS.union(TransportNeeds::DATAGRAMS).union(TransportNeeds::SOCKETS);
 
     /// Creates the sockets of a process that boots.
     pub fn new<N: Node>(ctx: &mut Context<'_, N>) -> Sockets {
@@ -203,6 +211,8 @@ impl Sockets {
             wall_clock: LocalTime::from_nanos(0),
             time_wait: ctx.machine.connections_mut().time_wait.clone(),
             hosts: ctx.shared.roles.len(),
+            address_book: ctx.shared.address_book().clone(),
+            name_server: None,
             sockets: BTreeMap::new(),
             opened: 0,
             ports: BTreeMap::new(),

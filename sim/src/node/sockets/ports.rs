@@ -1,14 +1,10 @@
-//! Names, addresses and ports.
+//! Addresses and ports.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use super::{Socket, SocketError, SocketId, SocketKind, SocketResult, SocketState, Sockets};
-use crate::network::{
-    EPHEMERAL_PORT_COUNT, IPV6_LOOPBACK, IpVersions, PortClaim, address_of, ephemeral_port, host_at,
-};
+use crate::network::{EPHEMERAL_PORT_COUNT, IPV6_LOOPBACK, IpVersions, PortClaim, ephemeral_port};
 use crate::util::id::NodeId;
-
-const LOCALHOST: &str = "localhost";
 
 /// The broadcast address of 10.0.0.0/8, the network of all hosts.
 pub const NETWORK_BROADCAST: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 255);
@@ -26,7 +22,7 @@ pub fn is_for_many(address: Ipv4Addr) -> bool {
 impl Sockets {
     /// The address of this host.
     pub fn own_address(&self) -> Ipv4Addr {
-        address_of(self.me)
+        self.address_of(self.me)
     }
 
     /// Whether this is the host's address, or a loopback address.
@@ -34,29 +30,8 @@ impl Sockets {
         self.host_at(address) == Some(self.me)
     }
 
-    /// The address of `localhost`, of a host name such as `n2`, or of a text such as `10.0.0.2`.
-    pub fn resolve(&self, name: &str) -> Option<Ipv4Addr> {
-        let name = name.to_ascii_lowercase();
-        if name == LOCALHOST {
-            return Some(Ipv4Addr::LOCALHOST);
-        }
-        let Some(number) = name.strip_prefix('n') else { return name.parse().ok() };
-        let index = number.parse::<u32>().ok()?.checked_sub(1)?;
-        let host = ((index as usize) < self.hosts).then(|| NodeId::host(index))?;
-        // Reject other spellings of the number, such as `n02`.
-        (host.to_string() == name).then(|| address_of(host))
-    }
-
-    /// The name that belongs to an address.
-    pub fn name_of(&self, address: Ipv4Addr) -> Option<String> {
-        if address.is_loopback() {
-            return Some(LOCALHOST.to_owned());
-        }
-        self.host_at(address).map(|host| host.to_string())
-    }
-
     pub(super) fn host_at(&self, address: Ipv4Addr) -> Option<NodeId> {
-        host_at(address, self.me, self.hosts)
+        self.address_book.borrow().addresses.host_at(address, self.me)
     }
 
     /// Assigns an address of this host to a socket. Port 0 chooses a free port.

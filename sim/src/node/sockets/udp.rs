@@ -6,8 +6,8 @@ use std::net::{Ipv4Addr, Shutdown, SocketAddrV4};
 use super::events::Action;
 use super::ports::{is_broadcast, is_for_many};
 use super::{
-    DatagramHeader, DatagramRole, GroupMembership, IPV6_LOOPBACK, Payload, Readiness, SocketError,
-    SocketId, SocketKind, SocketResult, SocketState, Sockets,
+    DatagramHeader, DatagramRole, GroupMembership, IPV6_LOOPBACK, NAME_SERVER, Payload, Readiness,
+    SocketError, SocketId, SocketKind, SocketResult, SocketState, Sockets,
 };
 use crate::util::id::NodeId;
 use crate::util::time::LocalTime;
@@ -192,6 +192,11 @@ impl Sockets {
     /// dropped if no socket wants it, or if the socket's buffer is full.
     pub fn on_datagram(&mut self, datagram: Payload) {
         let Payload { source, destination, .. } = datagram;
+        if let Some(server) = self.name_server
+            && destination == NAME_SERVER
+        {
+            return self.answer_query(server, &datagram);
+        }
         let listens_to_source = |id: &SocketId| self.remote_of(*id).is_none_or(|to| to == source);
         let receivers = self.receivers_at(SocketKind::Udp, destination).filter(listens_to_source);
         if is_for_many(*destination.ip()) {

@@ -66,6 +66,8 @@ fn columns() -> Vec<Column> {
     let schema = schema();
     let drawn = schema["$defs"]["RandomKind"]["oneOf"].as_array().expect("kinds to draw");
     let drawn = drawn.iter().filter_map(|kind| kind["const"].as_str());
+    let drawn =
+        drawn.filter(|name| !FaultKind::from_key(name).is_some_and(FaultKind::needs_sockets));
     let mut columns = vec![Column { name: "none".to_owned(), source: Source::Nothing }];
     columns.extend(drawn.map(|name| Column { name: name.to_owned(), source: Source::Drawn }));
     for kind in FaultKind::ALL {

@@ -15,6 +15,7 @@ mod legacy;
 mod locate;
 mod locks;
 mod mappings;
+mod names;
 mod paths;
 mod pipes;
 mod polling;
@@ -33,7 +34,7 @@ use seedbed_linux::stalls::StallPoint;
 use syscalls::Sysno;
 
 pub(super) use self::io::{FIRST_DESCRIPTOR, Io};
-pub(super) use self::sockets::resolve;
+pub(super) use self::names::resolve;
 pub(super) use self::waiting::FutexKey;
 use super::ending::Ending;
 use super::native::Mode;

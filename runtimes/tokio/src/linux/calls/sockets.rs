@@ -1,6 +1,4 @@
-//! Sockets and host names. [`seedbed_linux::sockets`] has the rules of the calls.
-
-use std::net::IpAddr;
+//! Sockets. [`seedbed_linux::sockets`] has the rules of the calls.
 
 use seedbed_linux::errno::{self, CallError};
 use seedbed_linux::files::SentPart;
@@ -9,7 +7,6 @@ use seedbed_linux::sockets::{
     Attempt, ControlMessage, DESCRIPTOR_REQUESTS, Domain, Endpoint, Outgoing, Reply, Request,
     SOCKET_CALLS, SocketCall, SocketHandle, SocketStatus, SocketType, control_interface,
 };
-use seedbed_sim::sockets::address_of;
 use seedbed_sim::{LogLevel, LogLine};
 
 use super::copy::Copier;
@@ -266,30 +263,4 @@ impl Endpoint for HostedSocket {
         signals::send(self.thread.process, Some(self.thread), libc::SIGPIPE)
             .expect("a valid signal");
     }
-}
-
-/// The addresses of a host such as `n2`, or of all members that have a role. Empty for any other
-/// name without a dot.
-pub(crate) fn resolve(thread: &Thread, name: &str) -> Vec<IpAddr> {
-    let process = thread.process;
-    let test = process.run.test.borrow();
-    if let Some(host) = test.find(name) {
-        return vec![address_of(host).into()];
-    }
-    // A test may still add the host, and its `n2` need not be the kernel's.
-    let is_literal = name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok();
-    if test.body.is_some() && !is_literal && !name.contains('.') {
-        return Vec::new();
-    }
-    drop(test);
-    if let Some(address) =
-        process.io.borrow().sockets.resolve(name).map(IpAddr::V4).or(name.parse().ok())
-    {
-        return vec![address];
-    }
-    if name.contains('.') {
-        not_simulated(&format!("the host name `{name}`"));
-    }
-    let members = process.roles.iter().filter(|(_, role)| role.eq_ignore_ascii_case(name));
-    members.map(|(host, _)| address_of(*host).into()).collect()
 }

@@ -378,7 +378,8 @@ unsafe extern "C" fn getaddrinfo(
         let Ok(port) = service.text().map_or(Ok(0), str::parse) else { return libc::EAI_SERVICE };
         let kind = hints.map(|hints| hints.ai_socktype).filter(|kind| *kind != 0);
         *found = std::ptr::null_mut();
-        for address in calls::resolve(thread, name).into_iter().rev() {
+        let Some(addresses) = calls::resolve(thread, name) else { return libc::EAI_AGAIN };
+        for address in addresses.into_iter().rev() {
             let address = SocketAddr::new(address, port);
             *found = new_address_entry(address, kind.unwrap_or(libc::SOCK_STREAM), *found);
         }

@@ -125,7 +125,7 @@ impl Supervisor {
         match SocketType::parse(family, kind, protocol) {
             Err(error) => self.fail_call(error),
             Ok(SocketType { domain: Domain::Unix, .. }) => Ok(Outcome::Pass),
-            Ok(_) if self.launch.hosts.is_empty() => {
+            Ok(_) if self.launch.address.is_none() => {
                 self.output.refused_calls.push("socket".to_owned());
                 Err(Errno::EAFNOSUPPORT)
             }
@@ -206,8 +206,7 @@ impl Supervisor {
         if DESCRIPTOR_REQUESTS.contains(&u64::from(call.arguments[1] as u32)) {
             return Some(Ok(Outcome::Pass));
         }
-        let (_, own) = self.launch.hosts.iter().find(|(name, _)| *name == self.launch.host_name)?;
-        let result = control_interface(&call.thread, *own, call.arguments)?;
+        let result = control_interface(&call.thread, self.launch.address?, call.arguments)?;
         Some(result.map_or_else(|error| self.fail_call(error), |()| SUCCESS))
     }
 

@@ -95,9 +95,11 @@ impl Supervisor {
         };
         add(HOME_FOLDER.to_owned(), MountSource::Volume(HOME_FOLDER.to_owned()));
         add("/etc/hostname".to_owned(), MountSource::Text(format!("{}\n", self.launch.host_name)));
-        for (name, text) in fs::read_to_string("/etc/hosts").map(|text| ("hosts", text)).into_iter()
-        {
-            add(format!("/etc/{name}"), MountSource::Text(text));
+        for (name, text) in sandbox::resolver_files(&self.launch) {
+            // As in Docker, a root keeps its own order of sources.
+            if name != "nsswitch.conf" {
+                add(format!("/etc/{name}"), MountSource::Text(text));
+            }
         }
         mounts
     }
