@@ -197,7 +197,7 @@ impl Container {
 
 /// Whether a path leads into the folder in which seedbed runs. The home folder and its parents do
 /// not count as projects, because they hold keys and passwords.
-pub fn is_in_project(path: &Path) -> bool {
+fn is_in_project(path: &Path) -> bool {
     let Ok(project) = env::current_dir().and_then(fs::canonicalize) else { return false };
     let home = env::home_dir().and_then(|home| home.canonicalize().ok());
     if project.parent().is_none() || home.is_some_and(|home| home.starts_with(&project)) {

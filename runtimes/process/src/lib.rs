@@ -63,7 +63,7 @@ use linux as platform;
 #[cfg(not(has_runtime))]
 use unsupported as platform;
 
-pub use container::{Container, FolderEntry, Mount, MountSource, Root, is_in_project};
+pub use container::{Container, FolderEntry, Mount, MountSource, Root};
 pub use log_tail::{LogTail, quote_line};
 pub use platform::probe_machine;
 pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress};

@@ -47,7 +47,7 @@ pub(crate) fn prepare_disk<N: Node>(
     if !disk.origins().is_empty() {
         return Ok(());
     }
-    let name = ctx.me().to_string();
+    let name = ctx.host_name();
     let key = format!("{name} {spec:?}");
     let setup =
         SETUPS.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default().clone();
@@ -76,12 +76,15 @@ fn setup_spec(service: &ProcessSpec) -> Option<ProcessSpec> {
         container: Some(container),
         options: ProcessOptions { memory, cpu_limit, ..ProcessOptions::default() },
         logs_stdout: true,
+        // The command may start the service's own program.
+        tools: [&service.command[..1], &service.tools].concat(),
         ..service.clone()
     })
 }
 
 fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
     let mut config = Config::new(SEED, 1);
+    config.host_names.insert(HOST, name, &[]);
     // The times of the files and of a database's rows must lie in the past of each run.
     config.hosts[0].clock_offset_ns = -(TIME_MAX.as_nanos() as i64);
     let mut sim = Sim::<SetupHost>::new(config, spec.clone());

@@ -26,7 +26,7 @@ mod protocol;
 mod templates;
 mod validate;
 
-pub use application::{describe_application, is_test_command};
+pub use application::{describe_application, find_test_commands};
 
 /// The protocols of this package, for the registry.
 pub fn protocols() -> Vec<&'static dyn seedbed_common::AnyProtocol> {

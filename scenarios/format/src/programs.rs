@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 /// In a program's argument or variable, this text stands for the folder in which seedbed runs.
 pub const PROJECT_PLACEHOLDER: &str = "{{ project }}";
+/// Marks a path among the programs of a scenario that needs consent to be mounted, not to run.
+pub const MOUNT_PREFIX: &str = "mount:";
 /// The folders in the `PATH` of every program.
 pub const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 

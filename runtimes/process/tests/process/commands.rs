@@ -97,7 +97,7 @@ fn a_kill_reaches_all_descendants_and_no_other_command() {
 fn a_command_that_cannot_start_says_why() {
     let commands = ["no-such-program", "./missing", "/dev/null"].map(|name| vec![name.to_owned()]);
     let run = run_with(guest(idle), &commands);
-    let reasons = ["is not in PATH", "cannot find `./missing`", "Permission denied"];
+    let reasons = ["Its PATH is", "`./missing` does not exist", "not an executable file"];
     for (index, reason) in reasons.into_iter().enumerate() {
         let end = &ends(&run)[index];
         assert!(matches!(end, CommandEnd::NotStarted(text) if text.contains(reason)), "{end:?}");

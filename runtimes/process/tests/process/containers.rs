@@ -87,6 +87,7 @@ pub fn obstacle_of(cluster: &Cluster) -> String {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn this_machine_is_writable_and_never_changes() {
     let container = Container {
         working_dir: Some("/srv/seedbed-test/work".to_owned()),
@@ -103,6 +104,7 @@ fn this_machine_is_writable_and_never_changes() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_root_and_the_volumes_lose_only_unsynced_writes() {
     let container = on_host(vec![volume("/data"), writable("/memory", MountSource::Tmpfs)]);
     let script = "say /data/* /tmp/*synced /memory/*
@@ -116,6 +118,7 @@ fn the_root_and_the_volumes_lose_only_unsynced_writes() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn removed_and_renamed_files_of_a_root_stay_so() {
     let root = folder_with(&["a/removed", "a/kept", "a/deep/file", "a/changed", "full/file"]);
     let script = "if [ -d /a ]; then
@@ -129,6 +132,7 @@ fn removed_and_renamed_files_of_a_root_stay_so() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn no_link_leads_out_of_a_root() {
     let (root, outside) = (folder_with(&[]), folder_with(&["secret"]));
     let name = outside.path().file_name().unwrap();
@@ -151,6 +155,7 @@ fn no_link_leads_out_of_a_root() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_volume_starts_with_the_files_of_the_image() {
     let (root, project) = (folder_with(&["app/modules/lib", "app/hidden"]), folder_with(&["main"]));
     let mut container = as_root(root.path());
@@ -162,6 +167,7 @@ fn a_volume_starts_with_the_files_of_the_image() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn mounts_give_the_errors_of_linux() {
     let project = folder_with(&["file"]);
     let mut container = on_host(vec![
@@ -185,6 +191,7 @@ fn mounts_give_the_errors_of_linux() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_writable_bind_mount_is_a_durable_copy() {
     let project = folder_with(&["data/a", "data/b", "file"]);
     let mounts = ["data", "file", "missing"];
@@ -198,12 +205,14 @@ fn a_writable_bind_mount_is_a_durable_copy() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_change_of_an_open_file_of_the_root_is_unknown() {
     let cluster = service(&Container::default(), "exec 3</etc/group; echo >>/etc/group");
     assert!(obstacle_of(&cluster).contains("to change an open file"));
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_run_repeats_with_another_copy_of_its_mounts() {
     let digests = [["a", "b", "c/d"], ["c/d", "b", "a"]].map(|files| {
         let project = folder_with(&files);
@@ -219,6 +228,7 @@ fn a_run_repeats_with_another_copy_of_its_mounts() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_footprint_of_an_image_is_its_digest() {
     let folder = folder_with(&[]);
     let root = Root::Image { folder: folder.path().to_owned(), digest: "sha256:12".to_owned() };
@@ -229,6 +239,7 @@ fn the_footprint_of_an_image_is_its_digest() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_setup_runs_once_and_each_run_has_its_own_copy() {
     let project = folder_with(&["input"]);
     let mut container = on_host(vec![volume("/data"), read_only(bind("/app", project.path()))]);
@@ -251,6 +262,7 @@ fn a_setup_runs_once_and_each_run_has_its_own_copy() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_setup_that_fails_or_hangs_shows_its_output() {
     for (ending, problem) in [("exit 3", "code 3"), ("sleep 1000", "has not ended after 300s")] {
         let setup = shell(&format!("echo step $((1 + 1)); {ending}"));

@@ -349,13 +349,16 @@ impl Node for ServiceHost {
             let message = format!("no service has the name `{name}`: list the services in `names`");
             give_up(ctx, UNTESTED, message);
         };
+        let spec = service.process_spec(&params.process).unwrap_or_else(|error| {
+            give_up(ctx, UNTESTED, format!("{name} cannot start: {error}"))
+        });
         let mut host = ServiceHost {
             name,
             is_done: false,
             is_stopping: false,
             orchestrator,
             service: service.clone(),
-            spec: service.process_spec(&params.process),
+            spec,
             container: None,
             deadline: None,
             sockets: Sockets::new(ctx),

@@ -6,6 +6,7 @@
 //! ```text
 //! params.rs         the options of the protocol
 //! validate.rs       their checks
+//! files.rs          the root and the mounts of a service
 //! protocol.rs       its invariants, milestones and selectors
 //! summary.rs        the sentences that say what a pass has checked
 //! orchestrator.rs   the phases of a run
@@ -17,6 +18,7 @@
 //! ```
 
 mod container;
+mod files;
 mod health;
 mod host;
 mod orchestrator;
@@ -27,6 +29,6 @@ mod summary;
 mod test_commands;
 mod validate;
 
+pub use files::find_test_commands;
 pub(crate) use host::ServiceHost;
 pub use summary::describe_application;
-pub use test_commands::is_test_command;

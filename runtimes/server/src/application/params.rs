@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 
 use seedbed_common::units::Nanos;
 use seedbed_common::{Schema, options};
+use seedbed_images::ImageError;
 use seedbed_process::{ProcessOptions, ProcessSpec};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+
+use super::files::{MountParams, RootName};
 
 options! {
     /// The options of `application`.
@@ -45,6 +48,20 @@ options! {
         pub(crate) command: Vec<String> = Vec::new(),
         /// The environment variables, by name.
         pub(crate) environment: BTreeMap<String, String> = BTreeMap::new(),
+        /// The place of its programs: `host`, `./FOLDER`, `oci:FOLDER:TAG`, `oci-archive:FILE` or
+        /// `docker-archive:FILE`.
+        pub(crate) root: RootName = RootName::Host,
+        /// Whether it can write only to its mounts.
+        pub(crate) read_only: bool = false,
+        /// Each has a `target`, and perhaps `read_only` and one of `volume`, `bind`, `tmpfs` and
+        /// `content`.
+        pub(crate) mounts: Vec<MountParams> = Vec::new(),
+        /// The working directory; `/` by default.
+        pub(crate) working_dir: Option<String> = None,
+        /// `USER` or `USER:GROUP`, by name or number. The default is that of the image, or root.
+        pub(crate) user: Option<String> = None,
+        /// A command that prepares the disk, such as `initdb`. It runs once for all seeds.
+        pub(crate) setup: Vec<String> = Vec::new(),
         /// A command that exits with 0 if the service works.
         #[nested(HealthCheck::schema)]
         pub(crate) healthcheck: Option<HealthCheck> = None,
@@ -127,14 +144,19 @@ impl ApplicationParams {
 }
 
 impl ServiceParams {
-    /// The programs that run beside the main one.
+    /// The programs that run before or beside the main one.
     pub(super) fn tools(&self) -> impl Iterator<Item = &String> {
         let check = self.healthcheck.iter().filter_map(|check| check.command.first());
-        check.chain(&self.test_commands)
+        check.chain(&self.test_commands).chain(self.setup.first())
     }
 
-    pub(super) fn process_spec(&self, options: &ProcessOptions) -> ProcessSpec {
-        ProcessSpec {
+    pub(super) fn process_spec(&self, options: &ProcessOptions) -> Result<ProcessSpec, ImageError> {
+        let image = self.load_image()?;
+        let user = self.user.clone().or_else(|| image.as_ref()?.config.user.clone());
+        Ok(ProcessSpec {
+            container: Some(self.container(image.as_deref())),
+            user: Some(user.unwrap_or_else(|| "0".to_owned())),
+            owners: image.map(|image| image.owners.clone()),
             command: self.command.clone(),
             environment: self.environment.clone(),
             options: options.clone(),
@@ -143,6 +165,6 @@ impl ServiceParams {
             reads_sdk_output: true,
             tools: self.tools().cloned().collect(),
             ..ProcessSpec::default()
-        }
+        })
     }
 }

@@ -60,6 +60,7 @@ impl Protocol for ServiceHost {
         let mut programs = Vec::new();
         for service in params.services.values() {
             programs.extend(service.command.first().into_iter().chain(service.tools()).cloned());
+            programs.extend(service.mounts_to_allow());
         }
         programs.sort();
         programs.dedup();

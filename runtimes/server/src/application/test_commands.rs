@@ -43,7 +43,7 @@ pub(super) struct TestCommand {
 }
 
 /// Whether a path has the form `FOLDER/TEMPLATE/NAME`, with a name such as `first_prepare`.
-pub fn is_test_command(path: &str) -> bool {
+pub(super) fn is_test_command(path: &str) -> bool {
     TestCommand::parse("", path).is_some()
 }
 

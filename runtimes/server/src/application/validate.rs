@@ -31,6 +31,7 @@ fn check_service(params: &ApplicationParams, service: &ServiceParams) -> Result<
             format!("write `TEMPLATE/NAME`, where the name begins with one of {prefixes}");
         return Err(OptionsError::new(format!("test_commands[{index}]"), problem));
     }
+    service.check_files()?;
     for (name, state) in &service.depends_on {
         let problem = match params.services.get(name) {
             None => {

@@ -1,0 +1,182 @@
+//! The root and the mounts of a service.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use seedbed_common::OptionsError;
+use seedbed_format::programs::MOUNT_PREFIX;
+use seedbed_images::{ImageError, ImageSource, UnpackedImage};
+use seedbed_process::{Container, Mount, MountSource, Root};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::params::ServiceParams;
+use super::test_commands::is_test_command;
+
+/// Each folder in this one is a template with test commands.
+const TEMPLATES_FOLDER: &str = "/opt/antithesis/test/v1";
+
+/// A root as a scenario names it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub(crate) enum RootName {
+    Host,
+    Folder(PathBuf),
+    Image(ImageSource),
+}
+
+impl TryFrom<String> for RootName {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<RootName, String> {
+        if text == "host" {
+            Ok(RootName::Host)
+        } else if ImageSource::has_transport(&text) {
+            text.parse().map(RootName::Image).map_err(|error| error.to_string())
+        } else if text.starts_with(['.', '/']) {
+            Ok(RootName::Folder(text.into()))
+        } else {
+            Err(format!(
+                "invalid root `{text}`: use `host`, `./FOLDER`, `oci:FOLDER:TAG`, \
+                 `oci-archive:FILE` or `docker-archive:FILE`"
+            ))
+        }
+    }
+}
+
+impl From<RootName> for String {
+    fn from(root: RootName) -> String {
+        match root {
+            RootName::Host => "host".to_owned(),
+            RootName::Folder(folder) => folder.display().to_string(),
+            RootName::Image(source) => source.to_string(),
+        }
+    }
+}
+
+/// One mount. Without `volume`, `bind`, `tmpfs` and `content`, it is an anonymous volume.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct MountParams {
+    target: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    volume: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bind: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    tmpfs: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    content: Option<String>,
+    #[serde(default)]
+    read_only: bool,
+}
+
+impl MountParams {
+    fn sources(&self) -> impl Iterator<Item = MountSource> {
+        let sources = [
+            self.volume.clone().map(MountSource::Volume),
+            self.bind.clone().map(MountSource::Bind),
+            self.tmpfs.then_some(MountSource::Tmpfs),
+            self.content.clone().map(MountSource::Text),
+        ];
+        sources.into_iter().flatten()
+    }
+
+    fn to_mount(&self) -> Mount {
+        let source = self.sources().next().unwrap_or(MountSource::Volume(self.target.clone()));
+        Mount { target: self.target.clone(), source, is_read_only: self.read_only }
+    }
+
+    fn has_target(&self, target: &str) -> bool {
+        Path::new(&self.target) == Path::new(target)
+    }
+}
+
+impl ServiceParams {
+    pub(super) fn check_files(&self) -> Result<(), OptionsError> {
+        if self.working_dir.as_ref().is_some_and(|folder| !folder.starts_with('/')) {
+            return Err(OptionsError::new("working_dir", "`working_dir` must be an absolute path"));
+        }
+        for (index, mount) in self.mounts.iter().enumerate() {
+            let target = &mount.target;
+            let problem = if !target.starts_with('/') || mount.has_target("/") {
+                format!("invalid target `{target}`: use an absolute path other than `/`")
+            } else if self.mounts[..index].iter().any(|other| other.has_target(target)) {
+                format!("two mounts have the target `{target}`; remove one")
+            } else if mount.sources().count() > 1 {
+                "set only one of `volume`, `bind`, `tmpfs` and `content`".to_owned()
+            } else {
+                continue;
+            };
+            return Err(OptionsError::new(format!("mounts[{index}]"), problem));
+        }
+        Ok(())
+    }
+
+    /// Unpacks the image, if the root is one.
+    pub(super) fn load_image(&self) -> Result<Option<Arc<UnpackedImage>>, ImageError> {
+        match &self.root {
+            RootName::Image(source) => seedbed_images::load(source).map(Some),
+            RootName::Host | RootName::Folder(_) => Ok(None),
+        }
+    }
+
+    /// Without the unpacked `image`, its archive or layout stands for the root.
+    pub(super) fn container(&self, image: Option<&UnpackedImage>) -> Container {
+        let root = match (&self.root, image) {
+            (RootName::Host, _) => Root::Host,
+            (RootName::Folder(folder), _) => Root::Folder(folder.clone()),
+            (RootName::Image(source), None) => Root::Folder(source.path().to_owned()),
+            (_, Some(image)) => {
+                Root::Image { folder: image.root.clone(), digest: image.digest.clone() }
+            }
+        };
+        let mut mounts = Vec::from_iter(self.mounts.iter().map(MountParams::to_mount));
+        for target in image.iter().flat_map(|image| &image.config.volumes) {
+            if !self.mounts.iter().any(|mount| mount.has_target(target)) {
+                let source = MountSource::Volume(target.clone());
+                mounts.push(Mount { target: target.clone(), source, is_read_only: false });
+            }
+        }
+        Container {
+            root,
+            is_read_only: self.read_only,
+            mounts,
+            working_dir: self.working_dir.clone(),
+            setup: self.setup.clone(),
+        }
+    }
+
+    /// The values of `--allow-run` that the root and the mounts need.
+    pub(super) fn mounts_to_allow(&self) -> impl Iterator<Item = String> {
+        let paths = self.container(None).paths_needing_consent();
+        paths.into_iter().map(|path| format!("{MOUNT_PREFIX}{path}"))
+    }
+}
+
+/// Lists the test commands in the root and the mounts of one of `params.services`. This unpacks its
+/// image, but runs no program.
+///
+/// # Errors
+/// If the options or the image are invalid, or if a test command is not executable.
+pub fn find_test_commands(service: &Value) -> Result<Vec<String>, String> {
+    let service = ServiceParams::deserialize(service).map_err(|error| error.to_string())?;
+    let image = service.load_image().map_err(|error| error.to_string())?;
+    let container = service.container(image.as_deref());
+    let mut commands = Vec::new();
+    for template in container.list_folder(TEMPLATES_FOLDER) {
+        let folder = format!("{TEMPLATES_FOLDER}/{}", template.name);
+        for file in container.list_folder(&folder) {
+            let path = format!("{folder}/{}", file.name);
+            if file.is_folder || !is_test_command(&path) {
+                continue;
+            }
+            // Without this command, the test would pass and check less than it seems to.
+            if !file.is_executable {
+                return Err(format!("the test command `{path}` is not executable: run `chmod +x`"));
+            }
+            commands.push(path);
+        }
+    }
+    Ok(commands)
+}
