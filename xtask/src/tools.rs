@@ -33,6 +33,7 @@ pub const CHROMIUM: Tool = program("chromium");
 pub const CPYTHON_TESTS: Tool = file("cpython-tests", "/usr/lib/python3.11/test/test_os.py");
 pub const DUCKDB: Tool = file("duckdb", "duckdb");
 pub const ETCD: Tool = program("etcd");
+pub const FLASK: Tool = python("python3-flask", "import flask");
 pub const GO: Tool = program("go");
 pub const GUNICORN: Tool = program("gunicorn");
 pub const IP: Tool = program("ip");

@@ -59,6 +59,9 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "scenarios" => &["protocols/interface", "scenarios/format", "sim"],
         "reports" => &["checkers", "scenarios"],
         "seedbed/commands" => &["protocols/interface", "reports", "scenarios", "sim"],
+        "seedbed/compose" => {
+            &["runtimes/images", "runtimes/server", "scenarios", "seedbed/commands"]
+        }
         "seedbed/core" if is_family(to) => return Some(true),
         "seedbed/core" => &["scenarios", "scenarios/library", "seedbed/commands"],
         "seedbed/grader" => &["scenarios", "seedbed", "seedbed/commands", "seedbed/play/server"],

@@ -20,7 +20,7 @@ pub const RELEASE: &str = "6.1.0";
 /// The bytes of a `struct utsname`.
 pub fn system_names(host_name: &str) -> Vec<u8> {
     let fields = ["Linux", host_name, RELEASE, "#1", std::env::consts::ARCH, "(none)"];
-    fields.map(|field| format!("{field:\0<65}")).concat().into_bytes()
+    fields.map(|field| format!("{field:\0<65.64}")).concat().into_bytes()
 }
 
 /// The words of a `struct sysinfo`. All memory is free, and the last word is the unit of the sizes.

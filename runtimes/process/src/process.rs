@@ -81,6 +81,8 @@ pub struct ProcessSpec {
     pub user: Option<String>,
     /// The owners of the root's files, if it comes from an image.
     pub owners: Option<Arc<FileOwners>>,
+    /// The result of `gethostname`, if it differs from the host's name in the scenario.
+    pub host_name: Option<String>,
     /// The simulated machine.
     pub options: ProcessOptions,
     /// Whether its working directory is the host's disk. Otherwise that is an empty folder in
@@ -157,7 +159,7 @@ impl Process {
             command: spec.command.clone(),
             tools: spec.tools.clone(),
             environment: environment.into_iter().collect(),
-            host_name: ctx.host_name(),
+            host_name: spec.host_name.clone().unwrap_or_else(|| ctx.host_name()),
             address: sockets.map(Sockets::own_address),
             has_disk: spec.has_disk,
             container: spec.container.clone(),

@@ -60,18 +60,22 @@ pub enum ErrorKind {
 
 /// A location in a source file.
 #[derive(Clone, Debug)]
-pub(super) struct SourceSpan {
-    pub(super) source: Arc<SourceText>,
+pub struct SourceSpan {
+    /// The file.
+    pub source: Arc<SourceText>,
     /// The byte range, within one line.
-    pub(super) span: Range<usize>,
+    pub span: Range<usize>,
 }
 
 /// A file's name and text.
 #[derive(Debug)]
-pub(super) struct SourceText {
-    pub(super) name: String,
-    pub(super) text: String,
-    pub(super) may_be_quoted: bool,
+pub struct SourceText {
+    /// The name as the user gave it.
+    pub name: String,
+    /// The whole content.
+    pub text: String,
+    /// Whether an error may show an excerpt.
+    pub may_be_quoted: bool,
 }
 
 /// An error as plain data, for `--format json`.
@@ -94,16 +98,21 @@ pub struct ErrorReport {
 }
 
 impl Error {
-    pub(super) fn new(kind: ErrorKind, path: Path, message: impl Into<String>) -> Error {
+    /// An error without a location.
+    pub fn new(kind: ErrorKind, path: Path, message: impl Into<String>) -> Error {
         Error { kind, place: None, path, message: printable(&message.into()), help: None }
     }
 
-    pub(super) fn at(mut self, place: SourceSpan) -> Error {
+    /// Adds the location.
+    #[must_use]
+    pub fn at(mut self, place: SourceSpan) -> Error {
         self.place = Some(place);
         self
     }
 
-    pub(super) fn help(mut self, help: Option<String>) -> Error {
+    /// Adds a suggested fix.
+    #[must_use]
+    pub fn help(mut self, help: Option<String>) -> Error {
         self.help = help.as_deref().map(printable);
         self
     }

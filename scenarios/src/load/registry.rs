@@ -116,7 +116,14 @@ impl Registry {
     /// Lets scenarios start this external program. Without consent, their runs are unknown.
     #[must_use]
     pub fn allowing_program(mut self, program: impl Into<String>) -> Registry {
-        self.allowed.0.push(program.into());
+        self.allowed.names.push(program.into());
+        self
+    }
+
+    /// Lets scenarios start any program, and mount any file.
+    #[must_use]
+    pub fn trusting_all(mut self) -> Registry {
+        self.allowed.is_unlimited = true;
         self
     }
 

@@ -15,24 +15,51 @@ use crate::util::canonical::{hash_bytes, hash_file, hex};
 /// The property of a run that would have started a program without consent. Its verdict is unknown.
 pub const NOT_ALLOWED: &str = "not-allowed";
 
+/// For more programs than this, a suggested command has `--trust`.
+pub const LISTED_PROGRAMS_MAX: usize = 2;
+
 /// The programs that the command line allows. A file can name a program, but never allow it.
 #[derive(Clone, Debug, Default)]
-pub struct AllowedPrograms(pub Vec<String>);
+pub struct AllowedPrograms {
+    /// The values of `--allow-run`.
+    pub names: Vec<String>,
+    /// Whether `--trust` allows all programs.
+    pub is_unlimited: bool,
+}
 
 impl AllowedPrograms {
+    fn allows(&self, program: &str) -> bool {
+        self.is_unlimited || self.names.iter().any(|other| is_same(program, other))
+    }
+
+    /// An option `--allow-run` for each of the `programs` that is not allowed.
+    pub fn missing_options<'a>(
+        &self,
+        programs: impl IntoIterator<Item = &'a String>,
+    ) -> Vec<String> {
+        let missing = programs.into_iter().filter(|program| !self.allows(program));
+        let words = missing.map(|program| shlex::try_quote(program).unwrap_or_default());
+        words.map(|word| format!("--allow-run {word}")).collect()
+    }
+
     /// Checks that all `programs` are allowed.
     ///
     /// # Errors
     /// Names the programs that are not allowed, and the options that allow them.
     pub fn check<'a>(&self, programs: impl IntoIterator<Item = &'a String>) -> Result<(), String> {
-        let is_allowed = |program: &str| self.0.iter().any(|other| is_same(program, other));
-        let (mut names, mut options) = (Vec::new(), Vec::new());
-        for program in programs.into_iter().filter(|program| !is_allowed(program)) {
-            names.push(format!("the program `{program}`"));
-            options.push(format!("--allow-run {}", shlex::try_quote(program).unwrap_or_default()));
-        }
+        let missing: Vec<_> =
+            programs.into_iter().filter(|program| !self.allows(program)).collect();
+        let names: Vec<_> = missing.iter().map(|name| format!("the program `{name}`")).collect();
+        let options = self.missing_options(missing);
         if names.is_empty() {
             return Ok(());
+        }
+        if names.len() > LISTED_PROGRAMS_MAX {
+            return Err(format!(
+                "this scenario starts programs. If you trust them and the options in the file, \
+                 add `--trust`, or `{}`",
+                options.join(" ")
+            ));
         }
         Err(format!(
             "this scenario starts {}. If you trust that code and the options in the file, add `{}`",
@@ -194,7 +221,8 @@ mod tests {
         let path = |name: &str| format!("{}/{name}", folder.path().display());
         fs::write(path("node"), "").unwrap();
         fs::write(path("other"), "").unwrap();
-        let allowed = AllowedPrograms(vec![path("node"), "python3".to_owned()]);
+        let names = vec![path("node"), "python3".to_owned()];
+        let allowed = AllowedPrograms { names, is_unlimited: false };
         for program in [path("node"), path("./node"), "python3".to_owned()] {
             assert_eq!(allowed.check([&program]), Ok(()));
         }

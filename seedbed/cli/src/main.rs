@@ -32,6 +32,8 @@ enum CompleteCommand {
     /// Tests a program in any language with Maelstrom's workloads or the Gossip Glomers.
     #[command(subcommand)]
     Maelstrom(Box<maelstrom::MaelstromCommand>),
+    /// Tests the application of a Compose file with faults.
+    Test(Box<seedbed_compose::TestArgs>),
     /// Prints a script that completes commands and flags in your shell.
     Completions(completions::CompletionsArgs),
 }
@@ -51,6 +53,7 @@ impl Execute for CompleteCommand {
             CompleteCommand::New(arguments) => arguments.execute(testbed, console),
             CompleteCommand::Lab(command) => command.execute(testbed, console, info),
             CompleteCommand::CheckHistory(arguments) => arguments.execute(console),
+            CompleteCommand::Test(arguments) => arguments.execute(testbed, console),
             CompleteCommand::Maelstrom(command) => command.execute(testbed, console, info),
         }
     }

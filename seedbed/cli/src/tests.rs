@@ -55,7 +55,7 @@ fn each_flag_has_one_meaning() {
 
 #[test]
 fn each_command_has_all_flags_of_its_groups() {
-    let many_runs = "sweep,maelstrom test,maelstrom glomers,grade";
+    let many_runs = "sweep,test,maelstrom test,maelstrom glomers,grade";
     let commands = commands_below(&program());
     for (flags, names) in [
         ("seed protocol program set", "run,play,replay,explain,shrink,export,report"),

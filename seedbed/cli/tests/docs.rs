@@ -240,6 +240,14 @@ fn servers() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and more: run `cargo xtask step chapter compose`"]
+fn compose() {
+    check_page("docs/guides/compose.md", |command| {
+        command.replace("examples/orders", &format!("'{ROOT}/examples/orders'"))
+    });
+}
+
+#[test]
 fn histories() {
     check_page("docs/guides/histories.md", str::to_owned);
 }

@@ -14,7 +14,7 @@ A scenario describes hosts, clients and faults. Each seed gives one run of it.";
 
 /// The commands of all programs, with the main job first. A program shows those that it has.
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Run", &["sweep", "run", "play", "maelstrom", "check-history"]),
+    ("Run", &["sweep", "run", "play", "test", "maelstrom", "check-history"]),
     ("Debug", &["replay", "explain", "shrink", "export"]),
     ("Results", &["report", "compare", "merge"]),
     ("Scenarios", &["list", "copy", "validate", "schema"]),
@@ -32,6 +32,9 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("run raft/calm --crash-points --for 1m", "with a crash at every possible point"),
     ("play", "choose a protocol on the page"),
     ("play failures/raft-calm-0.json", "go back in a failure, and try something else"),
+    ("test", "lists all that compose.yaml would run and mount"),
+    ("test compose.yaml driver.yaml --trust --seeds 100", "merges two files, and runs them"),
+    ("test --root host --trust", "uses this machine's programs"),
     ("maelstrom test -w broadcast --bin ./node.py --nemesis partition", "one workload"),
     ("maelstrom glomers 3c --bin ./node.py", "one challenge"),
     ("check-history history.edn --model cas-register", "linearizability, as with Knossos"),

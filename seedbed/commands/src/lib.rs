@@ -24,6 +24,7 @@ mod regressions;
 mod renamed;
 mod reruns;
 pub mod signals;
+pub mod store;
 mod sweep_page;
 mod sweep_verdict;
 mod testbed;
@@ -47,8 +48,8 @@ pub use crate::testbed::Testbed;
 use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
-pub const OPTIONAL_COMMANDS: [&str; 6] =
-    ["new", "grade", "play", "check-history", "maelstrom", "completions"];
+pub const OPTIONAL_COMMANDS: [&str; 7] =
+    ["new", "grade", "play", "check-history", "maelstrom", "test", "completions"];
 
 /// Facts that only the program itself knows.
 #[derive(Clone, Copy, Debug, Default)]
@@ -83,6 +84,7 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
     };
     let console = Console::new(line.format, program);
     let registry = line.allow_run.into_iter().fold(registry, Registry::allowing_program);
+    let registry = if line.trust { registry.trusting_all() } else { registry };
     let mut testbed = Testbed::new(registry, commit, line.allow_read);
     testbed.probe_machine = info.probe_machine;
     let result = line.command.execute(&testbed, &console, &info);

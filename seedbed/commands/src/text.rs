@@ -9,6 +9,7 @@ use seedbed_scenarios::format::GLOSSARY;
 use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::run::CheckReport;
 use seedbed_scenarios::run::RUN_PANICKED;
+use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
 pub use seedbed_scenarios::util::text::seconds;
 use seedbed_sim::NODE_PANICKED;
 use serde_json::Value;
@@ -107,10 +108,14 @@ pub fn failure_command(console: &Console, command: &str, path: &Path) -> String 
     format!("{} {command} {}{}", console.program, shell_path(path), inputs.unwrap_or_default())
 }
 
-/// The options `--allow-read` and `--allow-run` that a command needs to repeat a failure.
+/// The options, such as `--allow-run`, that a command needs to repeat a failure.
 pub fn permissions(failure: &Failure) -> String {
     let mut options = allow_inputs(&failure.scenario);
-    for program in failure.external.iter().flat_map(|external| &external.programs) {
+    let programs = failure.external.as_ref().map_or(&[][..], |external| &external.programs);
+    if programs.len() > LISTED_PROGRAMS_MAX {
+        return options + " --trust";
+    }
+    for program in programs {
         options += &format!(" --allow-run {}", shell_word(program));
     }
     options

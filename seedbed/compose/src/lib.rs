@@ -1,3 +1,12 @@
 //! Tests the application that a Compose file describes.
+//!
+//! `read` merges the files into one tree whose values know their location. `translate` turns that
+//! tree into a scenario of the protocol `application`, and `command` sweeps it.
 
-pub use seedbed_commands::Command as ComposeCommand;
+mod command;
+mod listing;
+mod read;
+mod translate;
+
+pub use command::TestArgs;
+pub use translate::{Application, ProjectFlags};

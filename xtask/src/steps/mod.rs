@@ -5,6 +5,7 @@ pub mod example;
 mod labs;
 mod linux;
 mod maelstrom;
+mod orders;
 mod packaging;
 pub mod servers;
 mod suites;
@@ -142,6 +143,8 @@ pub enum Step {
     /// Tests real servers and stores, and repeats their findings.
     #[command(subcommand)]
     Servers(servers::ServersStep),
+    /// Tests the shop in examples/orders, and finds, replays and shrinks its bugs.
+    Orders,
     /// Measures time and memory with up to a million hosts.
     LargeClusters(large_clusters::LargeClustersArgs),
     /// Measures how much slower `cargo run` sweeps than a release build. We allow 1.5 times.
@@ -221,6 +224,7 @@ impl Step {
             Step::Cpython { modules } => linux::test_cpython(shell, modules),
             Step::Programs(step) => step.run(shell),
             Step::Servers(step) => step.run(shell),
+            Step::Orders => orders::test_orders(shell),
             Step::LargeClusters(args) => args.run(),
             Step::ProfileSpeed => builds::compare_profiles(shell),
             Step::Builds(args) => args.run(),

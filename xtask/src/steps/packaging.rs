@@ -13,6 +13,7 @@ use crate::{cargo, dist, find_files, root};
 pub fn check_workflows(shell: &Shell) -> Result<()> {
     let workflows = find_files(root(), ".github/workflows/*.yml")?;
     let templates = [
+        "docs/guides/ci/compose.yml",
         "docs/guides/ci/github-actions.yml",
         "seedbed/cli/template/sweep.yml",
         "seedbed/cli/template/tokio/sweep.yml",

@@ -50,9 +50,19 @@ pub fn rows() -> Result<Vec<Row>> {
     add("xtask/src/steps/linux.rs", linux_rows());
     add("xtask/src/steps/maelstrom.rs", maelstrom_rows());
     add("xtask/src/steps/servers.rs", server_rows()?);
+    add("xtask/src/steps/orders.rs", order_rows());
     add("xtask/src/usage.rs", measurement_rows());
     add("xtask/src/steps/sweeps.rs", sweep_rows()?);
     Ok(rows)
+}
+
+fn order_rows() -> Vec<Row> {
+    let tools = [POSTGRES, POSTGRES_CLIENT, REDIS, REDIS_CLIENT, NGINX, GUNICORN, FLASK];
+    let example = || Files("examples/orders/**");
+    vec![
+        row("orders", 25, &[PROGRAM, example()], &tools),
+        row("chapter compose", 8, &[DOCS, Files("docs/guides/compose.md"), example()], &tools),
+    ]
 }
 
 fn packaging_rows() -> Vec<Row> {

@@ -72,6 +72,8 @@ options! {
         /// The most restarts after exits.
         #[range("0..1000000", usual = "0..1000")]
         pub(crate) restarts_max: Option<u32> = None,
+        /// The name that the program gets from `gethostname`. Defaults to that of the service.
+        pub(crate) hostname: Option<String> = None,
         /// Whether the program is the test. It runs once, and must exit with 0.
         pub(crate) driver: bool = false,
         /// Whether the program prepares the application, and then exits with 0.
@@ -162,6 +164,7 @@ impl ServiceParams {
             options: options.clone(),
             has_disk: true,
             logs_stdout: true,
+            host_name: self.hostname.clone(),
             reads_sdk_output: true,
             tools: self.tools().cloned().collect(),
             ..ProcessSpec::default()

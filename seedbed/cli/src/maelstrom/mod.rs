@@ -5,7 +5,6 @@ mod glomers;
 mod logs;
 mod scenario;
 mod statistics;
-mod store;
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
@@ -18,7 +17,7 @@ use seedbed_commands::flags::{
     ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, command_of, find_program, with_note,
 };
 use seedbed_commands::text::shell_path;
-use seedbed_commands::{CommandError, Console, Exit, ProgramInfo, Testbed};
+use seedbed_commands::{CommandError, Console, Exit, ProgramInfo, Testbed, store};
 use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::sweep::{Row, read_rows};
 use serde_json::Value;
@@ -146,7 +145,9 @@ impl SweepOptions {
         self.verbose.check(console)?;
         self.many.chosen_seeds()?;
         self.output.claim_files(&self.many.junit.file)?;
-        let Some(folder) = &self.output.out else { return store::new_folder(name) };
+        let Some(folder) = &self.output.out else {
+            return store::new_folder(Path::new("store"), name);
+        };
         self.output.claim_folder(folder)?;
         Ok(folder.clone())
     }

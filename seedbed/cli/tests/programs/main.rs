@@ -6,6 +6,7 @@ mod applications;
 mod assertions;
 #[path = "../command/mod.rs"]
 mod command;
+mod compose;
 mod crash_points;
 mod field_reports;
 mod labs;

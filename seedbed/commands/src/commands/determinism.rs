@@ -24,7 +24,11 @@ pub fn check(
     let command = || {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg(DETERMINISM);
-        for program in &testbed.bench.registry.allowed_programs().0 {
+        let allowed = testbed.bench.registry.allowed_programs();
+        if allowed.is_unlimited {
+            command.arg("--trust");
+        }
+        for program in &allowed.names {
             command.arg(format!("--allow-run={program}"));
         }
         Ok(command)

@@ -67,6 +67,9 @@ pub(crate) struct CommandLine<C: Subcommand> {
     /// Lets scenario and failure files start this program, with the arguments that they give it.
     #[arg(long, global = true, value_name = "PROGRAM", help_heading = GLOBAL_OPTIONS)]
     pub allow_run: Vec<String>,
+    /// Lets files start any program, and mount any path.
+    #[arg(long, global = true, help_heading = GLOBAL_OPTIONS)]
+    pub trust: bool,
     /// The subcommand.
     #[command(subcommand)]
     pub command: C,

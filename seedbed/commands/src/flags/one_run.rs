@@ -85,7 +85,11 @@ impl OneRunArgs {
         for folder in &testbed.files.disk.allowed {
             words.push(format!("--allow-read {}", shell_path(folder)));
         }
-        for program in &testbed.bench.registry.allowed_programs().0 {
+        let allowed = testbed.bench.registry.allowed_programs();
+        if allowed.is_unlimited {
+            words.push("--trust".to_owned());
+        }
+        for program in &allowed.names {
             if overrides.program().as_ref() != Some(program) {
                 words.push(format!("--allow-run {}", shell_word(program)));
             }

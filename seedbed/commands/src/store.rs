@@ -1,23 +1,21 @@
-//! The folder `store`, in which each test gets a new folder for its results.
+//! A folder in which each test gets a new folder for its results.
 
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use seedbed_commands::CommandError;
+use crate::CommandError;
 
-const STORE: &str = "store";
-
-/// Creates `store/NAME/N` with the next free number, and points the link `store/latest` there.
-pub(super) fn new_folder(name: &str) -> Result<PathBuf, CommandError> {
-    let parent = Path::new(STORE).join(name);
+/// Creates `STORE/NAME/N` with the next free number, and points the link `STORE/latest` there.
+pub fn new_folder(store: &Path, name: &str) -> Result<PathBuf, CommandError> {
+    let parent = store.join(name);
     fs::create_dir_all(&parent).map_err(CommandError::disk(&parent))?;
     let mut number = 1;
     loop {
         let folder = parent.join(number.to_string());
         match fs::create_dir(&folder) {
             Ok(()) => {
-                point_latest_to(&Path::new(name).join(number.to_string()));
+                point_latest_to(store, &Path::new(name).join(number.to_string()));
                 return Ok(folder);
             }
             Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
@@ -27,8 +25,8 @@ pub(super) fn new_folder(name: &str) -> Result<PathBuf, CommandError> {
 }
 
 /// The link is only a convenience, so errors are ignored.
-fn point_latest_to(target: &Path) {
-    let link = Path::new(STORE).join("latest");
+fn point_latest_to(store: &Path, target: &Path) {
+    let link = store.join("latest");
     if link.is_symlink() {
         let _ = fs::remove_file(&link);
     }

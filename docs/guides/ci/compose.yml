@@ -1,0 +1,28 @@
+# .github/workflows/seedbed.yml: tests the application of compose.yaml with each push.
+name: seedbed
+on: push
+permissions: { contents: read }
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      # Set the variables SEEDBED_REPOSITORY and SEEDBED_COMMIT in the settings of your repository.
+      - uses: actions/cache@v4
+        id: program
+        with: { path: ~/.cargo/bin/seedbed, key: "seedbed-${{ vars.SEEDBED_COMMIT }}" }
+      - if: steps.program.outputs.cache-hit != 'true'
+        run: cargo install --locked --git "${{ vars.SEEDBED_REPOSITORY }}" --rev "${{ vars.SEEDBED_COMMIT }}" seedbed-cli
+      # Ubuntu restricts the user namespaces that the sandbox needs.
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 && seedbed doctor
+      # Replace these lines with those that `seedbed test` prints when the images are missing.
+      - run: |
+          mkdir -p .seedbed/images
+          docker compose build web && docker save -o .seedbed/images/shop-web_latest.tar shop-web:latest
+          docker pull postgres:15 && docker save -o .seedbed/images/postgres_15.tar postgres:15
+      # The results contain the variables of the services. Give this step no real secrets.
+      - run: seedbed test --trust --seeds 100 --seed-from ${{ github.sha }} --out "$RUNNER_TEMP/results"
+      # Download this artifact and open index.html.
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: { name: results, path: "${{ runner.temp }}/results" }

@@ -1,0 +1,76 @@
+//! The command `test`, with services that are shell scripts.
+
+use super::*;
+
+const TEST: &str = "test --root host --seeds 1 --out out --overwrite";
+
+fn folder_with(compose: &str) -> TestDir {
+    let folder = ready_folder();
+    folder.write("compose.yaml", compose);
+    folder
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_plain_file_needs_consent_and_tests_only_health() {
+    let folder = folder_with(
+        "
+services:
+  db:
+    command: sh -c 'echo changed >/file; exec sleep infinity'
+    environment: [PASSWORD]
+    volumes: [./file:/file]
+    healthcheck: {test: [CMD, grep, changed, /file], interval: 1s}
+  web: {command: sleep infinity}",
+    );
+    folder.write(".env", "PASSWORD=hunter2");
+    folder.write("file", "original");
+    let refusal = folder.run(&format!("{TEST} --allow-run sh"));
+    assert_says(&refusal, 2, &["health grep", "a copy of ./file at /file", "--trust"]);
+    assert!(!refusal.stderr.contains("hunter2") && !folder.path("out").exists());
+
+    let output = folder.run(&format!("{TEST} --trust"));
+    assert_says(&output, 0, &["only the health", "driver: true", "values of `PASSWORD`"]);
+    assert_eq!(fs::read_to_string(folder.path("file")).unwrap(), "original");
+    assert_says(&folder.run("run out/scenario.json"), 2, &["--trust"]);
+    assert_says(&folder.run("run out/scenario.json --trust"), 0, &[]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn the_default_faults_find_a_stale_lock() {
+    let folder = folder_with(
+        "services: {db: {command: sh -c 'mkdir /lock && sync && exec sleep infinity'}}",
+    );
+    assert_says(&folder.run(&format!("{TEST} --trust")), 100, &["db", "File exists"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn only_services_of_one_network_reach_each_other() {
+    let compose = r#"
+networks: {front: , back: }
+x-seedbed: {faults: {kinds: [pause]}}
+services:
+  db:
+    command: python3 -Sc "import socket,time; s=socket.create_server(('',80)); time.sleep(999)"
+    networks: {back: {aliases: [database]}}
+  driver:
+    command: timeout 9 bash -c 'sleep 5; [ $$HOSTNAME = me ] && true </dev/tcp/database/80'
+    hostname: me
+    networks: [$NETWORK]
+    x-seedbed: {driver: true}"#;
+    let folder = folder_with(&compose.replace("python3", PYTHON));
+    folder.write(".env", "NETWORK=back");
+    assert_says(&folder.run(&format!("{TEST} --trust")), 0, &[]);
+    folder.write(".env", "NETWORK=front");
+    assert_says(&folder.run(&format!("{TEST} --trust")), 100, &["that run did not pass"]);
+}
+
+#[test]
+fn an_error_of_the_scenario_points_to_the_compose_file() {
+    let folder = TestDir::new();
+    folder
+        .write("compose.yaml", "services: {a: {command: a}}\nx-seedbed: {faults: {kinds: [crsh]}}");
+    assert_says(&folder.run(TEST), 3, &["compose.yaml:2:30", "did you mean `crash`?"]);
+}

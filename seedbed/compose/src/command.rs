@@ -1,0 +1,208 @@
+//! `test`: writes the scenario of an application, and sweeps it.
+
+use std::env;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use seedbed_commands::commands::sweep::SweepArgs;
+use seedbed_commands::files::write_file;
+use seedbed_commands::flags::{ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, with_note};
+use seedbed_commands::text::shell_path;
+use seedbed_commands::{CommandError, Console, Exit, Testbed, store};
+use seedbed_scenarios::failure::shrink::text_of;
+use seedbed_scenarios::format::{Errors, Nanos};
+use seedbed_scenarios::load::{Runner, Unit};
+use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
+use seedbed_scenarios::sweep::{SeedRange, Seeds};
+use serde_json::{Value, json};
+
+use crate::listing;
+use crate::translate::{Application, ProjectFlags, TestPlan, list};
+
+/// The folder for results without `--out`.
+const STORE: &str = ".seedbed";
+const SCENARIO_FILE: &str = "scenario.json";
+const MILLISECOND: u64 = 1_000_000;
+/// The time that a driver gets to report its setup, if it has done so in the trial run.
+const SETUP_WAIT: Nanos = Nanos(300_000 * MILLISECOND);
+
+const DRIVER_HELP: &str = "\
+help: to check your data too, add a service that uses the application, and exits with 1 if an
+  answer is wrong. Mark it with `x-seedbed: { driver: true }`. See docs/guides/compose.md.
+";
+
+/// The arguments of `test`.
+#[derive(Debug, Args)]
+#[command(mut_arg("seeds", with_note("Defaults to 20")))]
+#[command(mut_arg("for", with_note("Without --seeds, the test uses all of the time")))]
+#[command(mut_arg("out", with_note("PATH is a folder. Defaults to a new one in `.seedbed`")))]
+pub struct TestArgs {
+    #[command(flatten)]
+    project: ProjectFlags,
+    /// Prints the scenario, and runs nothing.
+    #[arg(long, conflicts_with_all = ["out", "junit"])]
+    dry_run: bool,
+    #[command(flatten)]
+    many: ManyRunsFlags,
+    #[command(flatten)]
+    set: SetFlag,
+    #[command(flatten)]
+    output: OutputFlags,
+    #[command(flatten)]
+    verbose: VerboseFlag,
+}
+
+impl TestArgs {
+    /// Executes the command.
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        self.verbose.check(console)?;
+        let shell = env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let application = Application::read(&self.project, shell.collect())?;
+        let mut plan = application.plan.clone();
+        if let Some(Seeds::Range { count, .. } | Seeds::Random { count, .. }) =
+            self.many.chosen_seeds()?
+        {
+            plan.seeds = count.max(1);
+        }
+        let mut unit = self.load(testbed, &application, &plan)?;
+        for note in &application.notes {
+            console.print_stderr(&format!("note: {note}\n"));
+        }
+        if self.dry_run {
+            console.print(&text_of(&unit.json));
+            return Ok(Exit::Success);
+        }
+        require_consent(testbed, &application, &unit)?;
+        let folder = self.claim_folder()?;
+
+        let mut many = self.many.clone();
+        let knows_timing = plan.window.is_some() && plan.setup_wait.is_some();
+        if application.has_driver() && plan.has_faults && !knows_timing {
+            console.print_stderr("running once without faults, to time the driver\n");
+            let calm = without_faults(testbed, &unit)?;
+            let trial = testbed.run(&calm, 0, &RunOptions::default()).record;
+            if trial.verdict == Verdict::Pass {
+                fit_to_driver(&mut plan, &trial);
+                unit = self.load(testbed, &application, &plan)?;
+            } else {
+                console.print_stderr("note: that run did not pass, so it is the only one\n");
+                unit = calm;
+                many = ManyRunsFlags::default();
+                many.seeds = Some(SeedRange::Count(1));
+                many.junit = self.many.junit.clone();
+            }
+        }
+
+        let file = folder.join(SCENARIO_FILE);
+        write_file(&file, text_of(&unit.json).as_bytes())?;
+        announce(console, &application, &file);
+        let output = OutputFlags { out: Some(folder), ..self.output };
+        let exit = SweepArgs::of_files(vec![file], many, output, self.verbose)
+            .execute(testbed, console)?;
+        conclude(console, &application, &unit, exit);
+        Ok(exit)
+    }
+
+    fn load(
+        &self,
+        testbed: &Testbed,
+        application: &Application,
+        plan: &TestPlan,
+    ) -> Result<Unit, CommandError> {
+        let scenario = application.scenario_with(plan);
+        match testbed.units_of_value(Path::new(SCENARIO_FILE), &scenario, &self.set.settings) {
+            Ok(mut units) => Ok(units.remove(0)),
+            Err(CommandError::Scenarios(all)) => {
+                let errors = all.iter().flat_map(Errors::list);
+                Err(CommandError::Scenarios(
+                    errors.map(|error| application.locate(error)).collect(),
+                ))
+            }
+            Err(other) => Err(other),
+        }
+    }
+
+    fn claim_folder(&self) -> Result<PathBuf, CommandError> {
+        self.output.claim_files(&self.many.junit.file)?;
+        if let Some(folder) = &self.output.out {
+            self.output.claim_sweep_folder(folder)?;
+            self.output.claim_files([&folder.join(SCENARIO_FILE)])?;
+            return Ok(folder.clone());
+        }
+        // Results may have secrets, and images are large.
+        let ignore_file = Path::new(STORE).join(".gitignore");
+        if ignore_file.symlink_metadata().is_err() {
+            write_file(&ignore_file, b"*\n")?;
+        }
+        store::new_folder(Path::new(STORE), "results")
+    }
+}
+
+fn require_consent(
+    testbed: &Testbed,
+    application: &Application,
+    unit: &Unit,
+) -> Result<(), CommandError> {
+    let registry = &testbed.bench.registry;
+    for plan in registry.plans(&unit.scenario).unwrap_or_default() {
+        let missing = registry.allowed_programs().missing_options(&plan.programs);
+        if !missing.is_empty() {
+            return Err(CommandError::usage(format!(
+                "the test needs your consent to start these services:\n{}  help: add `--trust` to \
+                 allow all of this, or `{}`",
+                listing::describe(application),
+                missing.join(" ")
+            )));
+        }
+    }
+    testbed.require_consent(std::slice::from_ref(unit))
+}
+
+fn without_faults(testbed: &Testbed, unit: &Unit) -> Result<Unit, CommandError> {
+    let mut scenario = Value::clone(&unit.json);
+    scenario["faults"] = json!([]);
+    Ok(testbed.units_of_value(Path::new(SCENARIO_FILE), &scenario, &[])?.remove(0))
+}
+
+/// Places the faults in the time in which the driver has worked, unless the file says otherwise.
+fn fit_to_driver(plan: &mut TestPlan, trial: &RunRecord) {
+    let time_of = |milestone: &str| trial.milestones.get(milestone).copied();
+    let reported = time_of("setup-reported");
+    if reported.is_some() {
+        plan.setup_wait.get_or_insert(SETUP_WAIT);
+    }
+    let start = reported.max(time_of("setup-complete"));
+    if let Some((start, end)) = start.zip(time_of("drivers-done")) {
+        let milliseconds = (end.saturating_sub(start) / MILLISECOND).max(1);
+        plan.window.get_or_insert(Nanos(milliseconds * MILLISECOND));
+    }
+}
+
+fn announce(console: &Console, application: &Application, file: &Path) {
+    let names = Vec::from_iter(application.hosts.iter().map(|host| host.name.as_str()));
+    console.print_stderr(&format!("testing {} with {}\n", names.join(", "), shell_path(file)));
+    if !application.imported.is_empty() {
+        console.print_stderr(&format!(
+            "note: the results contain the values of {}; do not publish real secrets\n",
+            list(&application.imported)
+        ));
+    }
+}
+
+/// Says how much the verdict means.
+fn conclude(console: &Console, application: &Application, unit: &Unit, exit: Exit) {
+    if !application.ignored.is_empty() {
+        console.conclude(format!("tested without {}", list(&application.ignored)));
+    }
+    if exit != Exit::Success {
+        return;
+    }
+    for sentence in seedbed_server::describe_application(&unit.json["params"]) {
+        console.print_aside(&format!("{sentence}\n"));
+    }
+    if !application.has_driver() && !application.has_test_commands() {
+        console.print_aside(DRIVER_HELP);
+        console.conclude("no driver: only the health of the services was checked".to_owned());
+    }
+}

@@ -1,0 +1,217 @@
+//! Finds the files of a project, and merges them with those that they include or extend.
+
+mod merge;
+mod node;
+mod variables;
+mod yaml;
+
+use std::env;
+use std::path::{self, Path, PathBuf};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use seedbed_scenarios::format::error::SourceText;
+use seedbed_scenarios::format::{Error, ErrorKind, Errors, Path as KeyPath, read_regular};
+
+use merge::{merge, normalize};
+use node::Scope;
+pub(crate) use node::{Content, Node, Result, resolve};
+pub(crate) use variables::Environment;
+use variables::Variables;
+
+const DEFAULT_NAMES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
+/// A longer chain of `include` or `extends` counts as a cycle.
+const DEPTH_MAX: usize = 16;
+
+/// The merged files of an application.
+#[derive(Debug)]
+pub(crate) struct Project {
+    pub name: String,
+    pub files: Vec<PathBuf>,
+    pub tree: Node,
+}
+
+impl Project {
+    /// Reads these files, or the default files of one folder.
+    pub fn read(paths: &[PathBuf], env_files: &[PathBuf], shell: Environment) -> Result<Project> {
+        let shell = Variables::new(shell);
+        let files = match paths {
+            [] => default_files(Path::new(""), env_files, &shell)?,
+            [folder] if folder.is_dir() => default_files(folder, env_files, &shell)?,
+            files => files.to_vec(),
+        };
+        let folder = folder_of(&files[0]);
+        let variables = add_env_files(&shell, &folder, env_files)?;
+        let load_as = |name: &str| {
+            let variables = variables.with_defaults([(PROJECT_NAME.into(), name.into())].into());
+            load_files(&files, &Rc::new(Scope { folder: folder.clone(), variables }), None, 0)
+        };
+        // The files can define the project's name, and also use it as a variable.
+        let absolute = path_clean::clean(path::absolute(folder.join(".")).unwrap_or_default());
+        let default = absolute.file_name().unwrap_or_default().to_string_lossy();
+        let own = load_as(&default)?.read("name", Node::text)?;
+        let name =
+            plain_name(variables.setting(PROJECT_NAME).or(own.as_deref()).unwrap_or(&default));
+        Ok(Project { tree: load_as(&name)?, name, files })
+    }
+}
+
+/// Keeps the characters that Compose allows in the name of a project.
+fn plain_name(name: &str) -> String {
+    let mut name = name.to_lowercase();
+    name.retain(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter));
+    match name.trim_start_matches(['-', '_']) {
+        "" => "application".to_owned(),
+        name => name.to_owned(),
+    }
+}
+
+fn folder_of(file: &Path) -> PathBuf {
+    file.parent().unwrap_or(file).to_owned()
+}
+
+fn default_files(folder: &Path, env_files: &[PathBuf], shell: &Variables) -> Result<Vec<PathBuf>> {
+    if let Some(list) = add_env_files(shell, folder, env_files)?.setting("COMPOSE_FILE") {
+        return Ok(env::split_paths(list).map(|file| folder.join(file)).collect());
+    }
+    let first = |names: [String; 4]| {
+        names.into_iter().map(|name| folder.join(name)).find(|file| file.exists())
+    };
+    let main = first(DEFAULT_NAMES.map(String::from)).ok_or_else(|| {
+        let problem = "no such file; name a Compose file, or the folder that has it";
+        file_error(&folder.join(DEFAULT_NAMES[0]), problem, None)
+    })?;
+    let changes = first(DEFAULT_NAMES.map(|name| name.replace('.', ".override.")));
+    Ok([main].into_iter().chain(changes).collect())
+}
+
+/// Adds the variables of these files, or else those of the folder's `.env`.
+fn add_env_files(outer: &Variables, folder: &Path, files: &[PathBuf]) -> Result<Variables> {
+    let default = [folder.join(".env")];
+    let files = if files.is_empty() && default[0].is_file() { &default } else { files };
+    let mut defined = Environment::new();
+    for file in files {
+        outer.read_file(&read_source(file, None, false)?, &mut defined)?;
+    }
+    Ok(outer.with_defaults(defined))
+}
+
+fn file_error(file: &Path, problem: &str, named_by: Option<&Node>) -> Errors {
+    let message = format!("{}: {problem}", file.display());
+    match named_by {
+        Some(node) => node.error(message),
+        None => Error::new(ErrorKind::Io, KeyPath::root(), message).into(),
+    }
+}
+
+/// Reads a text file. An error must not quote a file that may have secrets.
+pub(crate) fn read_source(
+    file: &Path,
+    named_by: Option<&Node>,
+    may_be_quoted: bool,
+) -> Result<Arc<SourceText>> {
+    let bytes =
+        read_regular(file).map_err(|error| file_error(file, &error.to_string(), named_by))?;
+    let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
+    Ok(Arc::new(SourceText { name: file.display().to_string(), text, may_be_quoted }))
+}
+
+/// The documents of a file, with one notation for each key of their services.
+fn parse_file(file: &Path, scope: &Rc<Scope>, named_by: Option<&Node>) -> Result<Vec<Node>> {
+    let mut documents = yaml::parse(&read_source(file, named_by, named_by.is_none())?, scope)?;
+    for document in &mut documents {
+        if let Some(services) = document.entries_mut()?.get_mut("services") {
+            for service in services.entries_mut()?.values_mut().filter(|service| service.is_map()) {
+                normalize(service)?;
+            }
+        }
+    }
+    Ok(documents)
+}
+
+fn load_files(
+    files: &[PathBuf],
+    scope: &Rc<Scope>,
+    named_by: Option<&Node>,
+    depth: usize,
+) -> Result<Node> {
+    let mut documents = Vec::new();
+    for file in files {
+        for mut document in parse_file(file, scope, named_by)? {
+            for entry in document.clone().items_of("include") {
+                let mut included = document.with(load_included(entry, depth + 1)?.content);
+                merge(&mut included, document);
+                document = included;
+            }
+            let original = document.clone();
+            if let Some(services) = document.entries_mut()?.get_mut("services") {
+                for service in services.entries_mut()?.values_mut() {
+                    *service = extend(service, &original, depth)?;
+                }
+            }
+            documents.push(document);
+        }
+    }
+    merge_documents(documents, &files[0], named_by)
+}
+
+fn merge_documents(documents: Vec<Node>, file: &Path, named_by: Option<&Node>) -> Result<Node> {
+    let mut documents = documents.into_iter();
+    let mut tree = documents.next().ok_or_else(|| file_error(file, "it is empty", named_by))?;
+    for document in documents {
+        merge(&mut tree, document);
+    }
+    Ok(tree)
+}
+
+fn load_included(entry: &Node, depth: usize) -> Result<Node> {
+    if depth > DEPTH_MAX {
+        return Err(entry.error("the files include each other"));
+    }
+    if entry.is_map() {
+        entry.check_keys("path env_file project_directory")?;
+    }
+    let paths_of = |list: &[Node]| list.iter().map(Node::file).collect::<Result<Vec<_>>>();
+    let files = paths_of(entry.get("path").unwrap_or(entry).items())?;
+    let first = files.first().ok_or_else(|| entry.error("expected the path of a file"))?;
+    let folder = entry.read("project_directory", Node::file)?.unwrap_or_else(|| folder_of(first));
+    let env_files = paths_of(entry.items_of("env_file"))?;
+    let variables = add_env_files(&entry.scope.variables, &folder, &env_files)?;
+    let mut tree = load_files(&files, &Rc::new(Scope { folder, variables }), Some(entry), depth)?;
+    tree.entries_mut()?.retain(|key, _| key != "name" && key != "x-seedbed");
+    Ok(tree)
+}
+
+/// A service of `document`, on top of the one that its `extends` names.
+fn extend(service: &Node, document: &Node, depth: usize) -> Result<Node> {
+    let Some(reference) = service.get("extends") else { return Ok(service.clone()) };
+    if depth > DEPTH_MAX {
+        return Err(reference.error("the services extend each other"));
+    }
+    if reference.is_map() {
+        reference.check_keys("service file")?;
+    }
+    let other = reference.read("file", |node| {
+        let file = node.file()?;
+        let scope = Scope { folder: folder_of(&file), variables: node.scope.variables.clone() };
+        merge_documents(parse_file(&file, &Rc::new(scope), Some(node))?, &file, Some(node))
+    })?;
+    let document = other.as_ref().unwrap_or(document);
+    let name = reference.get("service").unwrap_or(reference);
+    let base = extend(definition(document, "services", name)?, document, depth + 1)?;
+    let mut extended = service.with(base.content);
+    merge(&mut extended, service.clone());
+    extended.entries_mut()?.remove("extends");
+    Ok(extended)
+}
+
+/// The entry that `reference` names in a section of the file, such as `volumes`.
+pub(crate) fn definition<'a>(tree: &'a Node, section: &str, reference: &Node) -> Result<&'a Node> {
+    let name = reference.text()?;
+    tree.get(section).and_then(|section| section.entry(&name)).ok_or_else(|| {
+        let names = tree.entries_of(section).map(|(name, _)| name);
+        reference.unknown(section.trim_end_matches('s'), &name, names)
+    })
+}

@@ -1,0 +1,291 @@
+//! A YAML value with its location, and the notations of Compose for simple values.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::slice;
+
+use seedbed_scenarios::format::error::SourceSpan;
+use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::format::{Error, ErrorKind, Errors, Nanos, Path as KeyPath, Segment, Size};
+use serde_json::Value;
+
+use super::variables::Variables;
+
+pub(crate) type Result<T> = std::result::Result<T, Errors>;
+
+/// The context of a file. An included file has its own.
+#[derive(Debug)]
+pub(crate) struct Scope {
+    /// Relative paths start here.
+    pub folder: PathBuf,
+    pub variables: Variables,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Node {
+    pub content: Content,
+    pub merge_rule: MergeRule,
+    pub path: KeyPath,
+    /// The key of an entry, or the start of a list item.
+    pub place: SourceSpan,
+    pub scope: Rc<Scope>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Content {
+    Scalar(Value),
+    List(Vec<Node>),
+    Map(BTreeMap<String, Node>),
+}
+
+/// The effect of a value on that of an earlier file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MergeRule {
+    Merge,
+    /// The tag `!override`.
+    Override,
+    /// The tag `!reset`.
+    Reset,
+}
+
+impl Node {
+    pub fn error(&self, message: impl Into<String>) -> Errors {
+        self.error_with_help(message, None)
+    }
+
+    pub fn error_with_help(
+        &self,
+        message: impl Into<String>,
+        help: impl Into<Option<String>>,
+    ) -> Errors {
+        let error = Error::new(ErrorKind::Meaning, self.path.clone(), message);
+        error.at(self.place.clone()).help(help.into()).into()
+    }
+
+    /// An error that suggests the nearest valid name.
+    pub fn unknown<'a>(
+        &self,
+        noun: &str,
+        name: &str,
+        valid: impl IntoIterator<Item = &'a str>,
+    ) -> Errors {
+        self.error_with_help(format!("unknown {noun} `{name}`"), suggest(name, valid))
+    }
+
+    /// Another value at the same location.
+    pub fn with(&self, content: Content) -> Node {
+        Node { content, merge_rule: MergeRule::Merge, ..self.clone() }
+    }
+
+    pub fn with_scalar(&self, value: impl Into<Value>) -> Node {
+        self.with(Content::Scalar(value.into()))
+    }
+
+    pub fn with_entries<'a>(&self, entries: impl IntoIterator<Item = (&'a str, Node)>) -> Node {
+        let entries = entries.into_iter().map(|(key, value)| (key.to_owned(), value));
+        self.with(Content::Map(entries.collect()))
+    }
+
+    pub fn is_null(&self) -> bool {
+        matches!(self.content, Content::Scalar(Value::Null))
+    }
+
+    pub fn is_map(&self) -> bool {
+        matches!(self.content, Content::Map(_))
+    }
+
+    /// The entries of a map. Any other value has none.
+    pub fn entries(&self) -> impl Iterator<Item = (&str, &Node)> {
+        let entries = if let Content::Map(entries) = &self.content { Some(entries) } else { None };
+        let all = entries.into_iter().flatten().map(|(key, value)| (key.as_str(), value));
+        all.filter(|(_, value)| value.merge_rule != MergeRule::Reset)
+    }
+
+    /// The entries of a map, to edit them. Null becomes an empty map.
+    pub fn entries_mut(&mut self) -> Result<&mut BTreeMap<String, Node>> {
+        if self.is_null() {
+            self.content = Content::Map(BTreeMap::new());
+        }
+        match self.content {
+            Content::Map(ref mut entries) => Ok(entries),
+            _ => Err(self.error("expected keys with values")),
+        }
+    }
+
+    /// The value of a key, even if it is null.
+    pub fn entry(&self, key: &str) -> Option<&Node> {
+        self.entries().find(|(other, _)| *other == key).map(|(_, value)| value)
+    }
+
+    /// The value at a path such as `deploy.replicas`, unless it is null.
+    pub fn get(&self, path: &str) -> Option<&Node> {
+        path.split('.').try_fold(self, Node::entry).filter(|value| !value.is_null())
+    }
+
+    pub fn require(&self, key: &str) -> Result<&Node> {
+        self.get(key).ok_or_else(|| self.error(format!("`{key}` is missing")))
+    }
+
+    /// Reads an optional value.
+    pub fn read<T>(&self, path: &str, read: impl FnOnce(&Node) -> Result<T>) -> Result<Option<T>> {
+        self.get(path).map(read).transpose()
+    }
+
+    pub fn is_true(&self, path: &str) -> Result<bool> {
+        Ok(self.read(path, Node::flag)? == Some(true))
+    }
+
+    pub fn entries_of(&self, path: &str) -> impl Iterator<Item = (&str, &Node)> {
+        self.get(path).into_iter().flat_map(Node::entries)
+    }
+
+    /// The items of a list. A single value stands for a list of one.
+    pub fn items(&self) -> &[Node] {
+        match &self.content {
+            Content::List(items) => items,
+            Content::Scalar(Value::Null) => &[],
+            _ => slice::from_ref(self),
+        }
+    }
+
+    pub fn items_of(&self, path: &str) -> &[Node] {
+        self.get(path).map_or(&[], Node::items)
+    }
+
+    /// The value at the longest prefix of a path that exists.
+    pub fn nearest(&self, path: &[Segment]) -> &Node {
+        let inner = match path.first() {
+            Some(Segment::Key(key)) => self.entry(key),
+            Some(Segment::Index(index)) => self.items().get(*index),
+            None => None,
+        };
+        inner.map_or(self, |inner| inner.nearest(&path[1..]))
+    }
+
+    /// Checks that a map has only extensions and the `valid` keys, which spaces separate.
+    pub fn check_keys(&self, valid: &str) -> Result<()> {
+        if !self.is_map() && !self.is_null() {
+            return Err(self.error("expected keys with values"));
+        }
+        for (key, value) in self.entries() {
+            if !key.starts_with("x-") && !valid.split(' ').any(|other| other == key) {
+                return Err(value.unknown("key", key, valid.split(' ')));
+            }
+        }
+        Ok(())
+    }
+
+    pub fn text(&self) -> Result<String> {
+        match &self.content {
+            Content::Scalar(Value::String(text)) => Ok(text.clone()),
+            // Compose writes the number `1.0` as `1`.
+            Content::Scalar(value) if !value.is_null() => {
+                Ok(value.to_string().trim_end_matches(".0").to_owned())
+            }
+            _ => Err(self.error("expected a string")),
+        }
+    }
+
+    pub fn texts(&self) -> Result<Vec<String>> {
+        self.items().iter().map(Node::text).collect()
+    }
+
+    pub fn flag(&self) -> Result<bool> {
+        match self.text().unwrap_or_default().to_lowercase().as_str() {
+            "true" | "yes" | "y" | "on" => Ok(true),
+            "false" | "no" | "n" | "off" => Ok(false),
+            _ => Err(self.error("expected `true` or `false`")),
+        }
+    }
+
+    pub fn count(&self) -> Result<u32> {
+        self.text()?.parse().map_err(|_| self.error("expected a whole number, such as `3`"))
+    }
+
+    pub fn duration(&self) -> Result<Nanos> {
+        let duration = humantime::parse_duration(&self.text()?).ok();
+        let nanos = duration.and_then(|duration| duration.as_nanos().try_into().ok());
+        nanos.map(Nanos).ok_or_else(|| self.error("expected a duration, such as `1m30s`"))
+    }
+
+    pub fn size(&self) -> Result<Size> {
+        let bytes = parse_size::Config::new().with_binary().parse_size(self.text()?);
+        bytes.map(Size).map_err(|_| self.error("expected a size, such as `512m`"))
+    }
+
+    /// The value that `choices` has for this name.
+    pub fn choice<T: Copy>(&self, choices: &[(&str, T)]) -> Result<T> {
+        let name = self.text()?;
+        let chosen = choices.iter().find(|(other, _)| *other == name).map(|(_, value)| *value);
+        chosen.ok_or_else(|| self.unknown("value", &name, choices.iter().map(|(name, _)| *name)))
+    }
+
+    /// A command: a list of words, or a string that is split without a shell.
+    pub fn words(&self) -> Result<Vec<String>> {
+        match self.content {
+            Content::List(_) => self.texts(),
+            _ => split_words(&self.text()?).ok_or_else(|| self.error("a quote is not closed")),
+        }
+    }
+
+    /// A path on this machine.
+    pub fn file(&self) -> Result<PathBuf> {
+        let path = PathBuf::from(self.text()?);
+        Ok(match (path.strip_prefix("~"), std::env::home_dir()) {
+            (Ok(rest), Some(home)) => resolve(&home, rest),
+            _ => resolve(&self.scope.folder, &path),
+        })
+    }
+
+    pub fn to_json(&self) -> Value {
+        match &self.content {
+            Content::Scalar(value) => value.clone(),
+            Content::List(items) => items.iter().map(Node::to_json).collect(),
+            Content::Map(_) => self.entries().map(|(key, value)| (key, value.to_json())).collect(),
+        }
+    }
+}
+
+/// Joins two paths. The result starts at the working directory if it can, so that a failure
+/// replays in another clone.
+pub(crate) fn resolve(folder: &Path, path: &Path) -> PathBuf {
+    let path = path_clean::clean(folder.join(path));
+    let project = std::env::current_dir().ok().filter(|project| project.parent().is_some());
+    let inside = project.and_then(|project| path.strip_prefix(project).ok());
+    Path::new(".").join(inside.unwrap_or(&path)).components().collect()
+}
+
+/// Splits a command as Compose does. Unlike in a shell, `#` starts no comment, a backslash in
+/// double quotes escapes any character, and an operator such as `&&` ends the command.
+fn split_words(command: &str) -> Option<Vec<String>> {
+    let mut words = Vec::new();
+    let mut word: Option<String> = None;
+    let mut quote = None;
+    let mut letters = command.chars();
+    while let Some(letter) = letters.next() {
+        match (letter, quote) {
+            ('\\', None | Some('"')) => {
+                word.get_or_insert_default().push(match letters.next()? {
+                    'n' => '\n',
+                    't' => '\t',
+                    other => other,
+                })
+            }
+            ('"' | '\'', None) => {
+                quote = Some(letter);
+                word.get_or_insert_default();
+            }
+            _ if quote == Some(letter) => quote = None,
+            (' ' | '\t' | '\r' | '\n', None) => words.extend(word.take()),
+            (';' | '&' | '|' | '<' | '>', None) => {
+                // The 2 of `2>` belongs to the operator.
+                word.take_if(|word| letter == '>' && word.parse::<u32>().is_ok());
+                break;
+            }
+            _ => word.get_or_insert_default().push(letter),
+        }
+    }
+    words.extend(word);
+    quote.is_none().then_some(words)
+}

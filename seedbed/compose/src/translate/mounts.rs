@@ -1,0 +1,181 @@
+//! `volumes`, `tmpfs`, `secrets` and `configs`.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+
+use super::Host;
+use super::keys::{self, Diagnostics};
+use crate::read::{Node, Result, definition};
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Mount {
+    pub target: String,
+    /// `None` for an anonymous volume.
+    #[serde(flatten)]
+    pub source: Option<MountSource>,
+    #[serde(rename = "read_only")]
+    pub is_read_only: bool,
+    #[serde(skip)]
+    node: Node,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum MountSource {
+    Volume(String),
+    Bind(PathBuf),
+    Tmpfs(bool),
+    Content(String),
+}
+
+/// The mounts of a service. A later one replaces an earlier one with the same target.
+pub(super) fn read_mounts(service: &Node, tree: &Node, found: &mut Diagnostics) -> Vec<Mount> {
+    let mut results = Vec::new();
+    for volume in service.items_of("volumes") {
+        results.push(long_form(volume).and_then(|volume| read_volume(&volume, tree, found)));
+    }
+    for tmpfs in service.items_of("tmpfs") {
+        results.push(read_tmpfs(tmpfs, found));
+    }
+    for (section, folder) in [("secrets", "/run/secrets"), ("configs", "/")] {
+        for grant in service.items_of(section) {
+            let file = definition(tree, section, grant.get("source").unwrap_or(grant));
+            results.push(file.and_then(|file| read_grant(grant, file, folder, found)));
+        }
+    }
+    let mut by_target = BTreeMap::new();
+    for mount in results.into_iter().filter_map(|result| found.keep(result)) {
+        by_target.insert(mount.target.clone(), mount);
+    }
+    let (special, mounts): (Vec<_>, _) = by_target.into_values().partition(Mount::is_special);
+    for mount in special {
+        let reason = "a service cannot use the sockets, devices or kernel of this machine";
+        found.reject(&mount.node, "special-files", reason);
+    }
+    mounts
+}
+
+/// Expands `SOURCE:TARGET:OPTIONS`.
+fn long_form(volume: &Node) -> Result<Node> {
+    if volume.is_map() {
+        return Ok(volume.clone());
+    }
+    let text = volume.text()?;
+    let (source, target, options) = match text.split(':').collect::<Vec<_>>()[..] {
+        [target] => (None, target, ""),
+        [source, target] if !source.is_empty() => (Some(source), target, ""),
+        [source, target, options] if !source.is_empty() => (Some(source), target, options),
+        _ => return Err(volume.error("expected `SOURCE:TARGET` or `SOURCE:TARGET:ro`")),
+    };
+    let has = |option| volume.with_scalar(options.split(',').any(|other| other == option));
+    let is_bind = source.is_some_and(|source| source.starts_with(['.', '/', '~']));
+    Ok(volume.with_entries([
+        ("type", volume.with_scalar(if is_bind { "bind" } else { "volume" })),
+        ("source", volume.with_scalar(source)),
+        ("target", volume.with_scalar(target)),
+        ("read_only", has("ro")),
+        ("volume", volume.with_entries([("nocopy", has("nocopy"))])),
+    ]))
+}
+
+fn read_volume(volume: &Node, tree: &Node, found: &mut Diagnostics) -> Result<Mount> {
+    found.classify(volume, keys::MOUNT);
+    let kind = volume.require("type")?;
+    let source = match kind.text()?.as_str() {
+        "bind" => Some(MountSource::Bind(volume.require("source")?.file()?)),
+        "tmpfs" => Some(MountSource::Tmpfs(true)),
+        "volume" => volume.read("source", |name| {
+            let defined = definition(tree, "volumes", name)?;
+            found.classify(defined, keys::VOLUME);
+            defined.get("name").unwrap_or(name).text().map(MountSource::Volume)
+        })?,
+        other => return Err(kind.unknown("type of mount", other, ["bind", "volume", "tmpfs"])),
+    };
+    let target = absolute("/", &volume.require("target")?.text()?);
+    Ok(Mount { target, source, is_read_only: volume.is_true("read_only")?, node: volume.clone() })
+}
+
+fn read_tmpfs(tmpfs: &Node, found: &mut Diagnostics) -> Result<Mount> {
+    let text = tmpfs.text()?;
+    let (target, options) = text.split_once(':').unwrap_or((&text, ""));
+    if options.contains("size=") {
+        found.reject(tmpfs, "tmpfs", "a tmpfs has a fixed size");
+    }
+    Ok(Mount {
+        target: absolute("/", target),
+        source: Some(MountSource::Tmpfs(true)),
+        is_read_only: options.split(',').any(|option| option == "ro"),
+        node: tmpfs.clone(),
+    })
+}
+
+/// A secret or config that is a file stays outside of the scenario.
+fn read_grant(grant: &Node, file: &Node, folder: &str, found: &mut Diagnostics) -> Result<Mount> {
+    if grant.is_map() {
+        found.classify(grant, keys::FILE_GRANT);
+    }
+    found.classify(file, keys::PROVIDED_FILE);
+    let source = if let Some(path) = file.get("file") {
+        if !path.file()?.exists() {
+            return Err(path.error("no such file"));
+        }
+        MountSource::Bind(path.file()?)
+    } else if let Some(name) = file.get("environment") {
+        let value = name.scope.variables.import(&name.text()?);
+        MountSource::Content(value.ok_or_else(|| name.error("this variable is not set"))?)
+    } else {
+        MountSource::Content(file.read("content", Node::text)?.unwrap_or_default())
+    };
+    let name = grant.get("target").or(grant.get("source")).unwrap_or(grant).text()?;
+    let target = absolute(folder, &name);
+    Ok(Mount { target, source: Some(source), is_read_only: true, node: grant.clone() })
+}
+
+fn absolute(folder: &str, path: &str) -> String {
+    path_clean::clean(Path::new(folder).join(path)).display().to_string()
+}
+
+impl Mount {
+    fn is_special(&self) -> bool {
+        let Some(MountSource::Bind(path)) = &self.source else { return false };
+        ["/dev", "/proc", "/sys"].iter().any(|folder| path.starts_with(folder))
+            || path.ends_with("docker.sock")
+            || (path.exists() && !path.is_file() && !path.is_dir())
+    }
+
+    /// Whether Docker would show a write through one of the mounts in the other.
+    fn shares_writes_with(&self, other: &Mount) -> bool {
+        let overlaps = match (&self.source, &other.source) {
+            (Some(MountSource::Volume(one)), Some(MountSource::Volume(other))) => one == other,
+            (Some(MountSource::Bind(inner)), Some(MountSource::Bind(outer))) => {
+                let [inner, outer] = [inner, outer]
+                    .map(|path| path_clean::clean(std::path::absolute(path).unwrap_or_default()));
+                inner.starts_with(outer)
+            }
+            _ => false,
+        };
+        overlaps && !(self.is_read_only && other.is_read_only)
+    }
+}
+
+/// Each host has its own disk, so services cannot exchange files.
+pub(super) fn reject_shared(hosts: &[Host], found: &mut Diagnostics) {
+    for host in hosts {
+        for mount in &host.params.mounts {
+            let shares = |other: &&Host| {
+                other.name != host.name
+                    && other.params.mounts.iter().any(|theirs| mount.shares_writes_with(theirs))
+            };
+            if let Some(other) = hosts.iter().find(shares) {
+                let reason = format!(
+                    "`{}` mounts these files too, but each service gets its own copy, and does \
+                     not see the other's writes. Mounts with `:ro` can be shared",
+                    other.name
+                );
+                found.reject(&mount.node, "shared-volumes", &reason);
+            }
+        }
+    }
+}

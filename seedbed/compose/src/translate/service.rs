@@ -1,0 +1,216 @@
+//! One service, with the defaults of its image.
+
+use std::collections::BTreeMap;
+use std::ops::Not;
+use std::time::Duration;
+
+use seedbed_images::ImageConfig;
+use seedbed_scenarios::format::Nanos;
+use serde::Serialize;
+
+use super::mounts::Mount;
+use super::roots::Root;
+use crate::read::{Content, Environment, Node, Result, read_source};
+
+/// An entry of `params.services` in the scenario.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Service {
+    pub root: String,
+    pub command: Vec<String>,
+    pub environment: Environment,
+    pub mounts: Vec<Mount>,
+    pub setup: Vec<String>,
+    pub test_commands: Vec<String>,
+    pub healthcheck: Option<HealthCheck>,
+    pub depends_on: BTreeMap<String, Condition>,
+    working_dir: Option<String>,
+    user: Option<String>,
+    hostname: Option<String>,
+    #[serde(flatten)]
+    restart: RestartPolicy,
+    #[serde(rename = "read_only", skip_serializing_if = "Not::not")]
+    is_read_only: bool,
+    #[serde(rename = "driver", skip_serializing_if = "Not::not")]
+    pub is_driver: bool,
+    #[serde(rename = "job", skip_serializing_if = "Not::not")]
+    is_job: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct HealthCheck {
+    pub command: Vec<String>,
+    interval: Option<Nanos>,
+    timeout: Option<Nanos>,
+    start_period: Option<Nanos>,
+    start_interval: Option<Nanos>,
+    retries: Option<u32>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Condition {
+    Started,
+    Healthy,
+    Completed,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+enum Restart {
+    No,
+    Always,
+    OnFailure,
+}
+
+#[derive(Clone, Debug, Default, Serialize)]
+struct RestartPolicy {
+    restart: Option<Restart>,
+    restarts_max: Option<u32>,
+}
+
+impl Service {
+    pub(super) fn read(
+        node: &Node,
+        root: Root,
+        mounts: Vec<Mount>,
+        depends_on: BTreeMap<String, Condition>,
+    ) -> Result<Service> {
+        let image = &root.config;
+        let text =
+            |key| node.read(key, Node::text).map(|text| text.filter(|text| !text.is_empty()));
+        Ok(Service {
+            command: read_command(node, &root)?,
+            environment: read_environment(node, image)?,
+            mounts,
+            setup: node.read("x-seedbed.setup", Node::words)?.unwrap_or_default(),
+            test_commands: Vec::new(),
+            healthcheck: read_health_check(node, image)?,
+            depends_on,
+            working_dir: text("working_dir")?.or(image.working_dir.clone()),
+            user: text("user")?.or(image.user.clone()),
+            hostname: text("hostname")?,
+            restart: read_restart(node)?,
+            is_read_only: node.is_true("read_only")?,
+            is_driver: node.is_true("x-seedbed.driver")?,
+            is_job: node.is_true("x-seedbed.job")?,
+            root: root.name,
+        })
+    }
+}
+
+fn read_command(service: &Node, root: &Root) -> Result<Vec<String>> {
+    let arguments = service.read("command", Node::words)?;
+    let image = &root.config;
+    // A service's own entry point also discards the image's arguments.
+    let command = match service.read("entrypoint", Node::words)? {
+        Some(entrypoint) if entrypoint == [""] => arguments.unwrap_or_default(),
+        Some(entrypoint) => [entrypoint, arguments.unwrap_or_default()].concat(),
+        None => [&image.entrypoint[..], arguments.as_ref().unwrap_or(&image.command)].concat(),
+    };
+    if command.first().is_none_or(|program| program.starts_with('-')) {
+        let message = format!("neither the service nor its root `{}` names a program", root.name);
+        let help = "add `command` or `entrypoint`, here or in a second Compose file".to_owned();
+        return Err(service.error_with_help(message, help));
+    }
+    Ok(command)
+}
+
+fn read_environment(service: &Node, image: &ImageConfig) -> Result<Environment> {
+    let mut own = Environment::new();
+    let mut unset = Vec::new();
+    for (name, node) in service.entries_of("environment") {
+        let value =
+            if node.is_null() { node.scope.variables.import(name) } else { Some(node.text()?) };
+        if let Some(value) = value {
+            own.insert(name.to_owned(), value);
+        } else {
+            unset.push(name);
+        }
+    }
+    let mut of_files = Environment::new();
+    for entry in service.items_of("env_file") {
+        read_env_file(entry, &own, &mut of_files)?;
+    }
+    service.scope.variables.usage.borrow_mut().imported.extend(of_files.keys().cloned());
+    let mut environment = image.environment.clone();
+    environment.extend(of_files);
+    environment.extend(own);
+    environment.retain(|name, _| !unset.contains(&name.as_str()));
+    Ok(environment)
+}
+
+/// The file can refer to the service's `own` variables.
+fn read_env_file(entry: &Node, own: &Environment, defined: &mut Environment) -> Result<()> {
+    if entry.is_map() {
+        entry.check_keys("path required format")?;
+    }
+    let file = entry.get("path").unwrap_or(entry).file()?;
+    if entry.read("required", Node::flag)? == Some(false) && !file.exists() {
+        return Ok(());
+    }
+    let source = read_source(&file, Some(entry), false)?;
+    if entry.read("format", |format| format.choice(&[("raw", ())]))?.is_none() {
+        return entry.scope.variables.with_defaults(own.clone()).read_file(&source, defined);
+    }
+    let lines = source.text.lines().map(str::trim_start).filter(|line| !line.starts_with('#'));
+    for (name, value) in lines.filter_map(|line| line.split_once('=')) {
+        defined.insert(name.to_owned(), value.to_owned());
+    }
+    Ok(())
+}
+
+/// Each setting that is absent or 0 comes from the image.
+fn read_health_check(service: &Node, image: &ImageConfig) -> Result<Option<HealthCheck>> {
+    let no_settings = service.with_entries([]);
+    let own = service.get("healthcheck").unwrap_or(&no_settings);
+    if own.is_true("disable")? {
+        return Ok(None);
+    }
+    let inherited = image.health_check.as_ref();
+    let test = match own.get("test") {
+        Some(list @ Node { content: Content::List(_), .. }) => list.texts()?,
+        Some(script) => vec!["CMD-SHELL".to_owned(), script.text()?],
+        None => inherited.map(|check| check.test.clone()).unwrap_or_default(),
+    };
+    let command = match test.first().map(String::as_str) {
+        None | Some("NONE") => return Ok(None),
+        Some("CMD") => test[1..].to_vec(),
+        Some("CMD-SHELL") => [&["/bin/sh".to_owned(), "-c".to_owned()], &test[1..]].concat(),
+        Some(_) => return Err(own.error("`test` must begin with `CMD`, `CMD-SHELL` or `NONE`")),
+    };
+    let time = |key, inherited: Option<Duration>| -> Result<Option<Nanos>> {
+        let inherited = inherited.and_then(|time| time.as_nanos().try_into().ok()).map(Nanos);
+        Ok(own.read(key, Node::duration)?.filter(|time| time.0 > 0).or(inherited))
+    };
+    let retries = own.read("retries", Node::count)?.filter(|count| *count > 0);
+    Ok(Some(HealthCheck {
+        command,
+        interval: time("interval", inherited.and_then(|check| check.interval))?,
+        timeout: time("timeout", inherited.and_then(|check| check.timeout))?,
+        start_period: time("start_period", inherited.and_then(|check| check.start_period))?,
+        start_interval: time("start_interval", None)?,
+        retries: retries.or(inherited.and_then(|check| check.retries)),
+    }))
+}
+
+fn read_restart(service: &Node) -> Result<RestartPolicy> {
+    const POLICIES: [(&str, Restart); 6] = [
+        ("no", Restart::No),
+        ("none", Restart::No),
+        ("always", Restart::Always),
+        ("any", Restart::Always),
+        ("unless-stopped", Restart::Always),
+        ("on-failure", Restart::OnFailure),
+    ];
+    let (restart, count) = if let Some(policy) = service.get("deploy.restart_policy") {
+        let condition = policy.read("condition", |name| name.choice(&POLICIES))?;
+        (condition.unwrap_or(Restart::Always), policy.read("max_attempts", Node::count)?)
+    } else if let Some(policy) = service.get("restart").filter(|policy| policy.to_json() != "") {
+        let text = policy.text()?;
+        let (name, count) = text.split_once(':').unwrap_or((&text, "0"));
+        (policy.with_scalar(name).choice(&POLICIES)?, Some(policy.with_scalar(count).count()?))
+    } else {
+        return Ok(RestartPolicy::default());
+    };
+    Ok(RestartPolicy { restart: Some(restart), restarts_max: count.filter(|count| *count > 0) })
+}
