@@ -31,6 +31,7 @@ pub const CARGO_DENY: Tool = program("cargo-deny");
 pub const CARGO_FUZZ: Tool = program("cargo-fuzz");
 pub const CHROMIUM: Tool = program("chromium");
 pub const CPYTHON_TESTS: Tool = file("cpython-tests", "/usr/lib/python3.11/test/test_os.py");
+pub const ANTITHESIS: Tool = file("antithesis", "antithesis");
 pub const DUCKDB: Tool = file("duckdb", "duckdb");
 pub const ETCD: Tool = program("etcd");
 pub const FLASK: Tool = python("python3-flask", "import flask");

@@ -12,8 +12,8 @@ use seedbed_linux::exits::{CHILD_INVARIANT, ExitReason};
 use seedbed_sim::disk::DiskSnapshot;
 use seedbed_sim::sockets::{Payload, Sockets};
 use seedbed_sim::{
-    Config, ConnectionEvent, ConnectionId, Context, DiskResult, Footprint, Inodes, Message, Node,
-    NodeId, Sim, SimTime, SyncToken, TransportNeeds,
+    Assertion, Config, ConnectionEvent, ConnectionId, Context, DiskResult, Footprint, Inodes,
+    Message, Node, NodeId, Sim, SimTime, SyncToken, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +29,7 @@ struct PreparedDisk {
     files: DiskSnapshot,
     digest: u64,
     footprint: Footprint,
+    assertions: Vec<Assertion>,
 }
 
 /// The runs that need a setup wait here while the first of them executes it.
@@ -63,6 +64,9 @@ pub(crate) fn prepare_disk<N: Node>(
     disk.restore(&prepared.files);
     ctx.add_to_digest(prepared.digest);
     ctx.footprint().merge(prepared.footprint.clone());
+    for assertion in &prepared.assertions {
+        ctx.report_assertion(assertion.clone());
+    }
     Ok(())
 }
 
@@ -91,7 +95,8 @@ fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
     sim.run(SimTime::ZERO + TIME_MAX);
 
     let obstacle = sim.obstacle().map(|obstacle| &obstacle.message);
-    if let Some(message) = obstacle.or(sim.violations().first().map(|found| &found.message)) {
+    let violation = sim.violations().first().map(|found| &found.message);
+    if let Some(message) = obstacle.or(violation).cloned().or_else(|| sim.assertion_problem()) {
         return Err(format!("has failed: {}", message.replacen(&HOST.to_string(), name, 1)));
     }
     let Some(SetupHost { process, exit, .. }) = sim.view().node(HOST) else {
@@ -102,6 +107,7 @@ fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
             files: sim.disk(HOST).snapshot(),
             digest: sim.digest(),
             footprint: sim.footprint(),
+            assertions: sim.assertions().cloned().collect(),
         }),
         Some(exit) => Err(process.describe_exit(exit) + &process.describe_log()),
         None => Err(format!(

@@ -62,6 +62,7 @@ const NEEDS: &[Needs] = {
         needs("rabbitmq/", &[RABBITMQ, RABBITMQ_CLIENT], rabbitmq, Usual),
         needs("nginx/", &[NGINX], &["/usr/sbin/nginx"], Usual),
         needs("gunicorn/", &[GUNICORN], &["gunicorn"], Usual),
+        needs("antithesis/", &[SYSTEM_PYTHON, ANTITHESIS], &["./antithesis/start.sh"], Usual),
         needs("sqlite/", &[SQLITE], &["./sqlite/client.py"], Usual),
         needs("leveldb/", &[LEVELDB], &["./leveldb/client.py"], Usual),
         needs("rocksdb/", &[SYSTEM_PYTHON, ROCKSDB], &["./leveldb/client.py"], Prefer(ROCKSDB)),

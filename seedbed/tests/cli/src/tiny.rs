@@ -33,6 +33,12 @@ pub struct TinyParams {
     /// Whether serializing a node's state panics.
     #[serde(serialize_with = "serialize_or_panic")]
     pub panic_in_state: bool,
+    /// Whether each run prints a line, so that a test can count the runs.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub announces_runs: bool,
+    /// The external programs that the protocol claims to start.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub programs: Vec<String>,
 }
 
 fn serialize_or_panic<S: Serializer>(panics: &bool, serializer: S) -> Result<S::Ok, S::Error> {
@@ -55,6 +61,9 @@ impl Node for Tiny {
     type Params = TinyParams;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &TinyParams) -> Self {
+        if params.announces_runs && ctx.me() == NodeId::host(0) && ctx.incarnation() == 1 {
+            println!("a run begins");
+        }
         ctx.set_timer(Next, Duration::from_millis(10));
         Tiny { params: params.clone(), count: 0 }
     }
@@ -99,6 +108,10 @@ impl Protocol for Tiny {
     fn invariants(params: &TinyParams) -> Vec<Box<dyn Invariant<Self>>> {
         assert!(!params.panic_outside, "told to panic");
         vec![no_99()]
+    }
+
+    fn programs(params: &TinyParams) -> Vec<String> {
+        params.programs.clone()
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -11,6 +11,7 @@ mod outputs;
 mod plots;
 mod regressions;
 mod replays;
+mod reruns;
 mod series;
 mod shards;
 mod studies;
