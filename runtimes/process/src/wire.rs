@@ -26,7 +26,9 @@ pub const PROJECT_FOLDER: &str = "/seedbed/up3/up2/up1/project";
 pub(crate) const SDK_FOLDER: &str = "/seedbed/sdk";
 /// The file to which Antithesis' SDKs write.
 pub(crate) const SDK_FILE: &str = "/seedbed/sdk/sdk.jsonl";
-/// The environment variable that names this file.
+/// Some SDKs print these words and the file's path on standard output.
+pub(crate) const SDK_NOTICE: &str = "Assertion output will be sent to";
+/// The environment variable that names [`SDK_FILE`].
 pub(crate) const SDK_FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 
 /// The program to start, and its simulated machine.

@@ -13,7 +13,7 @@ use serde::de::IgnoredAny;
 use self::records::SdkRecord;
 use crate::process::LINE_BYTES_MAX;
 use crate::quote_line;
-use crate::wire::{SDK_FILE, SDK_FILE_VARIABLE, SDK_FOLDER, SdkWrite, StepOutput};
+use crate::wire::{SDK_FILE, SDK_FILE_VARIABLE, SDK_FOLDER, SDK_NOTICE, SdkWrite, StepOutput};
 
 /// Programs without an SDK append to `sdk.jsonl` in the folder that this variable names.
 const FOLDER_VARIABLE: &str = "ANTITHESIS_OUTPUT_DIR";
@@ -28,9 +28,10 @@ pub(crate) struct SdkReader {
     copies_to_log: bool,
 }
 
-/// Whether a line of standard output comes from an SDK, and not from the program.
+/// Whether a line of standard output comes from an SDK, and not from the program. The supervisor
+/// can skip the notice only if a write begins with all of it.
 pub(crate) fn is_notice(line: &str) -> bool {
-    line.starts_with("Assertion output will be sent to") && line.contains(SDK_FILE)
+    line.starts_with(SDK_NOTICE) && line.contains(SDK_FILE)
 }
 
 impl SdkReader {

@@ -108,6 +108,17 @@ fn output_that_may_hide_an_assertion_is_unknown() {
 
 #[test]
 #[ignore = "needs the process runtime"]
+fn the_notice_of_an_sdk_stays_out_of_the_output() {
+    let script = r#"
+        notice="Assertion output will be sent to: \"$out\""
+        buffered=$(printf '%s\n\nreply\n' "$notice")
+        unbuffered=$(echo "$notice"; echo; echo reply)
+        [ "$buffered $unbuffered" = "reply reply" ] && say always true clean"#;
+    assert_says(&run(script, ""), 0, &["assertions 1 held"]);
+}
+
+#[test]
+#[ignore = "needs the process runtime"]
 fn a_scenario_cannot_send_the_assertions_elsewhere() {
     let set = "--set params.environment.ANTITHESIS_SDK_LOCAL_OUTPUT";
     let missing = run("line always false paid >>$out", &format!("{set}=/missing/file"));

@@ -19,7 +19,8 @@ use syscalls::Sysno;
 use super::disk::canonical_path;
 use super::{Call, CallResult};
 use crate::linux::supervisor::Supervisor;
-use crate::wire::{SDK_FILE, SDK_FILE_VARIABLE, SDK_FOLDER, SdkWrite};
+use crate::linux::tracee::Tracee;
+use crate::wire::{SDK_FILE, SDK_FILE_VARIABLE, SDK_FOLDER, SDK_NOTICE, SdkWrite};
 
 /// Each SDK first looks for this library. If it exists, the SDK ignores its variable.
 const NATIVE_LIBRARY: &str = "/usr/lib/libvoidstar.so";
@@ -31,6 +32,8 @@ pub(in crate::linux) struct SdkFile {
     device: u64,
     /// All files that have had the name. A process may keep writing to one that was removed.
     inodes: BTreeSet<u64>,
+    /// The threads whose next write may be the empty line after a notice.
+    after_notice: BTreeSet<Tracee>,
 }
 
 impl SdkFile {
@@ -41,7 +44,11 @@ impl SdkFile {
         fs::write(SDK_FILE, "")?;
         fs::set_permissions(SDK_FILE, Permissions::from_mode(0o666))?;
         let metadata = fs::metadata(SDK_FILE)?;
-        Ok(SdkFile { device: metadata.dev(), inodes: BTreeSet::from([metadata.ino()]) })
+        Ok(SdkFile {
+            device: metadata.dev(),
+            inodes: BTreeSet::from([metadata.ino()]),
+            after_notice: BTreeSet::new(),
+        })
     }
 
     fn note_current_inode(&mut self) {
@@ -78,6 +85,23 @@ impl Supervisor {
         } else if bytes.starts_with(VERSION_LINE) && !bytes.trim_ascii_end().contains(&b'\n') {
             self.note_changed_variable();
         }
+    }
+
+    /// The length of the SDK's notice, if a write to standard output begins with it. The write then
+    /// is short, and has no effect. Only seedbed's variable causes the notice, and a script that
+    /// reads the program's output does not expect it.
+    pub(super) fn skip_sdk_notice(&mut self, call: &Call, bytes: &[u8]) -> Option<usize> {
+        let is_stdout = call.arguments[0] as i32 == libc::STDOUT_FILENO;
+        let sdk_file = self.sdk_file.as_mut().filter(|_| is_stdout)?;
+        if sdk_file.after_notice.remove(&call.thread) && bytes == b"\n" {
+            return Some(1);
+        }
+        let rest = bytes.strip_prefix(SDK_NOTICE.as_bytes())?;
+        let rest = rest.strip_prefix(format!(": \"{SDK_FILE}\"\n").as_bytes())?;
+        if rest.is_empty() {
+            sdk_file.after_notice.insert(call.thread);
+        }
+        Some(bytes.len() - rest.strip_prefix(b"\n").unwrap_or(rest).len())
     }
 
     /// Hides the native library, and watches the calls that could bypass the capture.

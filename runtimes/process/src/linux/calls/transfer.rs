@@ -212,6 +212,9 @@ impl Supervisor {
         if !self.thread(call.thread).call.has_blocked {
             self.record_argument(&bytes);
             self.capture_sdk_output(call, &file, &bytes);
+            if let Some(length) = self.skip_sdk_notice(call, &bytes) {
+                return Ok(Outcome::Return(length as i64));
+            }
         }
 
         if self.data.has(&file) {
