@@ -129,9 +129,8 @@ fn report_line<N: Node>(ctx: &mut Context<'_, N>, line: &str) -> bool {
         ctx.report_assertion(assertion);
     } else if record.is_setup_complete {
         ctx.log(LogLevel::Info, || "setup is complete".to_owned());
-    } else {
-        let level = if record.is_internal { LogLevel::Debug } else { LogLevel::Info };
-        ctx.log(level, || line.to_owned());
+    } else if !record.is_internal {
+        ctx.log(LogLevel::Info, || line.to_owned());
     }
     record.is_setup_complete
 }
