@@ -69,7 +69,8 @@ fn no_way_of_writing_loses_a_line() {
         "line always false paid >/tmp/line; cp /tmp/line $out",
         "printf %s $(line always false paid) >>$out",
         "{ line always false paid | head -c 9; line always false paid | tail -c +10; } >>$out",
-        r#"printf() { command printf "$@"; sleep 0.1; }; say always true a & say always false paid"#,
+        r#"printf() { command printf "$@"; sleep 0.1; }
+           say always true a & say always false paid"#,
         "echo junk >>$out; say always false paid",
     ] {
         assert_says(&run(script, ""), 100, &["assertion failed: paid"]);
