@@ -18,6 +18,8 @@ const LANES_USUAL: usize = 10;
 const LANES_MAX: usize = 14;
 /// The number of message kinds with their own colour. All other kinds share one extra colour.
 const COLOURS: usize = 5;
+/// The lengths of the labels for the traffic of an application. The first that fits is shown.
+const TEXT_LABEL_CHARS: [usize; 2] = [44, 22];
 const FAULT_ROWS_MAX: usize = 4;
 
 // Paths for an arrow that points right and ends at the origin.
@@ -159,7 +161,9 @@ impl<'a> Scene<'a> {
         let reply = if is_reply(message) { " reply" } else { "" };
         let late = if quality == "late" { " late" } else { "" };
         let mut labels = Vec::new();
-        if is_told {
+        if is_told && self.graph.is_application {
+            labels.extend(TEXT_LABEL_CHARS.map(|room| abridge(&message.text, room)));
+        } else if is_told {
             let name = match quality {
                 "" => message.short_kind().to_owned(),
                 _ => format!("{quality}: {}", message.short_kind()),

@@ -113,6 +113,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.optional_workloads", "`tests/run/evidence.rs` covers it"),
     ("Scenario.actions", "the tests of the playground cover it"),
     ("Scenario.known", "the tests of the command line cover it"),
+    ("Scenario.names", "`tests/run/names.rs` covers it"),
     ("Crash.only", "the tests of programs cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),
     ("Scenario.inputs", "Raft takes no input files"),
@@ -135,7 +136,8 @@ fn is_exempt(form: &str) -> bool {
     let (owner, _) = form.split_once([':', '.']).unwrap_or((form, ""));
     // The generator builds single-key objects, such as faults, without `$comment`.
     form.ends_with(".$comment")
-        || ["MeasurePart", "GeneratedFields", "GeneratedField", "KnownBug"].contains(&owner)
+        || ["MeasurePart", "GeneratedFields", "GeneratedField", "KnownBug", "NamedHost"]
+            .contains(&owner)
         || ACTION_DEFINITIONS.contains(&owner)
         || INPUT_DEFINITIONS.contains(&owner)
         || EXEMPT_FORMS.iter().any(|(uncovered, _)| *uncovered == form)

@@ -42,6 +42,7 @@ const FIXED: [&str; 15] = [
     "faults_after",
     "format_version",
     "name",
+    "names",
     "about",
     "protocol",
     "inputs",

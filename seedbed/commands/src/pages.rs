@@ -7,7 +7,7 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use seedbed_reports::failure::{PageRun, page};
-use seedbed_scenarios::failure::explain::{Effort, explain, explain_within, tour};
+use seedbed_scenarios::failure::explain::{Effort, explain, explain_with, explain_within, tour};
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::read_regular;
 use seedbed_scenarios::load::{Runner, ScenarioLoader, Unit};
@@ -95,6 +95,10 @@ fn explain_runs_within(
         let unit = loader.prepare(scenario, &failure.protocol)?;
         let found = match window {
             Some(window) => explain_within(loader, &unit, seed, window, Effort::Quick)?,
+            // Each of the many original faults would cost a run of seconds.
+            None if failure.external.is_some() && *scenario == failure.scenario => {
+                explain_with(loader, &unit, seed, Effort::Quick)?
+            }
             None => explain(loader, &unit, seed)?,
         };
         found.output.record.violates(&failure.property).then_some(found)

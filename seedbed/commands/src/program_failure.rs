@@ -24,7 +24,10 @@ pub(crate) fn excerpt(explained: &ExplainedRun) -> String {
     if explained.explanation.clue.is_some() {
         text += &section(&wrap(&explained.explanation.how, 2), &first_steps(explained));
     }
-    text + &section("Last log lines:", &last_log_lines(explained)) + "\n"
+    text + &section(
+        &format!("Last log lines, at most {LINES_PER_HOST} of each host:"),
+        &last_log_lines(explained),
+    ) + "\n"
 }
 
 pub(crate) fn last_log_lines(ExplainedRun { graph, .. }: &ExplainedRun) -> Vec<String> {

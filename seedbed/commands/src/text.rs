@@ -41,13 +41,11 @@ pub fn failure_block(
         _ if has_page(report) => format!("page {page}\n"),
         _ => format!("for a page: {} report {} --html {page}\n", console.program, shell_path(path)),
     };
-    text += &format!(
-        "{} {scenario} seed {seed}   {}   t={time}  event {}/{}",
-        console.red("FAIL"),
-        failure.property,
-        failure.event,
-        report.events
-    );
+    let (verdict, property) = (console.red("FAIL"), &failure.property);
+    let _ = write!(text, "{verdict} {scenario} seed {seed}   {property}   t={time}");
+    if failure.external.is_none() {
+        let _ = write!(text, "  event {}/{}", failure.event, report.events);
+    }
     if let Some(host) = &report.host {
         let _ = write!(text, "   node {host}");
     }

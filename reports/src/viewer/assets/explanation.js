@@ -37,7 +37,7 @@ export function Cause({ run: { summary } }) {
       <h1 class=${summary.title.length > SHORT_TITLE_MAX ? "long" : ""}>${summary.title}</h1>
       ${details && html`<pre>${details}</pre>`}
       <p class="how">${summary.how}</p>
-      <p class="faults muted">Faults needed: ${summary.faults.join("; ")}</p>
+      <p class="faults muted">Faults needed: ${summary.faults.join("; ").replace(":;", ":")}</p>
     </section>`;
 }
 

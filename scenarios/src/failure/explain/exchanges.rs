@@ -77,7 +77,7 @@ impl EventGraph {
     }
 
     /// The texts of several writes as one.
-    pub(super) fn join_texts(&self, messages: &[usize]) -> String {
+    fn join_texts(&self, messages: &[usize]) -> String {
         let texts = messages.iter().map(|index| self.messages[*index].text.as_str());
         texts.collect::<Vec<&str>>().join(", ")
     }
@@ -87,6 +87,22 @@ impl Exchange<'_> {
     /// The event in which the request left.
     pub(super) fn event(&self, graph: &EventGraph) -> usize {
         graph.messages[self.requests[0]].sent
+    }
+
+    /// The client, the server and the text of the request.
+    pub(super) fn request(&self, graph: &EventGraph) -> String {
+        let first = &graph.messages[self.requests[0]];
+        let (from, to) = (&graph.lanes[first.from].name, &graph.lanes[first.to].name);
+        format!("{from} -> {to}: {}", graph.join_texts(&self.requests))
+    }
+
+    /// Whether both have the same request and the same result.
+    pub(super) fn repeats(&self, other: &Exchange<'_>, graph: &EventGraph) -> bool {
+        let fate = |exchange: &Exchange<'_>| graph.messages[exchange.requests[0]].fate;
+        self.request(graph) == other.request(graph)
+            && fate(self) == fate(other)
+            && graph.join_texts(&self.replies) == graph.join_texts(&other.replies)
+            && self.answer(graph).is_some() == other.answer(graph).is_some()
     }
 
     fn is_unfinished(&self, graph: &EventGraph, now_ns: u64) -> bool {

@@ -160,7 +160,9 @@ impl EventGraph {
         // The latest fault is the most likely cause, so it comes first.
         let faults: Vec<&FaultSpan> = self.earlier_faults(time_ns).rev().collect();
         if faults.is_empty() {
-            let is_lossy = self.messages.iter().any(|message| message.fate == Fate::Lost);
+            // TCP loses a write only if its connection has closed.
+            let mut datagrams = self.messages.iter().filter(|message| message.ports.is_none());
+            let is_lossy = datagrams.any(|message| message.fate == Fate::Lost);
             let loss = if is_lossy { ", but the network loses messages" } else { "" };
             return vec![format!("none was injected before the violation{loss}")];
         }
@@ -185,7 +187,10 @@ impl EventGraph {
             && only.is_needed == Some(false)
         {
             lines.push(format!("none: the run also fails without {}", describe(only)));
-        } else if lines.is_empty() && faults.iter().any(|fault| fault.is_needed == Some(false)) {
+        } else if lines.is_empty()
+            && faults.iter().any(|fault| fault.is_needed == Some(false))
+            && !faults.iter().any(|fault| fault.is_in_needed_group)
+        {
             lines.push("no single fault: the run still fails when any one is removed".to_owned());
             let latest = faults.iter().take(LATEST_FAULTS_MAX).map(|fault| describe(fault));
             lines.push(format!("the latest: {}", latest.collect::<Vec<String>>().join("; ")));

@@ -17,6 +17,8 @@ use crate::util::text::seconds;
 pub enum LineKind {
     /// A program wrote it.
     Output,
+    /// The same, with the level `debug` or `trace`.
+    Detail,
     /// A host starts, stops, or changes in another way.
     Note,
     /// A fault starts or ends.
@@ -92,7 +94,8 @@ impl EventGraph {
                     true => Cow::from(&entry.text),
                     false => format!("{}: {}", entry.level, entry.text).into(),
                 };
-                add(LineKind::Output, index, None, text);
+                let kind = if entry.is_detail() { LineKind::Detail } else { LineKind::Output };
+                add(kind, index, None, text);
             }
         }
         for (index, message) in self.messages.iter().enumerate() {
@@ -172,14 +175,15 @@ impl EventGraph {
         own.map(|event| event.trigger).find(|trigger| trigger.takes_host_down())
     }
 
-    /// The last lines without traffic. A talkative host must not displace the others.
+    /// The last lines without traffic and details. A talkative host must not displace the others.
     #[must_use]
     pub fn log_tail(&self, lines_per_host: usize, lines_max: usize) -> Vec<MergedLine<'_>> {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         let mut tail = Vec::new();
         for line in self.merged_log(None).into_iter().rev() {
             let count = counts.entry(line.source(self)).or_default();
-            let is_wanted = line.kind != LineKind::Traffic && !line.text.trim().is_empty();
+            let is_wanted = !matches!(line.kind, LineKind::Traffic | LineKind::Detail)
+                && !line.text.trim().is_empty();
             if is_wanted && *count < lines_per_host && tail.len() < lines_max {
                 *count += 1;
                 tail.push(line);
@@ -194,7 +198,8 @@ impl EventGraph {
     pub fn format_log(&self, lines: &[MergedLine<'_>]) -> Vec<String> {
         let width = lines.iter().map(|line| line.source(self).len()).max().unwrap_or(0);
         let format = |line: &MergedLine<'_>| {
-            let sign = if line.kind == LineKind::Output { '|' } else { '*' };
+            let sign =
+                if matches!(line.kind, LineKind::Output | LineKind::Detail) { '|' } else { '*' };
             format!(
                 "{:>8}  {:width$} {sign} {}",
                 seconds(line.time_ns),

@@ -182,10 +182,21 @@ pub struct FaultRemoval {
 /// Explains a run. Returns `None` if the run violated nothing or panicked outside a handler.
 #[must_use]
 pub fn explain(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64) -> Option<ExplainedRun> {
+    explain_with(loader, unit, seed, Effort::Thorough)
+}
+
+/// Like [`explain`], with a chosen effort.
+#[must_use]
+pub fn explain_with(
+    loader: &dyn ScenarioLoader,
+    unit: &Unit,
+    seed: u64,
+    effort: Effort,
+) -> Option<ExplainedRun> {
     let output = run_with_digests(loader, unit, seed);
     let window = TraceWindow::of(&output, unit.scenario.nodes.count())?;
     drop(output);
-    explain_within(loader, unit, seed, &window, Effort::Thorough)
+    explain_within(loader, unit, seed, &window, effort)
 }
 
 /// Like [`explain`], for a caller that has already chosen the parts to trace.

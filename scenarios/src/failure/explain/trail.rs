@@ -4,10 +4,10 @@
 //! such as the id of an order. The steps are then the requests with that value, and the outages
 //! around them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::exchanges::Exchange;
-use super::graph::EventGraph;
+use super::graph::{EventGraph, FaultSpan};
 use super::log::outage_phrase;
 use super::symptom::Symptom;
 use super::topic::Topic;
@@ -16,11 +16,13 @@ use crate::run::ViolationPoint;
 use crate::util::text::{count_of, seconds};
 
 /// The most different requests among the steps.
-const REQUESTS_MAX: usize = 12;
+const REQUESTS_MAX: usize = 14;
+/// The most requests that a page marks.
+const MENTIONS_MAX: usize = 100;
 /// Without a clue, the steps have this many of the failing host's last requests.
 const LAST_REQUESTS: usize = 4;
 /// The most crashes, pauses and returns among the steps.
-const OUTAGES_MAX: usize = 6;
+const OUTAGES_MAX: usize = 8;
 /// The summary names this many faults.
 const FAULTS_MAX: usize = 3;
 /// The search for a clue tries this many values of the message.
@@ -45,7 +47,10 @@ pub(super) fn follow(
         candidates(message).find_map(|clue| Some((clue, mentions(graph, &exchanges, clue)?)));
     if let Some((clue, chosen)) = found {
         trail.add_requests(&chosen);
-        trail.add_nearby_faults(clue, chosen.len());
+        let requests = count_of(chosen.len() as u64, "request");
+        trail.explanation.how = format!("The steps follow `{clue}`, which is in {requests}.");
+        trail.explanation.clue = Some(clue.to_owned());
+        trail.add_nearby_faults();
     } else {
         let is_own = |exchange: &&Exchange<'_>| {
             let request = &graph.messages[exchange.requests[0]];
@@ -87,6 +92,15 @@ fn mentions<'a>(
     (1..=REQUESTS_MAX.max(exchanges.len() / 2)).contains(&found.len()).then_some(found)
 }
 
+/// A further sentence, if there are any faults.
+fn list_faults(label: &str, faults: &[&FaultSpan]) -> String {
+    let mut texts: Vec<&str> = faults.iter().take(FAULTS_MAX).map(|fault| &*fault.text).collect();
+    if faults.len() > FAULTS_MAX {
+        texts.push("and others");
+    }
+    if texts.is_empty() { String::new() } else { format!(" {label}: {}.", texts.join("; ")) }
+}
+
 struct Trail<'a> {
     graph: &'a EventGraph,
     explanation: Explanation,
@@ -95,29 +109,26 @@ struct Trail<'a> {
 }
 
 impl Trail<'_> {
-    /// Requests with the same text and the same outcome share a step.
+    /// The retries of a request share a step, as long as they end alike.
     fn add_requests(&mut self, exchanges: &[&Exchange<'_>]) {
         let graph = self.graph;
-        let mut groups: Vec<(Vec<String>, Vec<usize>)> = Vec::new();
-        for exchange in exchanges {
-            let request = &graph.messages[exchange.requests[0]];
-            let (from, to) = (&graph.lanes[request.from].name, &graph.lanes[request.to].name);
-            let mut lines =
-                vec![format!("{from} -> {to}: {}", graph.join_texts(&exchange.requests))];
-            lines.extend(exchange.outcome(graph));
-            match groups.iter().position(|(known, _)| *known == lines) {
-                Some(group) => groups[group].1.push(request.sent),
-                None if groups.len() < REQUESTS_MAX => groups.push((lines, vec![request.sent])),
-                None => continue,
+        let mut groups: Vec<Vec<&Exchange<'_>>> = Vec::new();
+        for exchange in exchanges.iter().take(MENTIONS_MAX) {
+            match groups.iter_mut().find(|group| exchange.repeats(group[0], graph)) {
+                Some(group) => group.push(exchange),
+                None => groups.push(vec![exchange]),
             }
             self.explanation.messages.extend(exchange.requests.iter().chain(&exchange.replies));
         }
-        for (mut lines, events) in groups {
-            if let [_, .., last] = events[..] {
-                let last = seconds(graph.events[last].time_ns);
-                lines[0] += &format!(" ({} times, until {last})", events.len());
+        for group in groups.iter().take(REQUESTS_MAX) {
+            let mut text = group[0].request(graph);
+            if let [_, .., last] = group[..] {
+                let last = seconds(graph.events[last.event(graph)].time_ns);
+                text += &format!(" ({} times, until {last})", group.len());
             }
-            self.steps.entry(events[0]).or_default().extend(lines);
+            let lines = self.steps.entry(group[0].event(graph)).or_default();
+            lines.push(text);
+            lines.extend(group[0].outcome(graph));
         }
     }
 
@@ -130,44 +141,40 @@ impl Trail<'_> {
         }
     }
 
-    /// Adds the faults during the requests, and the next crash of a receiver, which may undo them.
-    fn add_nearby_faults(&mut self, clue: &str, requests: usize) {
+    /// Adds the faults during the requests. Of the later ones, only a crash can undo a request.
+    fn add_nearby_faults(&mut self) {
         let graph = self.graph;
         let told = self.explanation.messages.iter().map(|index| &graph.messages[*index]);
         let times = told.clone().map(|message| graph.events[message.sent].time_ns);
         let (from_ns, until_ns) = (times.clone().min().unwrap_or(0), times.max().unwrap_or(0));
-        let receivers: Vec<usize> = told.map(|message| message.to).collect();
+        let mut receivers: BTreeSet<usize> = told.map(|message| message.to).collect();
 
-        let faults = graph.faults.iter().filter(|fault| fault.symptom() != Symptom::None);
-        let faults = faults.filter(|fault| fault.is_needed != Some(false));
-        let (mut nearby, later): (Vec<_>, Vec<_>) = faults
-            .filter(|fault| fault.until_ns >= from_ns)
-            .partition(|fault| fault.from_ns <= until_ns);
-        let mut how = format!(
-            "The steps follow `{clue}`, which is in {}.",
-            count_of(requests as u64, "request")
-        );
-        if !nearby.is_empty() {
-            let texts: Vec<&str> = nearby.iter().map(|fault| fault.text.as_str()).collect();
-            let dots = if texts.len() > FAULTS_MAX { "; and others" } else { "" };
-            let shown = texts[..texts.len().min(FAULTS_MAX)].join("; ");
-            how += &format!(" Faults at that time: {shown}{dots}.");
+        let (mut during, mut crashes) = (Vec::new(), Vec::new());
+        for fault in &graph.faults {
+            let is_harmless = fault.symptom() == Symptom::None || fault.is_needed == Some(false);
+            if is_harmless || fault.until_ns < from_ns {
+                continue;
+            }
+            if fault.from_ns <= until_ns {
+                during.push(fault);
+            } else if fault.symptom() == Symptom::Crash
+                && fault.lanes.iter().any(|lane| receivers.remove(lane))
+            {
+                crashes.push(fault);
+            }
         }
-        let mut crashes = later.into_iter().filter(|fault| fault.symptom() == Symptom::Crash);
-        if let Some(crash) =
-            crashes.find(|crash| crash.lanes.iter().any(|lane| receivers.contains(lane)))
-        {
-            how += &format!(" Next crash: {} at {}.", crash.text, seconds(crash.from_ns));
-            nearby.push(crash);
-        }
+        self.explanation.how += &list_faults("Faults at that time", &during);
+        self.explanation.how += &list_faults("Later", &crashes);
 
         self.add_outages((0..graph.events.len()).filter(|index| {
             let event = &graph.events[*index];
-            let mut own = nearby.iter().filter(|fault| fault.lanes.contains(&event.lane));
-            own.any(|fault| (fault.from_ns..=fault.until_ns).contains(&event.time_ns))
+            let is_cause = |fault: &&FaultSpan| {
+                fault.lanes.contains(&event.lane)
+                    && (fault.from_ns..=fault.until_ns).contains(&event.time_ns)
+            };
+            during.iter().any(is_cause)
+                || (event.trigger.takes_host_down() && crashes.iter().any(is_cause))
         }));
-        self.explanation.how = how;
-        self.explanation.clue = Some(clue.to_owned());
     }
 
     fn finish(self, failing_lane: Option<usize>) -> Explanation {

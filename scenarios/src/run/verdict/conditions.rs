@@ -95,8 +95,12 @@ impl FailedRun<'_> {
     fn lost_messages(&self) -> Vec<String> {
         let counts = self.world.counts();
         let sent = count_of(counts.sent, "message");
-        let causes =
-            [(counts.lost, "the network lost"), (counts.queue_dropped, "full queues dropped")];
+        // The writes of a program to a closed connection also count as lost.
+        let network = &self.scenario.network;
+        let is_lossy =
+            network.loss.is_some() || network.links.iter().any(|link| link.loss.is_some());
+        let lost = if is_lossy || self.world.programs.is_empty() { counts.lost } else { 0 };
+        let causes = [(lost, "the network lost"), (counts.queue_dropped, "full queues dropped")];
         let causes = causes.into_iter().filter(|(count, _)| *count > 0 && !self.has_faults);
         causes.map(|(count, cause)| format!("{cause} {count} of {sent}")).collect()
     }
