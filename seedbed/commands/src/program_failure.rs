@@ -35,8 +35,10 @@ pub(crate) fn last_log_lines(ExplainedRun { graph, .. }: &ExplainedRun) -> Vec<S
 }
 
 fn first_steps(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> Vec<String> {
-    // The decisive step only repeats the message.
-    let mut steps = explanation.steps.iter().filter(|step| !step.is_decisive);
+    // The other steps repeat the message and the faults.
+    let mut steps = explanation.steps.iter().filter(|step| {
+        explanation.messages.iter().any(|message| graph.messages[*message].sent == step.event)
+    });
     let mut lines = Vec::new();
     for step in steps.by_ref().take(STEPS_MAX) {
         lines.push(format!("{:>8}  {}", seconds(graph.events[step.event].time_ns), step.text));
@@ -44,7 +46,7 @@ fn first_steps(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> Vec<St
     }
     let others = steps.count() as u64;
     if others > 0 {
-        lines.push(format!("{:10}and {} on the page", "", count_of(others, "more step")));
+        lines.push(format!("{:10}and {} on the page", "", count_of(others, "more request")));
     }
     lines
 }

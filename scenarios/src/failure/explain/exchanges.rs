@@ -6,13 +6,16 @@ use std::collections::BTreeMap;
 
 use super::graph::{EventGraph, Fate, Trigger};
 use crate::format::Nanos;
+use crate::util::text::abridge;
 
 /// Writes of a client within this time form one request, as the head and the body of HTTP do.
 const REQUEST_NS: u64 = 1_000_000;
 /// An outcome mentions a wait of at least this time.
 const SLOW_NS: u64 = 100_000_000;
-/// An outcome quotes this many writes of the server.
-const REPLIES_MAX: usize = 3;
+/// A request has at most this many writes, and an outcome quotes as many.
+const WRITES_MAX: usize = 4;
+/// An outcome quotes this many characters of a reply.
+const REPLY_CHARS_MAX: usize = 110;
 
 /// A request, and all that the server sends before the next one.
 #[derive(Default)]
@@ -96,17 +99,13 @@ impl Exchange<'_> {
         format!("{from} -> {to}: {}", graph.join_texts(&self.requests))
     }
 
-    /// Whether both have the same request and the same result.
-    pub(super) fn repeats(&self, other: &Exchange<'_>, graph: &EventGraph) -> bool {
-        let fate = |exchange: &Exchange<'_>| graph.messages[exchange.requests[0]].fate;
-        self.request(graph) == other.request(graph)
-            && fate(self) == fate(other)
-            && graph.join_texts(&self.replies) == graph.join_texts(&other.replies)
-            && self.answer(graph).is_some() == other.answer(graph).is_some()
-    }
-
+    /// Whether a further write belongs to this request. A client that gives up on a delayed request
+    /// may still log out, and that write must not get the reply.
     fn is_unfinished(&self, graph: &EventGraph, now_ns: u64) -> bool {
-        self.replies.is_empty() && now_ns <= graph.events[self.event(graph)].time_ns + REQUEST_NS
+        let is_recent = now_ns <= graph.events[self.event(graph)].time_ns + REQUEST_NS;
+        let arrived_ns = graph.messages[self.requests[0]].arrived_ns;
+        let is_in_flight = arrived_ns.is_some_and(|arrived_ns| now_ns < arrived_ns);
+        self.replies.is_empty() && self.requests.len() < WRITES_MAX && (is_recent || is_in_flight)
     }
 
     /// The event in which the first reply reached the client.
@@ -126,7 +125,8 @@ impl Exchange<'_> {
             let wait = Nanos(wait_ns).approximate();
             if wait_ns < SLOW_NS { String::new() } else { format!(" after {wait}") }
         };
-        let reply = graph.join_texts(&self.replies[..self.replies.len().min(REPLIES_MAX)]);
+        let reply = graph.join_texts(&self.replies[..self.replies.len().min(WRITES_MAX)]);
+        let reply = abridge(&reply, REPLY_CHARS_MAX);
         if let Some(answer) = self.answer(graph) {
             return Some(format!("reply{}: {reply}", after(answer)));
         }
@@ -135,8 +135,9 @@ impl Exchange<'_> {
             reasons.push(format!("{} {text}{}", graph.actor(event), after(event)));
         }
         let request = &graph.messages[self.requests[0]];
-        if !reply.is_empty() {
-            reasons.push(format!("{} still answers {reply}", graph.lanes[request.to].name));
+        if let Some(first) = self.replies.first() {
+            let sent = graph.messages[*first].sent;
+            reasons.push(format!("{} still answers{}: {reply}", graph.actor(sent), after(sent)));
         } else if request.fate != Fate::Delivered {
             reasons.push("the request never arrives".to_owned());
         }

@@ -160,7 +160,12 @@ impl EventGraph {
                 _ => return fault.text.clone(),
             },
             FaultKind::Pause => "all its processes freeze",
-            FaultKind::Partition | FaultKind::PartialPartition => "no packet crosses the cut",
+            FaultKind::Partition | FaultKind::PartialPartition if fault.text.contains("-x->") => {
+                "packets in this direction are dropped"
+            }
+            FaultKind::Partition | FaultKind::PartialPartition => {
+                "packets between the sides are dropped"
+            }
             FaultKind::Clog | FaultKind::SwizzleClog => "packets wait, and arrive later",
             _ => return fault.text.clone(),
         };

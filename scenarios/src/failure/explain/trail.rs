@@ -24,7 +24,7 @@ const LAST_REQUESTS: usize = 4;
 /// The most crashes, pauses and returns among the steps.
 const OUTAGES_MAX: usize = 8;
 /// The summary names this many faults.
-const FAULTS_MAX: usize = 3;
+const FAULTS_MAX: usize = 2;
 /// The search for a clue tries this many values of the message.
 const CANDIDATES_MAX: usize = 20;
 /// Shorter values occur everywhere.
@@ -109,26 +109,28 @@ struct Trail<'a> {
 }
 
 impl Trail<'_> {
-    /// The retries of a request share a step, as long as they end alike.
+    /// The retries of a request share a step, which has the first and the last outcome.
     fn add_requests(&mut self, exchanges: &[&Exchange<'_>]) {
         let graph = self.graph;
         let mut groups: Vec<Vec<&Exchange<'_>>> = Vec::new();
         for exchange in exchanges.iter().take(MENTIONS_MAX) {
-            match groups.iter_mut().find(|group| exchange.repeats(group[0], graph)) {
+            let request = exchange.request(graph);
+            match groups.iter_mut().find(|group| group[0].request(graph) == request) {
                 Some(group) => group.push(exchange),
                 None => groups.push(vec![exchange]),
             }
             self.explanation.messages.extend(exchange.requests.iter().chain(&exchange.replies));
         }
         for group in groups.iter().take(REQUESTS_MAX) {
-            let mut text = group[0].request(graph);
-            if let [_, .., last] = group[..] {
-                let last = seconds(graph.events[last.event(graph)].time_ns);
-                text += &format!(" ({} times, until {last})", group.len());
-            }
             let lines = self.steps.entry(group[0].event(graph)).or_default();
-            lines.push(text);
+            lines.push(group[0].request(graph));
             lines.extend(group[0].outcome(graph));
+            if let [_, .., last] = group[..] {
+                let time = seconds(graph.events[last.event(graph)].time_ns);
+                let outcome =
+                    last.outcome(graph).map(|text| format!("; {text}")).unwrap_or_default();
+                lines.push(format!("sent {} times, last at {time}{outcome}", group.len()));
+            }
         }
     }
 
