@@ -1,7 +1,7 @@
 //! `test`: writes the scenario of an application, and sweeps it.
 
-use std::env;
 use std::path::{Path, PathBuf};
+use std::{env, fs};
 
 use clap::Args;
 use seedbed_commands::commands::sweep::SweepArgs;
@@ -10,7 +10,7 @@ use seedbed_commands::flags::{ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, 
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit, Testbed, store};
 use seedbed_scenarios::failure::shrink::text_of;
-use seedbed_scenarios::format::{Errors, Nanos};
+use seedbed_scenarios::format::{Errors, Nanos, read_regular};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
 use seedbed_scenarios::sweep::{SeedRange, Seeds};
@@ -50,6 +50,10 @@ pub struct TestArgs {
     output: OutputFlags,
     #[command(flatten)]
     verbose: VerboseFlag,
+    /// Resumes the unfinished sweep in the --out folder, and updates its --junit file. Without
+    /// --out, resumes the latest one.
+    #[arg(long, conflicts_with = "overwrite", help_heading = "Output")]
+    resume: bool,
 }
 
 impl TestArgs {
@@ -94,12 +98,12 @@ impl TestArgs {
             }
         }
 
-        let file = folder.join(SCENARIO_FILE);
-        write_file(&file, text_of(&unit.json).as_bytes())?;
+        let file = self.save_scenario(&folder, &unit)?;
         announce(console, &application, &file);
         let output = OutputFlags { out: Some(folder), ..self.output };
-        let exit = SweepArgs::of_files(vec![file], many, output, self.verbose)
-            .execute(testbed, console)?;
+        let mut sweep = SweepArgs::of_files(vec![file], many, output, self.verbose);
+        sweep.resume = self.resume;
+        let exit = sweep.execute(testbed, console)?;
         conclude(console, &application, &unit, exit);
         Ok(exit)
     }
@@ -123,7 +127,23 @@ impl TestArgs {
         }
     }
 
+    fn save_scenario(&self, folder: &Path, unit: &Unit) -> Result<PathBuf, CommandError> {
+        let (file, text) = (folder.join(SCENARIO_FILE), text_of(&unit.json));
+        if !self.resume {
+            write_file(&file, text.as_bytes())?;
+        } else if !read_regular(&file).is_ok_and(|old| old == text.as_bytes()) {
+            let message =
+                format!("{} has no results of this test: omit --resume", folder.display());
+            return Err(CommandError::usage(message));
+        }
+        Ok(file)
+    }
+
     fn claim_folder(&self) -> Result<PathBuf, CommandError> {
+        if self.resume {
+            let latest = fs::read_link(Path::new(STORE).join("latest")).unwrap_or_default();
+            return Ok(self.output.out.clone().unwrap_or_else(|| Path::new(STORE).join(latest)));
+        }
         self.output.claim_files(&self.many.junit.file)?;
         if let Some(folder) = &self.output.out {
             self.output.claim_sweep_folder(folder)?;

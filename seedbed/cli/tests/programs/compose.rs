@@ -32,6 +32,10 @@ services:
     let output = folder.run(&format!("{TEST} --trust"));
     assert_says(&output, 0, &["only the health", "driver: true", "values of `PASSWORD`"]);
     assert_eq!(fs::read_to_string(folder.path("file")).unwrap(), "original");
+    let resume = TEST.replace("--overwrite", "--resume --trust");
+    assert_says(&folder.run(&resume), 0, &[]);
+    folder.write(".env", "PASSWORD=other");
+    assert_says(&folder.run(&resume), 2, &["omit --resume"]);
     assert_says(&folder.run("run out/scenario.json"), 2, &["--trust"]);
     assert_says(&folder.run("run out/scenario.json --trust"), 0, &[]);
 }

@@ -82,7 +82,7 @@ pub struct SweepArgs {
     reached: ReachedFlag,
     /// Resumes the unfinished sweep in the --out folder, and updates its --junit file.
     #[arg(long, requires = "out", conflicts_with = "overwrite", help_heading = OUTPUT)]
-    resume: bool,
+    pub resume: bool,
     /// Runs only the seeds that failed in this results file.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "seed_from", "shard"])]
     rerun: Option<PathBuf>,
