@@ -87,7 +87,7 @@ impl TestArgs {
             let calm = without_faults(testbed, &unit)?;
             let trial = testbed.run(&calm, 0, &RunOptions::default()).record;
             if trial.verdict == Verdict::Pass {
-                fit_to_driver(&mut plan, &trial);
+                fit_to_driver(console, &mut plan, &trial);
                 unit = self.load(testbed, &application, &plan)?;
             } else {
                 console.print_stderr("note: that run did not pass, so it is the only one\n");
@@ -186,7 +186,7 @@ fn without_faults(testbed: &Testbed, unit: &Unit) -> Result<Unit, CommandError> 
 }
 
 /// Places the faults in the time in which the driver has worked, unless the file says otherwise.
-fn fit_to_driver(plan: &mut TestPlan, trial: &RunRecord) {
+fn fit_to_driver(console: &Console, plan: &mut TestPlan, trial: &RunRecord) {
     let time_of = |milestone: &str| trial.milestones.get(milestone).copied();
     let reported = time_of("setup-reported");
     if reported.is_some() {
@@ -195,6 +195,12 @@ fn fit_to_driver(plan: &mut TestPlan, trial: &RunRecord) {
     let start = reported.max(time_of("setup-complete"));
     if let Some((start, end)) = start.zip(time_of("drivers-done")) {
         let milliseconds = (end.saturating_sub(start) / MILLISECOND).max(1);
+        if milliseconds < 1_000 {
+            console.print_stderr(&format!(
+                "note: the driver works for only {milliseconds} ms, so faults may miss it; let it \
+                 repeat its requests for a few seconds\n"
+            ));
+        }
         plan.window.get_or_insert(Nanos(milliseconds * MILLISECOND));
     }
 }

@@ -171,7 +171,7 @@ pub(super) fn reject_shared(hosts: &[Host], found: &mut Diagnostics) {
             if let Some(other) = hosts.iter().find(shares) {
                 let reason = format!(
                     "`{}` mounts these files too, but each service gets its own copy, and does \
-                     not see the other's writes. Mounts with `:ro` can be shared",
+                     not see the other's writes. To share files, add `:ro` to both mounts",
                     other.name
                 );
                 found.reject(&mount.node, "shared-volumes", &reason);

@@ -116,7 +116,7 @@ impl Application {
         }
         let mut random = json!({
             "from": "0s", "until": window, "select": RUNNING,
-            "kinds": kinds, "times": [4, 8], "for": plan.lengths,
+            "kinds": kinds, "times": [6, 10], "for": plan.lengths,
         });
         for (key, value) in &plan.random {
             random[key] = value.clone();
