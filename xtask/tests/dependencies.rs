@@ -74,6 +74,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "runtimes/common" => &["protocols/common", "sim"],
         "runtimes/conformance" => &[],
         "runtimes/describe" => &["sim"],
+        "runtimes/images" => &["runtimes/common", "sim"],
         "runtimes/tokio" => &[
             "checkers",
             "protocols/interface",
@@ -95,6 +96,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "runtimes/server" => &[
             "runtimes/common",
             "runtimes/describe",
+            "runtimes/images",
             "runtimes/maelstrom",
             "runtimes/process",
             "scenarios/format",

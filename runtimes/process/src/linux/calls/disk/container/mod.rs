@@ -69,7 +69,7 @@ impl ContainerFiles {
         Some(real)
     }
 
-    /// The entry of the footprint for a file in a read-only bind mount. An import records the others.
+    /// The footprint's entry for a file in a read-only bind mount. An import records the others.
     pub(in crate::linux::calls) fn real_file(&self, path: &Path) -> Option<RealFile> {
         let name = self.real_path(&path.canonicalize().ok()?)?.display().to_string();
         let is_program = path.is_file() && !is_compiled_python(path);
