@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::{fault_lines, plan, traced};
+use crate::{Registry, Tick, fault_lines, load_text, plan, traced};
 
 #[test]
 fn a_name_selects_its_host_even_if_it_is_a_selector() {
@@ -22,7 +22,10 @@ fn a_name_selects_its_host_even_if_it_is_a_selector() {
 
 #[test]
 fn names_reach_the_shrinker_and_the_trace_but_not_the_digest() {
-    let faults = json!([{ "random": { "kinds": ["pause"], "select": "n2", "times": [1, 1] } }]);
+    let faults = json!([{ "random": {
+        "from": "100ms", "until": "1s", "for": ["1ms", "2ms"],
+        "kinds": ["pause"], "select": "n2", "times": [1, 1],
+    } }]);
     let named = traced(json!({ "names": ["db", ["9lives", "cat"]], "faults": faults }));
     assert_eq!(named.record.digest, traced(json!({ "faults": faults })).record.digest);
     assert_eq!(named.decisions[0].placed[0]["pause"]["select"], "host:9lives");
@@ -31,9 +34,16 @@ fn names_reach_the_shrinker_and_the_trace_but_not_the_digest() {
 }
 
 #[test]
-#[should_panic(expected = "did you mean `web-1`")]
 fn a_misspelt_name_gets_the_nearest_one() {
-    plan(json!({ "names": ["web-1"], "faults": [{ "crash": { "at": "1s", "select": "web1" } }] }));
+    let catalog = Registry::new().with(seedbed_common::entry::<Tick>()).catalog();
+    for selector in ["web1", "host:web1"] {
+        let scenario = json!({
+            "format_version": 1, "name": "test", "protocol": "tick", "nodes": 1, "names": ["web-1"],
+            "script": [{ "crash": { "select": selector } }],
+        });
+        let errors = load_text("test.json".as_ref(), &scenario.to_string(), &[], &catalog).err();
+        assert!(format!("{errors:?}").contains("did you mean `web-1`"), "{errors:?}");
+    }
 }
 
 #[test]

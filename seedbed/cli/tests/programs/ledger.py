@@ -32,7 +32,7 @@ def drive():
         time.sleep(0.2)
         call(f"POST /bill-{number}")
     paid = json.loads(call("GET /"))
-    for bill in paid:
+    for bill in sorted(set(paid)):
         if paid.count(bill) > 1:
             print(f"BAD: {bill} is paid twice", flush=True)
     time.sleep(1000)
