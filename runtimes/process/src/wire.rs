@@ -5,7 +5,6 @@
 //! sockets and files; see `linux/queries.rs`.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read, Write};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -13,7 +12,6 @@ use seedbed_linux::exits::ExitReason;
 use seedbed_linux::owners::FileOwners;
 use seedbed_linux::stalls::ThreadStall;
 use seedbed_sim::codec;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::container::Container;
@@ -169,22 +167,4 @@ pub(crate) enum Ending {
 pub(crate) struct ChildCrash {
     pub(crate) name: String,
     pub(crate) reason: ExitReason,
-}
-
-/// Writes a message, preceded by its length.
-pub(crate) fn send(to: &mut impl Write, message: &impl Serialize) -> io::Result<()> {
-    let mut frame = vec![0; size_of::<u64>()];
-    codec::encode_into(message, &mut frame);
-    let (header, body) = frame.split_at_mut(size_of::<u64>());
-    header.copy_from_slice(&(body.len() as u64).to_le_bytes());
-    to.write_all(&frame)
-}
-
-/// Reads a message that [`send`] wrote.
-pub(crate) fn receive<T: DeserializeOwned>(from: &mut impl Read) -> io::Result<T> {
-    let mut header = [0; size_of::<u64>()];
-    from.read_exact(&mut header)?;
-    let mut body = vec![0; u64::from_le_bytes(header) as usize];
-    from.read_exact(&mut body)?;
-    codec::decode(&body).map_err(|error| io::Error::other(error.to_string()))
 }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ControlMessage, RawAddress, fail, not_simulated};
 use crate::errno::CallResult;
+use crate::polling::WRITABLE;
 
 /// The flags of a new descriptor.
 pub const DESCRIPTOR_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
@@ -100,6 +101,21 @@ pub struct SocketStatus {
     pub receive_timeout_ns: Option<u64>,
     /// `SO_SNDTIMEO`
     pub send_timeout_ns: Option<u64>,
+}
+
+impl SocketStatus {
+    /// Whether the events alone show that a request fails with `EAGAIN`. `is_retry` says that it
+    /// has failed in this way before.
+    pub fn must_wait(&self, request: &Request, is_retry: bool) -> bool {
+        // Without any event, the socket may be a listener or a connection.
+        let is_unchanged = is_retry && self.events == 0;
+        match request {
+            _ if !self.socket_type.is_tcp() => false,
+            Request::Receive(_) => is_unchanged || self.events == WRITABLE,
+            Request::Accept => is_unchanged,
+            _ => false,
+        }
+    }
 }
 
 /// One operation on a socket. It fails with `EAGAIN` where a call would block.

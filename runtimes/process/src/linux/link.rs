@@ -1,11 +1,8 @@
 //! The connection from a node to its supervisor.
 
-use std::io::{self, BufReader};
-use std::net::Shutdown;
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
+use std::io;
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 use std::rc::Rc;
 
 use seedbed_linux::exits::DiskTrouble;
@@ -13,12 +10,13 @@ use seedbed_sim::sockets::{SocketId, Sockets};
 use seedbed_sim::{DiskResult, FileSystem, SyncToken};
 
 use super::cannot;
+use super::channel::Channel;
 use super::cores::CoreLease;
 use super::devices::{DiskDevice, NetworkDevice};
 use super::native::entry::role_variable;
 use super::queries::{Report, StepStart};
 use super::serve::SUPERVISOR;
-use crate::wire::{self, Launch, StepInput, StepOutput};
+use crate::wire::{Launch, StepInput, StepOutput};
 
 /// A command that starts the current executable in one of the roles of [`super::serve::main`].
 pub(super) fn helper_command(role: &str) -> Command {
@@ -33,7 +31,7 @@ pub(super) fn helper_command(role: &str) -> Command {
 /// A running supervisor. Dropping it ends all processes of the host.
 #[derive(Debug)]
 pub(crate) struct SupervisorLink {
-    channel: BufReader<UnixStream>,
+    channel: Channel,
     child: Child,
     network: NetworkDevice,
     disk: DiskDevice,
@@ -45,14 +43,15 @@ impl SupervisorLink {
     pub(crate) fn start(launch: &Launch, files: FileSystem) -> Result<SupervisorLink, String> {
         // The supervisor inherits the core from this thread.
         let core = CoreLease::of_this_thread();
-        let (ours, theirs) = UnixStream::pair().map_err(cannot("create a socket"))?;
+        let (their_reader, writer) = io::pipe().map_err(cannot("create a pipe"))?;
+        let (reader, their_writer) = io::pipe().map_err(cannot("create a pipe"))?;
         let child = helper_command(SUPERVISOR)
-            .stdin(OwnedFd::from(theirs))
-            .stdout(Stdio::null())
+            .stdin(their_reader)
+            .stdout(their_writer)
             .spawn()
             .map_err(cannot("start a supervisor"))?;
         let mut link = SupervisorLink {
-            channel: BufReader::new(ours),
+            channel: Channel::new(reader.into(), writer.into()),
             child,
             network: NetworkDevice::default(),
             disk: DiskDevice::new(files),
@@ -119,15 +118,15 @@ impl SupervisorLink {
         &mut self,
         request: &impl serde::Serialize,
     ) -> io::Result<T> {
-        wire::send(self.channel.get_mut(), request)?;
-        wire::receive(&mut self.channel)
+        self.channel.send(request)?;
+        self.channel.receive()
     }
 }
 
 impl Drop for SupervisorLink {
     fn drop(&mut self) {
         // Both calls fail only if the supervisor has already ended.
-        let _ = self.channel.get_ref().shutdown(Shutdown::Both);
+        let _ = self.channel.hang_up();
         let _ = self.child.wait();
     }
 }

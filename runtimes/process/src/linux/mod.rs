@@ -10,6 +10,7 @@
 //!   cores.rs       keeps a run and its processes on one core
 //!   probes.rs      tests the machine
 //! In both:
+//!   channel.rs     the pipes between them
 //!   queries.rs     the messages about sockets and files
 //! In the supervisor:
 //!   serve.rs       its main function
@@ -30,6 +31,7 @@
 //! ```
 
 mod calls;
+mod channel;
 mod clock;
 mod commands;
 mod cores;

@@ -3,9 +3,6 @@
 //! Those live in seedbed's process. During a step, the supervisor sends any number of queries, and
 //! waits for the response to each.
 
-use std::io::BufReader;
-use std::os::unix::net::UnixStream;
-
 use seedbed_linux::errno::CallResult;
 use seedbed_linux::files::{DiskReply, DiskRequest};
 use seedbed_linux::sockets::{Reply, Request, SocketHandle, SocketStatus, SocketType};
@@ -13,8 +10,9 @@ use seedbed_sim::disk::FileTime;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::channel::Channel;
 use super::native::kernel;
-use crate::wire::{self, StepInput, StepOutput};
+use crate::wire::{StepInput, StepOutput};
 
 /// The node's message that starts a step.
 #[derive(Debug, Serialize, Deserialize)]
@@ -60,7 +58,7 @@ pub(super) struct SocketResponse {
 
 /// A supervisor's connection to its node.
 #[derive(Debug)]
-pub(super) struct NodeChannel(pub(super) BufReader<UnixStream>);
+pub(super) struct NodeChannel(pub(super) Channel);
 
 impl NodeChannel {
     pub(super) fn ask_disk(&mut self, request: DiskRequest, now: FileTime) -> DiskReply {
@@ -72,8 +70,8 @@ impl NodeChannel {
     }
 
     fn ask<T: DeserializeOwned>(&mut self, query: &Report) -> T {
-        let sent = wire::send(self.0.get_mut(), query);
+        let sent = self.0.send(query);
         // If seedbed has gone, the run is over. All programs end with their supervisor.
-        sent.and_then(|()| wire::receive(&mut self.0)).unwrap_or_else(|_| kernel::exit(0))
+        sent.and_then(|()| self.0.receive()).unwrap_or_else(|_| kernel::exit(0))
     }
 }

@@ -1,21 +1,22 @@
 //! The main function of the helper processes.
 
-use std::io::{self, BufReader};
+use std::fs::File;
+use std::io;
 use std::os::fd::AsFd;
-use std::os::unix::net::UnixStream;
 
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::{Mode, umask};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, dup2_stdin, dup2_stdout};
 
 use super::calls::{OpenSources, limits};
+use super::channel::Channel;
 use super::layout::Layout;
 use super::native::{cpu, kernel};
 use super::probes::FEATURES;
 use super::queries::{NodeChannel, Report};
 use super::supervisor::Supervisor;
 use super::{cannot, sandbox};
-use crate::wire::{self, Launch};
+use crate::wire::Launch;
 
 /// The role of a supervisor. Any other role is the name of a feature to test.
 pub(super) const SUPERVISOR: &str = "supervisor";
@@ -23,7 +24,7 @@ pub(super) const SUPERVISOR: &str = "supervisor";
 /// Plays a role, and returns the exit code.
 pub(super) fn main(role: &str) -> i32 {
     let Some(feature) = FEATURES.iter().find(|feature| feature.name == role) else {
-        // The node ends its supervisor by closing the channel, so an error is the usual end.
+        // The node ends its supervisor by hanging up, so an error is the usual end.
         let _ = supervise();
         end_all_children();
         return 0;
@@ -38,20 +39,25 @@ pub(super) fn main(role: &str) -> i32 {
 }
 
 fn supervise() -> io::Result<()> {
-    let mut channel = BufReader::new(UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?));
-    let launch = wire::receive(&mut channel)?;
     // A response follows its query at once, so neither reader buffers bytes of the other.
-    let queries = NodeChannel(BufReader::new(channel.get_ref().try_clone()?));
-    let started = start(launch, queries);
-    wire::send(
-        channel.get_mut(),
-        &Report::Started(started.as_ref().map(drop).map_err(String::clone)),
-    )?;
+    let mut channel = open_channel()?;
+    let queries = NodeChannel(open_channel()?);
+    // A path such as `/dev/stdout` must not lead the supervisor to its channel.
+    let null = File::options().read(true).write(true).open("/dev/null")?;
+    dup2_stdin(&null).and_then(|()| dup2_stdout(null))?;
+
+    let started = start(channel.receive()?, queries);
+    channel.send(&Report::Started(started.as_ref().map(drop).map_err(String::clone)))?;
     let Ok(mut supervisor) = started else { return Ok(()) };
     loop {
-        let output = supervisor.step(wire::receive(&mut channel)?);
-        wire::send(channel.get_mut(), &Report::Done(output))?;
+        let output = supervisor.step(channel.receive()?);
+        channel.send(&Report::Done(output))?;
     }
+}
+
+fn open_channel() -> io::Result<Channel> {
+    let reader = io::stdin().as_fd().try_clone_to_owned()?;
+    Ok(Channel::new(reader, io::stdout().as_fd().try_clone_to_owned()?))
 }
 
 fn start(mut launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {

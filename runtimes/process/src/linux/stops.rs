@@ -111,6 +111,7 @@ impl Supervisor {
         self.release_vfork_parent(process);
         self.epoch += 1;
         self.may_close = true;
+        self.descriptors.forget_all();
 
         let random = self.random_bytes(16).try_into().expect("16 bytes");
         if let Err(error) = image::prepare(&mut self.waiter, process, &random) {
@@ -181,6 +182,7 @@ impl Supervisor {
         self.release_vfork_parent(process);
         self.epoch += 1;
         self.may_close = true;
+        self.descriptors.forget_all();
 
         self.wake_robust_waiters();
         let ended = self.processes.remove(&process).expect("a known process");

@@ -15,8 +15,8 @@ use seedbed_sim::rng::{Purpose, Streams};
 use syscalls::Sysno;
 
 use super::calls::{
-    DataFiles, FileTable, IpcObjects, SdkFile, SocketMirrors, StandIns, StandardStreams, Timers,
-    Users,
+    DataFiles, FileTable, IpcObjects, KeptDescriptors, SdkFile, SocketMirrors, StandIns,
+    StandardStreams, Timers, Users,
 };
 use super::clock::Clock;
 use super::commands::RunningCommand;
@@ -96,6 +96,7 @@ pub(super) struct Supervisor {
     pub(super) data: DataFiles,
     pub(super) sdk_file: Option<SdkFile>,
     pub(super) sockets: SocketMirrors,
+    pub(super) descriptors: KeptDescriptors,
     pub(super) timers: Timers,
     pub(super) stand_ins: StandIns,
     pub(super) ipc: IpcObjects,
@@ -158,6 +159,7 @@ impl Supervisor {
             data,
             sdk_file: sdk_file.map_err(cannot("create the file for SDK output"))?,
             sockets: SocketMirrors::new().map_err(cannot("prepare the sockets"))?,
+            descriptors: KeptDescriptors::default(),
             timers: Timers::default(),
             stand_ins: StandIns::default(),
             ipc: IpcObjects::default(),
@@ -187,6 +189,8 @@ impl Supervisor {
     /// Runs threads until all of them wait, or until the step is long enough.
     pub(super) fn step(&mut self, start: StepStart) -> StepOutput {
         let StepStart { input, sockets, syncs } = start;
+        // The usage of a program grows only during its steps.
+        kernel::take_tick();
         self.clock.synchronize(input.monotonic_ns, input.wall_ns);
         let started_ns = self.clock.now();
         self.fill_mirror();
@@ -292,12 +296,12 @@ impl Supervisor {
     fn choose_thread(&mut self, previous: Option<Tracee>) -> Option<Tracee> {
         let can_run =
             |thread: &Thread| thread.delay_ns(&self.clock, self.epoch, self.turn) == Some(0);
-        let runnable = self.threads.iter().filter(|(_, thread)| can_run(thread));
-        let runnable: Vec<Tracee> = runnable.map(|(id, _)| *id).collect();
-        let can_continue = previous.is_some_and(|previous| runnable.contains(&previous));
+        let can_continue = previous.and_then(|id| self.threads.get(&id)).is_some_and(can_run);
         if can_continue && self.rng.below(CALLS_PER_PREEMPTION) != 0 {
             return previous;
         }
+        let runnable = self.threads.iter().filter(|(_, thread)| can_run(thread));
+        let runnable: Vec<Tracee> = runnable.map(|(id, _)| *id).collect();
         self.rng.pick(&runnable).copied()
     }
 

@@ -1,13 +1,12 @@
 //! The state of a traced thread between its turns.
 
-use std::os::fd::OwnedFd;
-
 use std::cell::Cell;
+use std::rc::Rc;
 
 use seedbed_linux::scheduling::ThreadSettings;
 use seedbed_linux::time::Deadline;
 
-use super::calls::FutexKey;
+use super::calls::{FutexKey, OpenFile};
 use super::clock::Clock;
 use super::tracee::{Registers, Tracee};
 use super::usage::CpuSample;
@@ -78,9 +77,9 @@ pub(super) struct Thread {
     pub(super) registers: Registers,
     pub(super) call: CallProgress,
     /// The socket on which its call waits. As on Linux, another thread's `close` ends neither.
-    pub(super) awaited_socket: Option<OwnedFd>,
+    pub(super) awaited_socket: Option<Rc<OpenFile>>,
     /// The same for a pipe, an eventfd or an epoll instance.
-    pub(super) awaited_file: Option<OwnedFd>,
+    pub(super) awaited_file: Option<Rc<OpenFile>>,
     /// The futex that the kernel clears when the thread ends, or 0.
     pub(super) exit_futex: u64,
     /// Whether a signal has been sent to it or its process since it last ran.

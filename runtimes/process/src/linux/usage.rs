@@ -1,7 +1,7 @@
 //! Bounds the real memory and CPU time of a host.
 //!
-//! The supervisor takes a sample at each tick of the watchdog. The samples differ between runs, so
-//! their only effect is to end a run as unknown.
+//! The supervisor takes a sample at each tick of the watchdog during a step. The samples differ
+//! between runs, so their only effect is to end a run as unknown.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -50,6 +50,12 @@ impl Supervisor {
         if call.name != Sysno::futex {
             return None;
         }
+        if self.thread(call.thread).call.is_woken {
+            return Some(SUCCESS);
+        }
+        if let Some(result) = self.keep_waiting(call, Err(Errno::ETIMEDOUT)) {
+            return Some(result);
+        }
         let key = || FutexKey::of(call, call.arguments[0]);
         let count = match FutexCall::decode(&call.thread, call.arguments) {
             Ok(FutexCall::Wait { expected, bits, timeout }) => {
@@ -73,17 +79,11 @@ impl Supervisor {
         bits: u32,
         timeout: Timeout,
     ) -> CallResult {
-        let (thread, address) = (self.thread(call.thread), call.arguments[0]);
-        if thread.call.is_woken {
-            return SUCCESS;
+        let address = call.arguments[0];
+        if u32::from_le_bytes(call.thread.read_array(address)?) != expected {
+            return Err(Errno::EAGAIN);
         }
-        let wait = match thread.state {
-            ThreadState::Blocked(wait) => wait,
-            _ if u32::from_le_bytes(call.thread.read_array(address)?) != expected => {
-                return Err(Errno::EAGAIN);
-            }
-            _ => Wait::Futex { key: FutexKey::of(call, address), bits },
-        };
+        let wait = Wait::Futex { key: FutexKey::of(call, address), bits };
         self.block(call, wait, timeout, Err(Errno::ETIMEDOUT))
     }
 

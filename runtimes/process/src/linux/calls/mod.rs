@@ -6,6 +6,7 @@
 //!
 //! Descriptors stay real. The supervisor borrows one to ask whether a call on it would block.
 
+mod descriptors;
 mod disk;
 mod files;
 mod futex;
@@ -32,7 +33,6 @@ use std::fmt::Write as _;
 use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
-use nix::sys::stat::fstat;
 use nix::unistd::dup;
 use seedbed_linux::catalog;
 use seedbed_linux::errno::CallError;
@@ -40,6 +40,7 @@ use seedbed_linux::stalls::StallPoint;
 use seedbed_linux::time::Timeout;
 use syscalls::Sysno;
 
+pub(super) use descriptors::{KeptDescriptors, OpenFile};
 pub(super) use disk::{DataFiles, OpenSources};
 pub(super) use files::FileTable;
 pub(super) use futex::FutexKey;
@@ -174,14 +175,14 @@ impl Supervisor {
         self.provide_paths(call)?;
         self.check_permissions(call)?;
         let subjects = [
+            Supervisor::time_call,
+            Supervisor::futex_call,
             Supervisor::resume_socket_call,
             Supervisor::user_call,
             Supervisor::stand_in_call,
             Supervisor::sdk_call,
             Supervisor::real_file_call,
             Supervisor::proc_link_call,
-            Supervisor::time_call,
-            Supervisor::futex_call,
             Supervisor::network_call,
             Supervisor::transfer_call,
             Supervisor::polling_call,
@@ -272,24 +273,20 @@ impl Supervisor {
     /// A copy of one of the caller's descriptors. Keeping it would keep the file open.
     fn borrow(&self, call: &Call, number: u64) -> nix::Result<OwnedFd> {
         match &self.threads[&call.thread].awaited_file {
-            Some(file) if number == call.arguments[0] => dup(file),
+            Some(file) if number == call.arguments[0] => dup(&file.descriptor),
             _ => kernel::borrow_descriptor(&self.processes[&call.process].handle, number as i32),
         }
-    }
-
-    /// Whether another thread has closed or replaced the descriptor on which the call waits. The
-    /// real call would then miss the file.
-    fn has_lost_descriptor(&self, call: &Call) -> bool {
-        let Some(awaited) = &self.threads[&call.thread].awaited_file else { return false };
-        let identity = |file: &OwnedFd| fstat(file).map(|file| [file.st_dev, file.st_ino]);
-        let process = &self.processes[&call.process].handle;
-        let named = kernel::borrow_descriptor(process, call.arguments[0] as i32);
-        named.and_then(|file| identity(&file)) != identity(awaited)
     }
 
     /// The wait of a call that depends on descriptors or on children.
     fn any_change(&self) -> Wait {
         Wait::Change { epoch: self.epoch }
+    }
+
+    /// Continues a call that has blocked before, without another look at its arguments.
+    fn keep_waiting(&mut self, call: &Call, expired: CallResult) -> Option<CallResult> {
+        let ThreadState::Blocked(wait) = self.thread(call.thread).state else { return None };
+        Some(self.block(call, wait, Timeout::Never, expired))
     }
 
     /// Blocks the call, or returns `expired` if its time is up. The timeout counts from the first

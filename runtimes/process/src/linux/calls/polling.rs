@@ -3,9 +3,7 @@
 use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
-use nix::poll::{PollFlags, PollTimeout};
-use nix::sys::epoll::{Epoll, EpollEvent};
-use nix::sys::stat::fstat;
+use nix::poll::PollFlags;
 use seedbed_linux::polling::{self, Selection};
 use seedbed_linux::time::{Fraction, Timeout, split_time};
 use syscalls::Sysno;
@@ -46,23 +44,22 @@ impl Supervisor {
     fn epoll_wait(&mut self, call: &Call, timeout: Timeout) -> CallResult {
         let [descriptor, address, capacity, ..] = call.arguments;
         let capacity = usize::try_from(capacity as i32).or(Err(Errno::EINVAL))?;
-        let mut events = vec![EpollEvent::empty(); capacity.min(EVENTS_MAX)];
-        let epoll = Epoll(self.borrow(call, descriptor)?);
-        let count = epoll.wait(&mut events, PollTimeout::ZERO)?;
-        if count == 0 {
-            self.thread(call.thread).awaited_file = Some(epoll.0);
+        let epoll = self.open_file(call, descriptor)?;
+        let mut events = kernel::take_events(&epoll.descriptor, capacity.min(EVENTS_MAX))?;
+        if events.is_empty() {
+            self.thread(call.thread).awaited_file = Some(epoll);
             return self.block(call, self.any_change(), timeout, SUCCESS);
         }
-        if let Err(error) = self.sockets.correct(&epoll.0, &mut events[..count]) {
+        if let Err(error) = self.sockets.correct(&epoll.descriptor, &mut events) {
             return self.fail_call(error);
         }
         let mut bytes = Vec::new();
-        for event in &events[..count] {
+        for event in &events {
             bytes.extend(event.events().bits().to_le_bytes());
             bytes.extend(event.data().to_le_bytes());
         }
         call.thread.write(address, &bytes)?;
-        Ok(Outcome::Return(count as i64))
+        Ok(Outcome::Return(events.len() as i64))
     }
 
     /// Runs a call that replaces its timeout by the time that is left.
@@ -88,11 +85,11 @@ impl Supervisor {
     }
 
     fn events_of(&self, call: &Call, fd: i32) -> Option<i32> {
-        let descriptor = self.borrow(call, fd as u64).ok()?;
-        if let Some(status) = self.sockets.status_of(&fstat(&descriptor).ok()?) {
+        let file = self.open_file(call, fd as u64).ok()?;
+        if let Some(status) = self.sockets.status_of(&file.status) {
             return Some(status.events);
         }
-        let events = kernel::events_of(&descriptor);
+        let events = kernel::events_of(&file.descriptor);
         (events != PollFlags::POLLNVAL.bits()).then_some(events.into())
     }
 

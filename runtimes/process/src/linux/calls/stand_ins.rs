@@ -154,7 +154,7 @@ impl Supervisor {
 
     /// The stand-in that the first argument names.
     pub(super) fn find_stand_in(&self, call: &Call) -> nix::Result<StandInId> {
-        let file = fstat(self.borrow(call, call.arguments[0])?)?;
+        let file = self.open_file(call, call.arguments[0])?.status;
         let mut all = self.stand_ins.all.iter();
         let found = all.find(|(_, stand_in)| stand_in.identity == [file.st_dev, file.st_ino]);
         found.map(|(id, _)| *id).ok_or(Errno::EINVAL)
@@ -249,7 +249,7 @@ impl Supervisor {
             }
         };
         if bytes.is_empty() {
-            return self.wait_for_descriptor(call, &self.borrow(call, call.arguments[0])?);
+            return self.wait_for_descriptor(call);
         }
         self.scatter(call, &buffers, &bytes)?;
         Ok(Outcome::Return(bytes.len() as i64))

@@ -32,7 +32,6 @@ pub(super) fn errno_of(error: CallError) -> Errno {
 impl Supervisor {
     pub(super) fn time_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, ..] = call.arguments;
-        let wall_ns = self.clock.read(libc::CLOCK_REALTIME);
         Some(match call.name {
             Sysno::clock_gettime => {
                 self.clock.allow_reads(self.rng.below(2 * READS_PER_STOP));
@@ -42,11 +41,12 @@ impl Supervisor {
                 })
             }
             Sysno::gettimeofday => {
-                let time = split_time(wall_ns, Fraction::Microseconds);
+                let time =
+                    split_time(self.clock.read(libc::CLOCK_REALTIME), Fraction::Microseconds);
                 call.thread.write_words(first, time).and(SUCCESS)
             }
             Sysno::time => {
-                let seconds = wall_ns / SECOND_NS;
+                let seconds = self.clock.read(libc::CLOCK_REALTIME) / SECOND_NS;
                 call.thread.write_words(first, [seconds]).and(Ok(Outcome::Return(seconds as i64)))
             }
             Sysno::clock_getres => self
@@ -79,6 +79,9 @@ impl Supervisor {
 
     /// Sleeps for the time at `address`, or until the clock shows that time.
     fn sleep(&mut self, call: &Call, address: u64, clock: i32, flags: i32) -> CallResult {
+        if let Some(result) = self.keep_waiting(call, SUCCESS) {
+            return result;
+        }
         let timeout = Timeout::of_sleep(&call.thread, &self.clock, clock, flags, address)
             .map_err(errno_of)?;
         // Linux applies the timer slack even to a sleep of 0, so a loop around it lets time pass.

@@ -8,7 +8,7 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::libc;
 use nix::poll::PollFlags;
 use nix::sys::stat::{FileStat, fstat, makedev};
-use nix::unistd::{dup, read, write};
+use nix::unistd::{read, write};
 use seedbed_linux::files::{CallerMemory, TimeChange};
 use seedbed_linux::sockets::flags_of_call;
 use syscalls::Sysno;
@@ -130,6 +130,10 @@ impl Supervisor {
             name if READS.contains(&name) => self.read(call),
             name if WRITES.contains(&name) => self.write(call),
             Sysno::close | Sysno::dup2 | Sysno::dup3 | Sysno::close_range => {
+                match call.name {
+                    Sysno::close => self.descriptors.forget(call.arguments[0] as i32),
+                    _ => self.descriptors.forget_all(),
+                }
                 self.may_close = true;
                 self.pass_with_change()
             }
@@ -141,13 +145,13 @@ impl Supervisor {
     }
 
     pub(super) fn read(&mut self, call: &Call) -> CallResult {
-        let descriptor = self.borrow(call, call.arguments[0])?;
-        let file = fstat(&descriptor)?;
+        let open = self.open_file(call, call.arguments[0])?;
+        let (descriptor, file) = (&open.descriptor, open.status);
         if is_socket(&file) {
-            return self.call_on_socket(call, descriptor, &file);
+            return self.call_on_socket(call, open);
         }
         if self.data.has(&file) {
-            return self.read_data(call, &descriptor, &file);
+            return self.read_data(call, descriptor, &fstat(descriptor)?);
         }
         if RANDOM_DEVICES.contains(&file.st_rdev) {
             let mut total = 0;
@@ -162,9 +166,9 @@ impl Supervisor {
             return self.execute_and_touch(call, &file, TimeChange::Read);
         }
         if has_offset(call) {
-            return reject_offset(&descriptor);
+            return reject_offset(descriptor);
         }
-        self.read_from_stream(call, &descriptor)
+        self.read_from_stream(call, descriptor)
     }
 
     fn read_from_stream(&mut self, call: &Call, descriptor: &OwnedFd) -> CallResult {
@@ -183,30 +187,32 @@ impl Supervisor {
         let room: u64 = buffers.iter().map(|buffer| buffer.length).sum();
         let mut bytes = vec![0; if is_ready { room } else { room.min(8) } as usize];
         let count = match without_blocking(descriptor, || read(descriptor, &mut bytes)) {
-            Err(Errno::EAGAIN) => return self.wait_for_descriptor(call, descriptor),
+            Err(Errno::EAGAIN) => return self.wait_for_descriptor(call),
             count => count?,
         };
         self.scatter(call, &buffers, &bytes[..count])?;
         Ok(Outcome::Return(count as i64))
     }
 
-    pub(super) fn wait_for_descriptor(&mut self, call: &Call, descriptor: &OwnedFd) -> CallResult {
-        if is_nonblocking(call, descriptor)? {
+    /// Waits for the descriptor in the first argument.
+    pub(super) fn wait_for_descriptor(&mut self, call: &Call) -> CallResult {
+        let file = self.open_file(call, call.arguments[0])?;
+        if is_nonblocking(call, &file.descriptor)? {
             return Err(Errno::EAGAIN);
         }
-        self.thread(call.thread).awaited_file = Some(dup(descriptor)?);
+        self.thread(call.thread).awaited_file = Some(file);
         Ok(Outcome::Block(self.any_change()))
     }
 
     pub(super) fn write(&mut self, call: &Call) -> CallResult {
-        let descriptor = self.borrow(call, call.arguments[0])?;
-        let file = fstat(&descriptor)?;
+        let open = self.open_file(call, call.arguments[0])?;
+        let (descriptor, file) = (&open.descriptor, open.status);
         self.thread(call.thread).count_transfer();
         if is_socket(&file) {
-            return self.call_on_socket(call, descriptor, &file);
+            return self.call_on_socket(call, open);
         }
         if is_stream(&file) && has_offset(call) {
-            return reject_offset(&descriptor);
+            return reject_offset(descriptor);
         }
         let bytes = gather(call, &buffers_of(call)?, 0..TRANSFER_BYTES_MAX)?;
         if !self.thread(call.thread).call.has_blocked {
@@ -218,12 +224,12 @@ impl Supervisor {
         }
 
         if self.data.has(&file) {
-            return self.write_data(call, &descriptor, &file, bytes);
+            return self.write_data(call, descriptor, &fstat(descriptor)?, bytes);
         }
         if self.capture_output(&file, &bytes) {
             Ok(Outcome::Return(bytes.len() as i64))
         } else if is_stream(&file) {
-            self.write_to_stream(call, &descriptor, &bytes)
+            self.write_to_stream(call, descriptor, &bytes)
         } else {
             self.execute_and_touch(call, &file, TimeChange::Content)
         }
@@ -245,9 +251,10 @@ impl Supervisor {
     fn write_to_stream(&mut self, call: &Call, descriptor: &OwnedFd, bytes: &[u8]) -> CallResult {
         let written_before = self.thread(call.thread).call.transferred;
         let can_pass = written_before == 0 && !self.has_lost_descriptor(call);
+        let flags = flags_of(descriptor)?;
         let never_waits = bytes.is_empty()
-            || is_nonblocking(call, descriptor)?
-            || flags_of(descriptor)? & OFlag::O_ACCMODE == OFlag::O_RDONLY;
+            || flags.contains(OFlag::O_NONBLOCK)
+            || flags & OFlag::O_ACCMODE == OFlag::O_RDONLY;
         if can_pass && never_waits {
             return self.pass_with_change();
         }
@@ -268,13 +275,13 @@ impl Supervisor {
         // pipe that `poll` calls full may have room in its last page.
         let piece = without_blocking(descriptor, || write(descriptor, &bytes[written_before..]));
         let written = match piece {
-            Err(Errno::EAGAIN) => return self.wait_for_descriptor(call, descriptor),
+            Err(Errno::EAGAIN) => return self.wait_for_descriptor(call),
             piece => written_before + piece?,
         };
         self.epoch += 1;
         self.thread(call.thread).call.transferred = written;
         if written < bytes.len() {
-            return self.wait_for_descriptor(call, descriptor);
+            return self.wait_for_descriptor(call);
         }
         Ok(Outcome::Return(written as i64))
     }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::sys::epoll::EpollEvent;
 use nix::sys::resource::Resource;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use nix::unistd::{ForkResult, Pid};
@@ -77,6 +78,18 @@ pub(in crate::linux) fn events_of(descriptor: &OwnedFd) -> i16 {
     // SAFETY: The call gets one valid entry.
     while Errno::result(unsafe { libc::poll(&mut entry, 1, 0) }) == Err(Errno::EINTR) {}
     entry.revents
+}
+
+/// Takes up to `limit` events from an epoll instance, without a wait. `nix` would have to own it.
+pub(in crate::linux) fn take_events(epoll: &OwnedFd, limit: usize) -> nix::Result<Vec<EpollEvent>> {
+    let mut events = Vec::<EpollEvent>::with_capacity(limit);
+    // SAFETY: An `EpollEvent` is an `epoll_event`. The call initialises as many as it returns.
+    unsafe {
+        let count =
+            libc::epoll_wait(epoll.as_raw_fd(), events.as_mut_ptr().cast(), limit as i32, 0);
+        events.set_len(Errno::result(count)? as usize);
+    }
+    Ok(events)
 }
 
 /// Opens a descriptor that stands for a process.

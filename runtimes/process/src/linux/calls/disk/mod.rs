@@ -33,7 +33,7 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::stat::{FileStat, fstat};
+use nix::sys::stat::FileStat;
 use nix::sys::statvfs::{FsFlags, statvfs};
 use seedbed_linux::errno::{CallError, CallResult as RuleResult};
 use seedbed_linux::files::{CallerMemory, Mappings, Operation, PathCall, XattrCall};
@@ -45,7 +45,6 @@ pub(in crate::linux) use self::container::OpenSources;
 pub(super) use self::locate::canonical_path;
 use super::transfer::WRITES;
 use super::{Call, CallResult};
-use crate::linux::native::kernel;
 use crate::linux::sandbox::PRIVATE_MOUNTS;
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::ThreadState;
@@ -197,9 +196,7 @@ impl Supervisor {
                 || matches!(on_xattrs, Ok(Some(call)) if call.request.is_change())
                 || matches!(name, Sysno::sync | Sysno::copy_file_range | Sysno::splice);
         }
-        let process = &self.processes[&thread.process].handle;
-        let descriptor = kernel::borrow_descriptor(process, rdi as i32);
-        descriptor.and_then(fstat).is_ok_and(|file| self.data.has(&file))
+        self.current_file(thread.process, rdi as i32).is_ok_and(|file| self.data.has(&file.status))
     }
 
     /// Takes the result of a shared rule. The run ends if the rule needs a missing feature.

@@ -6,10 +6,11 @@ mod send_file;
 mod splice;
 
 use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::stat::{FileStat, fstat};
+use nix::sys::stat::FileStat;
 use seedbed_linux::errno::{self, CallError};
 use seedbed_linux::sockets::{
     Attempt, DESCRIPTOR_FLAGS, DESCRIPTOR_REQUESTS, Domain, Endpoint, Reply, Request, SOCKET_CALLS,
@@ -20,7 +21,7 @@ use syscalls::Sysno;
 
 pub(in crate::linux) use self::mirrors::SocketMirrors;
 use super::transfer::is_nonblocking;
-use super::{Call, CallResult, Outcome, SUCCESS};
+use super::{Call, CallResult, OpenFile, Outcome, SUCCESS};
 use crate::linux::native::kernel;
 use crate::linux::queries::{SocketQuery, SocketResponse};
 use crate::linux::supervisor::Supervisor;
@@ -61,6 +62,10 @@ impl Endpoint for MirroredSocket<'_> {
 
     fn ask(&mut self, request: Request) -> errno::CallResult<Reply> {
         let supervisor = &mut *self.supervisor;
+        let has_blocked = supervisor.thread(self.call.thread).call.has_blocked;
+        if self.status.must_wait(&request, has_blocked) {
+            return Err(CallError::Errno(libc::EAGAIN));
+        }
         let receives = matches!(request, Request::Receive(_));
         let sent =
             if let Request::Send(message) = &request { Some(message.bytes.clone()) } else { None };
@@ -110,12 +115,11 @@ impl Supervisor {
             _ if SOCKET_CALLS.contains(&call.number()) => Some(Err(Errno::ENOTSOCK)),
             _ => return None,
         };
-        let Ok(descriptor) = self.borrow(call, call.arguments[0]) else {
+        let Ok(file) = self.open_file(call, call.arguments[0]) else {
             return Some(Err(Errno::EBADF));
         };
-        let file = fstat(&descriptor).ok()?;
-        if is_socket(&file) {
-            return Some(self.call_on_socket(call, descriptor, &file));
+        if is_socket(&file.status) {
+            return Some(self.call_on_socket(call, file));
         }
         on_other
     }
@@ -162,18 +166,13 @@ impl Supervisor {
     /// Continues a blocked call, whose descriptor another thread may have closed or replaced.
     pub(super) fn resume_socket_call(&mut self, call: &Call) -> Option<CallResult> {
         let socket = self.thread(call.thread).awaited_socket.take()?;
-        let result = fstat(&socket).and_then(|file| self.use_socket(call, &socket, &file));
+        let result = self.use_socket(call, &socket.descriptor, &socket.status);
         self.thread(call.thread).awaited_socket = Some(socket);
         Some(result)
     }
 
-    pub(super) fn call_on_socket(
-        &mut self,
-        call: &Call,
-        socket: OwnedFd,
-        file: &FileStat,
-    ) -> CallResult {
-        let result = self.use_socket(call, &socket, file);
+    pub(super) fn call_on_socket(&mut self, call: &Call, socket: Rc<OpenFile>) -> CallResult {
+        let result = self.use_socket(call, &socket.descriptor, &socket.status);
         if let Ok(Outcome::Block(_)) = result {
             self.thread(call.thread).awaited_socket = Some(socket);
         }
@@ -278,7 +277,7 @@ impl Supervisor {
         let processes = &self.processes;
         let awaited = self.threads.values().filter_map(|thread| thread.awaited_socket.as_ref());
         let is_open = |device, inode| {
-            awaited.clone().any(|socket| fstat(socket).is_ok_and(|file| file.st_ino == inode))
+            awaited.clone().any(|socket| socket.status.st_ino == inode)
                 || processes.keys().any(|process| process.has_open(device, inode))
         };
         for handle in self.sockets.take_closed(is_open) {
