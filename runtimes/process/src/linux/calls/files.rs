@@ -10,12 +10,18 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::libc;
+use nix::sys::stat::FileStat;
 use seedbed_sim::disk::{FileTime, FileTimes};
 use syscalls::Sysno;
 
-use super::{Call, CallResult, Outcome};
+use super::disk::Located;
+use super::real_files::ResolvedFile;
+use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::sandbox::PRIVATE_MOUNTS;
 use crate::linux::supervisor::Supervisor;
+
+/// The memory of a `stat`.
+type StatWords = [u64; size_of::<libc::stat>() / 8];
 
 /// The supervisor's knowledge about the files that a program has seen.
 #[derive(Debug)]
@@ -74,6 +80,16 @@ fn named_file(call: &Call, folder: i32, path: u64) -> Option<PathBuf> {
     absolute(call, folder, path).ok().filter(|path| path.is_file())
 }
 
+fn words_of(file: &FileStat) -> StatWords {
+    let mode_and_owner = u64::from(file.st_mode) | u64::from(file.st_uid) << 32;
+    let group = file.st_gid.into();
+    let identity = [file.st_dev, file.st_ino, file.st_nlink, mode_and_owner, group, file.st_rdev];
+    let sizes = [file.st_size, file.st_blksize, file.st_blocks].map(i64::cast_unsigned);
+    // The program never sees the real nanoseconds.
+    let times = [file.st_atime, 0, file.st_mtime, 0, file.st_ctime, 0].map(i64::cast_unsigned);
+    [&identity[..], &sizes, &times, &[0; 3]].concat().try_into().expect("all fields")
+}
+
 impl Supervisor {
     pub(super) fn file_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, ..] = call.arguments;
@@ -88,6 +104,57 @@ impl Supervisor {
             Sysno::chdir | Sysno::fchdir | Sysno::memfd_create => Ok(Outcome::Pass),
             _ => return None,
         })
+    }
+
+    /// Handles the usual forms of `open` and `stat` without another lookup. Interpreters make
+    /// thousands of these calls when they start. `None` leaves the call to the general handlers.
+    pub(super) fn reuse_lookup(&mut self, call: &Call, file: ResolvedFile) -> Option<CallResult> {
+        let [_, second, third, fourth, ..] = call.arguments;
+        match call.name {
+            Sysno::open => self.open_resolved(call, file, second as i32),
+            Sysno::openat => self.open_resolved(call, file, third as i32),
+            Sysno::stat | Sysno::lstat => self.stat_resolved(call, file, second, 0),
+            Sysno::fstat => self.stat_resolved(call, file, second, libc::AT_EMPTY_PATH),
+            Sysno::newfstatat if second != 0 => {
+                self.stat_resolved(call, file, third, fourth as i32)
+            }
+            _ => None,
+        }
+    }
+
+    fn open_resolved(&mut self, call: &Call, file: ResolvedFile, flags: i32) -> Option<CallResult> {
+        // An exclusive creation does not follow a link.
+        let target =
+            file.found.filter(Located::is_plain_entry).filter(|_| flags & libc::O_EXCL == 0)?;
+        self.path_call(call, Some(target)).transpose().or_else(|| self.file_call(call))
+    }
+
+    fn stat_resolved(
+        &mut self,
+        call: &Call,
+        file: ResolvedFile,
+        address: u64,
+        flags: i32,
+    ) -> Option<CallResult> {
+        let (found, is_descriptor) = (file.found?, file.written.as_os_str().is_empty());
+        let is_usual = if is_descriptor {
+            flags == libc::AT_EMPTY_PATH && file.folder >= 0
+        } else {
+            flags & !libc::AT_SYMLINK_NOFOLLOW == 0 && found.is_plain_entry()
+        };
+        if !is_usual || address == 0 {
+            return None;
+        }
+        let Some(status) = found.file else { return Some(Err(Errno::ENOENT)) };
+        match status.st_mode & libc::S_IFMT {
+            // The footprint depends on the target of the link.
+            libc::S_IFLNK => return None,
+            libc::S_IFREG if !is_descriptor => {
+                self.record_file(&absolute(call, file.folder, file.written).ok()?);
+            }
+            _ => {}
+        }
+        Some(self.store_status(call, words_of(&status), address).and(SUCCESS))
     }
 
     /// Handles an `open` outside the writable mounts.
@@ -127,9 +194,17 @@ impl Supervisor {
         self.stat(call, address)
     }
 
-    /// Executes a call that fills a `stat` at `address`, and replaces the fields that vary.
+    /// Executes a call that fills a `stat` at `address`.
     fn stat(&mut self, call: &Call, address: u64) -> CallResult {
-        const WORDS: usize = size_of::<libc::stat>() / 8;
+        let result = self.execute(call, None);
+        if result == 0 {
+            self.store_status(call, call.thread.read_words(address)?, address)?;
+        }
+        Ok(Outcome::Executed(result))
+    }
+
+    /// Replaces the fields of a real `stat` that vary, and stores it at `address`.
+    fn store_status(&mut self, call: &Call, mut words: StatWords, address: u64) -> nix::Result<()> {
         const DEVICE: usize = offset_of!(libc::stat, st_dev) / 8;
         const INODE: usize = offset_of!(libc::stat, st_ino) / 8;
         const LINKS: usize = offset_of!(libc::stat, st_nlink) / 8;
@@ -140,11 +215,6 @@ impl Supervisor {
         const MODIFIED: usize = offset_of!(libc::stat, st_mtime) / 8;
         const CHANGED: usize = offset_of!(libc::stat, st_ctime) / 8;
 
-        let result = self.execute(call, None);
-        if result != 0 {
-            return Ok(Outcome::Executed(result));
-        }
-        let mut words: [u64; WORDS] = call.thread.read_words(address)?;
         let kind = words[MODE] as u32 & libc::S_IFMT;
         let real = [words[DEVICE], words[INODE]];
         let mut times = self.times_in_memory(real);
@@ -178,7 +248,6 @@ impl Supervisor {
         let unused = self.files.devices.len() as u64 + 1;
         words[DEVICE] = *self.files.devices.entry(words[DEVICE]).or_insert(unused);
         call.thread.write_words(address, words)?;
-        self.show_owner(call, real, address)?;
-        Ok(Outcome::Executed(0))
+        self.show_owner(call, real, address)
     }
 }

@@ -16,7 +16,7 @@ use seedbed_linux::files::{ListedName, Listing, open_terminal};
 use seedbed_sim::rng::{hash_name, mix};
 use syscalls::Sysno;
 
-use super::disk::canonical_path;
+use super::disk::{Located, resolve_path};
 use super::{Call, CallResult, Outcome, skip_call};
 use crate::linux::clock::WALL_CLOCK_AT_START_S;
 use crate::linux::layout::{PARENT_MOUNT, PARENTS_FOLDER, is_compiled_python, is_installed_python};
@@ -60,13 +60,26 @@ impl FileArgument {
         Some(FileArgument { folder, path, follows_link })
     }
 
-    /// The path without links, as the caller's lookup finds it. The file need not exist.
-    fn resolve(&self, call: &Call) -> Option<PathBuf> {
-        let path =
+    /// Repeats the caller's lookup. The file need not exist.
+    fn resolve(&self, call: &Call) -> Option<ResolvedFile> {
+        let written =
             if self.path == 0 { PathBuf::new() } else { call.thread.read_path(self.path).ok()? };
-        let path = path.as_os_str().as_bytes();
-        canonical_path(call, self.folder, path, self.follows_link || path.ends_with(b"/"))
+        let bytes = written.as_os_str().as_bytes();
+        let follows = self.follows_link || bytes.ends_with(b"/");
+        let (path, found) = resolve_path(call, self.folder, bytes, follows)?;
+        Some(ResolvedFile { folder: self.folder, written, path, found })
     }
+}
+
+/// The result of a call's lookup.
+pub(super) struct ResolvedFile {
+    pub(super) folder: i32,
+    /// The path in the call's arguments.
+    pub(super) written: PathBuf,
+    /// The absolute path without links.
+    path: PathBuf,
+    /// `None` if a folder on the path is missing.
+    pub(super) found: Option<Located>,
 }
 
 /// The number fits a JavaScript number, and no unrelated file changes it.
@@ -86,28 +99,29 @@ fn describe_entry(folder: &Path, name: &OsString) -> ListedName {
 
 impl Supervisor {
     pub(super) fn real_file_call(&mut self, call: &Call) -> Option<CallResult> {
-        let path = FileArgument::of(call)?.resolve(call)?;
+        let file = FileArgument::of(call)?.resolve(call)?;
+        let path = &file.path;
         if path.starts_with("/proc") {
-            return self.use_proc_file(call, &path);
+            return self.use_proc_file(call, path);
         }
         if matches!(call.name, Sysno::open | Sysno::openat)
             && let Some(error) = open_terminal(path.as_os_str().as_bytes())
         {
             return Some(self.fail_call(error));
         }
-        if !self.is_in_project(&path) {
-            return None;
+        if !self.is_in_project(path) {
+            return self.reuse_lookup(call, file);
         }
-        if is_compiled_python(&path) {
+        if is_compiled_python(path) {
             return Some(Err(Errno::ENOENT));
         }
         let [_, second, third, ..] = call.arguments;
         match call.name {
             Sysno::stat | Sysno::lstat | Sysno::fstat => {
-                Some(self.stat_in_project(call, &path, second))
+                Some(self.stat_in_project(call, path, second))
             }
-            Sysno::newfstatat => Some(self.stat_in_project(call, &path, third)),
-            Sysno::getdents64 => Some(self.list_in_project(call, &path)),
+            Sysno::newfstatat => Some(self.stat_in_project(call, path, third)),
+            Sysno::getdents64 => Some(self.list_in_project(call, path)),
             _ => None,
         }
     }

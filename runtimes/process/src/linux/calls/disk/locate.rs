@@ -23,14 +23,14 @@ const PIPEFS_MAGIC: FsType = FsType(0x5049_5045);
 
 /// The end of a path.
 #[derive(Debug)]
-pub(super) struct Located {
+pub(in crate::linux::calls) struct Located {
     /// The folder with the last name. If the path means a descriptor, this is the file itself.
     anchor: OwnedFd,
     /// `None` if the path means a descriptor.
     pub(super) folder: Option<FileStat>,
     pub(super) name: Vec<u8>,
     /// `None` if the name does not exist.
-    pub(super) file: Option<FileStat>,
+    pub(in crate::linux::calls) file: Option<FileStat>,
     pub(super) has_trailing_slash: bool,
 }
 
@@ -58,6 +58,11 @@ impl Located {
             result => Some(result?),
         };
         Ok(found)
+    }
+
+    /// Whether the path ends in a name without a slash. All calls find such a name alike.
+    pub(in crate::linux::calls) fn is_plain_entry(&self) -> bool {
+        self.folder.is_some() && !self.has_trailing_slash
     }
 
     /// The file that has this name now.
@@ -94,20 +99,31 @@ pub(in crate::linux::calls) fn canonical_path(
     path: &[u8],
     follows: bool,
 ) -> Option<PathBuf> {
+    resolve_path(call, base, path, follows).map(|(resolved, _)| resolved)
+}
+
+/// The [`canonical_path`], and the end of the path if its folder exists.
+pub(in crate::linux::calls) fn resolve_path(
+    call: &Call,
+    base: i32,
+    path: &[u8],
+    follows: bool,
+) -> Option<(PathBuf, Option<Located>)> {
     let [folder, last] = split_path(path);
-    let (mut resolved, name) = match PathWalk::start(call, base, path, follows) {
-        Ok(found) => (own_path(&found.anchor).read_link().ok()?, found.name),
+    let found = PathWalk::start(call, base, path, follows);
+    let (mut resolved, name) = match &found {
+        Ok(found) => (own_path(&found.anchor).read_link().ok()?, &found.name[..]),
         Err(Errno::ENOENT) if folder.len() < path.len() => {
-            (canonical_path(call, base, folder, true)?, last.to_vec())
+            (canonical_path(call, base, folder, true)?, last)
         }
         Err(_) => return None,
     };
-    match &name[..] {
+    match name {
         b"" | b"." => {}
         b".." => _ = resolved.pop(),
         name => resolved.push(OsStr::from_bytes(name)),
     }
-    Some(resolved)
+    Some((resolved, found.ok()))
 }
 
 /// One lookup. The real kernel may not follow links for the supervisor, because any of them may

@@ -42,7 +42,7 @@ use syscalls::Sysno;
 
 use self::container::ContainerFiles;
 pub(in crate::linux) use self::container::OpenSources;
-pub(super) use self::locate::canonical_path;
+pub(super) use self::locate::{Located, canonical_path, resolve_path};
 use super::transfer::WRITES;
 use super::{Call, CallResult};
 use crate::linux::sandbox::PRIVATE_MOUNTS;
@@ -179,7 +179,7 @@ impl Supervisor {
             Sysno::mprotect => self.make_writable(call),
             Sysno::msync => self.sync_mappings(call),
             Sysno::execve | Sysno::execveat => Err(self.load_program(call).err()?),
-            _ => return self.path_call(call).transpose(),
+            _ => return self.path_call(call, None).transpose(),
         })
     }
 

@@ -30,9 +30,9 @@ struct LocatedCall {
 }
 
 impl LocatedCall {
-    fn new(call: &Call, decoded: &PathCall) -> nix::Result<LocatedCall> {
+    fn new(call: &Call, decoded: &PathCall, target: Option<Located>) -> nix::Result<LocatedCall> {
         let source = decoded.source.as_ref().map(|path| Located::find(call, path)).transpose()?;
-        let target = Located::find(call, &decoded.path)?;
+        let target = target.map_or_else(|| Located::find(call, &decoded.path), Ok)?;
         Ok(LocatedCall { action: decoded.action.clone(), target, source, owner: None })
     }
 
@@ -83,10 +83,15 @@ fn has_free_descriptor(call: &Call) -> nix::Result<bool> {
 
 impl Supervisor {
     /// Returns `None` for a call without a path, and for an `open` outside the writable mounts.
-    pub(super) fn path_call(&mut self, call: &Call) -> nix::Result<Option<Outcome>> {
+    /// `target` is the end of the path, if that is already known.
+    pub(in crate::linux::calls) fn path_call(
+        &mut self,
+        call: &Call,
+        target: Option<Located>,
+    ) -> nix::Result<Option<Outcome>> {
         let decoded = PathCall::decode(call.name, call.arguments, &call.thread);
         match self.file_result(decoded)? {
-            Some(decoded) => self.use_paths(call, &decoded),
+            Some(decoded) => self.use_paths(call, &decoded, target),
             None => Ok(None),
         }
     }
@@ -96,7 +101,7 @@ impl Supervisor {
         self.provide_path(call, libc::AT_FDCWD, path);
         let decoded = PathCall::bind(path);
         self.check_path_call(call, &decoded)?;
-        match self.use_paths(call, &decoded) {
+        match self.use_paths(call, &decoded, None) {
             Err(Errno::EEXIST) => Err(Errno::EADDRINUSE),
             result => Ok(result?.unwrap_or(Outcome::Pass)),
         }
@@ -111,9 +116,14 @@ impl Supervisor {
         Ok(())
     }
 
-    fn use_paths(&mut self, call: &Call, decoded: &PathCall) -> nix::Result<Option<Outcome>> {
+    fn use_paths(
+        &mut self,
+        call: &Call,
+        decoded: &PathCall,
+        target: Option<Located>,
+    ) -> nix::Result<Option<Outcome>> {
         self.require_open_base(call, &decoded.path)?;
-        let located = LocatedCall::new(call, decoded).ok();
+        let located = LocatedCall::new(call, decoded, target).ok();
         if let Some(located) = &located {
             self.check_target(decoded, &located.target)?;
         }
