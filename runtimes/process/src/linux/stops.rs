@@ -178,6 +178,7 @@ impl Supervisor {
             self.threads.remove(&id);
             while !matches!(self.waiter.wait(id), Stop::Ended(_)) {}
         }
+        self.waiter.reap_orphans();
         self.timers.forget_process(process);
         self.release_vfork_parent(process);
         self.epoch += 1;

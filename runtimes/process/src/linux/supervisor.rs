@@ -319,10 +319,11 @@ impl Supervisor {
             ThreadState::InVfork { .. } => unreachable!("such a thread cannot run"),
         };
         self.turn += 1;
+        let thread = self.thread(id);
         // The real kernel delivers pending signals when the thread continues.
-        self.thread(id).may_have_signal = false;
-        let throttle_ns = std::mem::take(&mut self.thread(id).throttle_ns);
-        let (process, started_ns) = (self.thread(id).process, self.clock.now());
+        thread.may_have_signal = false;
+        let throttle_ns = std::mem::take(&mut thread.throttle_ns);
+        let (process, started_ns) = (thread.process, self.clock.now());
         self.run_to_stop(id, signal);
         self.clock.charge(id, process, self.clock.now() - started_ns + throttle_ns);
     }

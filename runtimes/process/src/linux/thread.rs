@@ -59,6 +59,8 @@ pub(super) enum Wait {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CallProgress {
     pub(super) has_blocked: bool,
+    /// Whether the call has its result, so that the real kernel has nothing left to execute.
+    pub(super) has_result: bool,
     pub(super) deadline: Option<Deadline>,
     /// Whether a futex wake-up has chosen this thread.
     pub(super) is_woken: bool,

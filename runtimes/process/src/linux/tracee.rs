@@ -95,6 +95,22 @@ impl Waiter {
         }
     }
 
+    /// Like [`Waiter::wait_or_tick`], for a turn in which the thread cannot end or change its id.
+    /// The kernel then need not search all threads.
+    pub(super) fn wait_for_survivor(&mut self, thread: Tracee) -> Option<Stop> {
+        match kernel::wait_for(thread.0) {
+            Err(Errno::EINTR) => None,
+            result => Some(Stop::of(result.expect("the tracee exists").1)),
+        }
+    }
+
+    /// Removes the ended orphans that the supervisor has inherited, as `init` does.
+    pub(super) fn reap_orphans(&mut self) {
+        while let Some((thread, status)) = kernel::take_any_change() {
+            self.early.insert(Tracee(thread), Stop::of(status));
+        }
+    }
+
     pub(super) fn wait(&mut self, thread: Tracee) -> Stop {
         loop {
             if let Some(stop) = self.wait_or_tick(thread) {

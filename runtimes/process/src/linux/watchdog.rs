@@ -83,6 +83,14 @@ impl Supervisor {
             return;
         }
         id.resume(signal);
+        // Only a real call or a signal ends a thread.
+        if signal == 0 && self.thread(id).call.has_result {
+            match self.waiter.wait_for_survivor(id) {
+                Some(Stop::Interrupted) => id.resume(0),
+                Some(stop) => return self.end_turn(id, stop),
+                None => {}
+            }
+        }
         let mut watch = TurnWatch::default();
         loop {
             let finding = match self.waiter.wait_or_tick(id) {

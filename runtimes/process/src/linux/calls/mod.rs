@@ -203,8 +203,10 @@ impl Supervisor {
 
     /// Passes the result to the thread, and records the call.
     fn finish_call(&mut self, call: &Call, outcome: Outcome) {
-        self.may_close |= self.thread(call.thread).awaited_socket.take().is_some();
-        self.thread(call.thread).awaited_file = None;
+        let thread = self.thread(call.thread);
+        thread.awaited_file = None;
+        thread.call.has_result = outcome != Outcome::Pass;
+        self.may_close |= thread.awaited_socket.take().is_some();
         let result = match outcome {
             Outcome::Return(value) => {
                 skip_call(call.thread, call.registers, value);
@@ -317,5 +319,6 @@ impl Supervisor {
 
 /// Makes the real kernel skip the call at whose entry a thread has stopped.
 fn skip_call(thread: Tracee, registers: Registers, result: i64) {
-    thread.set_registers(Registers { orig_rax: u64::MAX, rax: result as u64, ..registers });
+    let skipped = Registers { orig_rax: u64::MAX, rax: result as u64, ..registers };
+    kernel::set_call_registers(thread.0, skipped).expect("the tracee is stopped");
 }

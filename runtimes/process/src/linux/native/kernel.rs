@@ -1,5 +1,6 @@
 //! The system calls that `nix` lacks, marks as unsafe, or restricts to the classic signals.
 
+use std::mem::offset_of;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::path::Path;
 use std::ptr;
@@ -30,9 +31,24 @@ pub(in crate::linux) fn exit(code: i32) -> ! {
 
 /// Waits for the next change of any child or tracee. Returns the thread and its raw status.
 pub(in crate::linux) fn wait_for_any() -> nix::Result<(Pid, i32)> {
+    wait_with(-1, 0)
+}
+
+/// The same for one thread.
+pub(in crate::linux) fn wait_for(thread: Pid) -> nix::Result<(Pid, i32)> {
+    wait_with(thread.as_raw(), 0)
+}
+
+/// Like [`wait_for_any`], but without a wait.
+pub(in crate::linux) fn take_any_change() -> Option<(Pid, i32)> {
+    wait_with(-1, libc::WNOHANG).ok().filter(|(thread, _)| thread.as_raw() != 0)
+}
+
+fn wait_with(wanted: i32, options: i32) -> nix::Result<(Pid, i32)> {
     let mut status = 0;
     // SAFETY: `status` is a valid place for the result.
-    let thread = Errno::result(unsafe { libc::waitpid(-1, &mut status, libc::__WALL) })?;
+    let thread =
+        Errno::result(unsafe { libc::waitpid(wanted, &mut status, libc::__WALL | options) })?;
     Ok((Pid::from_raw(thread), status))
 }
 
@@ -41,6 +57,19 @@ pub(in crate::linux) fn resume(thread: Pid, signal: i32) -> nix::Result<()> {
     let (thread, signal) = (thread.as_raw(), signal as usize);
     // SAFETY: This request reads no memory of the caller.
     Errno::result(unsafe { libc::ptrace(libc::PTRACE_CONT, thread, 0_usize, signal) }).map(drop)
+}
+
+/// Sets the registers of a stopped tracee that precede `rip`. The others take longer to set.
+pub(in crate::linux) fn set_call_registers(
+    thread: Pid,
+    mut registers: libc::user_regs_struct,
+) -> nix::Result<()> {
+    let iov_len = offset_of!(libc::user_regs_struct, rip);
+    let mut part = libc::iovec { iov_base: (&raw mut registers).cast(), iov_len };
+    let (thread, set) = (thread.as_raw(), libc::NT_PRSTATUS as usize);
+    // SAFETY: `part` describes the start of `registers`.
+    let result = unsafe { libc::ptrace(libc::PTRACE_SETREGSET, thread, set, &raw mut part) };
+    Errno::result(result).map(drop)
 }
 
 /// Sends a signal to one thread of a process, or to the whole process.
