@@ -34,12 +34,22 @@ pub fn test_orders(shell: &Shell) -> Result<()> {
     };
     let results = root().join("target/long/orders");
     shell.remove_path(&results)?;
+    cargo::test(shell, "images", &[], &["--ignored"])?;
     shell.change_dir("examples/orders");
+    check_image(shell, &seedbed, &results)?;
     for (bug, assertion) in BUGS {
         check_bug(shell, &seedbed, bug, assertion, &results.join(bug))?;
     }
     let correct = cmd!(shell, "{seedbed} test --trust --seeds 100").env("SHOP_BUG", "none");
     check_sweep_into(correct, &results.join("none"))
+}
+
+/// Runs the correct shop with PostgreSQL from an image.
+fn check_image(shell: &Shell, seedbed: &Path, results: &Path) -> Result<()> {
+    cmd!(shell, "bash image/build.sh postgres.tar").run()?;
+    let test = cmd!(shell, "{seedbed} test compose.yaml compose.image.yaml --trust --seeds 10");
+    let test = test.env("SHOP_BUG", "none").env("SEEDBED_CACHE", results.join("cache"));
+    check_sweep_into(test, &results.join("image"))
 }
 
 fn check_bug(shell: &Shell, seedbed: &Path, bug: &str, assertion: &str, out: &Path) -> Result<()> {

@@ -58,9 +58,10 @@ pub fn rows() -> Result<Vec<Row>> {
 
 fn order_rows() -> Vec<Row> {
     let tools = [POSTGRES, POSTGRES_CLIENT, REDIS, REDIS_CLIENT, NGINX, GUNICORN, FLASK];
+    let with_images = [&tools[..], &[GOSU, SKOPEO, UMOCI]].concat();
     let example = || Files("examples/orders/**");
     vec![
-        row("orders", 25, &[PROGRAM, example()], &tools),
+        row("orders", 25, &[PROGRAM, example()], &with_images),
         row("chapter compose", 8, &[DOCS, Files("docs/guides/compose.md"), example()], &tools),
     ]
 }

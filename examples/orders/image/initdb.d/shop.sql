@@ -1,0 +1,2 @@
+CREATE ROLE shop LOGIN PASSWORD 'example';
+GRANT ALL ON SCHEMA public TO shop;
