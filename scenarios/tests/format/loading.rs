@@ -40,8 +40,15 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
     let mut possible: VecSet<&String> =
         schema["properties"].as_object().expect("an object").keys().collect();
     // A search excludes faults and workloads. The tests of templates cover the other fields.
-    let absent =
-        ["search", "generate", "generate_without", "known", "optional_workloads", "faults_after"];
+    let absent = [
+        "search",
+        "generate",
+        "generate_without",
+        "known",
+        "optional_workloads",
+        "faults_after",
+        "names",
+    ];
     possible.retain(|key| !absent.contains(&key.as_str()));
     assert_eq!(written, possible);
     let scenario = load_sample(&[]).scenario;

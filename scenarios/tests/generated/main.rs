@@ -200,7 +200,7 @@ fn run_batch_in_parallel(numbers: Range<u64>, wanted: &coverage::Forms) -> Batch
 }
 
 #[test]
-fn generated_scenarios_complete_and_cover_the_schema_without_sockets() {
+fn generated_scenarios_complete_and_cover_the_schema() {
     let mut uncovered = coverage::possible(&schema_without_sockets());
     uncovered.retain(|form| !is_exempt(form));
     let possible = uncovered.len();

@@ -30,7 +30,7 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 15] = [
+const FIXED: [&str; 16] = [
     "$schema",
     "$comment",
     "actions",

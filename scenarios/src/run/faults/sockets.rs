@@ -26,12 +26,12 @@ pub(super) struct ResetTarget {
 
 impl ResetTarget {
     fn new(from: &[NodeId], to: &[NodeId], ports: &[u16]) -> ResetTarget {
-        let text = format!(
-            "reset of connections {} <-> {}{}",
-            list(from),
-            list(to),
-            describe_ports(ports)
-        );
+        let ends = if from == to {
+            format!("among {}", list(from))
+        } else {
+            format!("between {} and {}", list(from), list(to))
+        };
+        let text = format!("reset of connections {ends}{}", describe_ports(ports));
         let links = Links::between(&NodeSet::new(from), &NodeSet::new(to));
         ResetTarget { text, links, ports: ports.to_vec() }
     }

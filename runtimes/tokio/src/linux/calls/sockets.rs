@@ -11,7 +11,7 @@ use seedbed_sim::{LogLevel, LogLine};
 
 use super::copy::Copier;
 use super::io::{DescriptionId, Io, Object};
-use super::{CallResult, Errno, fail_call, not_simulated, paths, signals};
+use super::{CallResult, Errno, fail_call, paths, signals};
 use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
