@@ -168,7 +168,8 @@ impl Trail<'_> {
         self.explanation.how += &list_faults("Faults at that time", &during);
         self.explanation.how += &list_faults("Later", &crashes);
 
-        self.add_outages((0..graph.events.len()).filter(|index| {
+        // If there are too many, the latest matter most: they follow the request that succeeded.
+        self.add_outages((0..graph.events.len()).rev().filter(|index| {
             let event = &graph.events[*index];
             let is_cause = |fault: &&FaultSpan| {
                 fault.lanes.contains(&event.lane)
