@@ -117,7 +117,10 @@ impl Supervisor {
     ) -> nix::Result<()> {
         let Some(rights) = self.ipc.rights.get(&object) else { return Ok(()) };
         let ObjectRights { owner, creator, mode } = *rights;
-        let caller = self.credentials(call.thread).expect("the host has users");
+        let mut caller =
+            self.credentials(call.thread).expect("the host has users").as_ref().clone();
+        // The rule is that for files, but with the effective user.
+        caller.user.file_system = caller.user.effective;
         let granted = |owner| caller.granted_by(FileRights { owner, mode }) & !libc::X_OK;
         match granted(Some(owner)) | granted(Some(creator)) {
             _ if [owner.user, creator.user].contains(&caller.user.effective) => Ok(()),

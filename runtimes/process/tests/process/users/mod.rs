@@ -40,9 +40,10 @@ fn the_usual_tools_drop_privileges() {
         say $(id -u) $(setpriv -d | grep -c 'bounding set:.*setuid')
         say $(setpriv --reuid 5 --regid 6 --groups 7 --nnp --bounding-set=-all id -G)
         say $(chroot --userspec 8:9 / id -u) $(runuser -u daemon -- id -un)
+        say $(su -s /bin/sh -c 'id -un' daemon) $(cut -d : -f 2 /etc/shadow | uniq | wc -l)
         chown 5 /dev/stdout; fails setpriv --reuid 5 setpriv --reuid 0 true";
     let run = service_as("0", &Container::default(), script).run(1);
-    assert_eq!(run.lines(), ["0 1", "6 7", "8 daemon", "Operation not permitted"]);
+    assert_eq!(run.lines(), ["0 1", "6 7", "8 daemon", "daemon 1", "Operation not permitted"]);
 }
 
 #[test]

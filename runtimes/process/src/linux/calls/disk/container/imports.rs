@@ -84,7 +84,7 @@ impl Supervisor {
         let Some((source, inner)) = container.source_of(&origin) else { return Ok(false) };
         let Some(original) = source.find(inner) else { return Ok(false) };
         let source = source.clone();
-        if original.kind() == libc::S_IFREG {
+        if original.kind() == libc::S_IFREG && !source.has_real_passwords(inner) {
             self.record_original(&source, inner, &original);
             if may_bind && source.binds_files {
                 File::create_new(path)?;

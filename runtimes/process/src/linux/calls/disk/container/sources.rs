@@ -145,11 +145,24 @@ impl Source {
         let is_live = self.kind == SourceKind::Host
             && LIVE_FOLDERS.iter().any(|folder| path.starts_with(folder));
         let is_visible = match original.kind() {
+            libc::S_IFREG if self.has_real_passwords(path) => true,
             libc::S_IFREG => !is_live && eaccess(&original.path(), AccessFlags::R_OK).is_ok(),
             libc::S_IFDIR => !(self.is_of_project(path) && is_compiled_python(path)),
             kind => kind == libc::S_IFLNK,
         };
         is_visible.then_some(original)
+    }
+
+    /// Only the real root can read this file, but `su` needs it. Its copy has no passwords.
+    pub(super) fn has_real_passwords(&self, path: &Path) -> bool {
+        self.kind == SourceKind::Host && path == Path::new("etc/shadow")
+    }
+
+    fn locked_accounts(&self) -> io::Result<Vec<u8>> {
+        let users = fs::read(self.find(Path::new("etc/passwd")).ok_or(Errno::ENOENT)?.path())?;
+        let users = String::from_utf8_lossy(&users);
+        let entries = users.lines().filter_map(|line| line.split_once(':'));
+        Ok(entries.flat_map(|(name, _)| format!("{name}:*:::::::\n").into_bytes()).collect())
     }
 
     /// Whether two clones of the project may differ in the file's time and mode.
@@ -167,6 +180,7 @@ impl Source {
             libc::S_IFREG if original.status.st_size as u64 > FILE_BYTES_MAX => {
                 return Err(Errno::EFBIG.into());
             }
+            libc::S_IFREG if self.has_real_passwords(path) => content = self.locked_accounts()?,
             libc::S_IFREG => content = fs::read(original.path())?,
             _ if self.kind == SourceKind::Host && path == Path::new("tmp") => {
                 attributes.mode |= 0o1777;
