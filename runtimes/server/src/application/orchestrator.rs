@@ -210,7 +210,8 @@ impl Orchestrator {
     fn available_commands(&self) -> Vec<TestCommand> {
         let mut commands = Vec::new();
         for (name, service) in &self.params.services {
-            if !service.driver && !self.services[name].is_job {
+            let state = &self.services[name];
+            if !service.driver && !state.is_job && !state.has_ended() {
                 let paths = service.test_commands.iter();
                 commands.extend(paths.filter_map(|path| TestCommand::parse(name, path)));
             }

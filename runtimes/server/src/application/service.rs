@@ -38,7 +38,7 @@ pub(super) struct ServiceState {
     pub(super) is_up: bool,
     pub(super) has_been_healthy: bool,
     pub(super) has_listened: bool,
-    /// Whether an exit with 0 is its normal end. A job is up once it has ended in that way.
+    /// Whether the options say that it is a job. It is then up only after an exit with 0.
     pub(super) is_job: bool,
     has_completed: bool,
     /// The restarts after its own exits.
@@ -94,10 +94,9 @@ impl ServiceState {
         let Exit { at, uptime, follows_fault, .. } = exit;
         self.last_exit = Some(exit);
         // Few files mark their jobs. A health check suggests a server that has failed to start.
-        if self.may_be_job() && !follows_fault && params.healthcheck.is_none() {
-            self.is_job = true;
-        }
-        let has_done_work = is_success && (self.is_job || params.driver);
+        let is_routine = self.has_completed || (!follows_fault && params.healthcheck.is_none());
+        let acts_as_job = self.may_be_job() && is_routine;
+        let has_done_work = is_success && (self.is_job || params.driver || acts_as_job);
         self.is_up = has_done_work;
         self.has_completed |= has_done_work;
 

@@ -1,7 +1,7 @@
 //! Lists the properties that a finished run has checked, and those that it has skipped.
 
 use seedbed_interface::{CLIENTS_FINISHED, STABLE_LEADER, STEADY_TRAFFIC, Verdict};
-use seedbed_sim::Violation;
+use seedbed_sim::{TEST_COMPLETE, Violation};
 
 use crate::format::Check;
 use crate::run::CheckReport;
@@ -61,6 +61,9 @@ pub(super) fn report(
     }
     if let Some(milestone) = scenario.end.as_ref().and_then(|end| end.when.as_ref()) {
         list(milestone, unless_complete);
+    }
+    if run.world.milestone_index(TEST_COMPLETE).is_some() {
+        list(TEST_COMPLETE, unless_complete);
     }
     if !scenario.script.is_empty() && run.end == RunEnd::End {
         list("script", None);

@@ -93,9 +93,9 @@ fn a_first_start_waits_for_its_dependencies() {
     assert_says(&connect_after(json!({ "web": "started" })), 100, &["jobs-succeed", "refused"]);
     assert_says(&connect_after(json!({ "web": "healthy" })), 0, &["PASS"]);
     assert_says(&connect_after(json!({ "wait": "completed" })), 0, &["PASS"]);
-    assert_says(&connect_after(json!({ "wait": "healthy" })), 2, &["needs a `healthcheck`"]);
-    assert_says(&connect_after(json!({ "job": "started" })), 2, &["cycle"]);
-    assert_says(&connect_after(json!({ "wab": "started" })), 2, &["unknown service", "`web`"]);
+    assert_says(&connect_after(json!({ "wait": "healthy" })), 3, &["needs a `healthcheck`"]);
+    assert_says(&connect_after(json!({ "job": "started" })), 3, &["cycle"]);
+    assert_says(&connect_after(json!({ "wab": "started" })), 3, &["unknown service", "`web`"]);
 }
 
 #[test]
@@ -147,6 +147,8 @@ fn the_restart_policy_decides_the_verdict_on_an_exit() {
     assert_says(&exit_twice("kill -SEGV $$", limited(2)), 100, &["no-crashes", "SIGSEGV"]);
     assert_says(&exit_twice("exit 0", json!({})), 5, &["all services have exited"]);
 
+    let periodic = service("sleep 1", json!({ "restart": "always" }));
+    assert_says(&run_calmly(json!({ "web": periodic })), 0, &["PASS"]);
     let gives_up = service(&first_then(IDLE, "exit 0"), json!({}));
     assert_says(&run(json!({ "web": gives_up }), crash_of_web()), 5, &["unclear-exit"]);
 }
