@@ -18,6 +18,7 @@ fn listen() -> String {
 /// A service that runs a script, and has these further fields.
 fn service(script: &str, mut fields: Value) -> Value {
     fields["command"] = json!(["sh", "-c", script]);
+    fields["working_dir"] = json!("/state-of-test");
     fields
 }
 
@@ -199,10 +200,11 @@ fn run_commands(commands: &[(&str, &str)], faults: Value, flags: &str) -> Comman
     for (path, script) in commands {
         std::fs::create_dir_all(folder.path(path).parent().unwrap()).unwrap();
         write_program(&folder, path, &format!("#!/bin/sh -e\n{script}\n"));
-        paths.push(format!("{}/{path}", seedbed_process::PROJECT_FOLDER));
+        paths.push(format!("/tests/{path}"));
     }
     let consent = String::from_iter(paths.iter().map(|path| format!(" --allow-run {path}")));
-    let web = service(IDLE, json!({ "test_commands": paths }));
+    let mounts = json!([{ "target": "/tests", "bind": ".", "read_only": true }]);
+    let web = service(IDLE, json!({ "mounts": mounts, "test_commands": paths }));
     execute(&folder, &scenario(json!({ "web": web }), faults), &format!("{flags}{consent}"))
 }
 
