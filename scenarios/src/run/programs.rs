@@ -9,7 +9,7 @@ use std::{fs, io};
 use seedbed_sim::{Footprint, VecMap};
 use serde::{Deserialize, Serialize};
 
-use crate::format::programs::find_in_path;
+use crate::format::programs::{MOUNT_PREFIX, find_in_path};
 use crate::util::canonical::{hash_bytes, hash_file, hex};
 
 /// The property of a run that would have started a program without consent. Its verdict is unknown.
@@ -49,7 +49,7 @@ impl AllowedPrograms {
     pub fn check<'a>(&self, programs: impl IntoIterator<Item = &'a String>) -> Result<(), String> {
         let missing: Vec<_> =
             programs.into_iter().filter(|program| !self.allows(program)).collect();
-        let names: Vec<_> = missing.iter().map(|name| format!("the program `{name}`")).collect();
+        let names: Vec<_> = missing.iter().map(|name| describe_program(name)).collect();
         let options = self.missing_options(missing);
         if names.is_empty() {
             return Ok(());
@@ -69,12 +69,20 @@ impl AllowedPrograms {
     }
 }
 
-/// A name without a slash is looked up in `PATH`, so it equals only itself.
+fn describe_program(name: &str) -> String {
+    match name.strip_prefix(MOUNT_PREFIX) {
+        Some(path) => format!("a service that mounts `{path}`"),
+        None => format!("the program `{name}`"),
+    }
+}
+
+/// A mount equals only itself. So does a name without a slash, which is looked up in `PATH`.
 fn is_same(program: &str, allowed: &str) -> bool {
     if program == allowed {
         return true;
     }
-    let are_paths = program.contains('/') && allowed.contains('/');
+    let is_path = |name: &str| name.contains('/') && !name.starts_with(MOUNT_PREFIX);
+    let are_paths = is_path(program) && is_path(allowed);
     let [program, allowed] = [program, allowed].map(|path| fs::canonicalize(path).ok());
     are_paths && program.is_some() && program == allowed
 }
