@@ -1,6 +1,6 @@
 //! The messages between a node and its supervisor.
 //!
-//! The node sends one [`Launch`], and learns whether the program could start. Each [`StepInput`] is then
+//! The node sends one [`Launch`], and learns whether it has started. Each [`StepInput`] is then
 //! answered by one [`StepOutput`]. Before that, the supervisor may send queries about the host's
 //! sockets and files; see `linux/queries.rs`.
 

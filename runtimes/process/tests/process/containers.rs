@@ -206,6 +206,14 @@ fn a_writable_bind_mount_is_a_durable_copy() {
 
 #[test]
 #[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn a_file_of_the_root_keeps_its_device_and_its_inode() {
+    let script = r#"before=$(stat -c '%d %i' /etc/group); touch /etc/group
+        test "$before" = "$(stat -c %d /) $(stat -c %i /etc/group)"; say same"#;
+    assert_eq!(service(&Container::default(), script).run(1).lines(), ["same"]);
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn a_change_of_an_open_file_of_the_root_is_unknown() {
     let cluster = service(&Container::default(), "exec 3</etc/group; echo >>/etc/group");
     assert!(obstacle_of(&cluster).contains("to change an open file"));

@@ -239,6 +239,10 @@ impl Supervisor {
             words[BLOCKS] = words[SIZE].div_ceil(512);
             words[INODE] = self.files.visible_inode(words[DEVICE], words[INODE]);
         }
+        if let Some([device, inode]) = self.identity_in_layer(real) {
+            words[DEVICE] = device;
+            words[INODE] = inode;
+        }
         let FileTimes { accessed, modified, changed, .. } = times;
         for (field, time) in [(ACCESSED, accessed), (MODIFIED, modified), (CHANGED, changed)] {
             words[field] = time.seconds as u64;

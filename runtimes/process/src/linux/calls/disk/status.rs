@@ -93,7 +93,9 @@ impl Supervisor {
             let describe = |(name, real): (Vec<u8>, Metadata)| {
                 let file = [real.dev(), real.ino()];
                 let inode = self
-                    .known_inode(file)
+                    .identity_in_layer(file)
+                    .map(|[_, inode]| inode)
+                    .or_else(|| self.known_inode(file))
                     .unwrap_or_else(|| self.files.visible_inode(real.dev(), real.ino()));
                 ListedName { name, inode, mode: real.mode() }
             };

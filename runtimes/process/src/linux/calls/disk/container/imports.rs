@@ -71,6 +71,14 @@ impl Supervisor {
         self.data.container.origins.get(self.data.inodes.get(&file)?).map(PathBuf::as_path)
     }
 
+    /// The device of its layer and a fixed inode number, for a file that comes from a source. A
+    /// program therefore cannot tell whether the file is only listed, bound, or on the disk.
+    pub(in crate::linux::calls) fn identity_in_layer(&self, file: [u64; 2]) -> Option<[u64; 2]> {
+        let [device, _] = file;
+        let bound = self.data.container.bound_identities.get(&file).copied();
+        bound.or_else(|| Some([device, inode_of(self.origin_of(file)?)]))
+    }
+
     /// The origin that the last name of `path` in `folder` would have.
     pub(super) fn origin_at(&self, folder: &FileStat, path: &Path) -> Option<PathBuf> {
         Some(self.origin_of(identity_of(folder))?.join(path.file_name()?))
@@ -89,11 +97,16 @@ impl Supervisor {
             if may_bind && source.binds_files {
                 File::create_new(path)?;
                 sandbox::bind(&original.path(), path)?;
+                let file = identity_of(&original.status);
                 if let Some(ownership) = self.ownership_in_image(&source, inner, &original) {
-                    let file = identity_of(&original.status);
                     self.data.container.bound_owners.insert(file, ownership);
                 }
-                self.data.container.bound.insert(origin, identity_of(&original.status));
+                let container = &mut self.data.container;
+                container
+                    .bound_identities
+                    .entry(file)
+                    .or_insert([folder.st_dev, inode_of(&origin)]);
+                container.bound.insert(origin, file);
                 return Ok(true);
             }
         }

@@ -44,6 +44,8 @@ pub(in crate::linux::calls) struct ContainerFiles {
     imported: BTreeSet<PathBuf>,
     /// The real device and inode of each bound file, by its origin.
     bound: BTreeMap<PathBuf, [u64; 2]>,
+    /// The device of its layer and its visible inode number, by the same real values.
+    bound_identities: BTreeMap<[u64; 2], [u64; 2]>,
     /// The owners and modes of an image's bound files, by the real device and inode.
     pub(super) bound_owners: BTreeMap<[u64; 2], Ownership>,
     /// The mirrors that only the supervisor may change.

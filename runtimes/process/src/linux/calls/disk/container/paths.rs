@@ -160,7 +160,7 @@ impl Supervisor {
         let Some(file) = found.file else { return Ok(()) };
         // An open descriptor keeps the real file, and would not show the change.
         let is_in_use = match (found.folder, usage) {
-            (None, _) => container.bound.values().any(|bound| *bound == identity_of(&file)),
+            (None, _) => container.bound_identities.contains_key(&identity_of(&file)),
             (_, PathUse::Write { .. }) => folder_of_bound.is_some() && self.is_open_anywhere(&file),
             _ => false,
         };
