@@ -42,6 +42,18 @@ services:
 
 #[test]
 #[ignore = "needs python3"]
+fn a_mount_from_outside_the_project_needs_its_own_consent() {
+    let folder =
+        folder_with("services: {job: {command: sh -c 'exit 1', volumes: ['./link:/keys:ro']}}");
+    std::os::unix::fs::symlink("/etc", folder.path("link")).unwrap();
+    assert_says(&folder.run(&format!("{TEST} --allow-run sh")), 2, &["--allow-run mount:"]);
+    folder.run(&format!("{TEST} --trust"));
+    let refusal = folder.run("run out/scenario.json --allow-run sh --allow-run ./link");
+    assert_says(&refusal, 2, &["a service that mounts"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
 fn the_default_faults_find_a_stale_lock() {
     let folder = folder_with(
         "services: {db: {command: sh -c 'mkdir /lock && sync && exec sleep infinity'}}",
