@@ -12,8 +12,9 @@ use seedbed_linux::exits::{CHILD_INVARIANT, ExitReason};
 use seedbed_sim::disk::DiskSnapshot;
 use seedbed_sim::sockets::{Payload, Sockets};
 use seedbed_sim::{
-    Assertion, Config, ConnectionEvent, ConnectionId, Context, DiskResult, Footprint, Inodes,
-    Message, Node, NodeId, Sim, SimTime, SyncToken, TransportNeeds,
+    ASSERTIONS_INVARIANT, Assertion, AssertionOutcome, Config, ConnectionEvent, ConnectionId,
+    Context, DiskResult, Footprint, Inodes, Message, Node, NodeId, Sim, SimTime, SyncToken,
+    TransportNeeds, Violation,
 };
 use serde::{Deserialize, Serialize};
 
@@ -93,9 +94,17 @@ fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
     config.hosts[0].clock_offset_ns = -(TIME_MAX.as_nanos() as i64);
     let mut sim = Sim::<SetupHost>::new(config, spec.clone());
     sim.run(SimTime::ZERO + TIME_MAX);
+    // A false assertion fails the runs that report it, so the command may still finish its work.
+    let is_assertion = |found: &Violation| found.property == ASSERTIONS_INVARIANT.0;
+    if sim.obstacle().is_none() && sim.violations().first().is_some_and(is_assertion) {
+        sim.run(SimTime::ZERO + TIME_MAX);
+    }
+    let has_succeeded =
+        sim.view().node(HOST).is_some_and(|host| host.exit == Some(ExitReason::Code(0)));
 
     let obstacle = sim.obstacle().map(|obstacle| &obstacle.message);
-    let violation = sim.violations().first().map(|found| &found.message);
+    let violation = sim.violations().iter().find(|found| !(has_succeeded && is_assertion(found)));
+    let violation = violation.map(|found| &found.message);
     if let Some(message) = obstacle.or(violation).cloned().or_else(|| sim.assertion_problem()) {
         return Err(format!("has failed: {}", message.replacen(&HOST.to_string(), name, 1)));
     }
@@ -107,7 +116,7 @@ fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
             files: sim.disk(HOST).snapshot(),
             digest: sim.digest(),
             footprint: sim.footprint(),
-            assertions: sim.assertions().cloned().collect(),
+            assertions: sim.assertions().cloned().map(attribute_to_setup).collect(),
         }),
         Some(exit) => Err(process.describe_exit(exit) + &process.describe_log()),
         None => Err(format!(
@@ -116,6 +125,15 @@ fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
             process.describe_log()
         )),
     }
+}
+
+/// The log of a run lacks the setup, so a violation must say where it comes from.
+fn attribute_to_setup(mut assertion: Assertion) -> Assertion {
+    if assertion.outcome == AssertionOutcome::Violated {
+        let claim = assertion.message.as_ref().unwrap_or(&assertion.id);
+        assertion.message = Some(format!("in the setup command: {claim}"));
+    }
+    assertion
 }
 
 /// It has sockets, because a setup often starts its server to load a schema.

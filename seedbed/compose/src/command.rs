@@ -62,7 +62,8 @@ impl TestArgs {
         self.verbose.check(console)?;
         let shell = env::vars_os()
             .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-        let application = Application::read(&self.project, shell.collect())?;
+        let application =
+            Application::read(&self.project, shell.collect(), &readable_paths(testbed))?;
         let mut plan = application.plan.clone();
         if let Some(Seeds::Range { count, .. } | Seeds::Random { count, .. }) =
             self.many.chosen_seeds()?
@@ -81,6 +82,7 @@ impl TestArgs {
         let folder = self.claim_folder()?;
 
         let mut many = self.many.clone();
+        let mut repeats_trial = false;
         let knows_timing = plan.window.is_some() && plan.setup_wait.is_some();
         if application.has_driver() && plan.has_faults && !knows_timing {
             console.print_stderr("running once without faults, to time the driver\n");
@@ -92,6 +94,7 @@ impl TestArgs {
             } else {
                 console.print_stderr("note: that run did not pass, so it is the only one\n");
                 unit = calm;
+                repeats_trial = true;
                 many = ManyRunsFlags::default();
                 many.seeds = Some(SeedRange::Count(1));
                 many.junit = self.many.junit.clone();
@@ -104,6 +107,11 @@ impl TestArgs {
         let mut sweep = SweepArgs::of_files(vec![file], many, output, self.verbose);
         sweep.resume = self.resume;
         let exit = sweep.execute(testbed, console)?;
+        // A busy machine can make only the first of two equal runs unknown.
+        if repeats_trial && exit == Exit::Success {
+            console.conclude("no run had faults, because the first did not pass".to_owned());
+            return Ok(Exit::Unproven);
+        }
         conclude(console, &application, &unit, exit);
         Ok(exit)
     }
@@ -157,6 +165,13 @@ impl TestArgs {
         }
         store::new_folder(Path::new(STORE), "results")
     }
+}
+
+fn readable_paths(testbed: &Testbed) -> Vec<PathBuf> {
+    if testbed.bench.registry.allowed_programs().is_unlimited {
+        return vec![PathBuf::from("/")];
+    }
+    testbed.files.disk.allowed.clone()
 }
 
 fn require_consent(
@@ -223,6 +238,9 @@ fn conclude(console: &Console, application: &Application, unit: &Unit, exit: Exi
     }
     if exit != Exit::Success {
         return;
+    }
+    if unit.scenario.faults.is_empty() {
+        console.conclude("without faults".to_owned());
     }
     for sentence in seedbed_server::describe_application(&unit.json["params"]) {
         console.print_aside(&format!("{sentence}\n"));

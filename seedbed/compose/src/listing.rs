@@ -41,7 +41,9 @@ fn describe_host(host: &Host) -> String {
     }
     for (name, value) in &service.environment {
         let is_secret = SECRET_NAMES.iter().any(|part| name.to_uppercase().contains(part));
-        let value = if is_secret { "(hidden)".to_owned() } else { shell_word(value) };
+        let is_url_with_login = value.split_once("://").is_some_and(|(_, rest)| rest.contains('@'));
+        let value =
+            if is_secret || is_url_with_login { "(hidden)".to_owned() } else { shell_word(value) };
         add("sets", format!("{name}={value}"));
     }
     text

@@ -17,7 +17,7 @@ fn read_with(files: &[(&str, &str)], flags: ProjectFlags) -> Result<Value, Strin
     let flags = ProjectFlags { files: vec![folder.path().to_owned()], ..flags };
     let shell = [("SET".to_owned(), "shell".to_owned())].into();
     let application =
-        Application::read(&flags, shell).map_err(|error| portable(error.to_text()))?;
+        Application::read(&flags, shell, &[]).map_err(|error| portable(error.to_text()))?;
     let mut scenario = application.scenario();
     scenario["notes"] = application.notes.join("\n").into();
     Ok(serde_json::from_str(&portable(scenario.to_string())).unwrap())
@@ -125,6 +125,10 @@ fn each_mistake_has_a_location_and_a_fix() {
         ("user: ${WHO:?name a user}", "name a user"),
         ("network_mode: host", "--ignore network_mode"),
         ("ulimits: {nofile: 10}", "--ignore ulimits"),
+        ("x-seedbed: {setup: a && b}", "sh -c"),
+        ("entrypoint: a; b\n    x-seedbed: {driver: true}", "sh -c"),
+        ("env_file: /etc/passwd", "--allow-read"),
+        ("extends: {file: /etc/passwd, service: a}", "--allow-read"),
         ("extends: a", "extend each other"),
         ("user: a: b", "error[syntax]"),
     ] {
@@ -184,4 +188,30 @@ fn all_missing_images_are_reported_with_their_commands() {
             "--root host",
         ],
     );
+}
+
+#[test]
+fn a_project_cannot_name_other_files_of_this_machine() {
+    for file in [("compose.yaml", "include: [/etc/passwd]"), (".env", "COMPOSE_FILE=/etc/passwd")] {
+        assert_has(&read_with(&[file], on_host()).unwrap_err(), &["--allow-read"]);
+    }
+}
+
+#[test]
+fn faults_select_all_replicas_of_a_service() {
+    let compose = "
+x-seedbed: {faults: {select: [a, b-2]}}
+services: {a: {command: a, scale: 2}, b: {command: b, scale: 2}}";
+    let scenario = read(compose).unwrap();
+    assert_eq!(scenario["faults"][0]["random"]["select"], json!(["a-1", "a-2", "b-2"]));
+}
+
+#[test]
+fn a_test_that_would_not_run_is_reported() {
+    let compose = "services: {a: {command: a}, b: {profiles: [t], x-seedbed: {driver: true}}}";
+    assert_has(read(compose).unwrap()["notes"].as_str().unwrap(), &["`--profile t`"]);
+
+    let compose = "services: {a: {command: a, volumes: ['./sub:/opt/antithesis/test/v1']}}";
+    let files = [("compose.yaml", compose), ("sub/finally_check", "")];
+    assert_has(&read_with(&files, on_host()).unwrap_err(), &["is in no template"]);
 }

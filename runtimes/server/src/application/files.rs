@@ -158,7 +158,7 @@ impl ServiceParams {
 /// image, but runs no program.
 ///
 /// # Errors
-/// If the options or the image are invalid, or if a test command is not executable.
+/// If the options or the image are invalid, or if a test command is misplaced or not executable.
 pub fn find_test_commands(service: &Value) -> Result<Vec<String>, String> {
     let service = ServiceParams::deserialize(service).map_err(|error| error.to_string())?;
     let image = service.load_image().map_err(|error| error.to_string())?;
@@ -166,6 +166,12 @@ pub fn find_test_commands(service: &Value) -> Result<Vec<String>, String> {
     let mut commands = Vec::new();
     for template in container.list_folder(TEMPLATES_FOLDER) {
         let folder = format!("{TEMPLATES_FOLDER}/{}", template.name);
+        if !template.is_folder && is_test_command(&folder) {
+            return Err(format!(
+                "the test command `{folder}` is in no template: move it to a folder such as \
+                 `{TEMPLATES_FOLDER}/main`"
+            ));
+        }
         for file in container.list_folder(&folder) {
             let path = format!("{folder}/{}", file.name);
             if file.is_folder || !is_test_command(&path) {

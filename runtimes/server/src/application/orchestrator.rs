@@ -95,9 +95,9 @@ impl Orchestrator {
     /// The time by which the phase must end.
     pub(super) fn deadline(&self) -> Option<Duration> {
         let params = &self.params;
+        let checks = params.services.values().flat_map(|service| &service.healthcheck);
         let limit = match self.phase {
             Phase::Starting => {
-                let checks = params.services.values().flat_map(|service| &service.healthcheck);
                 let waits: u64 = checks.map(|check| check.start_period.0 + check.interval.0).sum();
                 params.startup.duration() + Duration::from_nanos(waits)
             }
@@ -108,7 +108,10 @@ impl Orchestrator {
             Phase::Preparing | Phase::Draining | Phase::Concluding => {
                 params.driver_timeout.duration()
             }
-            Phase::Recovering => params.recovery.duration() + STABLE_UPTIME,
+            Phase::Recovering => {
+                let slowest_start = checks.map(|check| check.start_period.duration()).max();
+                params.recovery.duration() + STABLE_UPTIME + slowest_start.unwrap_or_default()
+            }
             Phase::Faults | Phase::Complete => return None,
         };
         Some(self.phase_start + limit)

@@ -28,7 +28,8 @@ options! {
         /// The time that drivers and test commands may need while no fault is active.
         #[range("1ms..4h", usual = "1s..1h")]
         pub(crate) driver_timeout: Nanos = Nanos::from_secs(300),
-        /// The time that services may need to be up again, after the faults and the drivers.
+        /// The time that services may need to be up again, after the faults and the drivers. The
+        /// longest `start_period` of a health check extends it.
         #[range("1ms..4h", usual = "1s..1h")]
         pub(crate) recovery: Nanos = Nanos::from_secs(120),
         /// The simulated machine of each service.
@@ -76,8 +77,9 @@ options! {
         pub(crate) hostname: Option<String> = None,
         /// Whether the program is the test. It runs once, and must exit with 0.
         pub(crate) driver: bool = false,
-        /// Whether the program prepares the application, and then exits with 0.
-        pub(crate) job: bool = false,
+        /// Whether the program prepares the application, and then exits with 0. By default, an
+        /// early exit with 0 can show that.
+        pub(crate) job: Option<bool> = None,
         /// The paths of its test commands, each as `FOLDER/TEMPLATE/NAME`.
         pub(crate) test_commands: Vec<String> = Vec::new(),
     }
@@ -133,7 +135,8 @@ impl ApplicationParams {
     /// Whether the options say that a service, which is not a driver, ends by itself.
     pub(super) fn is_job(&self, name: &str) -> bool {
         let service = &self.services[name];
-        !service.driver && (service.job || self.is_awaited(name, Dependency::Completed))
+        !service.driver
+            && (service.job == Some(true) || self.is_awaited(name, Dependency::Completed))
     }
 
     pub(super) fn has_driver(&self) -> bool {

@@ -95,7 +95,7 @@ impl ServiceState {
         self.last_exit = Some(exit);
         // Few files mark their jobs. A health check suggests a server that has failed to start.
         let is_routine = self.has_completed || (!follows_fault && params.healthcheck.is_none());
-        let acts_as_job = self.may_be_job() && is_routine;
+        let acts_as_job = self.may_be_job() && is_routine && params.job != Some(false);
         let has_done_work = is_success && (self.is_job || params.driver || acts_as_job);
         self.is_up = has_done_work;
         self.has_completed |= has_done_work;

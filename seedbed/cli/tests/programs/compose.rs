@@ -90,3 +90,59 @@ fn an_error_of_the_scenario_points_to_the_compose_file() {
         .write("compose.yaml", "services: {a: {command: a}}\nx-seedbed: {faults: {kinds: [crsh]}}");
     assert_says(&folder.run(TEST), 3, &["compose.yaml:2:30", "did you mean `crash`?"]);
 }
+
+#[test]
+fn the_request_for_consent_hides_the_password_in_a_url() {
+    let folder = TestDir::new();
+    let compose = "services: {a: {command: a, environment: ['DB=pg://me:hunter2@db']}}";
+    folder.write("compose.yaml", compose);
+    assert_says(&folder.run(TEST), 2, &["DB=(hidden)"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_service_with_ports_is_not_taken_for_a_job() {
+    let folder = folder_with(
+        "services: {db: {command: sleep infinity}, web: {command: sh -c 'sleep 9 &', ports: [80]}}",
+    );
+    assert_says(&folder.run(&format!("{TEST} --trust")), 5, &["unclear-exit"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_restart_may_take_the_start_period() {
+    let folder = folder_with(
+        "
+x-seedbed: {recovery: 1s, faults: {kinds: [crash], times: [1, 1], during: 1s, for: [1s, 1s]}}
+services:
+  db:
+    command: sh -c 'sleep 15; true >/state/up; exec sleep infinity'
+    tmpfs: /state
+    healthcheck: {test: [CMD, test, -e, /state/up], start_period: 20s}",
+    );
+    assert_says(&folder.run(&format!("{TEST} --trust")), 0, &[]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_false_assertion_in_a_setup_command_fails_the_test() {
+    let folder = folder_with(
+        "services: {db: {command: sleep 99, volumes: [./s:/s], x-seedbed: {setup: sh /s}}}",
+    );
+    let fields = r#""id":"x","assert_type":"always","must_hit":true,"hit":true,"condition":false"#;
+    let line = format!(r#"{{"antithesis_assert":{{{fields}}}}}"#);
+    folder.write("s", format!("echo '{line}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT; sleep 1"));
+    assert_says(&folder.run(&format!("{TEST} --trust")), 100, &["in the setup command: x"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_replay_without_the_project_confirms_nothing() {
+    let folder = folder_with("{name: app, services: {db: {command: sh /a/s, volumes: [.:/a]}}}");
+    folder.write("s", "echo bug; exit 1");
+    folder.run(&format!("{TEST} --trust"));
+    let replay = "replay out/failures/app-0.json --trust";
+    assert!(folder.run(replay).stdout.contains("\n     its log ends with"));
+    fs::remove_file(folder.path("s")).unwrap();
+    assert_says(&folder.run(replay), 5, &["./s is missing"]);
+}

@@ -113,6 +113,14 @@ impl ReplayArgs {
         let build = testbed.build()?;
         let replay = replay_failure(failure, unit, testbed, &build, self.digest)
             .map_err(|error| CommandError::bad_file(path, error))?;
+        // A service without its files fails too, and may violate the same property.
+        if replay.violated_again
+            && replay.divergence.is_some()
+            && let Some(file) = missing_project_file(failure)
+        {
+            console.conclude(format!("{file} is missing: replay from the folder of the project"));
+            return Ok(if self.bisect { Exit::Skip } else { Exit::Unproven });
+        }
         let record = &replay.output.record;
         let mut text = describe(console, failure, &replay);
         if record.verdict != Verdict::Fail {
@@ -225,6 +233,14 @@ impl ReplayArgs {
     }
 }
 
+/// A file of the failure's project, if the working directory has none of them.
+fn missing_project_file(failure: &Failure) -> Option<&String> {
+    let names = failure.external.as_ref()?.files.keys();
+    let in_project = Vec::from_iter(names.filter(|name| name.starts_with("./")));
+    let is_elsewhere = in_project.iter().all(|name| !Path::new(name).exists());
+    in_project.last().copied().filter(|_| is_elsewhere)
+}
+
 /// One line that says whether the replay equals the original run.
 pub(crate) fn describe_digest(failure: &Failure, replay: &Replay) -> String {
     let (digest, known) = (&replay.output.record.digest, &failure.digest);
@@ -264,7 +280,7 @@ fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
         text += &format!("  instead: {} ({other})\n", verdict_name(record.verdict));
     }
     if let Some(message) = &record.message {
-        text += &format!("     {message}\n");
+        text += &indented(message, 5);
     }
     text
 }

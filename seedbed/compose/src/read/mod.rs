@@ -10,6 +10,7 @@ use std::path::{self, Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use seedbed_commands::text::shell_path;
 use seedbed_scenarios::format::error::SourceText;
 use seedbed_scenarios::format::{Error, ErrorKind, Errors, Path as KeyPath, read_regular};
 
@@ -34,9 +35,20 @@ pub(crate) struct Project {
 }
 
 impl Project {
-    /// Reads these files, or the default files of one folder.
-    pub fn read(paths: &[PathBuf], env_files: &[PathBuf], shell: Environment) -> Result<Project> {
-        let shell = Variables::new(shell);
+    /// Reads these files, or the default files of one folder. They may refer to the files in their
+    /// folders, and to those in `allowed`.
+    pub fn read(
+        paths: &[PathBuf],
+        env_files: &[PathBuf],
+        shell: Environment,
+        allowed: &[PathBuf],
+    ) -> Result<Project> {
+        let mut readable = [allowed, paths, env_files].concat();
+        readable.extend(paths.iter().filter(|path| !path.is_dir()).map(|file| folder_of(file)));
+        if paths.is_empty() {
+            readable.push(".".into());
+        }
+        let shell = Scope { folder: PathBuf::new(), variables: Variables::new(shell), readable };
         let files = match paths {
             [] => default_files(Path::new(""), env_files, &shell)?,
             [folder] if folder.is_dir() => default_files(folder, env_files, &shell)?,
@@ -46,7 +58,8 @@ impl Project {
         let variables = add_env_files(&shell, &folder, env_files)?;
         let load_as = |name: &str| {
             let variables = variables.with_defaults([(PROJECT_NAME.into(), name.into())].into());
-            load_files(&files, &Rc::new(Scope { folder: folder.clone(), variables }), None, 0)
+            let scope = Scope { folder: folder.clone(), variables, ..shell.clone() };
+            load_files(&files, &Rc::new(scope), None, 0)
         };
         // The files can define the project's name, and also use it as a variable.
         let absolute = path_clean::clean(path::absolute(folder.join(".")).unwrap_or_default());
@@ -72,7 +85,7 @@ fn folder_of(file: &Path) -> PathBuf {
     file.parent().unwrap_or(file).to_owned()
 }
 
-fn default_files(folder: &Path, env_files: &[PathBuf], shell: &Variables) -> Result<Vec<PathBuf>> {
+fn default_files(folder: &Path, env_files: &[PathBuf], shell: &Scope) -> Result<Vec<PathBuf>> {
     if let Some(list) = add_env_files(shell, folder, env_files)?.setting("COMPOSE_FILE") {
         return Ok(env::split_paths(list).map(|file| folder.join(file)).collect());
     }
@@ -88,14 +101,14 @@ fn default_files(folder: &Path, env_files: &[PathBuf], shell: &Variables) -> Res
 }
 
 /// Adds the variables of these files, or else those of the folder's `.env`.
-fn add_env_files(outer: &Variables, folder: &Path, files: &[PathBuf]) -> Result<Variables> {
+fn add_env_files(outer: &Scope, folder: &Path, files: &[PathBuf]) -> Result<Variables> {
     let default = [folder.join(".env")];
     let files = if files.is_empty() && default[0].is_file() { &default } else { files };
     let mut defined = Environment::new();
     for file in files {
-        outer.read_file(&read_source(file, None, false)?, &mut defined)?;
+        outer.variables.read_file(&read_source(file, outer, None, false)?, &mut defined)?;
     }
-    Ok(outer.with_defaults(defined))
+    Ok(outer.variables.with_defaults(defined))
 }
 
 fn file_error(file: &Path, problem: &str, named_by: Option<&Node>) -> Errors {
@@ -109,9 +122,22 @@ fn file_error(file: &Path, problem: &str, named_by: Option<&Node>) -> Errors {
 /// Reads a text file. An error must not quote a file that may have secrets.
 pub(crate) fn read_source(
     file: &Path,
+    scope: &Scope,
     named_by: Option<&Node>,
     may_be_quoted: bool,
 ) -> Result<Arc<SourceText>> {
+    let mut places =
+        scope.readable.iter().flat_map(|place| Path::new(".").join(place).canonicalize());
+    if let Ok(real) = file.canonicalize()
+        && !places.any(|place| real.starts_with(place))
+    {
+        let problem = format!(
+            "it is outside the folder of the Compose file. If you trust that file, add \
+             `--allow-read {}` or `--trust`",
+            shell_path(&real)
+        );
+        return Err(file_error(file, &problem, named_by));
+    }
     let bytes =
         read_regular(file).map_err(|error| file_error(file, &error.to_string(), named_by))?;
     let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
@@ -120,7 +146,8 @@ pub(crate) fn read_source(
 
 /// The documents of a file, with one notation for each key of their services.
 fn parse_file(file: &Path, scope: &Rc<Scope>, named_by: Option<&Node>) -> Result<Vec<Node>> {
-    let mut documents = yaml::parse(&read_source(file, named_by, named_by.is_none())?, scope)?;
+    let mut documents =
+        yaml::parse(&read_source(file, scope, named_by, named_by.is_none())?, scope)?;
     for document in &mut documents {
         if let Some(services) = document.entries_mut()?.get_mut("services") {
             for service in services.entries_mut()?.values_mut().filter(|service| service.is_map()) {
@@ -178,8 +205,9 @@ fn load_included(entry: &Node, depth: usize) -> Result<Node> {
     let first = files.first().ok_or_else(|| entry.error("expected the path of a file"))?;
     let folder = entry.read("project_directory", Node::file)?.unwrap_or_else(|| folder_of(first));
     let env_files = paths_of(entry.items_of("env_file"))?;
-    let variables = add_env_files(&entry.scope.variables, &folder, &env_files)?;
-    let mut tree = load_files(&files, &Rc::new(Scope { folder, variables }), Some(entry), depth)?;
+    let variables = add_env_files(&entry.scope, &folder, &env_files)?;
+    let scope = Scope { folder, variables, readable: entry.scope.readable.clone() };
+    let mut tree = load_files(&files, &Rc::new(scope), Some(entry), depth)?;
     tree.entries_mut()?.retain(|key, _| key != "name" && key != "x-seedbed");
     Ok(tree)
 }
@@ -195,7 +223,7 @@ fn extend(service: &Node, document: &Node, depth: usize) -> Result<Node> {
     }
     let other = reference.read("file", |node| {
         let file = node.file()?;
-        let scope = Scope { folder: folder_of(&file), variables: node.scope.variables.clone() };
+        let scope = Scope { folder: folder_of(&file), ..Scope::clone(&node.scope) };
         merge_documents(parse_file(&file, &Rc::new(scope), Some(node))?, &file, Some(node))
     })?;
     let document = other.as_ref().unwrap_or(document);

@@ -15,11 +15,13 @@ use super::variables::Variables;
 pub(crate) type Result<T> = std::result::Result<T, Errors>;
 
 /// The context of a file. An included file has its own.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Scope {
     /// Relative paths start here.
     pub folder: PathBuf,
     pub variables: Variables,
+    /// The files and folders that the command line allows seedbed to read.
+    pub readable: Vec<PathBuf>,
 }
 
 #[derive(Clone, Debug)]
@@ -225,8 +227,21 @@ impl Node {
     pub fn words(&self) -> Result<Vec<String>> {
         match self.content {
             Content::List(_) => self.texts(),
-            _ => split_words(&self.text()?).ok_or_else(|| self.error("a quote is not closed")),
+            _ => Ok(self.split()?.words),
         }
+    }
+
+    /// Rejects a command of which [`Node::words`] would drop a part.
+    pub fn reject_operators(&self) -> Result<()> {
+        if matches!(self.content, Content::List(_)) || !self.split()?.has_operator {
+            return Ok(());
+        }
+        let message = "no shell reads this command, so it ends at the first of `;&|<>`";
+        Err(self.error_with_help(message, "write `sh -c '...'`".to_owned()))
+    }
+
+    fn split(&self) -> Result<SplitCommand> {
+        split_words(&self.text()?).ok_or_else(|| self.error("a quote is not closed"))
     }
 
     /// A path on this machine.
@@ -256,9 +271,15 @@ pub(crate) fn resolve(folder: &Path, path: &Path) -> PathBuf {
     Path::new(".").join(inside.unwrap_or(&path)).components().collect()
 }
 
+struct SplitCommand {
+    words: Vec<String>,
+    has_operator: bool,
+}
+
 /// Splits a command as Compose does. Unlike in a shell, `#` starts no comment, a backslash in
 /// double quotes escapes any character, and an operator such as `&&` ends the command.
-fn split_words(command: &str) -> Option<Vec<String>> {
+fn split_words(command: &str) -> Option<SplitCommand> {
+    let mut has_operator = false;
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut quote = None;
@@ -281,11 +302,12 @@ fn split_words(command: &str) -> Option<Vec<String>> {
             (';' | '&' | '|' | '<' | '>', None) => {
                 // The 2 of `2>` belongs to the operator.
                 word.take_if(|word| letter == '>' && word.parse::<u32>().is_ok());
+                has_operator = true;
                 break;
             }
             _ => word.get_or_insert_default().push(letter),
         }
     }
     words.extend(word);
-    quote.is_none().then_some(words)
+    quote.is_none().then_some(SplitCommand { words, has_operator })
 }

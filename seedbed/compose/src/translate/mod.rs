@@ -26,6 +26,9 @@ use service::{Condition, Service};
 
 const REPLICAS_MAX: u32 = 100;
 
+/// The names of the hosts of each service that the profiles enable.
+type Replicas<'a> = BTreeMap<&'a str, Vec<String>>;
+
 /// The arguments that choose the files and their services.
 #[derive(Debug, Default, Args)]
 pub struct ProjectFlags {
@@ -74,12 +77,14 @@ pub struct Application {
 }
 
 impl Application {
-    /// Reads the files, with these variables of the shell. It starts no program.
+    /// Reads the files, with these variables of the shell. It starts no program. Outside the
+    /// folders of the files, it reads definitions only from `allowed`.
     pub fn read(
         flags: &ProjectFlags,
         shell: BTreeMap<String, String>,
+        allowed: &[PathBuf],
     ) -> std::result::Result<Application, CommandError> {
-        let project = Project::read(&flags.files, &flags.env_files, shell)?;
+        let project = Project::read(&flags.files, &flags.env_files, shell, allowed)?;
         let tree = &project.tree;
         let mut ignorable = tree.read("x-seedbed.ignore", Node::texts)?.unwrap_or_default();
         ignorable.extend_from_slice(&flags.ignore);
@@ -89,7 +94,7 @@ impl Application {
         let roots = RootFinder::new(&project, flags);
         let mut translator = Translator { project: &project, replicas, roots, found };
         let hosts = translator.read_hosts();
-        let Translator { roots, found, .. } = translator;
+        let Translator { roots, found, replicas, .. } = translator;
         Errors::check(found.errors)?;
         roots.require_images()?;
 
@@ -104,7 +109,13 @@ impl Application {
                 list(&usage.unset)
             ));
         }
-        let plan = TestPlan::read(tree)?;
+        for (name, service) in tree.entries_of("services") {
+            if !replicas.contains_key(name) && service.is_true("x-seedbed.driver")? {
+                let profile = service.require("profiles")?.texts()?.remove(0);
+                notes.push(format!("the driver `{name}` runs only with `--profile {profile}`"));
+            }
+        }
+        let plan = TestPlan::read(tree, &replicas)?;
         Ok(Application {
             notes,
             hosts,
@@ -128,8 +139,7 @@ pub(crate) fn list(names: &BTreeSet<String>) -> String {
     list_names(&Vec::from_iter(names.iter().map(String::as_str)))
 }
 
-/// The names of the hosts of each service that the profiles enable.
-fn list_replicas<'a>(tree: &'a Node, chosen: &[String]) -> Result<BTreeMap<&'a str, Vec<String>>> {
+fn list_replicas<'a>(tree: &'a Node, chosen: &[String]) -> Result<Replicas<'a>> {
     let of_shell = tree.scope.variables.setting("COMPOSE_PROFILES").filter(|_| chosen.is_empty());
     let of_shell = of_shell.into_iter().flat_map(|names| names.split(',')).map(str::trim);
     let active: Vec<&str> = chosen.iter().map(String::as_str).chain(of_shell).collect();
@@ -164,7 +174,7 @@ fn list_replicas<'a>(tree: &'a Node, chosen: &[String]) -> Result<BTreeMap<&'a s
 
 struct Translator<'a> {
     project: &'a Project,
-    replicas: BTreeMap<&'a str, Vec<String>>,
+    replicas: Replicas<'a>,
     roots: RootFinder<'a>,
     found: Diagnostics,
 }

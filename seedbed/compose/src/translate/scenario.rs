@@ -4,7 +4,7 @@ use seedbed_scenarios::format::{Error, Errors, Nanos, Segment, Selector};
 use serde_json::{Map, Value, json};
 
 use super::service::Service;
-use super::{Application, Host};
+use super::{Application, Host, Replicas};
 use crate::read::{Node, Result};
 
 /// The selector for all services but drivers and finished jobs.
@@ -31,7 +31,7 @@ pub(crate) struct TestPlan {
 }
 
 impl TestPlan {
-    pub(super) fn read(tree: &Node) -> Result<TestPlan> {
+    pub(super) fn read(tree: &Node, replicas: &Replicas<'_>) -> Result<TestPlan> {
         let no_settings = tree.with_entries([]);
         let settings = tree.get("x-seedbed").unwrap_or(&no_settings);
         let faults = settings.get("faults").unwrap_or(&no_settings);
@@ -41,6 +41,10 @@ impl TestPlan {
             _ => Err(pair.error("expected two durations, such as `[200ms, 3s]`")),
         })?;
         let random = faults.entries().filter(|(key, _)| !["during", "for"].contains(key));
+        let random = random.map(|(key, value)| match key {
+            "select" => (key.to_owned(), expand_services(value, replicas)),
+            _ => (key.to_owned(), value.to_json()),
+        });
         let mut params = Map::new();
         for key in ["startup", "recovery", "driver_timeout"] {
             params.insert(key.to_owned(), json!(settings.read(key, Node::duration)?));
@@ -52,10 +56,23 @@ impl TestPlan {
             window: faults.read("during", Node::duration)?,
             setup_wait: settings.read("setup_wait", Node::duration)?,
             lengths: lengths.unwrap_or(DEFAULT_LENGTHS),
-            random: random.map(|(key, value)| (key.to_owned(), value.to_json())).collect(),
+            random: random.collect(),
             params,
         })
     }
+}
+
+/// Replaces the name of each service by the selectors of its hosts.
+fn expand_services(selectors: &Node, replicas: &Replicas<'_>) -> Value {
+    let hosts_of = |selector: &Node| replicas.get(selector.text().ok()?.as_str());
+    if selectors.items().iter().all(|selector| hosts_of(selector).is_none()) {
+        return selectors.to_json();
+    }
+    let expand = |selector: &Node| match hosts_of(selector) {
+        Some(hosts) => hosts.iter().map(|host| json!(Selector::for_host_name(host))).collect(),
+        None => vec![selector.to_json()],
+    };
+    selectors.items().iter().flat_map(expand).collect()
 }
 
 impl Service {

@@ -32,8 +32,8 @@ pub(crate) struct Service {
     is_read_only: bool,
     #[serde(rename = "driver", skip_serializing_if = "Not::not")]
     pub is_driver: bool,
-    #[serde(rename = "job", skip_serializing_if = "Not::not")]
-    is_job: bool,
+    #[serde(rename = "job")]
+    is_job: Option<bool>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -78,6 +78,14 @@ impl Service {
         let image = &root.config;
         let text =
             |key| node.read(key, Node::text).map(|text| text.filter(|text| !text.is_empty()));
+        let has_ports = ["ports", "expose"].iter().any(|key| !node.items_of(key).is_empty());
+        // Docker drops the rest silently. A test would then pass without its checks.
+        node.read("x-seedbed.setup", Node::reject_operators)?;
+        let is_driver = node.is_true("x-seedbed.driver")?;
+        if is_driver {
+            node.read("entrypoint", Node::reject_operators)?;
+            node.read("command", Node::reject_operators)?;
+        }
         Ok(Service {
             command: read_command(node, &root)?,
             environment: read_environment(node, image)?,
@@ -91,8 +99,8 @@ impl Service {
             hostname: text("hostname")?,
             restart: read_restart(node)?,
             is_read_only: node.is_true("read_only")?,
-            is_driver: node.is_true("x-seedbed.driver")?,
-            is_job: node.is_true("x-seedbed.job")?,
+            is_driver,
+            is_job: node.read("x-seedbed.job", Node::flag)?.or(has_ports.then_some(false)),
             root: root.name,
         })
     }
@@ -148,7 +156,7 @@ fn read_env_file(entry: &Node, own: &Environment, defined: &mut Environment) -> 
     if entry.read("required", Node::flag)? == Some(false) && !file.exists() {
         return Ok(());
     }
-    let source = read_source(&file, Some(entry), false)?;
+    let source = read_source(&file, &entry.scope, Some(entry), false)?;
     if entry.read("format", |format| format.choice(&[("raw", ())]))?.is_none() {
         return entry.scope.variables.with_defaults(own.clone()).read_file(&source, defined);
     }
