@@ -377,7 +377,7 @@ mod tests {
     fn parts_are_equal_wherever_they_stand() {
         let mut snapshot = Snapshot::default();
         snapshot.take(&[("a", "bc"), ("ab", "c"), ("a", "bd"), ("a", "bc")]);
-        let items = snapshot.root().expect("a value").children();
+        let items = Vec::from_iter(snapshot.root().expect("a value").children());
         let equal: Vec<bool> = items.iter().map(|(_, item)| *item == items[0].1).collect();
         assert_eq!(equal, [true, false, false, true]);
     }

@@ -153,13 +153,15 @@ impl<'a> Part<'a> {
     }
 
     /// The fields, items or entries of the value, in order.
-    #[must_use]
-    pub fn children(self) -> Vec<(PartKey<'a>, Part<'a>)> {
-        let Cell { kind, number: omitted, size, .. } = *self.cell();
-        let mut children = Vec::with_capacity((size as usize - 1).min(32));
+    pub fn children(self) -> impl Iterator<Item = (PartKey<'a>, Part<'a>)> {
+        let Cell { kind, number: omitted, .. } = *self.cell();
+        let end = self.end();
         let mut position = omitted as usize;
         let mut next = self.index + 1;
-        while next < self.end() {
+        std::iter::from_fn(move || {
+            if next >= end {
+                return None;
+            }
             let mut child = Part { index: next, ..self };
             let name = child.cell().name;
             let key = match kind {
@@ -167,17 +169,16 @@ impl<'a> Part<'a> {
                     position += 1;
                     PartKey::Index(position - 1)
                 }
-                CellKind::Map if name.is_empty() && child.end() < self.end() => {
+                CellKind::Map if name.is_empty() && child.end() < end => {
                     let key = child;
                     child = Part { index: key.end(), ..self };
                     PartKey::Key(key)
                 }
                 _ => PartKey::Name(name),
             };
-            children.push((key, child));
             next = child.end();
-        }
-        children
+            Some((key, child))
+        })
     }
 
     /// The value as JSON.
@@ -195,7 +196,7 @@ impl<'a> Part<'a> {
             CellKind::Bytes if self.snapshot.items_max.is_none() => self.bytes().into(),
             CellKind::Bytes => describe_bytes(self.bytes()).into(),
             CellKind::List if self.is_whole_list() => {
-                self.children().into_iter().map(|(_, item)| item.to_json()).collect()
+                self.children().map(|(_, item)| item.to_json()).collect()
             }
             CellKind::List | CellKind::Map | CellKind::Fields => self.to_object(),
             CellKind::Duration => self.duration().map_or_else(|| self.to_object(), Value::from),
@@ -204,7 +205,7 @@ impl<'a> Part<'a> {
     }
 
     fn to_object(self) -> Value {
-        self.children().into_iter().map(|(key, part)| (key.text(), part.to_json())).collect()
+        self.children().map(|(key, part)| (key.text(), part.to_json())).collect()
     }
 
     /// The number in a field of this kind. `None` if the struct only has the name of a known type.

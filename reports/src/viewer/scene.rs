@@ -153,11 +153,8 @@ impl<'a> Scene<'a> {
             (false, true) => "past",
             (false, false) => "faint",
         };
-        let colour = self
-            .coloured
-            .iter()
-            .position(|known| *known == family(self.graph, message))
-            .unwrap_or(COLOURS);
+        let family = family(self.graph, message);
+        let colour = self.coloured.iter().position(|known| *known == family).unwrap_or(COLOURS);
         let reply = if is_reply(message) { " reply" } else { "" };
         let late = if quality == "late" { " late" } else { "" };
         let mut labels = Vec::new();
@@ -271,12 +268,12 @@ fn tip(message: &Message) -> (&'static str, &'static str) {
 
 /// The common name of a request and its reply, without the suffix `-request` or `-reply`.
 pub(super) fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str {
-    let stem = message.short_kind().trim_end_matches("-reply");
-    let request = message.reply_to.map(|index| graph.messages[index].short_kind());
-    request
-        .filter(|kind| is_reply(message) && kind.starts_with(stem))
-        .unwrap_or(stem)
-        .trim_end_matches("-request")
+    let mut name = message.short_kind();
+    if let Some(stem) = name.strip_suffix("-reply") {
+        let request = message.reply_to.map(|index| graph.messages[index].short_kind());
+        name = request.filter(|kind| kind.starts_with(stem)).unwrap_or(stem);
+    }
+    name.strip_suffix("-request").unwrap_or(name)
 }
 
 fn is_reply(message: &Message) -> bool {

@@ -1,6 +1,7 @@
 //! Helpers that know nothing about runs.
 
 pub mod canonical;
+pub mod columns;
 pub mod histogram;
 pub mod quantile;
 pub mod sample;

@@ -55,6 +55,15 @@ function scenarioOptions(file) {
 const Setting = ({ name, about, children }) =>
   html`<label class="setting"><b>${name}</b>${children}<small>${prose(about)}</small></label>`;
 
+// The planted bugs, grouped by the property that they violate.
+function BugChoices({ bugs }) {
+  const choice = ({ name, about }) => html`<option value=${name} title=${about}>${name}</option>`;
+  return [...new Set(bugs.map((bug) => bug.property))].map((property) => html`
+    <optgroup label="violates ${property}">
+      ${bugs.filter((bug) => bug.property === property).map(choice)}
+    </optgroup>`);
+}
+
 // The dialog stays open until the engine accepts the changes, so that a mistake can be corrected.
 export function OptionsDialog({ session, onClose }) {
   const { bugs, bug, options, seed, file, clicks } = session.answer;
@@ -76,7 +85,7 @@ export function OptionsDialog({ session, onClose }) {
             <select name="bug" value=${planted ?? ""}
               onChange=${({ target }) => set("params.bug", target.value || null)}>
               <option value="">none</option>
-              ${bugs.map(({ name }) => html`<option value=${name}>${name}</option>`)}
+              <${BugChoices} bugs=${bugs} />
             </select>
           <//>`}
         <${Setting} name="seed" about="Decides all random choices, such as latencies and timeouts.">

@@ -1,6 +1,7 @@
 // The viewer with the controls that edit its run.
 
 import { SubjectActions } from "./actions.js";
+import { ChallengeBanner } from "./challenge.js";
 import { useClock } from "./clock.js";
 import { bootMoment, seconds, violationMoment } from "./data.js";
 import { prose } from "./options.js";
@@ -106,5 +107,8 @@ export function Player({ session, isCovered }) {
     ${clock.isIdle && html`<p id="idle" class="card" role="status">${IDLE}</p>`}
     ${isUntouched && html`<${Welcome} about=${answer.about} />`}
     <${ClickList} clicks=${answer.clicks} clock=${clock} />`;
-  return html`<${Viewer} ...${{ run, clock, toolbar, cards, actionsFor }} />`;
+  const { challenge } = answer;
+  return html`
+    ${challenge && html`<${ChallengeBanner} ...${{ challenge, run, clock }} />`}
+    <${Viewer} ...${{ run, clock, toolbar, cards, actionsFor }} />`;
 }

@@ -1,6 +1,6 @@
 // Starts the playground: the header, its dialogs, and the player.
 
-import { ChallengeBanner, ChallengeList } from "./challenge.js";
+import { ChallengeList } from "./challenge.js";
 import { Chooser } from "./chooser.js";
 import { ask } from "./engine.js";
 import { OptionsDialog } from "./options.js";
@@ -99,7 +99,6 @@ function Playground({ session }) {
   return html`
     <${Header} session=${session} catalog=${catalog} show=${show} />
     ${session.notice && !dialog && html`<${Notice} session=${session} />`}
-    ${answer?.challenge && html`<${ChallengeBanner} challenge=${answer.challenge} />`}
     ${answer
       ? html`<${Player} key=${session.starts} session=${session} isCovered=${Boolean(dialog)} />`
       : html`<${Placeholder} session=${session} />`}

@@ -79,6 +79,8 @@ pub struct ChallengeResult {
     pub state: ChallengeState,
     /// The lesson, or the reason why the run does not count.
     pub message: String,
+    /// The time at which the run reaches the goal, with or without the rules.
+    goal_ns: Option<u64>,
 }
 
 /// See [`ChallengeResult`].
@@ -118,9 +120,10 @@ impl Challenge {
 
     pub(crate) fn judge(&'static self, played: &PlayedRun) -> ChallengeResult {
         let output = &played.explained.output;
+        let reached_at = self.goal.reached_at(output);
         let (state, message) = if let Some(rule) = self.broken_rule(played) {
             (ChallengeState::Void, rule)
-        } else if let Some(time) = self.goal.reached_at(output) {
+        } else if let Some(time) = reached_at {
             let message = format!("The run reaches the goal at {}.", time.approximate());
             (ChallengeState::Solved, format!("{message} {}", self.lesson))
         } else if let (Some(_), Some(property)) = (&output.violation, &output.record.property) {
@@ -129,7 +132,7 @@ impl Challenge {
         } else {
             (ChallengeState::Open, String::new())
         };
-        ChallengeResult { challenge: self, state, message }
+        ChallengeResult { challenge: self, state, message, goal_ns: reached_at.map(|time| time.0) }
     }
 
     fn broken_rule(&self, played: &PlayedRun) -> Option<String> {

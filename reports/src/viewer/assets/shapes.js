@@ -6,6 +6,7 @@ import { html, useMemo, useState } from "./preact.js";
 // More hosts than this get one small box each, in place of a line.
 const LINES_MAX = 12;
 const SYMBOLS = { pending: "◌", done: "✓", failed: "✕" };
+const MEANINGS = { pending: "may still change", done: "final", failed: "failed" };
 const STATE_TONES = { pending: 4, done: 2, failed: 3 };
 
 const inNaturalOrder = new Intl.Collator("en", { numeric: true }).compare;
@@ -310,7 +311,8 @@ function Legend({ groups }) {
   const rows = owners.filter(({ kind }) => kind === "row");
   const occurs = (state) =>
     rows.some(({ tiles }) => [...tiles.values()].some((tile) => tile.state === state));
-  const sample = (state) => html`<span class="shape-tile shape-${state}">${state}</span>`;
+  const sample = (state) =>
+    html`<span class="shape-tile shape-${state}">${MEANINGS[state]}</span>`;
   return html`<p class="shape-hint shape-legend">
     ${Object.keys(SYMBOLS).filter(occurs).map(sample)}
     ${owners.some(({ isDown }) => isDown) && "A host that is down shows its last state."}

@@ -1,7 +1,5 @@
 //! The differences between two states of a node.
 
-use std::collections::VecDeque;
-
 use seedbed_interface::{Part, PartKey};
 use serde_json::Value;
 
@@ -32,17 +30,19 @@ pub(crate) fn diff(old: Option<Part<'_>>, new: Option<Part<'_>>) -> Vec<Change> 
 
 /// Appends the changes at and below `path`, where `old` and `new` differ.
 fn descend(path: &mut String, old: Option<Part<'_>>, new: Option<Part<'_>>, out: &mut Vec<Change>) {
-    let (old_fields, new_fields) = (fields_of(old), fields_of(new));
-    let before = old.filter(|_| old_fields.is_empty()).map(Part::to_json);
-    let after = new.filter(|_| new_fields.is_empty()).map(Part::to_json);
+    let (old_fields, new_fields) = (old.filter(has_fields), new.filter(has_fields));
+    let before = old.filter(|_| old_fields.is_none()).map(Part::to_json);
+    let after = new.filter(|_| new_fields.is_none()).map(Part::to_json);
     // Compare the whole values, because long ones may differ only in the part that is cut.
     if before != after {
         let (before, after) = (before.map(text_of), after.map(text_of));
-        out.push(Change {
-            path: path.clone(),
-            before: before.as_ref().map(|text| shorten(text, after.as_deref())),
-            after: after.as_ref().map(|text| shorten(text, before.as_deref())),
-        });
+        let short_before = shorten(before.as_deref(), after.as_deref());
+        let short_after = shorten(after.as_deref(), before.as_deref());
+        let (before, after) = (short_before.or(before), short_after.or(after));
+        out.push(Change { path: path.clone(), before, after });
+    }
+    if old_fields.is_none() && new_fields.is_none() {
+        return;
     }
     let changed = changed_fields(old_fields, new_fields).into_iter();
     let mut named: Vec<_> = changed.map(|field| (field.key.text(), field)).collect();
@@ -65,31 +65,37 @@ fn descend(path: &mut String, old: Option<Part<'_>>, new: Option<Part<'_>>, out:
     }
 }
 
-type FieldValues<'a> = Vec<(PartKey<'a>, Part<'a>)>;
-
-/// The fields of a value. It has none if it is shown as a whole, like the list `[n1 n3]`.
-fn fields_of(value: Option<Part<'_>>) -> FieldValues<'_> {
-    let Some(value) = value.filter(|value| !value.is_scalar()) else { return Vec::new() };
-    let mut fields = value.children();
-    if value.is_whole_list() && fields.iter().all(|(_, item)| item.is_scalar()) {
-        fields.clear();
-    }
-    fields
+/// Whether a value is shown field by field, and not as a whole like the list `[n1 n3]`.
+fn has_fields(value: &Part<'_>) -> bool {
+    let is_shown_apart = |part: Part<'_>| !value.is_whole_list() || !part.is_scalar();
+    !value.is_scalar() && value.children().any(|(_, part)| is_shown_apart(part))
 }
 
 /// Pairs the old and the new fields by their keys, and keeps the pairs that differ.
-fn changed_fields<'a>(old: FieldValues<'a>, new: FieldValues<'a>) -> Vec<ChangedField<'a>> {
-    let mut unpaired = VecDeque::from(old);
+fn changed_fields<'a>(old: Option<Part<'a>>, new: Option<Part<'a>>) -> Vec<ChangedField<'a>> {
+    let mut unread = old.into_iter().flat_map(Part::children);
+    // Keys keep their order, so a search almost always ends at the next old field, and skips none.
+    let mut skipped: Vec<(PartKey<'a>, Part<'a>)> = Vec::new();
+    let mut take_old = |key| {
+        if let Some(position) = skipped.iter().position(|(old_key, _)| *old_key == key) {
+            return Some(skipped.remove(position).1);
+        }
+        for (old_key, old) in &mut unread {
+            if old_key == key {
+                return Some(old);
+            }
+            skipped.push((old_key, old));
+        }
+        None
+    };
     let mut changed = Vec::new();
-    for (key, new) in new {
-        // Keys keep their order, so the search almost always ends at the first one.
-        let position = unpaired.iter().position(|(old_key, _)| *old_key == key);
-        let old = position.and_then(|position| unpaired.remove(position)).map(|(_, old)| old);
+    for (key, new) in new.into_iter().flat_map(Part::children) {
+        let old = take_old(key);
         if old != Some(new) {
             changed.push(ChangedField { key, old, new: Some(new) });
         }
     }
-    for (key, old) in unpaired {
+    for (key, old) in skipped.into_iter().chain(unread) {
         changed.push(ChangedField { key, old: Some(old), new: None });
     }
     changed
@@ -107,11 +113,13 @@ fn text_of(value: Value) -> String {
 }
 
 /// Shortens a long value. If the field has or had another value, keeps the part that differs.
-fn shorten(text: &str, other: Option<&str>) -> String {
-    match other {
+/// Returns `None` if the value is short enough.
+fn shorten(text: Option<&str>, other: Option<&str>) -> Option<String> {
+    let text = text.filter(|text| text.len() > VALUE_MAX)?;
+    Some(match other {
         Some(other) => abridge_difference(text, other, VALUE_MAX),
         None => abridge(text, VALUE_MAX),
-    }
+    })
 }
 
 #[cfg(test)]

@@ -27,6 +27,11 @@ fn each_challenge_is_solved_with_the_mouse() {
             player.settle();
             perform(&mut player, &click["do"]);
         }
+        if player.count("#goal") > 0 {
+            assert_shows(&mut player, "#challenge [role=status]", "Goal ahead");
+            player.click("#goal");
+            player.settle();
+        }
         assert_shows(&mut player, "#challenge [role=status]", "✓ Solved");
         assert!(player.count(".shape .shape-tile") > 0);
     }
