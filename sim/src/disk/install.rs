@@ -11,7 +11,7 @@ use super::inode::InodeId;
 use super::names::EntryName;
 use super::store::Store;
 use super::tree::Tree;
-use crate::codec;
+use crate::util::codec;
 
 /// A file or directory that is durable at once. No fault applies to its creation.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
