@@ -34,6 +34,10 @@ pub struct Container {
     pub working_dir: Option<String>,
     /// A command that prepares the disk, unless it is empty. It runs once for all seeds.
     pub setup: Vec<String>,
+    /// A higher soft limit of open files.
+    pub open_files: Option<u64>,
+    /// Whether it has no limit of locked memory.
+    pub has_unlimited_memlock: bool,
 }
 
 /// The origin of the files of a [`Container`].

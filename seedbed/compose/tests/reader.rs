@@ -95,6 +95,16 @@ services:
 }
 
 #[test]
+fn ulimits_raise_the_soft_limits() {
+    let compose = "
+services:
+  a: {command: a, ulimits: {nofile: {soft: 20000, hard: 40000}, memlock: -1}}";
+    let service = service_of(&[("compose.yaml", compose)]);
+    assert_eq!(service["nofile"], 20_000);
+    assert_eq!(service["unlimited_memlock"], true);
+}
+
+#[test]
 fn profiles_and_replicas_decide_the_hosts() {
     let compose = "
 name: p

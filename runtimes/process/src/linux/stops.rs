@@ -91,6 +91,7 @@ impl Supervisor {
                     creator,
                     is_dumpable,
                     command,
+                    limits: self.processes[&parent_process].limits.clone(),
                     ..TracedProcess::new(handle)
                 },
             );

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
 
 use nix::libc;
+use nix::sys::resource::Resource;
 use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, StallPoint, Stalls, ThreadStall};
 use seedbed_sim::Rng;
 use seedbed_sim::digest::Digest;
@@ -46,6 +47,8 @@ pub(super) struct TracedProcess {
     pub(super) orphan_signal: i32,
     /// The value of `PR_GET_DUMPABLE`.
     pub(super) is_dumpable: bool,
+    /// The soft and hard limits that it or an ancestor has set.
+    pub(super) limits: BTreeMap<Resource, [u64; 2]>,
     /// The signals that other processes have sent to it, one bit each.
     pub(super) foreign_signals: u64,
     /// Its name when it last received a signal. The name of a dead process may be gone.
@@ -61,6 +64,7 @@ impl TracedProcess {
             creator: None,
             orphan_signal: 0,
             is_dumpable: true,
+            limits: BTreeMap::new(),
             foreign_signals: 0,
             name: String::new(),
         }

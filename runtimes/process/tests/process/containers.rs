@@ -292,3 +292,32 @@ fn foreign_files_and_replaced_programs_need_consent() {
     container.root = Root::Folder("/usr".into());
     assert_eq!(container.paths_needing_consent(), ["/usr", "./src/../.."]);
 }
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn a_container_can_raise_its_limits() {
+    let limits =
+        Container { open_files: Some(9_000), has_unlimited_memlock: true, ..on_host(vec![]) };
+    let script = "say $(ulimit -n); ulimit -n 65536; ulimit -c unlimited; ulimit -l unlimited
+        say $(sh -c 'ulimit -n'); ulimit -n 65537 || say denied";
+    assert_eq!(service(&limits, script).run(1).lines(), ["9000", "65536", "denied"]);
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn a_run_that_needs_the_raised_limit_is_unknown() {
+    for script in ["exec 5000<&0", "for _ in {1..5000}; do exec {copy}<&0; done"] {
+        let cluster = service(&on_host(vec![]), &format!("ulimit -n 65536; bash -c '{script}'"));
+        assert!(obstacle_of(&cluster).contains("descriptors in one process"));
+    }
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn proc_lists_the_mounts() {
+    let memory = read_only(writable("/data/memory", MountSource::Tmpfs));
+    let script = "say $(grep /data /proc/mounts); say $(df --output=fstype,target /data/memory)";
+    let run = service(&on_host(vec![volume("/data"), memory]), script).run(1);
+    let mounts = "/dev/root /data ext4 rw 0 0 tmpfs /data/memory tmpfs ro 0 0";
+    assert_eq!(run.lines(), [mounts, "Type Mounted on tmpfs /data/memory"]);
+}

@@ -144,6 +144,8 @@ impl ServiceParams {
             mounts,
             working_dir: self.working_dir.clone(),
             setup: self.setup.clone(),
+            open_files: self.nofile,
+            has_unlimited_memlock: self.unlimited_memlock,
         }
     }
 

@@ -28,6 +28,8 @@ use crate::packet::Packet;
 
 /// A late service reports its own delay. If it has not done so after this time, its host is gone.
 const REPORT_GRACE: Duration = Duration::from_secs(10);
+/// Linux stores unsynced writes after about this time (`vm.dirty_expire_centisecs`).
+const WRITEBACK_PERIOD: Duration = Duration::from_secs(30);
 const JOB_HELP: &str = "if it is meant to end, mark it with `job` or `driver`";
 
 pub(super) type ServiceContext<'a> = Context<'a, ServiceHost>;
@@ -49,6 +51,9 @@ pub(crate) struct ServiceHost {
     /// The time for which [`ServiceTimer::Deadline`] is set.
     #[serde(skip)]
     deadline: Option<Duration>,
+    /// The sync of the writeback that is in flight.
+    #[serde(skip)]
+    writeback: Option<SyncToken>,
     #[serde(skip)]
     sockets: Sockets,
     #[serde(skip)]
@@ -259,6 +264,15 @@ impl ServiceHost {
         ctx.violate(RECOVERS, message);
     }
 
+    /// Keeps a power failure from losing writes that Linux would have stored long before.
+    fn write_back(&mut self, ctx: &mut ServiceContext<'_>, orchestrator: &mut Orchestrator) {
+        let now = ctx.simulated_time();
+        if now >= orchestrator.services[&self.name].written_back_at + WRITEBACK_PERIOD {
+            orchestrator.update(&self.name).written_back_at = now;
+            self.writeback = Some(ctx.start_sync());
+        }
+    }
+
     fn set_deadline(&mut self, ctx: &mut ServiceContext<'_>, orchestrator: &Orchestrator) {
         let (now, state) = (ctx.simulated_time(), &orchestrator.services[&self.name]);
         let container = self.container.as_ref();
@@ -268,6 +282,7 @@ impl ServiceHost {
             phase_end,
             phase_end.map(|end| end + REPORT_GRACE),
             orchestrator.tests.next_attempt,
+            Some(state.written_back_at + WRITEBACK_PERIOD),
             if let Stage::Restarting { at } = state.stage { Some(at) } else { None },
             container.and_then(|container| container.health.as_ref()?.next_action()),
             starting.and_then(|new| new.up_at(state, self.sockets.accepts_remote_connections())),
@@ -298,6 +313,7 @@ impl ServiceHost {
             self.start(ctx, orchestrator.update(&self.name));
         }
         self.supervise(ctx, orchestrator);
+        self.write_back(ctx, orchestrator);
         orchestrator.advance(now, ctx.has_healed());
         self.check_deadline(ctx, orchestrator);
         self.set_deadline(ctx, orchestrator);
@@ -361,6 +377,7 @@ impl Node for ServiceHost {
             spec,
             container: None,
             deadline: None,
+            writeback: None,
             sockets: Sockets::new(ctx),
             decoders: Decoders::default(),
         };
@@ -397,6 +414,9 @@ impl Node for ServiceHost {
     }
 
     fn on_synced(&mut self, ctx: &mut ServiceContext<'_>, token: SyncToken, result: DiskResult) {
+        if self.writeback.take_if(|own| *own == token).is_some() && result.is_ok() {
+            return;
+        }
         if let Some(container) = &mut self.container {
             container.on_synced(token, result, ctx.simulated_time());
         }

@@ -61,6 +61,11 @@ options! {
         pub(crate) working_dir: Option<String> = None,
         /// `USER` or `USER:GROUP`, by name or number. The default is that of the image, or root.
         pub(crate) user: Option<String> = None,
+        /// Raises the soft limit of open files that its programs read.
+        #[range("0..1048576", usual = "4096..1048576")]
+        pub(crate) nofile: Option<u64> = None,
+        /// Whether its programs have no limit of locked memory, instead of 8 MiB.
+        pub(crate) unlimited_memlock: bool = false,
         /// A command that prepares the disk, such as `initdb`. It runs once for all seeds.
         pub(crate) setup: Vec<String> = Vec::new(),
         /// A command that exits with 0 if the service works.

@@ -45,6 +45,8 @@ pub(super) struct ServiceState {
     pub(super) restarts: u32,
     restart_delay: Duration,
     pub(super) last_exit: Option<Exit>,
+    /// The start of the latest writeback. A process crash must not postpone the next one.
+    pub(super) written_back_at: Duration,
 }
 
 /// The end of a service's program.

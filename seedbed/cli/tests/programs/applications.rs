@@ -250,3 +250,18 @@ fn health_checks_and_test_commands_need_consent() {
     let output = run_calmly(json!({ "web": service(IDLE, fields) }));
     assert_says(&output, 2, &["--allow-run true", "--allow-run /a/first_x"]);
 }
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
+fn a_power_failure_loses_only_recent_writes() {
+    let script = first_then(&format!("echo >new; {IDLE}"), &format!("[ -s new ] && {IDLE}"));
+    let crash_at = |at: &str| {
+        let crash = json!({ "at": at, "select": "web", "for": "100ms", "lose": "strict" });
+        let services = json!({ "web": service(&script, json!({})) });
+        let mut scenario = scenario(services, json!([{ "crash": crash }]));
+        scenario["end"]["heal_at"] = json!("40s");
+        execute(&ready_folder(), &scenario, "run")
+    };
+    assert_says(&crash_at("20s"), 100, &["keeps-running"]);
+    assert_says(&crash_at("35s"), 0, &["PASS"]);
+}

@@ -174,7 +174,13 @@ fn treat_ulimits(limits: &Node) -> Treatment {
     let is_low =
         |limit: &Node| limit.get("soft").unwrap_or(limit).count().is_ok_and(|soft| soft < HIGH);
     let has_low = limits.entries().any(|(name, limit)| name != "core" && is_low(limit));
-    if has_low { KERNEL } else { Noted("the file only raises limits") }
+    if has_low {
+        KERNEL
+    } else if limits.entries().all(|(name, _)| matches!(name, "nofile" | "memlock")) {
+        Accepted
+    } else {
+        Noted("seedbed raises only `nofile` and `memlock`")
+    }
 }
 
 /// Collects all errors and notes, so that the user sees them at once.

@@ -12,6 +12,10 @@ use super::mounts::Mount;
 use super::roots::Root;
 use crate::read::{Content, Environment, Node, Result, read_source};
 
+/// `fs.nr_open`
+const OPEN_FILES_MAX: u64 = 1 << 20;
+const DEFAULT_MEMLOCK_BYTES: u64 = 8 << 20;
+
 /// An entry of `params.services` in the scenario.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Service {
@@ -26,6 +30,9 @@ pub(crate) struct Service {
     working_dir: Option<String>,
     user: Option<String>,
     hostname: Option<String>,
+    nofile: Option<u64>,
+    #[serde(rename = "unlimited_memlock", skip_serializing_if = "Not::not")]
+    has_unlimited_memlock: bool,
     #[serde(flatten)]
     restart: RestartPolicy,
     #[serde(rename = "read_only", skip_serializing_if = "Not::not")]
@@ -86,6 +93,7 @@ impl Service {
             node.read("entrypoint", Node::reject_operators)?;
             node.read("command", Node::reject_operators)?;
         }
+        let limit = |key| node.read(key, read_soft_limit);
         Ok(Service {
             command: read_command(node, &root)?,
             environment: read_environment(node, image)?,
@@ -97,6 +105,8 @@ impl Service {
             working_dir: text("working_dir")?.or(image.working_dir.clone()),
             user: text("user")?.or(image.user.clone()),
             hostname: text("hostname")?,
+            nofile: limit("ulimits.nofile")?.map(|files| files.min(OPEN_FILES_MAX)),
+            has_unlimited_memlock: limit("ulimits.memlock")? > Some(DEFAULT_MEMLOCK_BYTES),
             restart: read_restart(node)?,
             is_read_only: node.is_true("read_only")?,
             is_driver,
@@ -104,6 +114,13 @@ impl Service {
             root: root.name,
         })
     }
+}
+
+/// As in Linux, -1 is the highest value, and means no limit.
+fn read_soft_limit(limit: &Node) -> Result<u64> {
+    let soft = limit.get("soft").unwrap_or(limit);
+    let number = soft.text()?.parse().map(i64::cast_unsigned);
+    number.map_err(|_| soft.error("expected a whole number, or -1 for no limit"))
 }
 
 fn read_command(service: &Node, root: &Root) -> Result<Vec<String>> {

@@ -54,6 +54,12 @@ impl FileTable {
         *self.inodes.entry([device, inode]).or_insert(unused)
     }
 
+    /// The device number that the program sees.
+    pub(super) fn visible_device(&mut self, device: u64) -> u64 {
+        let unused = self.devices.len() as u64 + 1;
+        *self.devices.entry(device).or_insert(unused)
+    }
+
     pub(super) fn add_private(&mut self, device: u64) {
         self.private_devices.insert(device);
     }
@@ -249,8 +255,7 @@ impl Supervisor {
             words[field + 1] = time.nanos.into();
         }
         // MariaDB takes a file on the device of `/dev/shm` for persistent memory, and skips syncs.
-        let unused = self.files.devices.len() as u64 + 1;
-        words[DEVICE] = *self.files.devices.entry(words[DEVICE]).or_insert(unused);
+        words[DEVICE] = self.files.visible_device(words[DEVICE]);
         call.thread.write_words(address, words)?;
         self.show_owner(call, real, address)
     }

@@ -1,10 +1,11 @@
 //! The resource limits of a program. They do not depend on the `ulimit` of the caller's shell.
 //!
 //! A process cannot raise a hard limit. If the caller's is too low, it stands in for the fixed
-//! value, and the program still reads the fixed one.
+//! value, and the program still reads the fixed one. A container may raise some limits above
+//! the fixed value in the same way.
 
 use nix::errno::Errno;
-use nix::libc::RLIM_INFINITY;
+use nix::libc::{self, RLIM_INFINITY};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use syscalls::Sysno;
 
@@ -25,7 +26,7 @@ const LIMITS: [(Resource, u64); 16] = [
     (Resource::RLIMIT_MEMLOCK, 8 << 20),
     (Resource::RLIMIT_MSGQUEUE, 819_200),
     (Resource::RLIMIT_NICE, 0),
-    (Resource::RLIMIT_NOFILE, 4096),
+    (Resource::RLIMIT_NOFILE, OPEN_FILES),
     // A run is unknown before it reaches this limit, which Linux does not apply to root.
     (Resource::RLIMIT_NPROC, 2 * THREADS_MAX as u64),
     (Resource::RLIMIT_RSS, RLIM_INFINITY),
@@ -36,6 +37,41 @@ const LIMITS: [(Resource, u64); 16] = [
 ];
 /// A program may not lower these limits. They depend on real time, or concern the simulated disk.
 const NOT_SIMULATED: [Resource; 2] = [Resource::RLIMIT_CPU, Resource::RLIMIT_FSIZE];
+/// The higher hard limits of a container, as in Docker.
+const CONTAINER_LIMITS: [(Resource, u64); 3] = [
+    (Resource::RLIMIT_CORE, RLIM_INFINITY),
+    (Resource::RLIMIT_NOFILE, OPEN_FILES_MAX),
+    (Resource::RLIMIT_NPROC, RLIM_INFINITY),
+];
+/// The number of descriptors that a process can really have.
+const OPEN_FILES: u64 = 4096;
+/// `fs.nr_open`
+const OPEN_FILES_MAX: u64 = 1 << 20;
+/// The calls that may take the lowest free descriptors.
+const OPENING_CALLS: &[Sysno] = &[
+    Sysno::accept,
+    Sysno::accept4,
+    Sysno::creat,
+    Sysno::dup,
+    Sysno::epoll_create,
+    Sysno::epoll_create1,
+    Sysno::eventfd,
+    Sysno::eventfd2,
+    Sysno::inotify_init,
+    Sysno::inotify_init1,
+    Sysno::memfd_create,
+    Sysno::open,
+    Sysno::openat,
+    Sysno::pidfd_open,
+    Sysno::pipe,
+    Sysno::pipe2,
+    Sysno::recvmsg,
+    Sysno::signalfd,
+    Sysno::signalfd4,
+    Sysno::socket,
+    Sysno::socketpair,
+    Sysno::timerfd_create,
+];
 
 /// The value that the real kernel enforces in place of `fixed`.
 fn enforced(resource: Resource, fixed: u64) -> u64 {
@@ -73,6 +109,45 @@ pub(in crate::linux) fn describe_low_limits() -> String {
 }
 
 impl Supervisor {
+    /// The soft and hard limit that a process reads.
+    fn visible_limit(&self, process: Tracee, resource: Resource, fixed: u64) -> [u64; 2] {
+        if let Some(own) = self.processes.get(&process).and_then(|own| own.limits.get(&resource)) {
+            return *own;
+        }
+        let Some(container) = &self.launch.container else { return [fixed; 2] };
+        let raised = match resource {
+            Resource::RLIMIT_NOFILE => container.open_files.map(|most| most.min(OPEN_FILES_MAX)),
+            Resource::RLIMIT_MEMLOCK if container.has_unlimited_memlock => Some(RLIM_INFINITY),
+            _ => None,
+        };
+        let soft = raised.map_or(fixed, |raised| raised.max(fixed));
+        let hard = CONTAINER_LIMITS.into_iter().find(|(known, _)| *known == resource);
+        [soft, hard.map_or(soft, |(_, hard)| hard)]
+    }
+
+    /// Ends the run if the real limit of descriptors may fail a call that the visible one allows.
+    pub(super) fn check_open_files(&mut self, call: &Call) -> nix::Result<()> {
+        let [_, second, third, ..] = call.arguments.map(|word| u64::from(word as u32));
+        let lowest = match call.name {
+            Sysno::dup2 | Sysno::dup3 => second,
+            Sysno::fcntl if matches!(second as i32, libc::F_DUPFD | libc::F_DUPFD_CLOEXEC) => third,
+            name if OPENING_CALLS.contains(&name) => 0,
+            _ => return Ok(()),
+        };
+        let [soft, _] = self.visible_limit(call.process, Resource::RLIMIT_NOFILE, OPEN_FILES);
+        if soft <= OPEN_FILES || lowest >= soft {
+            return Ok(());
+        }
+        let most = enforced(Resource::RLIMIT_NOFILE, OPEN_FILES);
+        let handle = &self.processes[&call.process].handle;
+        let is_free = |number: &u64| kernel::borrow_descriptor(handle, *number as i32).is_err();
+        // A pipe needs two numbers. The last ones are nearly always free.
+        if (lowest..most).rev().filter(is_free).nth(1).is_none() {
+            self.refuse(&format!("more than {most} descriptors in one process"))?;
+        }
+        Ok(())
+    }
+
     pub(super) fn limit_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, fourth, ..] = call.arguments;
         Some(match call.name {
@@ -101,22 +176,31 @@ impl Supervisor {
         let limit = LIMITS.into_iter().find(|(resource, _)| *resource as u32 == number as u32);
         let (resource, fixed) = limit.ok_or(Errno::EINVAL)?;
         let most = enforced(resource, fixed);
+        let process = self.threads.get(&process).map_or(process, |thread| thread.process);
+        let previous = self.visible_limit(process, resource, fixed);
         let mut wanted = None;
         if new != 0 {
             let [soft, hard] = call.thread.read_words(new)?;
             if soft > hard {
                 return Err(Errno::EINVAL);
             }
-            if hard > fixed {
+            if resource == Resource::RLIMIT_STACK && soft > fixed && self.launch.container.is_some()
+            {
+                return self.refuse("a stack limit above 8 MiB");
+            }
+            if hard > previous[1] {
                 return Err(Errno::EPERM);
             }
             if soft < fixed && NOT_SIMULATED.contains(&resource) {
                 return self.refuse(&format!("setrlimit with {resource:?}"));
             }
-            wanted = Some([soft.min(most), hard.min(most)]);
+            wanted = Some([soft, hard]);
         }
-        let previous = kernel::exchange_limit(process.0, resource, wanted)?;
-        let shown = previous.map(|value| if value == most { fixed } else { value });
-        call.thread.write_words(old, shown).and(SUCCESS)
+        let real = wanted.map(|limit| limit.map(|value| value.min(most)));
+        kernel::exchange_limit(process.0, resource, real)?;
+        if let (Some(limit), Some(process)) = (wanted, self.processes.get_mut(&process)) {
+            process.limits.insert(resource, limit);
+        }
+        call.thread.write_words(old, previous).and(SUCCESS)
     }
 }

@@ -172,6 +172,7 @@ impl Supervisor {
         if seedbed_linux::files::has_negative_offset(call.number(), call.arguments) {
             return Err(Errno::EINVAL);
         }
+        self.check_open_files(call)?;
         self.provide_paths(call)?;
         self.check_permissions(call)?;
         let subjects = [

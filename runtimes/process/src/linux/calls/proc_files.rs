@@ -91,7 +91,7 @@ impl Supervisor {
         Ok(Outcome::Executed(result))
     }
 
-    fn proc_entry(&self, name: &str) -> ProcEntry {
+    fn proc_entry(&mut self, name: &str) -> ProcEntry {
         let text = match split_owner(name) {
             // Process 1 is the supervisor.
             Some((owner, _)) if owner.0.as_raw() == 1 => None,
@@ -99,6 +99,8 @@ impl Supervisor {
                 return ProcEntry::Real;
             }
             Some((_, rest)) if REPEATABLE_IN_NET.contains(&rest) => return ProcEntry::Real,
+            Some((_, "mounts")) if self.launch.container.is_some() => Some(self.list_mounts()),
+            Some((_, "mountinfo")) if self.launch.container.is_some() => Some(self.mount_info()),
             Some((owner, "maps")) => list_mappings(owner),
             Some((owner, rest)) => self.facts_of(owner).and_then(|facts| facts.file(rest)),
             None if name.is_empty() => return ProcEntry::Real,

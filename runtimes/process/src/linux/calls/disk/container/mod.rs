@@ -15,6 +15,7 @@
 //! its writes would not reach the simulated disk.
 
 mod imports;
+mod mount_table;
 mod mounts;
 mod paths;
 mod programs;
