@@ -15,6 +15,7 @@ services:
     x-seedbed:
       root: docker-archive:./postgres.tar
       # The script creates the cluster. The server then only prints its version.
+      # With the official image, use [docker-ensure-initdb.sh] instead.
       setup: !override [docker-entrypoint.sh, postgres, --version]
   migrate: *client
   web: *client

@@ -5,6 +5,7 @@ shopt -s nullglob
 
 create_cluster() {
     local user=${POSTGRES_USER:-postgres} script
+    local database=${POSTGRES_DB:-$user}
     : "${POSTGRES_PASSWORD:?must be set}"
     initdb --username "$user" --pwfile <(echo "$POSTGRES_PASSWORD") ${POSTGRES_INITDB_ARGS:-}
     echo "host all all all scram-sha-256" >>"$PGDATA/pg_hba.conf"
@@ -12,8 +13,12 @@ create_cluster() {
 
     # The temporary server has only a Unix socket, so that no other service reaches it.
     pg_ctl --options "-c listen_addresses=''" --wait start
+    if [ "$database" != postgres ]; then
+        psql --username "$user" --dbname postgres --set ON_ERROR_STOP=1 --set name="$database" \
+            <<<'CREATE DATABASE :"name"'
+    fi
     for script in /docker-entrypoint-initdb.d/*.sql; do
-        psql --username "$user" --dbname postgres --set ON_ERROR_STOP=1 --file "$script"
+        psql --username "$user" --dbname "$database" --set ON_ERROR_STOP=1 --file "$script"
     done
     pg_ctl --mode fast --wait stop
     # A power failure would otherwise lose the two new lines.

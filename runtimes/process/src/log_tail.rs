@@ -1,6 +1,7 @@
 //! The last lines of a program's output, for messages.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use seedbed_linux::exits::ExitReason;
 
@@ -8,6 +9,8 @@ use seedbed_linux::exits::ExitReason;
 const LOG_LINES_KEPT: usize = 12;
 /// A message shows at most this many characters of one line.
 const QUOTE_CHARS_MAX: usize = 300;
+/// A pause of this length ends a burst of lines, such as a stack trace.
+const BURST_GAP: Duration = Duration::from_millis(50);
 /// A log line with one of these words probably reports an error.
 const ERROR_WORDS: [&str; 7] =
     ["error", "exception", "panic", "fatal", "assert", "corrupt", "fail"];
@@ -16,12 +19,20 @@ const ERROR_WORDS: [&str; 7] =
 #[derive(Debug, Default)]
 pub struct LogTail {
     lines: VecDeque<String>,
+    /// The number of lines in the latest burst.
+    burst_len: usize,
+    last_line_at: Duration,
 }
 
 impl LogTail {
     /// Adds lines, and drops the oldest ones.
-    pub fn extend(&mut self, lines: &[String]) {
+    pub fn extend(&mut self, lines: &[String], now: Duration) {
         for line in lines {
+            if now >= self.last_line_at + BURST_GAP {
+                self.burst_len = 0;
+            }
+            self.burst_len += 1;
+            self.last_line_at = now;
             if self.lines.len() == LOG_LINES_KEPT {
                 self.lines.pop_front();
             }
@@ -32,10 +43,16 @@ impl LogTail {
     /// Describes the end of the program in one line, with the log line that most likely explains
     /// it. Failures are grouped by their first line, so each error gets its own group.
     pub fn describe_exit(&self, exit: &ExitReason) -> String {
-        match last_error(&self.lines) {
-            Some(error) => format!("{exit}: {}", quote_line(&error)),
-            None => exit.to_string(),
-        }
+        with_cause(exit, last_error(&self.lines))
+    }
+
+    /// Like [`LogTail::describe_exit`], for a test. A test survives many errors and prints its
+    /// result last, so only the last burst of lines counts.
+    pub fn describe_test_exit(&self, exit: &ExitReason) -> String {
+        let burst = self.lines.range(self.lines.len().saturating_sub(self.burst_len)..);
+        let mut burst: VecDeque<String> =
+            burst.filter(|line| !line.trim().is_empty()).cloned().collect();
+        with_cause(exit, last_error(&burst).or_else(|| burst.pop_back()))
     }
 
     /// The lines as further lines of a message, under a subject such as `its log`. Empty if there
@@ -46,6 +63,13 @@ impl LogTail {
         }
         let lines = Vec::from_iter(self.lines.iter().map(|line| quote_line(line)));
         format!("\n{subject} ends with:\n  {}", lines.join("\n  "))
+    }
+}
+
+fn with_cause(exit: &ExitReason, cause: Option<String>) -> String {
+    match cause {
+        Some(line) => format!("{exit}: {}", quote_line(line.trim())),
+        None => exit.to_string(),
     }
 }
 

@@ -265,7 +265,7 @@ impl Process {
         for line in &log {
             ctx.log(LogLevel::Info, || line.clone());
         }
-        self.log_tail.extend(&log);
+        self.log_tail.extend(&log, now);
         if self.has_disk && output.awaits_input {
             ctx.set_recovering(false);
         }
@@ -316,6 +316,11 @@ impl Process {
             let message = format!("the child process `{name}` on {} {exit}{log}", ctx.me());
             ctx.violate(NO_CHILD_CRASHES, message);
         }
+    }
+
+    /// The latest lines of the program's log.
+    pub fn log_tail(&self) -> &LogTail {
+        &self.log_tail
     }
 
     /// Describes the end of the program in one line; see [`LogTail::describe_exit`].

@@ -78,6 +78,8 @@ pub enum SweepEnd {
     TimeUp,
     /// The limit of `--fail-fast` was reached.
     FailFast,
+    /// A run ended with one of [`SweepOptions::fatal_properties`].
+    FatalRun,
     /// The user pressed Ctrl-C.
     Interrupted,
 }
@@ -202,6 +204,8 @@ fn ending(plan: &SweepPlan, collected: &SweepState, options: &SweepOptions<'_>) 
         SweepEnd::Interrupted
     } else if options.has_failed_enough(collected.failed) {
         SweepEnd::FailFast
+    } else if collected.has_fatal_run {
+        SweepEnd::FatalRun
     } else {
         SweepEnd::TimeUp
     }

@@ -182,6 +182,7 @@ mod tests {
             jobs: 2,
             time_max: None,
             fail_fast: None,
+            fatal_properties: &[],
             out: Some(folder.path().to_owned()),
             failures: folder.path().join("failures"),
             resume: false,

@@ -16,6 +16,7 @@ fn options<'a>(fake: &'a Fake, folder: &Folder, jobs: usize) -> SweepOptions<'a>
         jobs,
         time_max: None,
         fail_fast: None,
+        fatal_properties: &[],
         out: Some(folder.path().to_owned()),
         failures: folder.path().join("failures"),
         resume: false,

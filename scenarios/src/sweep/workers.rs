@@ -40,6 +40,8 @@ pub struct SweepOptions<'a> {
     pub time_max: Option<Duration>,
     /// No new run starts after this many unexpected failures.
     pub fail_fast: Option<u64>,
+    /// No new run starts after one has ended with one of these properties.
+    pub fatal_properties: &'a [&'a str],
     /// The results folder. If `None`, only failure files are written.
     pub out: Option<PathBuf>,
     /// The folder for failure files.
@@ -115,6 +117,8 @@ pub(super) struct SweepState {
     pub(super) digests: Option<Vec<(Job, RunDigest)>>,
     /// The number of unexpected failures.
     pub(super) failed: u64,
+    /// Whether a new run has ended with one of the fatal properties.
+    pub(super) has_fatal_run: bool,
     pub(super) error: Option<StoreError>,
 }
 
@@ -175,7 +179,9 @@ impl Work<'_> {
     fn is_over(&self) -> bool {
         self.must_stop() || {
             let collected = self.locked();
-            collected.error.is_some() || self.options.has_failed_enough(collected.failed)
+            collected.error.is_some()
+                || collected.has_fatal_run
+                || self.options.has_failed_enough(collected.failed)
         }
     }
 
@@ -235,6 +241,9 @@ impl Work<'_> {
         }
         collected.take(&unit.criteria, job, &row, failure_report);
         collected.broken.extend(broken);
+        if let Some(property) = row.record.property.as_deref() {
+            collected.has_fatal_run |= self.options.fatal_properties.contains(&property);
+        }
         collected.write(job, line);
         self.watch.finished(collected.progress(self.plan));
     }

@@ -5,7 +5,7 @@ use seedbed_scenarios::util::text::{abridge, count_of, seconds};
 
 use crate::text::{indented, wrap};
 
-const FAULTS_MAX: usize = 10;
+const FAULTS_MAX: usize = 50;
 const STEPS_MAX: usize = 10;
 const LOG_LINES_MAX: usize = 12;
 const LINES_PER_HOST: usize = 4;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use clap::Args;
-use seedbed_commands::commands::sweep::SweepArgs;
+use seedbed_commands::commands::sweep::{FrontEndOptions, SweepArgs};
 use seedbed_commands::files::write_file;
 use seedbed_commands::flags::{ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, with_note};
 use seedbed_commands::text::shell_path;
@@ -12,7 +12,7 @@ use seedbed_commands::{CommandError, Console, Exit, Testbed, store};
 use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::format::{Errors, Nanos, read_regular};
 use seedbed_scenarios::load::{Runner, Unit};
-use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunRecord, SeriesOptions, Verdict};
 use seedbed_scenarios::sweep::{SeedRange, Seeds};
 use serde_json::{Value, json};
 
@@ -25,6 +25,8 @@ const SCENARIO_FILE: &str = "scenario.json";
 const MILLISECOND: u64 = 1_000_000;
 /// The time that a driver gets to report its setup, if it has done so in the trial run.
 const SETUP_WAIT: Nanos = Nanos(300_000 * MILLISECOND);
+/// The properties of a run whose services never came up. Other seeds would most likely repeat it.
+const START_FAILURES: &[&str] = &["never-ready", "setup-failed"];
 
 const DRIVER_HELP: &str = "\
 help: to check your data too, add a service that uses the application, and exits with 1 if an
@@ -82,19 +84,20 @@ impl TestArgs {
         let folder = self.claim_folder()?;
 
         let mut many = self.many.clone();
-        let mut repeats_trial = false;
+        let mut finished_run = None;
         let knows_timing = plan.window.is_some() && plan.setup_wait.is_some();
         if application.has_driver() && plan.has_faults && !knows_timing {
             console.print_stderr("running once without faults, to time the driver\n");
             let calm = without_faults(testbed, &unit)?;
-            let trial = testbed.run(&calm, 0, &RunOptions::default()).record;
-            if trial.verdict == Verdict::Pass {
-                fit_to_driver(console, &mut plan, &trial);
+            let series = Some(SeriesOptions::default());
+            let trial = testbed.run(&calm, 0, &RunOptions { series, ..RunOptions::default() });
+            if trial.record.verdict == Verdict::Pass {
+                fit_to_driver(console, &mut plan, &trial.record);
                 unit = self.load(testbed, &application, &plan)?;
             } else {
                 console.print_stderr("note: that run did not pass, so it is the only one\n");
                 unit = calm;
-                repeats_trial = true;
+                finished_run = Some(Box::new(trial));
                 many = ManyRunsFlags::default();
                 many.seeds = Some(SeedRange::Count(1));
                 many.junit = self.many.junit.clone();
@@ -106,9 +109,14 @@ impl TestArgs {
         let output = OutputFlags { out: Some(folder), ..self.output };
         let mut sweep = SweepArgs::of_files(vec![file], many, output, self.verbose);
         sweep.resume = self.resume;
+        sweep.front_end = FrontEndOptions {
+            fatal_properties: START_FAILURES,
+            hides_protocol: true,
+            finished_run,
+        };
         let exit = sweep.execute(testbed, console)?;
-        // A busy machine can make only the first of two equal runs unknown.
-        if repeats_trial && exit == Exit::Success {
+        // With `--set`, the scenario may tolerate the failure of the trial run.
+        if sweep.front_end.finished_run.is_some() && exit == Exit::Success {
             console.conclude("no run had faults, because the first did not pass".to_owned());
             return Ok(Exit::Unproven);
         }

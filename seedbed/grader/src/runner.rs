@@ -116,6 +116,7 @@ impl Grader<'_> {
             jobs: self.many.jobs.get(),
             time_max: self.many.time_limit.get().map(|limit| limit / tests as u32),
             fail_fast: self.many.fail_fast,
+            fatal_properties: &[],
             out: None,
             failures: self.output.failures_folder(),
             resume: false,

@@ -9,7 +9,7 @@ use seedbed_sim::{DiskResult, LogLevel, SyncToken};
 use super::health::HealthMonitor;
 use super::host::{ServiceContext, ServiceTimer, give_up};
 use super::protocol::{DRIVERS_SUCCEED, UNTESTED};
-use super::service::{STABLE_UPTIME, ServiceState};
+use super::service::ServiceState;
 use super::test_commands::{TaskId, TaskState, TestPlan};
 
 /// A program without a health check and a port is up once it has not synced a file for this long.
@@ -64,8 +64,7 @@ impl RunningContainer {
             return;
         }
         // A program in a crash loop may be healthy for a moment.
-        let uptime = if state.restarts > 0 { STABLE_UPTIME } else { Duration::ZERO };
-        let at = earliest.max(self.started_at + uptime);
+        let at = earliest.max(self.started_at + state.required_uptime());
         self.recheck_at = Some(at);
         if let Some(health) = &mut self.health {
             health.recheck(at, &mut self.process);
@@ -142,7 +141,7 @@ impl RunningContainer {
         let Some(RunningTask { id, path, output, .. }) = self.tasks.get_mut(&progress.id) else {
             return;
         };
-        output.extend(&progress.lines);
+        output.extend(&progress.lines, ctx.simulated_time());
         for line in &progress.lines {
             ctx.log(LogLevel::Info, || line.clone());
         }
@@ -161,7 +160,7 @@ impl RunningContainer {
                 } else if self.process.excuses_command(ctx, reason, &details) {
                     tests.on_kill(*id);
                 } else {
-                    let end = output.describe_exit(reason) + &details;
+                    let end = output.describe_test_exit(reason) + &details;
                     ctx.violate(DRIVERS_SUCCEED, format!("{host} ran `{path}`, which {end}"));
                     tests.on_exit(*id);
                 }

@@ -98,7 +98,7 @@ impl HealthMonitor {
         if id != progress.id {
             return;
         }
-        output.extend(&progress.lines);
+        output.extend(&progress.lines, now);
         let failure = match &progress.end {
             None | Some(CommandEnd::Killed) => return,
             Some(CommandEnd::Exit(ExitReason::Code(0))) => {

@@ -23,7 +23,7 @@ use super::protocol::{
     DRIVERS_FINISH, DRIVERS_SUCCEED, INVARIANTS, JOBS_SUCCEED, NEVER_READY, NO_CRASHES,
     UNCLEAR_EXIT, UNTESTED,
 };
-use super::service::{Exit, ExitVerdict, STABLE_UPTIME, ServiceState, Stage};
+use super::service::{Exit, ExitVerdict, ServiceState, Stage};
 use crate::packet::Packet;
 
 /// A late service reports its own delay. If it has not done so after this time, its host is gone.
@@ -95,9 +95,8 @@ impl ServiceHost {
         state.stage = Stage::Restarting { at: ctx.simulated_time() };
     }
 
-    fn start(&mut self, ctx: &mut ServiceContext<'_>, state: &mut ServiceState) {
+    fn start(&mut self, ctx: &mut ServiceContext<'_>, state: &ServiceState) {
         let now = ctx.simulated_time();
-        state.stage = Stage::Running;
         ctx.note(|| "starts its program".to_owned());
         let process = Process::start(ctx, &self.spec, Some(&self.sockets), ServiceTimer::Program);
         let check = self.service.healthcheck.as_ref();
@@ -127,7 +126,11 @@ impl ServiceHost {
             self.container.take().expect("it has exited");
         self.sockets.close_all();
         let (host, now) = (ctx.me(), ctx.simulated_time());
-        let description = process.describe_exit(&reason) + &process.describe_log();
+        let headline = match self.service.driver {
+            true => process.log_tail().describe_test_exit(&reason),
+            false => process.describe_exit(&reason),
+        };
+        let description = headline + &process.describe_log();
         let message = format!("{host} {description}");
         ctx.note(|| reason.to_string());
         // A restart policy would hide this bug.
@@ -199,7 +202,8 @@ impl ServiceHost {
     }
 
     fn why_down(&self, state: &ServiceState, now: Duration) -> String {
-        let is_stable = |container: &RunningContainer| now >= container.started_at + STABLE_UPTIME;
+        let is_stable =
+            |container: &RunningContainer| now >= container.started_at + state.required_uptime();
         if let Some(exit) = &state.last_exit
             && !self.container.as_ref().is_some_and(is_stable)
         {
@@ -310,7 +314,7 @@ impl ServiceHost {
             self.step_program(ctx, orchestrator);
         }
         if !self.is_stopping && orchestrator.may_start(&self.name, now) {
-            self.start(ctx, orchestrator.update(&self.name));
+            self.start(ctx, orchestrator.on_start(&self.name));
         }
         self.supervise(ctx, orchestrator);
         self.write_back(ctx, orchestrator);

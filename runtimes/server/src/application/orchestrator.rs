@@ -12,6 +12,8 @@ use super::test_commands::{TestCommand, TestPlan};
 
 /// The default of `setup_wait` with test commands, whose conventions include the report.
 const SETUP_WAIT: Nanos = Nanos::from_secs(30);
+/// Many programs give up after 30 s if they cannot start. This uptime reveals that.
+const UNCHECKED_WATCH_TIME: Duration = Duration::from_secs(45);
 
 /// A run passes through all phases, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,6 +84,17 @@ impl Orchestrator {
         }
     }
 
+    /// Records that the program of a service starts.
+    pub(super) fn on_start(&mut self, name: &str) -> &ServiceState {
+        let is_unchecked = !self.has_tests() && self.params.services[name].healthcheck.is_none();
+        let state = self.update(name);
+        if is_unchecked && state.stage != Stage::Waiting {
+            state.watch_time = state.watch_time.max(UNCHECKED_WATCH_TIME);
+        }
+        state.stage = Stage::Running;
+        state
+    }
+
     fn has_tests(&self) -> bool {
         self.params.has_driver() || self.params.has_test_commands()
     }
@@ -110,7 +123,9 @@ impl Orchestrator {
             }
             Phase::Recovering => {
                 let slowest_start = checks.map(|check| check.start_period.duration()).max();
-                params.recovery.duration() + STABLE_UPTIME + slowest_start.unwrap_or_default()
+                let watch_times = self.services.values().map(|state| state.watch_time);
+                let longest_watch = watch_times.fold(STABLE_UPTIME, Duration::max);
+                params.recovery.duration() + longest_watch + slowest_start.unwrap_or_default()
             }
             Phase::Faults | Phase::Complete => return None,
         };

@@ -10,7 +10,7 @@ use super::params::{Dependency, RestartPolicy, ServiceParams};
 // These three values are those of Docker.
 const RESTART_DELAY_MIN: Duration = Duration::from_millis(100);
 const RESTART_DELAY_MAX: Duration = Duration::from_secs(60);
-/// A program that runs for this long is not in a crash loop.
+/// This uptime resets the delay.
 pub(super) const STABLE_UPTIME: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,6 +44,8 @@ pub(super) struct ServiceState {
     /// The restarts after its own exits.
     pub(super) restarts: u32,
     restart_delay: Duration,
+    /// The uptime that rules out a crash loop. It never shrinks, because a deadline depends on it.
+    pub(super) watch_time: Duration,
     pub(super) last_exit: Option<Exit>,
     /// The start of the latest writeback. A process crash must not postpone the next one.
     pub(super) written_back_at: Duration,
@@ -91,6 +93,15 @@ impl ServiceState {
         !is_server && self.last_exit.as_ref().is_some_and(|exit| exit.reason == ExitReason::Code(0))
     }
 
+    /// The time for which its program must have run at the end.
+    pub(super) fn required_uptime(&self) -> Duration {
+        match &self.last_exit {
+            // Some workers exit at intervals by design, to free their memory.
+            Some(exit) if exit.reason == ExitReason::Code(0) => STABLE_UPTIME,
+            _ => self.watch_time,
+        }
+    }
+
     pub(super) fn on_exit(&mut self, params: &ServiceParams, exit: Exit) -> ExitVerdict {
         let is_success = exit.reason == ExitReason::Code(0);
         let Exit { at, uptime, follows_fault, .. } = exit;
@@ -107,6 +118,10 @@ impl ServiceState {
                 if uptime < STABLE_UPTIME { 2 * self.restart_delay } else { Duration::ZERO };
             self.restart_delay = delay.clamp(RESTART_DELAY_MIN, RESTART_DELAY_MAX);
             self.restarts += 1;
+            if !is_success {
+                // The attempts of a crash loop differ in length.
+                self.watch_time = self.watch_time.max(uptime + uptime / 4 + STABLE_UPTIME);
+            }
             self.stage = Stage::Restarting { at: at + self.restart_delay };
             return ExitVerdict::RestartsAfter(self.restart_delay);
         }

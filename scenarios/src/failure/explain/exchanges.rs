@@ -16,6 +16,9 @@ const SLOW_NS: u64 = 100_000_000;
 const WRITES_MAX: usize = 4;
 /// An outcome quotes this many characters of a reply.
 const REPLY_CHARS_MAX: usize = 110;
+/// The first words of the SQL statements that begin a transaction, and of those that end one.
+const BEGIN_WORDS: &[&str] = &["BEGIN", "START"];
+const END_WORDS: &[&str] = &["COMMIT", "ROLLBACK"];
 
 /// A request, and all that the server sends before the next one.
 #[derive(Default)]
@@ -25,6 +28,8 @@ pub(super) struct Exchange<'a> {
     pub(super) replies: Vec<usize>,
     /// The client's next event on the connection, such as closing it, and its description.
     sequel: Option<(usize, &'a str)>,
+    /// The next exchange on the same connection.
+    next: Option<usize>,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -63,7 +68,10 @@ impl EventGraph {
                         open.requests.push(number);
                     }
                     _ => {
-                        latest.insert(key, exchanges.len());
+                        let next = exchanges.len();
+                        if let Some(previous) = latest.insert(key, next) {
+                            exchanges[previous].next = Some(next);
+                        }
                         exchanges.push(Exchange { requests: vec![number], ..Exchange::default() });
                     }
                 }
@@ -97,6 +105,31 @@ impl Exchange<'_> {
         let first = &graph.messages[self.requests[0]];
         let (from, to) = (&graph.lanes[first.from].name, &graph.lanes[first.to].name);
         format!("{from} -> {to}: {}", graph.join_texts(&self.requests))
+    }
+
+    /// The index in `all` of the later request that ends the SQL transaction of this one.
+    pub(super) fn transaction_end(
+        &self,
+        graph: &EventGraph,
+        all: &[Exchange<'_>],
+    ) -> Option<usize> {
+        if self.has_statement(graph, END_WORDS) {
+            return None;
+        }
+        std::iter::successors(self.next, |index| all[*index].next)
+            .take_while(|index| !all[*index].has_statement(graph, BEGIN_WORDS))
+            .find(|index| all[*index].has_statement(graph, END_WORDS))
+    }
+
+    fn has_statement(&self, graph: &EventGraph, first_words: &[&str]) -> bool {
+        let texts = self.requests.iter().map(|index| &graph.messages[*index].text);
+        texts.flat_map(|text| text.split(';')).any(|statement| {
+            let mut words = statement.split_whitespace();
+            let first = words.next().unwrap_or_default();
+            // `ROLLBACK TO` only returns to a savepoint.
+            first_words.iter().any(|word| word.eq_ignore_ascii_case(first))
+                && !words.any(|word| word.eq_ignore_ascii_case("TO"))
+        })
     }
 
     /// Whether a further write belongs to this request. A client that gives up on a delayed request

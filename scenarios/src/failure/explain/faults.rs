@@ -148,6 +148,23 @@ fn describe(fault: &FaultSpan) -> String {
 }
 
 impl EventGraph {
+    /// A random crash that waits in vain for a write becomes a plain one. Keeps only the latter.
+    pub(super) fn drop_replaced_crashes(&mut self) {
+        let mut crashes = self.faults.clone();
+        crashes.retain(|fault| fault.kind == FaultKind::Crash);
+        let outages =
+            Vec::from_iter(self.events.iter().filter(|event| event.trigger.takes_host_down()));
+        self.faults.retain(|fault| {
+            let span = fault.from_ns..fault.until_ns;
+            let has_struck = outages
+                .iter()
+                .any(|event| fault.lanes.contains(&event.lane) && span.contains(&event.time_ns));
+            let has_successor =
+                crashes.iter().any(|next| next.source == fault.source && next.from_ns == span.end);
+            fault.kind != FaultKind::Crash || span.is_empty() || has_struck || !has_successor
+        });
+    }
+
     /// The faults that started by `time_ns`, without heals.
     fn earlier_faults(&self, time_ns: u64) -> impl DoubleEndedIterator<Item = &FaultSpan> {
         self.faults

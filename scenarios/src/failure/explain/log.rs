@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use seedbed_sim::LogLevel;
 
 use super::Explanation;
-use super::graph::{Event, EventGraph, Fate, FaultSpan, Trigger};
+use super::graph::{EventGraph, Fate, FaultSpan, Trigger};
 use super::symptom::Symptom;
 use crate::format::FaultKind;
 use crate::util::text::seconds;
@@ -23,7 +23,7 @@ pub enum LineKind {
     Note,
     /// A fault starts or ends.
     Fault,
-    /// A write to a TCP connection, or the end of a wait for its reply.
+    /// A datagram, a write to a TCP connection, or the end of a wait for its reply.
     Traffic,
     /// The run fails.
     Violation,
@@ -57,10 +57,10 @@ impl MergedLine<'_> {
 }
 
 /// Describes an event that takes its host away or brings it back.
-pub(super) fn outage_phrase(event: &Event) -> Option<String> {
-    let phrase = match event.trigger {
-        Trigger::PowerFailure if !event.text.is_empty() => {
-            return Some(format!("loses power ({})", event.text));
+pub(super) fn outage_phrase(trigger: Trigger, losses: &str) -> Option<String> {
+    let phrase = match trigger {
+        Trigger::PowerFailure if !losses.is_empty() => {
+            return Some(format!("loses power ({losses})"));
         }
         Trigger::PowerFailure => "loses power",
         Trigger::ProcessCrash => "is killed",
@@ -85,7 +85,10 @@ impl EventGraph {
             lines.push(MergedLine { time_ns, kind, event: Some(event), message, text });
         };
         for (index, event) in self.events.iter().enumerate() {
-            for note in outage_phrase(event).into_iter().chain(event.own_notes().cloned()) {
+            // The notes on a program, such as that on its exit, follow from its output.
+            let (after, before): (Vec<_>, Vec<_>) =
+                event.own_notes().cloned().partition(|_| self.is_application);
+            for note in outage_phrase(event.trigger, &event.text).into_iter().chain(before) {
                 add(LineKind::Note, index, None, note.into());
             }
             for entry in &event.log {
@@ -97,13 +100,20 @@ impl EventGraph {
                 let kind = if entry.is_detail() { LineKind::Detail } else { LineKind::Output };
                 add(kind, index, None, text);
             }
+            for note in after {
+                add(LineKind::Note, index, None, note.into());
+            }
         }
         for (index, message) in self.messages.iter().enumerate() {
-            if message.ports.is_some() {
-                let fate = if message.fate == Fate::Delivered { "" } else { " (never received)" };
-                let text = format!("-> {}: {}{fate}", self.lanes[message.to].name, message.text);
-                add(LineKind::Traffic, message.sent, Some(index), text.into());
-            }
+            let receiver = &self.lanes[message.to].name;
+            let route = match message.ports {
+                Some([own, peer]) => format!(":{own} -> {receiver}:{peer}"),
+                None if self.is_application => format!("datagram -> {receiver}"),
+                None => continue,
+            };
+            let fate = if message.fate == Fate::Delivered { "" } else { " (never received)" };
+            let text = format!("{route}: {}{fate}", message.text);
+            add(LineKind::Traffic, message.sent, Some(index), text.into());
         }
         for exchange in self.exchanges() {
             if let Some((event, text)) = exchange.abandonment(self) {

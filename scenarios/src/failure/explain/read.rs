@@ -49,6 +49,9 @@ impl EventGraph {
             graph.cuts.clone_from(&recording.cuts);
         }
         graph.is_application = !output.programs.is_empty() && graph.operations.is_empty();
+        if graph.is_application {
+            graph.drop_replaced_crashes();
+        }
         graph.mark_snapshots(0);
         if let Some(end) = graph.omission.as_ref().map(|omission| omission.events.end) {
             graph.mark_snapshots(end);

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::exchanges::Exchange;
-use super::graph::{EventGraph, FaultSpan};
+use super::graph::{Event, EventGraph, FaultSpan};
 use super::log::outage_phrase;
 use super::symptom::Symptom;
 use super::topic::Topic;
@@ -47,6 +47,7 @@ pub(super) fn follow(
         candidates(message).find_map(|clue| Some((clue, mentions(graph, &exchanges, clue)?)));
     if let Some((clue, chosen)) = found {
         trail.add_requests(&chosen);
+        trail.add_transaction_ends(&chosen, &exchanges);
         let requests = count_of(chosen.len() as u64, "request");
         trail.explanation.how = format!("The steps follow `{clue}`, which is in {requests}.");
         trail.explanation.clue = Some(clue.to_owned());
@@ -92,6 +93,12 @@ fn mentions<'a>(
     (1..=REQUESTS_MAX.max(exchanges.len() / 2)).contains(&found.len()).then_some(found)
 }
 
+/// Omits the files of a power failure. The trace names the first ones, which may be irrelevant.
+fn brief_outage_phrase(event: &Event) -> Option<String> {
+    let counts = event.text.split(": ").next().unwrap_or_default();
+    outage_phrase(event.trigger, counts)
+}
+
 /// A further sentence, if there are any faults.
 fn list_faults(label: &str, faults: &[&FaultSpan]) -> String {
     let mut texts: Vec<&str> = faults.iter().take(FAULTS_MAX).map(|fault| &*fault.text).collect();
@@ -134,10 +141,23 @@ impl Trail<'_> {
         }
     }
 
+    /// Each `COMMIT` gets its own step, because equal texts are not retries here.
+    fn add_transaction_ends(&mut self, chosen: &[&Exchange<'_>], all: &[Exchange<'_>]) {
+        let ends = chosen
+            .iter()
+            .take(REQUESTS_MAX)
+            .filter_map(|exchange| exchange.transaction_end(self.graph, all));
+        for end in BTreeSet::from_iter(ends) {
+            if !self.explanation.messages.contains(&all[end].requests[0]) {
+                self.add_requests(&[&all[end]]);
+            }
+        }
+    }
+
     fn add_outages(&mut self, events: impl Iterator<Item = usize>) {
         let graph = self.graph;
         let outages =
-            events.filter_map(|event| Some((event, outage_phrase(&graph.events[event])?)));
+            events.filter_map(|event| Some((event, brief_outage_phrase(&graph.events[event])?)));
         for (event, phrase) in outages.take(OUTAGES_MAX) {
             self.steps.entry(event).or_default().push(format!("{} {phrase}", graph.actor(event)));
         }

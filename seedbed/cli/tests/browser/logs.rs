@@ -32,6 +32,7 @@ fn the_logs_are_filtered_by_host_and_text() {
     assert_eq!(browser.texts("[data-kind=output] span"), ["<b>open</b> for business"]);
     filter(browser, "traffic", "all");
     filter(browser, "search", "post /bill-9");
-    assert_eq!(browser.texts("[data-kind=traffic] span"), ["-> bank: POST /bill-9"]);
+    assert_eq!(browser.texts("[data-kind=traffic] span").len(), 1);
+    assert_shows(browser, "#logs", "-> bank:80: POST /bill-9");
     assert_shows(browser, "#logs", "pause bank for 700ms");
 }

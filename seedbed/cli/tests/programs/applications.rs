@@ -69,6 +69,11 @@ fn a_driver_must_exit_with_zero_in_time() {
     let drive = |script| run_calmly(json!({ "test": driver(script) }));
     assert_says(&drive("sleep 100"), 0, &["PASS"]);
     assert_says(&drive("echo lost; exit 3"), 100, &["drivers-succeed", "code 3", "lost"]);
+    let after_retry = drive("echo 500 Error; sleep 1; echo lost; exit 3");
+    assert_says(&after_retry, 100, &["code 3: lost"]);
+    assert!(
+        after_retry.stdout.find("| lost").unwrap() < after_retry.stdout.find("* exited").unwrap()
+    );
     assert_says(&drive(IDLE), 100, &["drivers-finish", "driver_timeout"]);
     let retried =
         service(&first_then("exit 1", ":"), json!({ "driver": true, "restart": "always" }));
@@ -126,6 +131,14 @@ fn each_service_must_be_up_again_at_the_end() {
     let looping = first_then(IDLE, "sleep 4; exit 1");
     let fields = json!({ "restart": "always", "healthcheck": health(":") });
     assert_says(&crash(&looping, fields), 100, &["recovers", "keeps exiting"]);
+    let always = || json!({ "restart": "always" });
+    let slow_loop = first_then(IDLE, "sleep 30; exit 1");
+    assert_says(&crash(&slow_loop, always()), 100, &["recovers", "keeps exiting"]);
+    let beside_driver = |script: &str| {
+        run_calmly(json!({ "web": service(script, always()), "test": driver("sleep 80") }))
+    };
+    assert_says(&beside_driver("sleep 60; exit 1"), 100, &["keeps exiting"]);
+    assert_says(&beside_driver(&first_then("sleep 60; exit 1", IDLE)), 0, &["PASS"]);
 
     // This service never restarts, so only a fresh check can find its failure.
     let fields = json!({ "healthcheck": health("[ ! -e broken ]") });

@@ -21,7 +21,7 @@ services:
     environment: [PASSWORD]
     volumes: [./file:/file]
     healthcheck: {test: [CMD, grep, changed, /file], interval: 1s}
-  web: {command: sleep infinity}",
+  web: {command: sleep infinity, cap_add: [NET_BIND_SERVICE]}",
     );
     folder.write(".env", "PASSWORD=hunter2");
     folder.write("file", "original");
@@ -31,6 +31,9 @@ services:
 
     let output = folder.run(&format!("{TEST} --trust"));
     assert_says(&output, 0, &["only the health", "driver: true", "values of `PASSWORD`"]);
+    for jargon in ["--require-reached", "invariants", "until idle"] {
+        assert!(!output.stdout.contains(jargon), "{}", output.stdout);
+    }
     assert_eq!(fs::read_to_string(folder.path("file")).unwrap(), "original");
     let resume = TEST.replace("--overwrite", "--resume --trust");
     assert_says(&folder.run(&resume), 0, &[]);
@@ -145,4 +148,38 @@ fn a_replay_without_the_project_confirms_nothing() {
     assert!(folder.run(replay).stdout.contains("\n     its log ends with"));
     fs::remove_file(folder.path("s")).unwrap();
     assert_says(&folder.run(replay), 5, &["./s is missing"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn the_test_stops_after_a_seed_that_never_came_up() {
+    let folder =
+        folder_with("services: {db: {command: sh -c 'echo bad option; exit 1', restart: always}}");
+    let output = folder.run("test --root host --trust --jobs 1");
+    assert_says(&output, 5, &["bad option", "19 of 20 seeds did not run"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_report_has_the_commit_and_the_datagrams() {
+    let compose = r#"
+name: app
+services:
+  db:
+    command: python3 -Sc "import socket,time; s=socket.create_server(('',80)); time.sleep(999)"
+  driver: {command: bash /s, volumes: [./s:/s], x-seedbed: {driver: true}}"#;
+    let folder = folder_with(&compose.replace("python3", PYTHON));
+    // These are the start-up message and the simple queries of PostgreSQL.
+    let script = r#"
+        echo ping >/dev/udp/db/53
+        exec 3>/dev/tcp/db/80
+        send() { printf "$1" >&3; sleep 1; }
+        send '\0\0\0\20\0\3\0\0user\0a\0\0'
+        send 'Q\0\0\0\21INSERT row-7\0'
+        send 'Q\0\0\0\13commit\0'
+        echo lost row-7; exit 1"#;
+    folder.write("s", script);
+    assert_says(&folder.run(&format!("{TEST} --trust")), 100, &["driver -> db: commit"]);
+    let traffic = folder.run("export out/failures/app-0.json --to traffic --trust");
+    assert_says(&traffic, 0, &["driver * datagram -> db:", "-> db:80: commit"]);
 }

@@ -25,7 +25,7 @@ fn a_double_payment_is_explained_and_shrunk_by_name() {
     assert_says(&run("sweep ledger.json --seeds 1 --out swept"), 100, &parts);
 
     let traffic = run("export failures/ledger-0.json --to traffic");
-    assert_says(&traffic, 0, &["FAULT * pause bank", "driver * -> bank: POST /bill-11"]);
+    assert_says(&traffic, 0, &["FAULT * pause bank", "driver * :", "-> bank:80: POST /bill-11"]);
 
     let shrunk = run("shrink failures/ledger-0.json --jobs 1 --format json");
     let shrunk: Value = serde_json::from_str(&shrunk.stdout).unwrap();

@@ -38,7 +38,7 @@ enum ExportFormat {
     Jsonl,
     /// The logs of all hosts and the faults, as text in order of time.
     Log,
-    /// The same, with the requests and replies on TCP connections.
+    /// The same, with the requests, replies and datagrams.
     Traffic,
 }
 

@@ -10,6 +10,7 @@ use seedbed_scenarios::failure::FailureReport;
 use seedbed_scenarios::format::{Errors, Nanos, Study, StudyVariant, settings_at};
 use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::load::{Point, ScenarioGrid, Unit, plan_units};
+use seedbed_scenarios::run::RunOutput;
 use seedbed_scenarios::sweep::study::load_study;
 use seedbed_scenarios::sweep::{
     Finding, Overview, Row, SeedRange, Seeds, Shard, SweepEnd, SweepOptions, SweepOutcome,
@@ -29,6 +30,7 @@ use crate::junit::is_report;
 use crate::next_steps::suggest_next_steps;
 use crate::pages::write_pages;
 use crate::progress::Reporter;
+use crate::reruns::ReusingRunner;
 use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
@@ -93,6 +95,20 @@ pub struct SweepArgs {
     /// Repeats every run in a second process, in reverse order, and compares the digests.
     #[arg(long)]
     check_determinism: bool,
+    /// The choices of the command that has written the scenario.
+    #[arg(skip)]
+    pub front_end: FrontEndOptions,
+}
+
+/// The options of a sweep that have no flag.
+#[derive(Debug, Default)]
+pub struct FrontEndOptions {
+    /// See [`SweepOptions::fatal_properties`].
+    pub fatal_properties: &'static [&'static str],
+    /// Omits the measures, invariants and milestones, which concern the author of a protocol.
+    pub hides_protocol: bool,
+    /// A run of the only scenario, with series. The sweep uses it as the first run of that seed.
+    pub finished_run: Option<Box<RunOutput>>,
 }
 
 /// A shard and, for `--shard auto`, the name of the detected CI service.
@@ -157,10 +173,10 @@ impl SweepArgs {
         if let Some(out) = self.output.out.as_ref().filter(|_| self.output.overwrite) {
             discard_results(out)?;
         }
-        let outcome =
-            run_sweep(&plan, &header, &build, testbed, &options, &reporter, self.check_determinism);
+        let runs = ReusingRunner::new(testbed, self.front_end.finished_run.as_deref());
+        let mut outcome =
+            run_sweep(&plan, &header, &build, &runs, &options, &reporter, self.check_determinism)?;
         drop(reporter);
-        let mut outcome = outcome?;
         if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
             let exit = determinism::check(testbed, &plan, &mut outcome, options.jobs)?;
             problems.add(exit, "the check of determinism was interrupted");
@@ -225,6 +241,9 @@ impl SweepArgs {
             Format::Json => outcome.summary.to_text(),
             Format::Human if study.is_some() && !self.verbose.is_set => {
                 sweep_text::describe_briefly(console, plan, outcome)
+            }
+            Format::Human if self.front_end.hides_protocol => {
+                sweep_text::describe_without_protocol(console, plan, outcome, self.verbose.is_set)
             }
             Format::Human => sweep_text::describe(console, plan, outcome, self.verbose.is_set),
         });
@@ -384,6 +403,7 @@ impl SweepArgs {
             jobs: self.many.jobs.get(),
             time_max: self.many.time_limit.get(),
             fail_fast: self.many.fail_fast,
+            fatal_properties: self.front_end.fatal_properties,
             failures: self.output.failures_folder(),
             out: self.output.out.clone(),
             resume: self.resume,

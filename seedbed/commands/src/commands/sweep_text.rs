@@ -75,6 +75,24 @@ pub fn describe(
         + &uncovered_table(plan, outcome)
 }
 
+/// Like [`describe`], without the measures, invariants and milestones of the protocol.
+pub fn describe_without_protocol(
+    console: &Console,
+    plan: &SweepPlan,
+    outcome: &SweepOutcome,
+    is_verbose: bool,
+) -> String {
+    let names: Vec<String> = plan.units.iter().map(|unit| unit_name(plan, unit)).collect();
+    let mut text = failure_blocks(console, plan, outcome)
+        + &scenario_lines(console, plan, outcome)
+        + &assertions::tables(&outcome.verdicts, &names, is_verbose)
+        + &verdict_counts(&outcome.summary);
+    if let Some(checks) = outcome.summary.checks.to_report() {
+        push_wrapped(&mut text, "skipped", &checks.describe_skipped().join("\n"));
+    }
+    text + &coverage(plan, outcome, is_verbose) + &uncovered_table(plan, outcome)
+}
+
 /// Like [`describe`], for a study. Omits whatever went as expected, so that the study's table
 /// stays on the screen.
 pub fn describe_briefly(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
@@ -179,11 +197,14 @@ fn uncovered_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
 }
 
 fn counts(summary: &Summary) -> String {
+    verdict_counts(summary) + &describe_checks(summary.checks.to_report().as_ref())
+}
+
+fn verdict_counts(summary: &Summary) -> String {
     let Summary { seeds, pass, fail, unknown, vacuous, .. } = summary;
     let seeds = count_of(*seeds, "seed");
     format!("{seeds}: {pass} pass, {fail} fail, {unknown} unknown, {vacuous} vacuous\n")
         + &glossary_hint(*vacuous > 0)
-        + &describe_checks(summary.checks.to_report().as_ref())
 }
 
 /// The name of a unit of merged shards.
@@ -461,6 +482,7 @@ pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
         SweepEnd::TimeUp => ("time limit reached", "with --resume"),
         // With the same --fail-fast limit, a resumed sweep would stop immediately.
         SweepEnd::FailFast => ("stopped by --fail-fast", "with --resume and without --fail-fast"),
+        SweepEnd::FatalRun => ("stopped, because a run could not start", "with --resume"),
         SweepEnd::Interrupted => ("interrupted", "with --resume"),
     };
     let next = out.map(|out| {

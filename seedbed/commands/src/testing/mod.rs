@@ -232,6 +232,7 @@ fn sweep(
         jobs: cores(),
         time_max: None,
         fail_fast,
+        fatal_properties: &[],
         out: None,
         failures,
         resume: false,

@@ -74,7 +74,8 @@ pub(super) const SERVICE: KeyTable = &[
     ("network_mode", ByValue(treat_network_mode)),
     ("security_opt", ByValue(treat_security_options)),
     ("ulimits", ByValue(treat_ulimits)),
-    ("privileged cap_add cap_drop group_add credential_spec", PRIVILEGES),
+    ("cap_add", ByValue(treat_added_capabilities)),
+    ("privileged cap_drop group_add credential_spec", PRIVILEGES),
     ("sysctls pids_limit blkio_config storage_opt", KERNEL),
     ("devices device_cgroup_rules gpus", DEVICES),
     ("mac_address", ADDRESSES),
@@ -166,6 +167,17 @@ fn treat_security_options(options: &Node) -> Treatment {
         ["no-new-privileges", "unconfined", "disable"].iter().any(|word| option.contains(word))
     };
     if options.texts().is_ok_and(|all| all.iter().all(is_in_effect)) { ENGINE } else { PRIVILEGES }
+}
+
+fn treat_added_capabilities(capabilities: &Node) -> Treatment {
+    const DEFAULTS: &str = "AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD \
+        NET_BIND_SERVICE NET_RAW SETFCAP SETGID SETPCAP SETUID SYS_CHROOT";
+    let is_default = |name: &String| {
+        let name = name.to_uppercase();
+        DEFAULTS.split(' ').any(|default| default == name.trim_start_matches("CAP_"))
+    };
+    let adds_nothing = capabilities.texts().is_ok_and(|all| all.iter().all(is_default));
+    if adds_nothing { Noted("root has these capabilities by default") } else { PRIVILEGES }
 }
 
 /// Files usually raise the limits. Only a low limit is meant to have an effect.
