@@ -23,11 +23,13 @@ use super::protocol::{
     DRIVERS_FINISH, DRIVERS_SUCCEED, INVARIANTS, JOBS_SUCCEED, NEVER_READY, NO_CRASHES,
     UNCLEAR_EXIT, UNTESTED,
 };
-use super::service::{Exit, ExitVerdict, STABLE_UPTIME, ServiceState, Stage};
+use super::service::{Exit, ExitVerdict, ServiceState, Stage};
 use crate::packet::Packet;
 
 /// A late service reports its own delay. If it has not done so after this time, its host is gone.
 const REPORT_GRACE: Duration = Duration::from_secs(10);
+/// Linux stores unsynced writes after about this time (`vm.dirty_expire_centisecs`).
+const WRITEBACK_PERIOD: Duration = Duration::from_secs(30);
 const JOB_HELP: &str = "if it is meant to end, mark it with `job` or `driver`";
 
 pub(super) type ServiceContext<'a> = Context<'a, ServiceHost>;
@@ -49,6 +51,9 @@ pub(crate) struct ServiceHost {
     /// The time for which [`ServiceTimer::Deadline`] is set.
     #[serde(skip)]
     deadline: Option<Duration>,
+    /// The sync of the writeback that is in flight.
+    #[serde(skip)]
+    writeback: Option<SyncToken>,
     #[serde(skip)]
     sockets: Sockets,
     #[serde(skip)]
@@ -90,9 +95,8 @@ impl ServiceHost {
         state.stage = Stage::Restarting { at: ctx.simulated_time() };
     }
 
-    fn start(&mut self, ctx: &mut ServiceContext<'_>, state: &mut ServiceState) {
+    fn start(&mut self, ctx: &mut ServiceContext<'_>, state: &ServiceState) {
         let now = ctx.simulated_time();
-        state.stage = Stage::Running;
         ctx.note(|| "starts its program".to_owned());
         let process = Process::start(ctx, &self.spec, Some(&self.sockets), ServiceTimer::Program);
         let check = self.service.healthcheck.as_ref();
@@ -122,7 +126,11 @@ impl ServiceHost {
             self.container.take().expect("it has exited");
         self.sockets.close_all();
         let (host, now) = (ctx.me(), ctx.simulated_time());
-        let description = process.describe_exit(&reason) + &process.describe_log();
+        let headline = match self.service.driver {
+            true => process.log_tail().describe_test_exit(&reason),
+            false => process.describe_exit(&reason),
+        };
+        let description = headline + &process.describe_log();
         let message = format!("{host} {description}");
         ctx.note(|| reason.to_string());
         // A restart policy would hide this bug.
@@ -194,7 +202,8 @@ impl ServiceHost {
     }
 
     fn why_down(&self, state: &ServiceState, now: Duration) -> String {
-        let is_stable = |container: &RunningContainer| now >= container.started_at + STABLE_UPTIME;
+        let is_stable =
+            |container: &RunningContainer| now >= container.started_at + state.required_uptime();
         if let Some(exit) = &state.last_exit
             && !self.container.as_ref().is_some_and(is_stable)
         {
@@ -259,6 +268,15 @@ impl ServiceHost {
         ctx.violate(RECOVERS, message);
     }
 
+    /// Keeps a power failure from losing writes that Linux would have stored long before.
+    fn write_back(&mut self, ctx: &mut ServiceContext<'_>, orchestrator: &mut Orchestrator) {
+        let now = ctx.simulated_time();
+        if now >= orchestrator.services[&self.name].written_back_at + WRITEBACK_PERIOD {
+            orchestrator.update(&self.name).written_back_at = now;
+            self.writeback = Some(ctx.start_sync());
+        }
+    }
+
     fn set_deadline(&mut self, ctx: &mut ServiceContext<'_>, orchestrator: &Orchestrator) {
         let (now, state) = (ctx.simulated_time(), &orchestrator.services[&self.name]);
         let container = self.container.as_ref();
@@ -268,6 +286,7 @@ impl ServiceHost {
             phase_end,
             phase_end.map(|end| end + REPORT_GRACE),
             orchestrator.tests.next_attempt,
+            Some(state.written_back_at + WRITEBACK_PERIOD),
             if let Stage::Restarting { at } = state.stage { Some(at) } else { None },
             container.and_then(|container| container.health.as_ref()?.next_action()),
             starting.and_then(|new| new.up_at(state, self.sockets.accepts_remote_connections())),
@@ -295,9 +314,10 @@ impl ServiceHost {
             self.step_program(ctx, orchestrator);
         }
         if !self.is_stopping && orchestrator.may_start(&self.name, now) {
-            self.start(ctx, orchestrator.update(&self.name));
+            self.start(ctx, orchestrator.on_start(&self.name));
         }
         self.supervise(ctx, orchestrator);
+        self.write_back(ctx, orchestrator);
         orchestrator.advance(now, ctx.has_healed());
         self.check_deadline(ctx, orchestrator);
         self.set_deadline(ctx, orchestrator);
@@ -361,6 +381,7 @@ impl Node for ServiceHost {
             spec,
             container: None,
             deadline: None,
+            writeback: None,
             sockets: Sockets::new(ctx),
             decoders: Decoders::default(),
         };
@@ -397,6 +418,9 @@ impl Node for ServiceHost {
     }
 
     fn on_synced(&mut self, ctx: &mut ServiceContext<'_>, token: SyncToken, result: DiskResult) {
+        if self.writeback.take_if(|own| *own == token).is_some() && result.is_ok() {
+            return;
+        }
         if let Some(container) = &mut self.container {
             container.on_synced(token, result, ctx.simulated_time());
         }
