@@ -13,8 +13,8 @@ const CHAIN_MAX: usize = 4;
 /// An outage is recent until its host has handled this many events.
 const RECENT_EVENTS: usize = 40;
 /// A stall may matter if it began at most this long before the violation or a cited operation.
-const RECENT_STALL_NS: u64 = 50_000_000;
-const STALLS_MAX: usize = 3;
+pub(super) const RECENT_STALL_NS: u64 = 50_000_000;
+pub(super) const STALLS_MAX: usize = 3;
 
 impl Selection<'_> {
     /// Adds the event that set a host's status. For a leader, may also add the start of its

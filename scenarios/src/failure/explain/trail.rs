@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::exchanges::Exchange;
 use super::graph::{Event, EventGraph, FaultSpan};
 use super::log::outage_phrase;
+use super::rules::{RECENT_STALL_NS, STALLS_MAX};
 use super::symptom::Symptom;
 use super::topic::Topic;
 use super::{Explanation, Step};
@@ -60,6 +61,9 @@ pub(super) fn follow(
         let own: Vec<&Exchange<'_>> = exchanges.iter().filter(is_own).collect();
         trail.add_requests(&own[own.len().saturating_sub(LAST_REQUESTS)..]);
         trail.add_outages((0..graph.events.len()).rev());
+    }
+    if let Some(lane) = lane {
+        trail.add_stalls(lane);
     }
     trail.finish(lane)
 }
@@ -160,6 +164,20 @@ impl Trail<'_> {
             events.filter_map(|event| Some((event, brief_outage_phrase(&graph.events[event])?)));
         for (event, phrase) in outages.take(OUTAGES_MAX) {
             self.steps.entry(event).or_default().push(format!("{} {phrase}", graph.actor(event)));
+        }
+    }
+
+    /// Adds the stalls of a host's threads just before the violation. They may explain a race.
+    fn add_stalls(&mut self, lane: usize) {
+        let (graph, end_ns) = (self.graph, self.explanation.time_ns);
+        let recent = end_ns.saturating_sub(RECENT_STALL_NS)..=end_ns;
+        let stalling = graph.lanes[lane].events.iter().rev().filter(|index| {
+            let event = &graph.events[**index];
+            !event.stalls.is_empty() && recent.contains(&event.time_ns)
+        });
+        for &index in stalling.take(STALLS_MAX) {
+            let text = format!("{} {}", graph.actor(index), graph.events[index].stalls.join(", "));
+            self.steps.entry(index).or_default().push(text);
         }
     }
 
