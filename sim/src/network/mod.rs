@@ -348,7 +348,11 @@ impl Network {
     pub(crate) fn is_port_cut(&self, link: LinkId, ports: PacketPorts) -> bool {
         let mut is_cut = false;
         if ports != PacketPorts::None {
-            self.port_cuts.for_each(link, |filter| is_cut |= self.port_matches.test(filter, ports));
+            self.port_cuts.for_each(link, |filter| {
+                if self.port_matches.test(filter, ports) {
+                    is_cut = true;
+                }
+            });
         }
         is_cut
     }

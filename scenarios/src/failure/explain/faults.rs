@@ -148,7 +148,7 @@ fn describe(fault: &FaultSpan) -> String {
 }
 
 impl EventGraph {
-    /// A random crash that waits in vain for a write becomes a plain one. Keeps only the latter.
+    /// If no write occurs, a plain crash replaces a random crash in a write. Keeps the plain one.
     pub(super) fn drop_replaced_crashes(&mut self) {
         let mut crashes = self.faults.clone();
         crashes.retain(|fault| fault.kind == FaultKind::Crash);
