@@ -9,6 +9,7 @@ mod clock;
 mod dist;
 mod large_clusters;
 mod links;
+mod mutants;
 mod pictures;
 mod results;
 mod site;
@@ -57,6 +58,8 @@ enum Task {
     PlantedBugs(LinkedArgs),
     /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
     BugTable(LinkedArgs),
+    /// Tests a random sample of mutants with generated sweeps, and resumes after an interruption.
+    Mutants(mutants::MutantsArgs),
     /// Builds docs/ and the playground in target/site, and checks the links. Needs mdBook.
     Site,
     /// Checks the links of the API documentation that `cargo doc` wrote to target/doc/seedbed.
@@ -86,6 +89,7 @@ impl Task {
             Task::Shrinking(args) => args.run("shrinking"),
             Task::PlantedBugs(args) => args.run("planted-bugs"),
             Task::BugTable(args) => args.run("bug-table"),
+            Task::Mutants(args) => args.run(),
             Task::Site => site::build(),
             Task::ApiLinks => links::check_api(),
             Task::LargeClusters(args) => args.run(),

@@ -9,7 +9,7 @@ use std::{fs, iter, thread};
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use xshell::Cmd;
+use xshell::{Cmd, Shell, cmd};
 
 /// The exit codes that steps expect.
 #[derive(Clone, Copy)]
@@ -33,6 +33,7 @@ pub enum Verdict {
 #[derive(Deserialize)]
 pub struct RunRecord {
     pub scenario: String,
+    pub seed: u64,
     pub verdict: Verdict,
     pub property: Option<String>,
     pub digest: String,
@@ -82,6 +83,27 @@ fn capture(mut command: Command, exit: Exit) -> Result<String> {
 pub fn expect_json<T: DeserializeOwned>(command: Cmd<'_>, exit: Exit) -> Result<T> {
     let text = expect_exit(command.args(["--format", "json"]), exit)?;
     serde_json::from_str(&text).with_context(|| format!("unexpected output: {text}"))
+}
+
+#[derive(Deserialize)]
+struct ProtocolList {
+    protocols: Vec<ListedProtocol>,
+}
+
+#[derive(Deserialize)]
+struct ListedProtocol {
+    name: String,
+}
+
+/// The built-in protocols that need no external program.
+pub fn list_protocols(shell: &Shell, seedbed: &Path) -> Result<Vec<String>> {
+    let json = cmd!(shell, "{seedbed} list protocols --format json").read()?;
+    let list: ProtocolList = serde_json::from_str(&json)?;
+    let mut names: Vec<String> = list.protocols.into_iter().map(|entry| entry.name).collect();
+    let with_programs = ["application", "maelstrom", "server"];
+    names.retain(|name| !with_programs.contains(&name.as_str()) && !name.ends_with("-lab-program"));
+    ensure!(!names.is_empty(), "the program lists no protocol");
+    Ok(names)
 }
 
 /// Runs a command that must find a violation, and discards its files.

@@ -29,6 +29,7 @@ pub const AARCH64_GCC: Tool = program("aarch64-linux-gnu-gcc");
 pub const ACTIONLINT: Tool = program("actionlint");
 pub const CARGO_DENY: Tool = program("cargo-deny");
 pub const CARGO_FUZZ: Tool = program("cargo-fuzz");
+pub const CARGO_MUTANTS: Tool = program("cargo-mutants");
 pub const CHROMIUM: Tool = program("chromium");
 pub const CPYTHON_TESTS: Tool = file("cpython-tests", "/usr/lib/python3.11/test/test_os.py");
 pub const ANTITHESIS: Tool = file("antithesis", "antithesis");
@@ -117,7 +118,7 @@ fn search_path(shell: &Shell) -> Vec<PathBuf> {
 /// Adds the developers' tools to the end of the path. Toolchains and servers are left out, because
 /// their folders have programs with the same names as the system's.
 pub fn extend_path(shell: &Shell) -> Result<()> {
-    for tool in [ACTIONLINT, CARGO_DENY, CARGO_FUZZ, MDBOOK, NEXTEST] {
+    for tool in [ACTIONLINT, CARGO_DENY, CARGO_FUZZ, CARGO_MUTANTS, MDBOOK, NEXTEST] {
         append_to_path(shell, tool.program_folders())?;
     }
     Ok(())

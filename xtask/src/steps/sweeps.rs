@@ -8,7 +8,7 @@ use serde::Deserialize;
 use xshell::{Shell, cmd};
 
 use crate::results::{
-    Exit, Summary, Verdict, check_sweep, expect_exit, expect_json, read_json, read_records,
+    Exit, Summary, Verdict, check_sweep, expect_exit, list_protocols, read_json, read_records,
 };
 use crate::{cargo, clock, tools};
 
@@ -113,26 +113,6 @@ fn sweep_saved_scenarios(shell: &Shell, seedbed: &Path, folder: &Path) -> Result
     let Summary { seeds, pass, .. } = read_json(&out.join("summary.json"))?;
     ensure!(pass * 5 >= seeds * 4, "only {pass} of {seeds} runs pass, but 80 % must");
     Ok(())
-}
-
-#[derive(Deserialize)]
-struct ProtocolList {
-    protocols: Vec<ListedProtocol>,
-}
-
-#[derive(Deserialize)]
-struct ListedProtocol {
-    name: String,
-}
-
-/// The built-in protocols that need no external program.
-fn list_protocols(shell: &Shell, seedbed: &Path) -> Result<Vec<String>> {
-    let list: ProtocolList = expect_json(cmd!(shell, "{seedbed} list protocols"), Exit::Success)?;
-    let mut names: Vec<String> = list.protocols.into_iter().map(|entry| entry.name).collect();
-    let with_programs = ["application", "maelstrom", "server"];
-    names.retain(|name| !with_programs.contains(&name.as_str()) && !name.ends_with("-lab-program"));
-    ensure!(!names.is_empty(), "the program lists no protocol");
-    Ok(names)
 }
 
 pub fn sweep_library(shell: &Shell) -> Result<()> {
