@@ -176,14 +176,19 @@ fn add_program(shell: &Shell, family: &str) -> Result<()> {
         family = {{ package = "seedbed-{family}", path = "../../protocols/{family}" }}
         mimalloc.workspace = true
         seedbed-commands.workspace = true
+        seedbed-library.workspace = true
+        seedbed-scenarios.workspace = true
         "#
     );
     let main = "
+        use seedbed_scenarios::{Registry, load::library::Library};
+
         #[global_allocator]
         static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
         fn main() -> std::process::ExitCode {
-            let registry = family::protocols().into_iter().collect();
+            let library = Library::new(seedbed_library::files());
+            let registry = Registry::from_iter(family::protocols()).with_library(library);
             seedbed_commands::main::<seedbed_commands::Command>(registry, Default::default())
         }";
     shell.write_file(format!("examples/sweep-{family}/Cargo.toml"), manifest)?;
