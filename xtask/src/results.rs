@@ -134,11 +134,13 @@ pub fn read_json<T: DeserializeOwned>(file: &Path) -> Result<T> {
     serde_json::from_slice(&fs::read(file).with_context(context)?).with_context(context)
 }
 
-/// The runs of the sweep whose results are in the folder `out`.
+/// The runs of the sweep whose results are in the folder `out`, even if it was killed.
 pub fn read_records(out: &Path) -> Result<Vec<RunRecord>> {
-    let text = fs::read_to_string(out.join("results.jsonl"))?;
+    let read = |name| fs::read_to_string(out.join(name));
+    let text = read("results.part.jsonl").or_else(|_| read("results.jsonl"))?;
+    let whole_lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
     // The first line is a header.
-    Ok(text.lines().skip(1).map(serde_json::from_str).collect::<Result<_, _>>()?)
+    Ok(whole_lines.skip(1).map(serde_json::from_str).collect::<Result<_, _>>()?)
 }
 
 /// The digests of a sweep, in ascending order.

@@ -228,6 +228,12 @@ fn the_edits_of_own_protocol_fit_a_new_package() {
 }
 
 #[test]
+#[ignore = "needs cargo-mutants: run `cargo xtask step chapter mutants`"]
+fn mutants() {
+    check_page("docs/guides/mutants.md", str::to_owned);
+}
+
+#[test]
 #[ignore = "needs python3: run `cargo xtask step chapter maelstrom`"]
 fn maelstrom() {
     check_page("docs/guides/maelstrom.md", str::to_owned);

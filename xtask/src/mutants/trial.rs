@@ -15,8 +15,8 @@ use crate::results::{Exit, RunRecord, Verdict, list_protocols, read_records};
 
 /// An endless loop that allocates must not exhaust the machine.
 const MEMORY_KIB_MAX: u64 = 4 << 20;
-/// A run that reaches its limit of events ends well within this CPU time.
-const STUCK_SECONDS: u64 = 30;
+/// A run that reaches its limit of events, or the budget of a checker, ends within this CPU time.
+const STUCK_SECONDS: u64 = 60;
 
 #[derive(Args, Clone, Copy)]
 pub struct Budget {
@@ -179,7 +179,7 @@ mod tests {
     fn program(action: &str) -> tempfile::TempPath {
         let script = format!(
             r#"#!/bin/bash
-            exec > "${{10}}/results.jsonl"
+            exec > "${{10}}/results.part.jsonl"
             echo header
             for ((seed = ${{5%..*}}; seed < ${{5#*..}}; seed++)); do
                 verdict=pass digest=same

@@ -129,6 +129,7 @@ fn suite_rows() -> Vec<Row> {
             &[DOCS, Binary("own-protocol"), Files("docs/reference/studies.md")],
             &[],
         ),
+        row("chapter mutants", 10, &[DOCS, Files("docs/guides/mutants.md")], &[CARGO_MUTANTS]),
         row("chapter maelstrom", 3, &[DOCS, Files("docs/guides/maelstrom.md")], &[PYTHON]),
         row("chapter servers", 3, &[DOCS, Files("docs/guides/servers.md")], &[REDIS]),
         row("site", 15, &site, &[MDBOOK, CHROMIUM, RUST_WASM]),

@@ -63,7 +63,7 @@ const NODE_PACKAGE: PackageKind = PackageKind {
         ("scenarios/faults.json", include_str!("../../template/scenarios/faults.json")),
         ("clippy.toml", include_str!("../../template/clippy.toml")),
         (".github/workflows/sweep.yml", include_str!("../../template/sweep.yml")),
-        (".gitignore", "/target\n/failures\n/sweep\n"),
+        (".gitignore", "/target\n/failures\n/mutants.out*\n/sweep\n"),
     ],
     manifest: include_str!("../../template/manifest.toml"),
     summary: "a replicated register with two planted bugs. Find one",

@@ -91,7 +91,11 @@ impl Node for Replica {
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
-        let mut log = journal::open(&mut ctx.disk(), LOG).expect("the disk works");
+        let mut log = journal::open(&mut ctx.disk(), LOG).unwrap_or_else(|_| {
+            // After any error of its disk, the host restarts and tries again.
+            ctx.crash();
+            Vec::new()
+        });
         let Record { version, value } = log.pop().unwrap_or_default();
         let is_primary = ctx.me() == ctx.members()[0];
         Replica {
@@ -112,7 +116,11 @@ impl Node for Replica {
         let before = self.value;
         match op {
             Op::Read => {}
-            Op::Write(value) => self.store(ctx, self.version + 1, value),
+            Op::Write(value) => {
+                if self.store(ctx, self.version + 1, value).is_err() {
+                    return ctx.crash();
+                }
+            }
         }
         // A read waits too. Otherwise it could return a version that a crash then loses.
         self.waiting.insert(id, PendingReply { version: self.version, result: before });
@@ -123,8 +131,8 @@ impl Node for Replica {
         match message {
             Msg::Store { version, value } => {
                 // Messages may be late or duplicated, so only a newer version replaces the value.
-                if version > self.version {
-                    self.store(ctx, version, value);
+                if version > self.version && self.store(ctx, version, value).is_err() {
+                    return ctx.crash();
                 }
                 planted!(self, AckBeforeSync => return ctx.send(from, Msg::Ack { version }));
                 // Messages after a sync leave only when the disk has finished.
@@ -152,11 +160,11 @@ impl Node for Replica {
 }
 
 impl Replica {
-    fn store(&mut self, ctx: &mut Context<'_, Self>, version: u64, value: u64) {
+    fn store(&mut self, ctx: &mut Context<'_, Self>, version: u64, value: u64) -> DiskResult {
         assert!(version > self.version, "versions only grow");
         self.version = version;
         self.value = value;
-        journal::append(&mut ctx.disk(), LOG, &Record { version, value }).expect("the disk works");
+        journal::append(&mut ctx.disk(), LOG, &Record { version, value })
     }
 
     fn reply_to_durable_operations(&mut self, ctx: &mut Context<'_, Self>) {
