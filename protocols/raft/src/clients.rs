@@ -77,7 +77,7 @@ pub(crate) struct LeaderRead {
     /// The commit index when the read arrived. The result must include all entries up to it.
     read_index: Index,
     /// The first heartbeat round that can confirm the leadership for this read.
-    round: u64,
+    pub(crate) round: u64,
 }
 
 /// The origin of a read at the leader.
@@ -235,14 +235,14 @@ const FOLLOWER_READS_MAX: usize = 64;
 /// A client's read at a follower. Times are on the monotonic clock.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct FollowerRead {
-    client: OpId,
+    pub(crate) client: OpId,
     kind: ReadKind,
-    read_id: ReadId,
-    arrived_at: Duration,
+    pub(crate) read_id: ReadId,
+    pub(crate) arrived_at: Duration,
     /// The time of the latest ReadIndex request.
-    asked_at: Duration,
+    pub(crate) asked_at: Duration,
     /// The leader's reply. The result must include all entries up to this index.
-    read_index: Option<Index>,
+    pub(crate) read_index: Option<Index>,
 }
 
 /// Reads at a follower (thesis, section 6.4).

@@ -217,6 +217,7 @@ impl Raft {
     /// Discards the segments that end at or before `index`, except the newest. The log may thus
     /// keep some covered entries, which spares a slightly lagging follower a snapshot.
     fn compact_log(&mut self, ctx: &mut Ctx<'_>, index: Index) {
+        planted!(self, LogNeverCompacted => return);
         match self.storage.compact(ctx.disk(), index) {
             Ok(base) => {
                 self.log.compact(base);
@@ -271,12 +272,13 @@ impl Raft {
         let leader = self.leader_mut();
         let Some(slot) = leader.slot_of(follower) else { return };
         let Flow::Install(install) = &mut leader.progress[slot].flow else { return };
-        let is_for_this_snapshot =
-            index == install.last.index && received <= install.bytes.len() as u64;
+        if index != install.last.index || received > install.bytes.len() as u64 {
+            return;
+        }
+        install.reported = received;
         // A follower that reports 0 bytes has lost its chunks, so the transfer starts again. Any
-        // other reply without progress is late or duplicated.
-        let is_news = received > install.received || received == 0;
-        if is_for_this_snapshot && is_news {
+        // other reply without progress may be late or duplicated, and waits for the heartbeat.
+        if received > install.received || received == 0 {
             install.received = received;
             install.is_in_flight = false;
             self.send_chunk(ctx, slot);

@@ -28,11 +28,11 @@ use crate::node::{Ctx, Leader, Raft, Timer};
 /// A sync counts as stalled after this multiple of the longest election timeout. Shorter latency
 /// spikes cause no election. The limit leaves time to elect a new leader within the liveness bound
 /// of ten timeouts.
-const ELECTION_TIMEOUTS_UNTIL_STALLED: u32 = 4;
+pub(crate) const ELECTION_TIMEOUTS_UNTIL_STALLED: u32 = 4;
 
 /// After this multiple, a stalled leader steps down even if it hears too few followers to be sure
 /// of a successor.
-const ELECTION_TIMEOUTS_UNTIL_HUNG: u32 = 8;
+pub(crate) const ELECTION_TIMEOUTS_UNTIL_HUNG: u32 = 8;
 
 /// Heartbeats.
 impl Raft {
@@ -229,7 +229,7 @@ impl Raft {
 pub(crate) struct Transfer {
     pub(crate) target: NodeId,
     /// The start time, on the monotonic clock.
-    started_at: Duration,
+    pub(crate) started_at: Duration,
     /// The operator's request, if there is one.
     client: Option<OpId>,
 }
@@ -260,6 +260,8 @@ impl Raft {
 
     /// Step 1: the leader stops accepting appends, so that the target can catch up.
     fn begin_transfer(&mut self, ctx: &mut Ctx<'_>, target: NodeId, client: Option<OpId>) {
+        assert!(self.members().is_voter(target), "only a voter can take over");
+        assert_ne!(target, ctx.me(), "a transfer needs another host");
         let started_at = ctx.monotonic_clock();
         let leader = self.leader_mut();
         assert!(leader.transfer.is_none(), "only one transfer runs at a time");

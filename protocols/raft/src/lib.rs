@@ -26,7 +26,8 @@
 //! | `pipelining.rs` | follower progress and flow control | 10.2.2 |
 //!
 //! The other modules support the algorithm: `params` (options), `storage` (file formats),
-//! [`invariants`], `metrics` (milestones, selectors and measures), `backlog` and `bugs`.
+//! [`invariants`], `metrics` (milestones, selectors and measures), `generated`, `backlog` and
+//! `bugs`.
 //!
 //! Skip every `planted!` line when reading. It is the hook for a planted bug, and does nothing
 //! unless a scenario selects that bug.
@@ -155,6 +156,7 @@ mod bugs;
 mod clients;
 mod compaction;
 mod election;
+mod generated;
 pub mod invariants;
 pub mod kv;
 mod leadership;
@@ -173,9 +175,8 @@ mod storage;
 mod terms;
 mod view;
 
-use seedbed_common::generate::{Declaration, RandomKind, json};
+use seedbed_common::generate::Declaration;
 use seedbed_common::parts::failover;
-use seedbed_services::log::{generated_clients, generated_operator};
 use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
@@ -236,8 +237,12 @@ impl Protocol for Raft {
         self.draw(picture, |tile, entry| tile.note(&entry.payload));
     }
 
-    fn invariants(_: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all()
+    fn invariants(params: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
+        invariants::enabled(params)
+    }
+
+    fn params_with_all_invariants() -> RaftParams {
+        RaftParams { check_rules: true, ..RaftParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -300,7 +305,9 @@ impl Protocol for Raft {
         match fault_class {
             FaultClass::Crashes => true,
             FaultClass::Clocks => {
-                let needs_lease = ["lease-disjoint", "log-consistent"].contains(&property);
+                let needs_lease =
+                    ["lease-disjoint", "lease-quorum", "read-confirmed", "log-consistent"]
+                        .contains(&property);
                 let needs_clocks = params.reads == Reads::Lease && needs_lease;
                 !needs_clocks && property != CLIENTS_FINISHED
             }
@@ -342,21 +349,6 @@ impl Protocol for Raft {
     }
 
     fn generated_fields(params: &RaftParams) -> Declaration {
-        let clients = generated_clients();
-        let usual = Declaration::new()
-            // Without `noop`, reads and changes of membership may wait for ever.
-            .params(json!({ "noop": true }))
-            .workloads([clients.clone()])
-            .checks(["promised"]);
-        // Bit rot stops a host for ever. The operator or the core may depend on that host.
-        let without_rot = usual.clone().without_faults([RandomKind::BitRot]);
-        let with_operator = without_rot.clone().workloads([clients, generated_operator()]);
-
-        let mut alternatives = vec![usual, with_operator];
-        // Without these two, a host outside of the core can disturb it for ever.
-        if params.pre_vote && params.check_quorum {
-            alternatives.push(without_rot.core_only());
-        }
-        Declaration::one_of(alternatives)
+        generated::log_fields(params)
     }
 }

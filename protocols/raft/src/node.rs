@@ -180,7 +180,13 @@ impl Node for Raft {
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
+        let could_campaign = self.may_campaign(ctx.me());
         self.handle(ctx, from, message);
+        // A new voter has no timer yet. If this was its leader's last message, it may be the only
+        // host whose log can win an election.
+        if !could_campaign && self.may_campaign(ctx.me()) {
+            ctx.set_timer(Timer::Election, self.params.election_timeout_max());
+        }
         // The snapshot comes last, so that the replies of this step do not wait for its sync.
         self.take_snapshot_if_due(ctx);
     }

@@ -142,6 +142,7 @@ impl Raft {
             node.last_leader_contact = Some(ctx.monotonic_clock());
         }
         planted!(node, LeaseForgottenByRestart => node.last_leader_contact = None);
+        planted!(node, ReadIdsReused => node.last_read_id = 0);
         planted!(node, RecoveredLogTrusted => bugs::remember_recovery(&mut node));
         node.deliver_up_to(ctx, node.commit);
         node.reset_election_timer(ctx);

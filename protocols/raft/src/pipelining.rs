@@ -56,6 +56,8 @@ pub struct Install {
     pub(crate) bytes: Rc<[u8]>,
     /// The number of bytes that the follower has acknowledged.
     pub(crate) received: u64,
+    /// The number of bytes in the latest reply. Invariant: at most `received`.
+    pub(crate) reported: u64,
     /// Whether a chunk has been sent since the last reply or heartbeat.
     pub(crate) is_in_flight: bool,
 }
@@ -147,7 +149,8 @@ impl Progress {
     /// Starts a snapshot transfer. Replication resumes after the snapshot's last entry.
     pub(crate) fn begin_install(&mut self, last: EntryId, bytes: Rc<[u8]>) {
         self.next = last.index + 1;
-        self.flow = Flow::Install(Install { last, bytes, received: 0, is_in_flight: false });
+        self.flow =
+            Flow::Install(Install { last, bytes, received: 0, reported: 0, is_in_flight: false });
     }
 
     fn begin_pipeline(&mut self, next: Index) {
@@ -159,8 +162,12 @@ impl Progress {
     pub(crate) fn on_heartbeat(&mut self) {
         self.missed_heartbeats = self.missed_heartbeats.saturating_add(1);
         match &mut self.flow {
-            Flow::Probe { is_in_flight } | Flow::Install(Install { is_in_flight, .. }) => {
-                *is_in_flight = false;
+            Flow::Probe { is_in_flight } => *is_in_flight = false,
+            // The follower may have lost chunks that it had acknowledged. It accepts no later chunk
+            // until it has them again.
+            Flow::Install(install) => {
+                install.received = install.reported;
+                install.is_in_flight = false;
             }
             // If entries were lost, the follower rejects the heartbeat.
             Flow::Pipeline { .. } => {}

@@ -94,6 +94,12 @@ pub trait Protocol:
         Vec::new()
     }
 
+    /// Options with which [`Protocol::invariants`] returns every invariant. Scenario files can
+    /// name only those. Implement it if an invariant is off by default.
+    fn params_with_all_invariants() -> Self::Params {
+        Self::Params::default()
+    }
+
     /// The states that a run is expected to reach.
     fn milestones() -> Vec<Milestone<Self>> {
         Vec::new()

@@ -159,6 +159,10 @@ bugs! {
         about: "A snapshot file is renamed, and the old one deleted, before its data is synced.",
         source: "Pillai et al., OSDI 2014, section 4",
     }
+    LogNeverCompacted = "log-never-compacted" breaks "log-bounded" {
+        about: "A host takes snapshots, but keeps the entries that they cover.",
+        source: "the paper, section 7, omitting the deletion of the log",
+    }
     // Members.
     JointDecidedByUnion = "joint-decided-by-union" breaks "commit-quorum" {
         about: "A joint configuration uses one majority of all voters instead of separate old \
@@ -194,6 +198,11 @@ bugs! {
     ReadWithoutRound = "read-without-round" breaks "log-consistent" {
         about: "A leader answers reads without confirming that it is still the leader.",
         source: "deventlab/d-engine#381",
+    }
+    ReadIdsReused = "read-ids-reused" breaks "requests-answered" {
+        about: "A restarted follower numbers its reads from 1 again, so a late reply can match a \
+             new read.",
+        source: "a counter that ignores restarts, added to test the invariant",
     }
     RoundConfirmedByHalf = "round-confirmed-by-half" breaks "heartbeat-quorum" {
         about: "A leader confirms its leadership with half of the hosts instead of a majority.",

@@ -29,6 +29,8 @@
 //! `progress-truth` and `electable` detect a bug long before it loses data. To disable an
 //! invariant, add `{"without": ["electable"]}` to the `checks` of a scenario.
 //!
+//! The option `check_rules` adds the invariants in `rules/`. Generated scenarios set it.
+//!
 //! The history checker (`log-consistent`) verifies acknowledged operations. Milestones and
 //! `clients-finished` verify liveness after a heal:
 //!
@@ -64,6 +66,7 @@ mod elections;
 mod history;
 mod logs;
 mod quorums;
+mod rules;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -73,12 +76,22 @@ use seedbed_sim::{Invariant, NodeId};
 
 use crate::log::{Index, Term};
 use crate::node::Raft;
+use crate::params::RaftParams;
 use history::History;
 
 type SharedHistory = Rc<RefCell<History>>;
 
-/// All invariants, in declared order. The list repeats two of the service `log`, because protocols
-/// that embed Raft lift it.
+/// The invariants of [`all`], and the rules of a single server if the options ask for them.
+pub(crate) fn enabled(params: &RaftParams) -> Vec<Box<dyn Invariant<Raft>>> {
+    let mut invariants = all();
+    if params.check_rules {
+        invariants.extend(rules::all());
+    }
+    invariants
+}
+
+/// All invariants of the table, in its order. The list repeats two of the service `log`, because
+/// protocols that embed Raft lift it.
 pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
     let shared = SharedHistory::default();
     vec![

@@ -148,7 +148,7 @@ impl HighestReplies {
 }
 
 /// This repeats [`Members::is_quorum`], so that a mistake in the node's rule shows.
-fn is_quorum(members: &Members, has_sent: impl Fn(NodeId) -> bool) -> bool {
+pub(super) fn is_quorum(members: &Members, has_sent: impl Fn(NodeId) -> bool) -> bool {
     let has_majority = |voters: &[NodeId]| {
         2 * voters.iter().filter(|voter| has_sent(**voter)).count() > voters.len()
     };

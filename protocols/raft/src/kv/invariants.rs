@@ -1,7 +1,7 @@
 //! The invariants that the store adds to Raft's.
 //!
-//! Both invariants compare the hosts with a reference state machine. The reference applies each
-//! entry once, when the first host commits it.
+//! They compare the hosts with a reference state machine, or with its requests. The reference
+//! applies each entry once, when the first host commits it.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,10 +10,10 @@ use std::rc::Rc;
 use seedbed_services::kv::{KvRet, Text};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, OpId, Watch, codec,
-    ensure, invariant, lift, violation,
+    ensure, invariant, lift, state_invariant, violation,
 };
 
-use super::machine::{Machine, Request};
+use super::machine::{ENTRIES_UNTIL_EXPIRY, Machine, Request};
 use super::node::{Kv, RAFT};
 use super::params::KvParams;
 use crate::{Index, invariants as raft};
@@ -21,8 +21,14 @@ use crate::{Index, invariants as raft};
 /// All invariants. Raft's come first because they detect problems earlier.
 pub(super) fn all(params: &KvParams) -> Vec<Box<dyn Invariant<Kv>>> {
     let reference = Rc::new(RefCell::new(Reference::new(params)));
-    let lifted = raft::all().into_iter().map(|invariant| lift(invariant, RAFT, Kv::raft));
-    lifted.chain([state_from_log(reference.clone()), answer_truth(reference)]).collect()
+    let lifted =
+        raft::enabled(&params.raft).into_iter().map(|invariant| lift(invariant, RAFT, Kv::raft));
+    let mut all: Vec<_> = lifted.collect();
+    all.extend([state_from_log(reference.clone()), answer_truth(reference.clone())]);
+    if params.raft.check_rules {
+        all.push(session_rule(reference));
+    }
+    all
 }
 
 type SharedReference = Rc<RefCell<Reference>>;
@@ -33,7 +39,7 @@ struct Reference {
     session_timeout_ns: u64,
     /// The digest of the state after each entry, from index 0 on.
     states: Vec<u64>,
-    /// The request of each entry, from index 1 on. Used only to describe violations.
+    /// The request of each entry, from index 1 on.
     requests: Vec<Option<Request>>,
     /// The digest of the answer to each operation.
     answers: BTreeMap<OpId, u64>,
@@ -213,4 +219,81 @@ fn answer_truth(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
 /// Whether only a read can have this result.
 fn is_of_read(reply: &KvRet) -> bool {
     matches!(reply, KvRet::Value(_) | KvRet::All(_) | KvRet::Versioned(..) | KvRet::Siblings(..))
+}
+
+/// A session has its client's latest operation. It keeps the reply for `session_timeout`, and drops
+/// it at the next scan after that (thesis, section 6.3).
+///
+/// The reference shares its code with the servers, so `state-from-log` misses a mistake that they
+/// all make. This invariant derives the sessions from the requests alone. It checks the first host
+/// that applies each entry.
+fn session_rule(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
+    let mut expected = ExpectedSessions::default();
+    let about = "a session keeps the latest reply until it expires, and its number for ever";
+    state_invariant::<Kv>("session-rule", about, move |host, node, _| {
+        let applied = node.machine().applied();
+        if applied <= expected.applied {
+            return Ok(());
+        }
+        let mut reference = reference.borrow_mut();
+        reference.catch_up(node);
+        let new = expected.applied as usize..applied as usize;
+        let Some(requests) = reference.requests.get(new) else { return Ok(()) };
+        for request in requests {
+            expected.apply(request.as_ref(), reference.session_timeout_ns);
+        }
+        expected.check(host, node.machine())
+    })
+}
+
+#[derive(Default)]
+struct ExpectedSessions {
+    applied: Index,
+    /// The log time.
+    time_ns: u64,
+    clients: BTreeMap<NodeId, ExpectedSession>,
+}
+
+struct ExpectedSession {
+    id: OpId,
+    /// The log time until which the reply must stay.
+    until_ns: u64,
+    /// The first index with a later log time.
+    expired_at: Option<Index>,
+}
+
+impl ExpectedSessions {
+    fn apply(&mut self, request: Option<&Request>, timeout_ns: u64) {
+        self.applied += 1;
+        let Some(&Request { id, at_ns, .. }) = request else { return };
+        self.time_ns = self.time_ns.max(at_ns);
+        if self.clients.get(&id.client).is_none_or(|session| session.id.number < id.number) {
+            let until_ns = self.time_ns.saturating_add(timeout_ns);
+            self.clients.insert(id.client, ExpectedSession { id, until_ns, expired_at: None });
+        }
+        for session in self.clients.values_mut() {
+            if session.until_ns < self.time_ns {
+                session.expired_at.get_or_insert(self.applied);
+            }
+        }
+    }
+
+    fn check(&self, host: NodeId, machine: &Machine) -> InvariantResult {
+        for &ExpectedSession { id, expired_at, .. } in self.clients.values() {
+            let has_reply = machine.sessions().cached_reply(id).is_some();
+            let is_overdue =
+                expired_at.is_some_and(|index| self.applied >= index + ENTRIES_UNTIL_EXPIRY);
+            let message = if machine.sessions().latest(id.client) != Some(id.number) {
+                format!("{host} does not have {id} as the latest operation of its client")
+            } else if !has_reply && expired_at.is_none() {
+                format!("{host} has dropped the reply to {id} before it expired")
+            } else if has_reply && is_overdue {
+                format!("{host} keeps the expired reply to {id}")
+            } else {
+                continue;
+            };
+            return violation(InvariantError::new(message).hosts(&[host]).item(id));
+        }
+        Ok(())
+    }
 }

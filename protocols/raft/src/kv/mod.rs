@@ -49,7 +49,7 @@ mod node;
 mod params;
 mod snapshots;
 
-use seedbed_common::generate::{Declaration, json};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use std::time::Duration;
 
 use seedbed_common::parts::failover;
@@ -60,8 +60,8 @@ use seedbed_common::{
 };
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
-use crate::Raft;
 use crate::metrics::log_progress;
+use crate::{Raft, generated};
 use node::RAFT;
 
 pub use bugs::{BUGS, Bug};
@@ -96,6 +96,10 @@ impl Protocol for Kv {
 
     fn invariants(params: &KvParams) -> Vec<Box<dyn Invariant<Self>>> {
         invariants::all(params)
+    }
+
+    fn params_with_all_invariants() -> KvParams {
+        KvParams { raft: Raft::params_with_all_invariants(), ..KvParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -155,8 +159,12 @@ impl Protocol for Kv {
         Raft::check_usual_params(&params.raft).map_err(|error| error.inside("raft"))
     }
 
-    /// Without `noop`, reads may wait for ever.
-    fn generated_fields(_: &KvParams) -> Declaration {
-        Declaration::new().params(json!({ "raft": { "noop": true } }))
+    fn generated_fields(params: &KvParams) -> Declaration {
+        // Replies expire within a run only if the timeout is far below its usual range.
+        let timeout = one_of([json!("60s"), json!("0s"), between("50ms", "2s")]);
+        let options = json!({ "raft": generated::options(), "session_timeout": timeout });
+        let usual = Declaration::new().params(options);
+        let alternatives = generated::heals(usual, &params.raft);
+        generated::with_drift(Declaration::one_of(alternatives), &params.raft)
     }
 }

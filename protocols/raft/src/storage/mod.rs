@@ -222,6 +222,11 @@ impl Storage {
 
     /// Finalizes the durable snapshot at `index` and deletes all others.
     pub(crate) fn keep_snapshot(&mut self, mut disk: DiskHandle<'_>, index: Index) -> DiskResult {
+        // Covered entries may have arrived while a snapshot from the leader was syncing. Their
+        // segment must end here, because its bytes do not count toward the next snapshot.
+        if self.last_segment().is_some_and(|segment| segment.first <= index) {
+            self.needs_new_segment = true;
+        }
         snapshot::finalize(&mut disk, index)
     }
 

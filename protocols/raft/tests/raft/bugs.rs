@@ -39,6 +39,9 @@ const BY_SCENARIO: &[Bug] = &[
     Bug::DamagedLogStartsEmpty,
     Bug::SnapshotRenamedBeforeSync,
     Bug::RecoveredLogTrusted,
+    // Their scenarios set `check_rules`.
+    Bug::LogNeverCompacted,
+    Bug::ReadIdsReused,
 ];
 
 /// The conditions that expose a bug fastest.

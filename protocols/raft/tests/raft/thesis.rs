@@ -233,6 +233,21 @@ fn a_server_campaigns_until_its_removal_is_committed() {
     assert!(!without(2));
 }
 
+/// A learner needs an election timer from its promotion on, because its leader may fail at once.
+#[test]
+fn a_promotion_starts_the_election_timer() {
+    let mut harness = follower(params(), 2, &[1]);
+    let change = |to: Members| vec![Entry { term: 2, payload: Payload::Members(to) }];
+    let demotion = change(members(&[1, 2, 3, 4], &[], &[0]));
+    harness.message(OTHERS[0], append(2, (1, 1), demotion, 2));
+    let promotion = change(members(&[0, 1, 2, 3, 4], &[], &[]));
+    let effects = harness.message(OTHERS[0], append(2, (2, 2), promotion, 2));
+    let mut effects = effects.iter();
+    assert!(
+        effects.any(|effect| matches!(effect, Effect::SetTimer { timer: Timer::Election, .. }))
+    );
+}
+
 /// §6 (end) and thesis §4.2.3: after hearing from a leader, a server ignores candidates for the
 /// minimum election timeout. It neither updates its term nor grants its vote.
 #[test]

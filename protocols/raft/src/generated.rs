@@ -1,0 +1,76 @@
+//! The declarations for the generated scenarios of Raft and of the store.
+
+use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
+use seedbed_services::log::{generated_clients, generated_operator};
+
+use crate::params::{RaftParams, Reads};
+
+/// A snapshot of the `log` service has all commands. With smaller chunks than this, large commands
+/// would make its transfer longer than all the rest of a run.
+const CHUNK_BYTES_FOR_PAYLOADS: u64 = 1_000;
+
+/// The declaration of the protocol `raft`.
+pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
+    let mut clients = generated_clients();
+    if params.snapshot_chunk.0 < CHUNK_BYTES_FOR_PAYLOADS {
+        clients["log"]["payload"] = Json::Null;
+    } else if params.snapshot_entries.is_none() && params.snapshot_size.is_none() {
+        // A crash can tear only a record that spans sectors.
+        let usual = clients["log"]["payload"].take();
+        clients["log"]["payload"] = one_of([usual, between("300B", "700B")]);
+    }
+    // Changes must overlap elections, however long those take.
+    let mut operator = generated_operator();
+    let timeout = params.election_timeout_min().as_nanos();
+    operator["operator"]["rate"] =
+        one_of([1, 2, 4, 10].map(|count| format!("{count}/{}ns", 2 * timeout)));
+    let usual =
+        Declaration::new().params(options()).workloads([clients.clone()]).checks(["promised"]);
+    // Bit rot stops a host for ever, and the operator may make the cluster depend on that host.
+    let with_operator =
+        usual.clone().without_faults([RandomKind::BitRot]).workloads([clients, operator]);
+    let mut alternatives = heals(usual, params);
+    alternatives.push(with_operator);
+    with_drift(Declaration::one_of(alternatives), params)
+}
+
+/// Raft's options. Most of them take snapshots often enough for a short run.
+pub(crate) fn options() -> Json {
+    let chunk = one_of([between("32B", "300B"), between("1KiB", "64KiB"), json!("1MiB")]);
+    let mut alternatives = [
+        json!({}),
+        json!({ "pre_vote": true, "check_quorum": true }),
+        json!({ "snapshot_entries": null, "snapshot_size": null }),
+        json!({ "snapshot_entries": between(2, 30), "snapshot_chunk": chunk }),
+        json!({ "snapshot_size": between("100B", "2KiB"), "snapshot_chunk": chunk }),
+    ];
+    for options in &mut alternatives {
+        // Without `noop`, reads and changes of membership may wait for ever.
+        options["noop"] = json!(true);
+        options["check_rules"] = json!(true);
+    }
+    one_of(alternatives)
+}
+
+/// `usual` with a heal of all hosts, and with a heal of only a core if the options allow that.
+pub(crate) fn heals(usual: Declaration, params: &RaftParams) -> Vec<Declaration> {
+    let mut alternatives = vec![usual.clone()];
+    // Without these two, a host outside of the core can disturb it for ever.
+    if params.pre_vote && params.check_quorum {
+        // Bit rot stops a host for ever, and the core needs all its hosts.
+        alternatives.push(usual.without_faults([RandomKind::BitRot]).core_only());
+    }
+    alternatives
+}
+
+/// Leases tolerate no clock faults, so the clocks get the largest drift that the options allow.
+pub(crate) fn with_drift(declaration: Declaration, params: &RaftParams) -> Declaration {
+    if params.reads != Reads::Lease {
+        return declaration;
+    }
+    let drift = params.clock_drift_ppm;
+    declaration.hosts([
+        json!({ "select": "all", "clock": { "drift": format!("{drift}ppm") } }),
+        json!({ "select": "n1", "clock": { "drift": format!("-{drift}ppm") } }),
+    ])
+}
