@@ -1,6 +1,7 @@
 //! Gossip protocols: epidemic broadcast and Plumtree.
 
 pub mod epidemic;
+mod invariants;
 pub mod plumtree;
 mod properties;
 

@@ -18,21 +18,32 @@ use super::params::EpidemicParams;
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Certificates(VecMap<u64, Certificate>);
 
-#[derive(Clone, Copy, Debug, Serialize)]
-struct Certificate {
+/// The record of one withdrawal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Certificate {
     /// The time of the withdrawal or reactivation, on the monotonic clock.
-    since: Duration,
+    pub since: Duration,
     /// Dormant certificates are not spread.
-    is_dormant: bool,
+    pub is_dormant: bool,
     /// Whether a client withdrew the value at this host. The host then acts as a keeper, because it
     /// may be partitioned and have the only copy.
-    is_own: bool,
+    pub is_own: bool,
 }
 
 impl Certificates {
     /// Whether `value` has a certificate, active or dormant.
     pub fn has(&self, value: u64) -> bool {
         self.0.contains_key(&value)
+    }
+
+    /// The certificate of `value`.
+    pub fn get(&self, value: u64) -> Option<Certificate> {
+        self.0.get(&value).copied()
+    }
+
+    /// All certificates, each with its value.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (u64, Certificate)> + '_ {
+        self.0.iter().map(|(value, certificate)| (*value, *certificate))
     }
 
     /// Records that a client withdrew `value` at this host.

@@ -14,7 +14,7 @@
 //! `certificates.rs`. Hosts can also prefer nearby peers ([`EpidemicParams::nearness`]).
 //!
 //! `rumors.rs` and `anti_entropy.rs` have one mechanism each. `node.rs` has direct mail, and the
-//! rules by which a host learns a value or a withdrawal.
+//! rules by which a host learns a value or a withdrawal. `invariants/` checks each mechanism alone.
 //!
 //! # When a rumor stops
 //!
@@ -46,6 +46,8 @@
 mod anti_entropy;
 mod bugs;
 mod certificates;
+mod generated;
+mod invariants;
 mod measures;
 mod message;
 mod node;
@@ -57,12 +59,11 @@ mod view;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::generate::{Declaration, RandomKind, json, one_of};
+use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
-use seedbed_common::units::Nanos;
 use seedbed_common::{FaultClass, Measure, Picture, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
-use seedbed_sim::{Invariant, InvariantError, Milestone, Observation, Watch, ensure, invariant};
+use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;
 pub use message::{EpidemicMessage, RumorFeedback, Update};
@@ -70,20 +71,6 @@ pub use node::Epidemic;
 pub use params::{AntiEntropy, EpidemicParams, Exchange, Rumors, StopRule, Withdrawals};
 
 use crate::properties::{GossipNode, first_value, holds_despite, state_converged};
-
-/// Section 2: no host delivers a value for which it has a death certificate.
-fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
-    let about = "no host accepts a value that it knows was withdrawn";
-    invariant::<Epidemic>("withdrawn-not-known", about, Watch::DELIVERED, |seen, world| {
-        let Observation::Delivered { host, item: value } = *seen else { return Ok(()) };
-        let has_certificate = world.node(host).is_some_and(|node| node.certificates.has(*value));
-        ensure(!has_certificate, || {
-            InvariantError::new(format!("{host} accepted {value}, which it knows was withdrawn"))
-                .hosts(&[host])
-                .item(value.to_string())
-        })
-    })
-}
 
 impl GossipNode for Epidemic {
     fn values_digest(&self) -> Option<u64> {
@@ -99,7 +86,7 @@ impl Protocol for Epidemic {
     const EXEMPT_FROM: &'static [&'static str] = &["delivered-once"];
 
     fn invariants(_: &EpidemicParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![withdrawn_not_known()]
+        invariants::all()
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -157,22 +144,7 @@ impl Protocol for Epidemic {
     }
 
     fn generated_fields(params: &EpidemicParams) -> Declaration {
-        // A withdrawn value returns if a host still has it after its certificates have expired.
-        let keeps_certificates = params.withdrawals.keep_for >= Nanos::from_secs(3_600);
-        let withdrawals = if keeps_certificates { "40%" } else { "0%" };
-        let workloads = json!([{ "broadcast": {
-            "reads": one_of(["0%", "20%"]),
-            "withdrawals": withdrawals,
-        }}]);
-        let any_faults = Declaration::new().workloads(workloads).checks(["promised"]);
-        if params.anti_entropy.is_none() {
-            return any_faults;
-        }
-        let without_crashes = any_faults
-            .clone()
-            .without_faults([RandomKind::Crash])
-            .checks(["promised", "nothing-lost"]);
-        Declaration::one_of([any_faults, without_crashes])
+        generated::fields(params)
     }
 
     fn view(&self, picture: &mut Picture) {

@@ -33,6 +33,9 @@ pub struct Epidemic {
     /// How many more refused contacts this host may retry in this cycle.
     pub(super) hunts_left: u32,
     pub(super) is_cycle_scheduled: bool,
+    /// The number of cycles since the boot. It shows the invariants where a cycle ends.
+    #[serde(skip)]
+    pub(super) cycles_begun: u64,
 }
 
 /// The node's timers.
@@ -60,6 +63,7 @@ impl Node for Epidemic {
             incoming_contacts: IncomingContacts::default(),
             hunts_left: 0,
             is_cycle_scheduled: false,
+            cycles_begun: 0,
         };
         // A host that only pushes needs no cycles until it has a rumor.
         if params.rumors.is_some_and(|rumors| rumors.exchange.pulls()) {
@@ -192,6 +196,7 @@ impl Epidemic {
     }
 
     fn learn_withdrawal(&mut self, ctx: &mut EpidemicCtx<'_>, value: u64, age: Duration) -> bool {
+        planted!(self, AgeFromArrival => let age = Duration::ZERO);
         let withdrawn_at = ctx.monotonic_clock().saturating_sub(age);
         let is_new = self.certificates.receive(value, withdrawn_at);
         if is_new {
@@ -204,6 +209,7 @@ impl Epidemic {
         assert!(self.certificates.has(value), "only a death certificate deletes a value");
         ctx.note(|| format!("stores a death certificate for {value}"));
         if self.known.remove(&value).is_some() {
+            planted!(self, StaleChecksum => return);
             self.checksum ^= codec::digest_of(&value);
         }
     }
@@ -218,6 +224,7 @@ impl Epidemic {
         let now = ctx.monotonic_clock();
         for value in self.certificates.expire(&self.params, ctx.me(), ctx.members(), now) {
             ctx.note(|| format!("drops its expired death certificate for {value}"));
+            self.hot_rumors.retain(|rumor| rumor.value != value);
         }
     }
 }
@@ -240,8 +247,11 @@ impl Epidemic {
     /// The delay until the next run of a periodic task.
     pub(super) fn next_delay(&self, ctx: &EpidemicCtx<'_>, period: Duration) -> Duration {
         if self.params.synchronous {
-            let elapsed_ns = wall_clock_ns(ctx) % period.as_nanos() as u64;
-            period - Duration::from_nanos(elapsed_ns)
+            let now_ns = wall_clock_ns(ctx);
+            let period_ns = period.as_nanos() as u64;
+            let delay_ns = period_ns - now_ns % period_ns;
+            assert_eq!((now_ns + delay_ns) % period_ns, 0, "all hosts act at the same times");
+            Duration::from_nanos(delay_ns)
         } else {
             period
         }

@@ -4,12 +4,13 @@
 //! have known it already. That keeps the traffic low, but the rumor can die out before it has
 //! reached all hosts. The share that it misses is the *residue*.
 
+use seedbed_common::planted;
 use seedbed_sim::{NodeId, Probability};
 use serde::Serialize;
 
 use super::message::RumorFeedback;
 use super::node::{Epidemic, EpidemicCtx, EpidemicTimer};
-use super::{EpidemicMessage, Rumors, StopRule, Update, partners};
+use super::{Bug, EpidemicMessage, Rumors, StopRule, Update, partners};
 
 /// An update that this host is spreading.
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -26,13 +27,13 @@ pub(super) struct Rumor {
 /// The contacts that other hosts have made in one cycle.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub(super) struct IncomingContacts {
-    cycle: u64,
-    count: u32,
+    pub(super) cycle: u64,
+    pub(super) count: u32,
 }
 
 /// The host that starts a contact.
 impl Epidemic {
-    fn rumor_options(&self) -> Rumors {
+    pub(super) fn rumor_options(&self) -> Rumors {
         self.params.rumors.unwrap_or_default()
     }
 
@@ -64,6 +65,7 @@ impl Epidemic {
     pub(super) fn begin_cycle(&mut self, ctx: &mut EpidemicCtx<'_>) {
         assert!(self.is_cycle_scheduled, "a cycle begins only when its timer was set");
         let options = self.rumor_options();
+        self.cycles_begun += 1;
         self.lose_interest(ctx);
         self.hunts_left = options.hunt;
 
@@ -87,6 +89,7 @@ impl Epidemic {
             if !was_shared {
                 return true;
             }
+            planted!(self, IgnoresFeedback => let was_needed = false);
             if was_needed {
                 rumor.unnecessary_contacts = 0;
                 return true;
@@ -107,7 +110,9 @@ impl Epidemic {
 
     /// Section 1.4, *push* and *pull*. In push-pull, one message does both.
     fn contact_partner(&mut self, ctx: &mut EpidemicCtx<'_>) {
-        let Some(partner) = partners::choose(ctx, self.params.nearness) else { return };
+        let nearness = self.params.nearness;
+        planted!(self, IgnoresDistance => let nearness = None);
+        let Some(partner) = partners::choose(ctx, nearness) else { return };
         let exchange = self.rumor_options().exchange;
         let mut has_pushed = false;
         if exchange.pushes() {
@@ -123,8 +128,7 @@ impl Epidemic {
         let is_blind = !self.rumor_options().feedback;
         let mut updates = Vec::new();
         for index in 0..self.hot_rumors.len() {
-            // In lockstep, a rumor spreads only from the cycle after its arrival. This also skips
-            // a withdrawn value whose death certificate has expired, which counts as new again.
+            // In lockstep, a rumor spreads only from the cycle after its arrival.
             let update = self.update_about(ctx, self.hot_rumors[index].value);
             if self.counts_as_new(ctx, update) {
                 continue;
@@ -213,6 +217,7 @@ impl Epidemic {
     fn admit_contact(&mut self, ctx: &EpidemicCtx<'_>) -> bool {
         let Some(limit) = self.rumor_options().connections else { return true };
         let cycle = self.current_cycle(ctx);
+        planted!(self, LimitNeverResets => let cycle = 0);
         if self.incoming_contacts.cycle != cycle {
             self.incoming_contacts = IncomingContacts { cycle, count: 0 };
         }

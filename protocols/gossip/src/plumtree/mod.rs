@@ -36,6 +36,8 @@
 //!   forwarded yet.
 
 mod bugs;
+mod generated;
+mod invariants;
 mod measures;
 mod message;
 mod node;
@@ -46,11 +48,11 @@ mod views;
 use std::time::Duration;
 
 use seedbed_common::STEADY_TRAFFIC;
-use seedbed_common::generate::{Declaration, RandomKind, between, json, one_of};
+use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
-use seedbed_sim::Milestone;
+use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;
 pub use message::{PlumtreeMessage, ViewMessage};
@@ -69,6 +71,10 @@ impl Protocol for Plumtree {
     const NAME: &'static str = "plumtree";
     const ABOUT: &'static str = "self-repairing broadcast trees (Plumtree on HyParView)";
     const OPTIONS: fn() -> Schema = PlumtreeParams::schema;
+
+    fn invariants(_: &PlumtreeParams) -> Vec<Box<dyn Invariant<Self>>> {
+        invariants::all()
+    }
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![
@@ -130,16 +136,6 @@ impl Protocol for Plumtree {
     }
 
     fn generated_fields(params: &PlumtreeParams) -> Declaration {
-        let workloads = json!([{ "broadcast": { "reads": one_of(["0%", "20%"]) } }]);
-        let any_faults =
-            Declaration::new().nodes(between(2, 12)).workloads(workloads).checks(["promised"]);
-        if Self::guarantees_without_crashes(params).is_empty() {
-            return any_faults;
-        }
-        let without_crashes = any_faults
-            .clone()
-            .without_faults([RandomKind::Crash])
-            .checks(["promised", "nothing-lost"]);
-        Declaration::one_of([any_faults, without_crashes])
+        generated::fields(params)
     }
 }

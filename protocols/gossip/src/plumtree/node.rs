@@ -19,7 +19,7 @@ pub(super) type PlumtreeCtx<'a> = Context<'a, Plumtree>;
 #[derive(Debug, Serialize)]
 pub struct Plumtree {
     #[serde(skip)]
-    params: PlumtreeParams,
+    pub(super) params: PlumtreeParams,
     pub(super) known: VecSet<u64>,
     /// Values that this host learned through a comparison. The tree may still deliver such a value
     /// once. That delivery does not count as a duplicate, so it must not prune the link.
@@ -30,20 +30,20 @@ pub struct Plumtree {
     /// The neighbours that receive values. Invariant: no host is in both `eager` and `lazy`.
     pub(super) eager: VecSet<NodeId>,
     /// The neighbours that receive only announcements.
-    lazy: VecSet<NodeId>,
+    pub(super) lazy: VecSet<NodeId>,
     /// For each value that has not arrived yet, the peers that announced it, earliest first.
     pub(super) missing: VecMap<u64, VecDeque<NodeId>>,
     /// The values that wait to be forwarded.
-    batch: Vec<NewValue>,
+    pub(super) batch: Vec<NewValue>,
     /// `None` if the overlay is fixed.
-    views: Option<Views>,
+    pub(super) views: Option<Views>,
 }
 
-#[derive(Debug, Serialize)]
-struct NewValue {
-    value: u64,
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct NewValue {
+    pub(super) value: u64,
     /// `None` if a client published the value at this host.
-    sender: Option<NodeId>,
+    pub(super) sender: Option<NodeId>,
 }
 
 /// The node's timers.
@@ -71,14 +71,15 @@ impl Node for Plumtree {
 
     fn boot(ctx: &mut PlumtreeCtx<'_>, params: &PlumtreeParams) -> Self {
         let views = match params.overlay {
-            Overlay::Hyparview(options) => Some(Views::new(ctx, options)),
+            Overlay::Hyparview(options) => Some(Views::new(ctx, options, params.bug)),
             Overlay::Total | Overlay::Line | Overlay::Grid | Overlay::Tree(_) => None,
         };
         if let Some(every) = params.repair {
             let first_delay = ctx.rng().duration(Duration::ZERO, every.duration());
             ctx.set_timer(PlumtreeTimer::Compare, first_delay);
         }
-        let neighbours = topology::neighbours(params.overlay, ctx.members(), ctx.me());
+        let mut neighbours = topology::neighbours(params.overlay, ctx.members(), ctx.me());
+        planted!(in params.bug, OneWayLinks => neighbours.retain(|peer| *peer > ctx.me()));
         Plumtree {
             params: params.clone(),
             known: VecSet::new(),
@@ -219,6 +220,7 @@ impl Plumtree {
                 ctx.send(peer, PlumtreeMessage::Values(values));
             }
         }
+        planted!(self, NeverAnnounces => return);
         for &peer in &self.lazy {
             let values = values_for(peer);
             if !values.is_empty() {
@@ -229,6 +231,7 @@ impl Plumtree {
 
     /// Does nothing if `peer` is not a neighbour.
     fn make_eager(&mut self, peer: NodeId) {
+        planted!(self, StaysLazy => return);
         if self.lazy.remove(&peer) {
             let was_absent = self.eager.insert(peer);
             assert!(was_absent, "the link to {peer} was both eager and lazy");

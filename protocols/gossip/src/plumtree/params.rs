@@ -69,7 +69,7 @@ options! {
         #[range("1..1000", usual = "3..20")]
         pub active: NonZeroU32 = NonZeroU32::new(5).expect("5 is not 0"),
         /// The size of the passive view, which holds replacements for failed neighbours.
-        #[range("0..10000", usual = "5..200")]
+        #[range("0..10000", usual = "2..200")]
         pub passive: u32 = 30,
         /// The number of hops that a join travels before a host adds the newcomer as a neighbour
         /// (ARWL).

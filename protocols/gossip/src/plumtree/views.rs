@@ -7,26 +7,30 @@
 
 use std::time::Duration;
 
+use seedbed_common::planted;
 use seedbed_sim::{NodeId, VecMap, VecSet};
 use serde::Serialize;
 
+use super::bugs::Bug;
 use super::message::{PlumtreeMessage, ViewMessage};
 use super::node::{PlumtreeCtx, PlumtreeTimer};
 use super::params::HyParView;
 
 /// A neighbour has failed if it is silent for more than this many keep-alive intervals.
-const SILENT_INTERVALS_MAX: u32 = 3;
+pub(super) const SILENT_INTERVALS_MAX: u32 = 3;
 
 /// A host's active and passive views. Invariant: the two are disjoint, and neither has the host.
 #[derive(Clone, Debug, Serialize)]
 pub struct Views {
     #[serde(skip)]
-    params: HyParView,
+    pub(super) params: HyParView,
+    #[serde(skip)]
+    bug: Option<Bug>,
     /// The neighbours, each with the time of its last message.
-    active: VecMap<NodeId, Duration>,
-    passive: VecSet<NodeId>,
+    pub(super) active: VecMap<NodeId, Duration>,
+    pub(super) passive: VecSet<NodeId>,
     /// The target of the pending neighbour request.
-    candidate: Option<NodeId>,
+    pub(super) candidate: Option<NodeId>,
     /// The target of the latest join request.
     contact: Option<NodeId>,
     /// Whether a join request was accepted. Having neighbours is not enough, because they may be
@@ -36,7 +40,7 @@ pub struct Views {
 
 impl Views {
     /// Creates empty views. The host joins at its first shuffle timer.
-    pub fn new(ctx: &mut PlumtreeCtx<'_>, params: HyParView) -> Views {
+    pub fn new(ctx: &mut PlumtreeCtx<'_>, params: HyParView, bug: Option<Bug>) -> Views {
         let join_delay = match params.join_every {
             Some(interval) if ctx.incarnation() == 1 => interval.duration() * ctx.me().number(),
             Some(_) | None => ctx.rng().duration(Duration::ZERO, params.shuffle.duration()),
@@ -51,6 +55,7 @@ impl Views {
         }
         Views {
             params,
+            bug,
             active: VecMap::new(),
             passive: VecSet::new(),
             candidate: None,
@@ -70,6 +75,11 @@ impl Views {
 
     fn is_active_view_full(&self) -> bool {
         self.active.len() >= self.params.active.get() as usize
+    }
+
+    /// The passive view has room for at least one host.
+    pub fn passive_capacity(&self) -> usize {
+        self.params.passive.max(1) as usize
     }
 
     pub fn on_message(&mut self, ctx: &mut PlumtreeCtx<'_>, from: NodeId, message: ViewMessage) {
@@ -288,6 +298,7 @@ impl Views {
             && hops_left > 1
         {
             let hops_left = hops_left - 1;
+            planted!(in self.bug, EndlessWalk => let hops_left = self.params.active_walk);
             return send(ctx, next_hop, ViewMessage::Shuffle { origin, hops_left, sample });
         }
         let own_sample = self.sample_passive(ctx, sample.len());
@@ -308,7 +319,7 @@ impl Views {
         if host == ctx.me() || self.is_active(host) || self.passive.contains(&host) {
             return;
         }
-        let is_full = self.passive.len() >= self.params.passive.max(1) as usize;
+        let is_full = self.passive.len() >= self.passive_capacity();
         if is_full && let Some(evicted) = pick_one(ctx, self.passive.iter().copied()) {
             self.passive.remove(&evicted);
         }
@@ -320,6 +331,7 @@ impl Views {
 impl Views {
     /// Records the arrival of a message from a neighbour.
     pub fn mark_alive(&mut self, from: NodeId, now: Duration) {
+        planted!(in self.bug, IgnoresKeepAlives => return);
         if let Some(last_heard) = self.active.get_mut(&from) {
             *last_heard = now;
         }

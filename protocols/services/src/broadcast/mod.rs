@@ -40,6 +40,7 @@
 //! |---|---|
 //! | `nothing-lost` | Every host ends up with all values that were published and not withdrawn. |
 //! | `nothing-revived` | No host ends up with a withdrawn value. |
+//! | `replicas-equal` | All hosts end up with the same values, even if a crash has lost some. |
 //! | `reads-sound` | Reads return only published values. |
 //!
 //! # Offered by
@@ -153,7 +154,18 @@ impl TestableService for Broadcast {
                 |records| final_reads(records).nothing_revived(),
             )
             .eventual(),
+            CheckKind::new(
+                "replicas-equal",
+                "hosts converge, even if a crash loses values",
+                |records| final_reads(records).replicas_equal(),
+            )
+            .eventual(),
         ]
+    }
+
+    /// A host need not pass on a value whose `Publish` timed out, so hosts may differ in those.
+    fn guarantees() -> Vec<&'static str> {
+        vec!["reads-sound", "nothing-lost", "nothing-revived"]
     }
 
     fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {

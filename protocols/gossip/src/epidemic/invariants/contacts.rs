@@ -1,0 +1,130 @@
+//! The invariant of the contacts in rumor mongering (section 1.4).
+
+use seedbed_sim::{Invariant, InvariantResult, NodeId};
+
+use super::{Epidemic, EpidemicMessage, EpidemicStep, Exchange, starts_contact, updates_in};
+use crate::invariants::{HostMonitor, message_classes, monitor_hosts};
+
+message_classes!(EpidemicMessage {
+    RUMORS = "its rumors": EpidemicMessage::Rumors { wants_reply: false, .. },
+    PUSH_PULL = "its rumors and a request": EpidemicMessage::Rumors { wants_reply: true, .. },
+    ASK = "a request for rumors": EpidemicMessage::Ask,
+    FEEDBACK = "feedback": EpidemicMessage::Feedback(_),
+    REFUSAL = "a refusal": EpidemicMessage::Refused | EpidemicMessage::Busy,
+});
+
+/// The paper's figures for residue and traffic rest on these rules.
+pub(super) fn contacts_follow_options() -> Box<dyn Invariant<Epidemic>> {
+    let about = "a host makes one contact per cycle, and answers truthfully up to its limit";
+    monitor_hosts("contacts-follow-options", about, ContactMonitor::default())
+}
+
+#[derive(Clone, Default)]
+struct ContactMonitor {
+    cycles_begun: u64,
+    /// The refusals that the host has received since it began its last cycle.
+    refusals: u32,
+    /// The cycle of the last incoming contact.
+    incoming_cycle: u64,
+    /// The number of incoming contacts in that cycle.
+    incoming: u32,
+    /// The number of rumors that the current step may send.
+    ready_rumors: usize,
+    /// For each rumor of the current message, whether the host needed it.
+    needed: Vec<bool>,
+}
+
+impl ContactMonitor {
+    /// Counts the rumors that the host may send now, and returns whether there are any.
+    fn count_ready_rumors(&mut self, step: &EpidemicStep<'_>) -> bool {
+        let rumors = step.node.hot_rumors.iter();
+        self.ready_rumors = rumors.filter(|rumor| !awaits_next_cycle(step, rumor.value)).count();
+        self.ready_rumors > 0
+    }
+
+    fn expect_contact(&mut self, step: &mut EpidemicStep<'_>, is_due: bool) {
+        let is_due = is_due && step.world.members().len() > 1;
+        let exchange = step.node.rumor_options().exchange;
+        let pushes = exchange != Exchange::Pull && self.count_ready_rumors(step);
+        let pulls = exchange != Exchange::Push;
+        step.expect(RUMORS, is_due && pushes && !pulls);
+        step.expect(PUSH_PULL, is_due && pushes && pulls);
+        step.expect(ASK, is_due && !pushes && pulls);
+    }
+
+    /// Counts an incoming contact, and returns whether it exceeds the connection limit.
+    fn exceeds_limit(&mut self, step: &EpidemicStep<'_>) -> bool {
+        let Some(limit) = step.node.rumor_options().connections else { return false };
+        let cycle = step.cycle();
+        self.incoming = if cycle == self.incoming_cycle { self.incoming + 1 } else { 1 };
+        self.incoming_cycle = cycle;
+        self.incoming > limit.get()
+    }
+}
+
+/// In lockstep, a value takes effect only in the cycle after its arrival.
+fn awaits_next_cycle(step: &EpidemicStep<'_>, value: u64) -> bool {
+    step.node.params.synchronous && step.node.known.get(&value) == Some(&step.cycle())
+}
+
+impl HostMonitor<Epidemic> for ContactMonitor {
+    fn on_received(
+        &mut self,
+        step: &mut EpidemicStep<'_>,
+        from: NodeId,
+        message: &EpidemicMessage,
+    ) {
+        let options = step.node.rumor_options();
+        let wants_rumors = match *message {
+            EpidemicMessage::Ask => true,
+            EpidemicMessage::Rumors { wants_reply, .. } => wants_reply,
+            EpidemicMessage::Refused | EpidemicMessage::Busy => {
+                self.refusals += 1;
+                let may_hunt = self.cycles_begun > 0 && self.refusals <= options.hunt;
+                return self.expect_contact(step, may_hunt);
+            }
+            _ => return,
+        };
+        let is_refused = starts_contact(step.node, message) && self.exceeds_limit(step);
+        let returns_rumors = !is_refused && wants_rumors && self.count_ready_rumors(step);
+        let updates = updates_in(message);
+        step.expect_to(from, REFUSAL, is_refused);
+        step.expect_to(from, RUMORS, returns_rumors);
+        step.expect_to(from, FEEDBACK, !is_refused && options.feedback && !updates.is_empty());
+        self.needed.clear();
+        for &update in updates {
+            self.needed.push(step.lacks(update) || awaits_next_cycle(step, update.value));
+        }
+    }
+
+    fn on_handled(&mut self, step: &mut EpidemicStep<'_>) -> InvariantResult {
+        let node = step.node;
+        if node.cycles_begun != self.cycles_begun {
+            self.cycles_begun = node.cycles_begun;
+            self.refusals = 0;
+            self.expect_contact(step, true);
+        }
+        let pulls = node.params.rumors.is_some_and(|rumors| rumors.exchange != Exchange::Push);
+        let needs_cycles = pulls || !node.hot_rumors.is_empty();
+        step.ensure(node.is_cycle_scheduled || !needs_cycles, || "has stopped its cycles".into())
+    }
+
+    fn on_sent(
+        &mut self,
+        step: &EpidemicStep<'_>,
+        to: NodeId,
+        message: &EpidemicMessage,
+    ) -> InvariantResult {
+        match message {
+            EpidemicMessage::Rumors { updates, .. } => step
+                .ensure(updates.len() == self.ready_rumors, || {
+                    format!("sent {} rumors instead of {}", updates.len(), self.ready_rumors)
+                }),
+            EpidemicMessage::Feedback(verdicts) => {
+                let is_true = verdicts.iter().map(|verdict| &verdict.was_new).eq(&self.needed);
+                step.ensure(is_true, || format!("gave {to} wrong feedback"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
