@@ -16,4 +16,9 @@ bugs! {
              lost. Other hosts ignore the new updates as duplicates.",
         source: "basho/riak_dt#79 (an actor loses its own history)",
     }
+    SkipsDelta = "skips-delta" breaks "deltas-suffice" {
+        about: "A host leaves out the first unacknowledged delta. Only a transfer of the full \
+             state repairs the gap.",
+        source: "a common mistake: an interval that is off by one",
+    }
 }

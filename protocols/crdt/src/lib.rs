@@ -83,7 +83,7 @@ impl<C: Crdt> Protocol for Replicated<C> {
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![invariants::merge_is_join()]
+        vec![invariants::merge_is_join(), invariants::deltas_suffice()]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

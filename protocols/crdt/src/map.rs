@@ -83,6 +83,12 @@ impl Crdt for LwwMap {
             let register = LwwRegister { timestamp, value: after.get(key).cloned() };
             delta.registers.insert(key.clone(), register);
         }
+        let mut merged = self.clone();
+        merged.merge(&delta);
+        assert!(
+            merged.keys_accessed_by(op) == after,
+            "a write supersedes all that its host has seen"
+        );
         Some(Outcome::update(reply, delta))
     }
 

@@ -15,7 +15,7 @@ use crate::{Bug, Crdt, DeltaId, Exchange, Message, Outcome, Params, Replica};
 const JOURNAL: &str = "changes";
 
 /// The maximum number of buffered deltas. A peer that is further behind gets the full state.
-const BUFFERED_DELTAS_MAX: usize = 1000;
+pub(crate) const BUFFERED_DELTAS_MAX: usize = 1000;
 
 /// A node that replicates the data type `C`.
 #[derive(Debug, Serialize)]
@@ -24,7 +24,7 @@ pub struct Replicated<C: Crdt> {
     #[serde(skip)]
     params: Params,
     /// The name under which this host makes its updates.
-    me: Replica,
+    pub(crate) me: Replica,
     /// The join of all updates that this host knows.
     pub(crate) state: C,
     /// The digest of `state`.
@@ -33,9 +33,9 @@ pub struct Replicated<C: Crdt> {
     /// The deltas that some peer may still lack. Invariant: their sequence numbers are consecutive,
     /// and end with `last_sequence`.
     pub(crate) deltas: VecDeque<BufferedDelta<C>>,
-    last_sequence: u64,
+    pub(crate) last_sequence: u64,
     /// The highest sequence number that each peer has acknowledged in this incarnation.
-    acknowledged: VecMap<NodeId, u64>,
+    pub(crate) acknowledged: VecMap<NodeId, u64>,
 }
 
 #[derive(Debug, Serialize)]
@@ -216,6 +216,7 @@ impl<C: Crdt> Replicated<C> {
 
         // A delta does not go back to the peer that sent it. Otherwise the deltas would grow with
         // every round (Enes et al. 2019, section IV).
+        planted!(self, SkipsDelta => let acknowledged = acknowledged + 1);
         let mut delta = C::default();
         for buffered in &self.deltas {
             if buffered.sequence > acknowledged && buffered.from != peer {

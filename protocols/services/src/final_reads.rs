@@ -165,15 +165,26 @@ impl FinalReads {
         format!("{value} was added, but is missing from a final read; {kind}")
     }
 
-    /// Final reads contain no removed value. Assumes that each value is added only once.
+    /// Final reads contain no removed value. A value that a client added again is not judged,
+    /// because sets differ in which of the two updates wins.
     pub fn nothing_revived(&self) -> Verdict {
-        let removed = self.history.iter().filter_map(|(id, operation)| {
+        let mut removed: Vec<(u64, OperationId)> = Vec::new();
+        let mut removed_values = BTreeSet::new();
+        let mut added_again = BTreeSet::new();
+        for (id, operation) in self.history.iter() {
             match (&operation.op, &operation.outcome) {
-                (SetOp::Remove(value), Outcome::Ok(SetRet::Answer(true))) => Some((*value, id)),
-                _ => None,
+                (SetOp::Remove(value), Outcome::Ok(SetRet::Answer(true))) => {
+                    removed.push((*value, id));
+                    removed_values.insert(*value);
+                }
+                (_, Outcome::Fail) => {}
+                (SetOp::Add(value), _) if removed_values.contains(value) => {
+                    added_again.insert(*value);
+                }
+                _ => {}
             }
-        });
-        let removed: Vec<(u64, OperationId)> = removed.collect();
+        }
+        removed.retain(|(value, _)| !added_again.contains(value));
         if removed.is_empty() {
             return Verdict::vacuous("nothing-revived: no value was removed".to_owned());
         }
@@ -212,7 +223,13 @@ impl FinalReads {
         });
         let added: BTreeSet<u64> = added.collect();
         for (id, operation) in self.history.iter() {
-            let Outcome::Ok(SetRet::Members(members)) = &operation.outcome else { continue };
+            let members = match (&operation.op, &operation.outcome) {
+                (_, Outcome::Ok(SetRet::Members(members))) => members.as_slice(),
+                (SetOp::Contains(value), Outcome::Ok(SetRet::Answer(true))) => {
+                    std::slice::from_ref(value)
+                }
+                _ => continue,
+            };
             if let Some(value) = members.iter().find(|value| !added.contains(value)) {
                 let summary = format!("a read returned {value}, which no client added");
                 let verdict = Explanation::new("only-added", summary, &self.history, [id]);

@@ -7,6 +7,7 @@
 //! | hosts | [`roles`], [`host_map`], [`host_set`] |
 //! | failure detection | [`detector`], [`heartbeat`] |
 //! | selectors and measures | [`leader`], [`failover`], [`tally`] |
+//! | invariants | [`monitor`] (the steps of each host) |
 //! | arithmetic without floats | [`logarithm`] |
 
 pub mod causality;
@@ -20,6 +21,7 @@ pub mod leader;
 pub mod lease;
 pub mod logarithm;
 pub mod lsm;
+pub mod monitor;
 pub mod numbering;
 pub mod roles;
 pub mod sstable;

@@ -20,10 +20,10 @@ type HeartbeatCtx<'a> = Context<'a, Heartbeat>;
 #[derive(Debug, Serialize)]
 pub struct Heartbeat {
     #[serde(skip)]
-    params: HeartbeatParams,
+    pub(super) params: HeartbeatParams,
     /// This member's heartbeat counter.
-    count: u64,
-    peers: VecMap<NodeId, Peer>,
+    pub(super) count: u64,
+    pub(super) peers: VecMap<NodeId, Peer>,
     /// A digest of the set of live members, including this one.
     #[serde(skip)]
     live_digest: u64,
@@ -34,10 +34,10 @@ pub struct Heartbeat {
 }
 
 #[derive(Debug, Serialize)]
-struct Peer {
+pub(super) struct Peer {
     /// The highest count that this host has seen.
     count: u64,
-    status: MemberStatus,
+    pub(super) status: MemberStatus,
     /// When the peer got its present status, on the monotonic clock.
     status_since: Duration,
     /// The times at which `count` has grown.
@@ -281,6 +281,7 @@ impl Heartbeat {
             return self.change_status(ctx, member, status);
         };
         if count <= peer.count {
+            planted!(self, StaleCountRenews => peer.arrivals.on_heartbeat(now));
             return;
         }
         peer.count = count;

@@ -70,6 +70,15 @@ bugs! {
         about: "One failed probe declares a member dead, without a suspicion period.",
         source: "ex-actor/ex-actor#210",
     }
+    AnyAckCounts = "any-ack-counts" breaks "probes-decide" {
+        about: "A late ack of an earlier probe counts for the current one, so a failed member \
+             goes unnoticed.",
+        source: "Das et al. 2002, section 3.1: the sequence number of a period, left out",
+    }
+    GossipsOnce = "gossips-once" breaks "news-spreads" {
+        about: "A member piggybacks each update only once, so the update misses most members.",
+        source: "Das et al. 2002, section 4.1: the retransmissions, left out",
+    }
 }
 
 /// For `death-heard-once`.

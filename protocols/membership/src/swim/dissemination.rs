@@ -21,6 +21,7 @@ impl Swim {
     /// Section 4.1: each update is sent λ log n times. It then has reached all members with high
     /// probability.
     pub(super) fn retransmit_limit(&self) -> u64 {
+        planted!(self, GossipsOnce => return 1);
         u64::from(self.params.retransmit.get()) * logarithm::rounds(self.members.live_count())
     }
 

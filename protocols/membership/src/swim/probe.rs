@@ -12,7 +12,7 @@ use super::message::{Body, NOT_A_PROBE, Update};
 use super::node::{Swim, SwimCtx, SwimTimer};
 
 /// The limit of the local health multiplier (S in Lifeguard).
-const HEALTH_MULTIPLIER_MAX: u32 = 8;
+pub(super) const HEALTH_MULTIPLIER_MAX: u32 = 8;
 
 /// The attempt to reach one member within one period.
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -60,6 +60,7 @@ impl Swim {
 
     /// The target has answered, directly or through a helper. Both count equally.
     pub(super) fn on_ack(&mut self, ctx: &mut SwimCtx<'_>, sequence: u32) {
+        planted!(self, AnyAckCounts => let sequence = self.last_sequence);
         if let Some(probe) = &mut self.probe
             && probe.sequence == sequence
             && !probe.is_acknowledged

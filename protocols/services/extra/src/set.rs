@@ -27,7 +27,7 @@
 //!
 //! | name | operations |
 //! |---|---|
-//! | `elements` | `Add` of unique values at random hosts; optionally `Remove` of the client's own |
+//! | `elements` | `Add` of unique values at random hosts; optionally all other operations |
 //!
 //! # Final operations
 //!
@@ -50,14 +50,14 @@
 
 #[doc(inline)]
 pub use seedbed_checkers::{SetOp, SetRet};
-use seedbed_common::generate::{Declaration, between, json};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Probability;
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, OperationMix, OptionsError, Picture, TestableService,
     Tile, WorkloadKind, WorkloadPlan, compile_once, workload_options,
 };
 use seedbed_services::final_reads::{FinalReads, latency_measures};
-use seedbed_sim::{NodeId, Target};
+use seedbed_sim::{NodeId, Outcome, Target};
 use serde_json::Value;
 
 seedbed_common::service! {
@@ -121,17 +121,28 @@ impl TestableService for Set {
     }
 
     fn generated_fields(guarantees: &[&str]) -> Declaration {
-        // Without a removal, this check is unknown.
-        let mut checks = guarantees.to_vec();
-        checks.retain(|name| *name != "nothing-revived");
-        let additions =
-            Declaration::new().workloads(json!([{ "elements": {} }])).checks(checks.clone());
-        if checks == guarantees {
-            return additions;
+        let sometimes = one_of(["0%", "10%"]);
+        let elements = |removals: Value, re_adds: Value, unjudged: Option<&str>| {
+            let options = json!({
+                "reads": sometimes,
+                "lookups": sometimes,
+                "removals": removals,
+                "re_adds": re_adds,
+                "sticky": one_of([false, true]),
+            });
+            let mut checks = guarantees.to_vec();
+            checks.retain(|name| Some(*name) != unjudged);
+            Declaration::new().workloads(json!([{ "elements": options }])).checks(checks)
+        };
+        let growing = elements(json!("0%"), json!("0%"), Some("nothing-revived"));
+        if !guarantees.contains(&"nothing-revived") {
+            return growing;
         }
-        let elements = json!({ "elements": { "removals": between("30%", "45%") } });
-        let removals = Declaration::new().workloads([elements]).checks(["promised"]);
-        Declaration::one_of([additions, removals])
+        let mixed = elements(between("30%", "45%"), one_of(["0%", "30%"]), None);
+        // This set is often empty, and may keep no value at all.
+        let churning =
+            elements(between("50%", "100%"), one_of(["0%", "30%"]), Some("nothing-lost"));
+        Declaration::one_of([growing, mixed.clone(), mixed, churning])
     }
 
     fn view(size: &u64, picture: &mut Picture) {
@@ -150,13 +161,43 @@ workload_options! {
         /// rejects them.
         #[range("0%..100%", usual = "0%..100%")]
         removals: Probability = Probability::NEVER,
+        /// The chance that an `Add` right after a removal adds the removed value again.
+        #[range("0%..100%", usual = "0%..100%")]
+        re_adds: Probability = Probability::NEVER,
+        /// The share of operations that read the whole set. The other shares apply to the rest.
+        #[range("0%..100%", usual = "0%..100%")]
+        reads: Probability = Probability::NEVER,
+        /// The share of operations that ask for one value. Half of these values were never added.
+        #[range("0%..100%", usual = "0%..100%")]
+        lookups: Probability = Probability::NEVER,
+        /// Whether each client stays with one host. It can then remove a value before gossip has
+        /// spread it.
+        sticky: bool = false,
     }
 }
 
 fn plan(options: SetOptions) -> Result<WorkloadPlan<Set>, OptionsError> {
-    let mix = OperationMix::new()
+    let re_adds = options.re_adds;
+    let mut mix = OperationMix::<Set>::new().sticky(options.sticky);
+    if options.reads != Probability::NEVER {
+        mix = mix.share(options.reads, Target::Any, |_| SetOp::Read);
+    }
+    if options.lookups != Probability::NEVER {
+        mix = mix.share(options.lookups, Target::Any, |client| {
+            let own = client.kept.last().copied().filter(|_| client.rng.below(2) == 0);
+            SetOp::Contains(own.unwrap_or_else(|| client.unique()))
+        });
+    }
+    let mix = mix
         .share_of_kept(options.removals, Target::Any, SetOp::Remove)
-        .rest(Target::Any, |client| SetOp::Add(client.unique()))
+        .rest(Target::Any, move |client| match client.last {
+            Some((SetOp::Remove(value), Outcome::Ok(SetRet::Answer(true))))
+                if re_adds != Probability::NEVER && client.rng.chance(re_adds) =>
+            {
+                SetOp::Add(*value)
+            }
+            _ => SetOp::Add(client.unique()),
+        })
         .keep(|op, _| if let SetOp::Add(value) = op { Some(*value) } else { None });
     Ok(options.plan(mix))
 }

@@ -1,9 +1,13 @@
 //! The invariant of anti-entropy and direct mail (sections 1.2 and 1.3).
 
+use seedbed_common::message_classes;
+use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_sim::{Invariant, InvariantResult, NodeId};
 
-use super::{Epidemic, EpidemicMessage, EpidemicStep, Exchange, Update};
-use crate::invariants::{HostMonitor, VerifiedChecksum, message_classes, monitor_hosts};
+use super::{
+    Epidemic, EpidemicMessage, EpidemicStep, Exchange, Update, accepted_updates, cycle_of, lacks,
+};
+use crate::invariants::VerifiedChecksum;
 
 message_classes!(EpidemicMessage {
     MAIL = "direct mail": EpidemicMessage::Mail(_),
@@ -43,8 +47,8 @@ impl HostMonitor<Epidemic> for ExchangeMonitor {
         from: NodeId,
         message: &EpidemicMessage,
     ) {
-        let updates = step.accepted_updates(message).iter();
-        self.news.extend(updates.filter(|update| step.lacks(**update)));
+        let updates = accepted_updates(step, message).iter();
+        self.news.extend(updates.filter(|update| lacks(step, **update)));
         let comparison = |checksum, wants_recent_updates| {
             Some(Comparison { partner: from, checksum, wants_recent_updates })
         };
@@ -62,7 +66,7 @@ impl HostMonitor<Epidemic> for ExchangeMonitor {
 
     fn on_handled(&mut self, step: &mut EpidemicStep<'_>) -> InvariantResult {
         while let Some(update) = self.news.pop() {
-            step.ensure(!step.lacks(update), || format!("ignored {update}"))?;
+            step.ensure(!lacks(step, update), || format!("ignored {update}"))?;
         }
         if let Some(Comparison { partner, checksum, wants_recent_updates }) = self.comparison.take()
         {
@@ -71,12 +75,12 @@ impl HostMonitor<Epidemic> for ExchangeMonitor {
             step.expect_to(partner, FIRST_STATE, differs && !wants_recent_updates);
         }
         if recent_window_ns(step.node).is_some() {
-            self.cycle = step.cycle();
+            self.cycle = cycle_of(step);
         }
         Ok(())
     }
 
-    fn on_delivered(&mut self, step: &mut EpidemicStep<'_>, _: u64) -> InvariantResult {
+    fn on_delivered(&mut self, step: &mut EpidemicStep<'_>, _: &u64) -> InvariantResult {
         if step.sender.is_none() && step.node.params.direct_mail {
             for &member in step.world.members() {
                 step.expect_to(member, MAIL, member != step.host);

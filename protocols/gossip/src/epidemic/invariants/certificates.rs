@@ -4,14 +4,16 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, VecSet, Watch, ensure,
     invariant,
 };
 
-use super::{Epidemic, EpidemicMessage, EpidemicStep, updates_in};
+use super::{
+    Epidemic, EpidemicMessage, EpidemicStep, accepted_updates, ensure_spreads, updates_in,
+};
 use crate::epidemic::certificates::Certificate;
-use crate::invariants::{HostMonitor, monitor_hosts};
 
 /// Section 2: no host delivers a value for which it has a death certificate.
 pub(super) fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
@@ -149,7 +151,7 @@ fn lifetime(node: &Epidemic, is_dormant: bool) -> Duration {
 
 impl HostMonitor<Epidemic> for CertificateMonitor {
     fn on_received(&mut self, step: &mut EpidemicStep<'_>, _: NodeId, message: &EpidemicMessage) {
-        for update in step.accepted_updates(message) {
+        for update in accepted_updates(step, message) {
             let earlier = self.expected.get(&update.value).copied();
             let since = match update.withdrawn_ns {
                 Some(age_ns) => step.now().saturating_sub(Duration::from_nanos(age_ns)),
@@ -181,7 +183,7 @@ impl HostMonitor<Epidemic> for CertificateMonitor {
             }
         }
         while let Some(value) = self.news.pop() {
-            step.ensure_spreads(value)?;
+            ensure_spreads(step, value)?;
         }
         Ok(())
     }

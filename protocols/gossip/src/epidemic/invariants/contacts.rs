@@ -1,9 +1,12 @@
 //! The invariant of the contacts in rumor mongering (section 1.4).
 
+use seedbed_common::message_classes;
+use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_sim::{Invariant, InvariantResult, NodeId};
 
-use super::{Epidemic, EpidemicMessage, EpidemicStep, Exchange, starts_contact, updates_in};
-use crate::invariants::{HostMonitor, message_classes, monitor_hosts};
+use super::{
+    Epidemic, EpidemicMessage, EpidemicStep, Exchange, cycle_of, lacks, starts_contact, updates_in,
+};
 
 message_classes!(EpidemicMessage {
     RUMORS = "its rumors": EpidemicMessage::Rumors { wants_reply: false, .. },
@@ -55,7 +58,7 @@ impl ContactMonitor {
     /// Counts an incoming contact, and returns whether it exceeds the connection limit.
     fn exceeds_limit(&mut self, step: &EpidemicStep<'_>) -> bool {
         let Some(limit) = step.node.rumor_options().connections else { return false };
-        let cycle = step.cycle();
+        let cycle = cycle_of(step);
         self.incoming = if cycle == self.incoming_cycle { self.incoming + 1 } else { 1 };
         self.incoming_cycle = cycle;
         self.incoming > limit.get()
@@ -64,7 +67,7 @@ impl ContactMonitor {
 
 /// In lockstep, a value takes effect only in the cycle after its arrival.
 fn awaits_next_cycle(step: &EpidemicStep<'_>, value: u64) -> bool {
-    step.node.params.synchronous && step.node.known.get(&value) == Some(&step.cycle())
+    step.node.params.synchronous && step.node.known.get(&value) == Some(&cycle_of(step))
 }
 
 impl HostMonitor<Epidemic> for ContactMonitor {
@@ -93,7 +96,7 @@ impl HostMonitor<Epidemic> for ContactMonitor {
         step.expect_to(from, FEEDBACK, !is_refused && options.feedback && !updates.is_empty());
         self.needed.clear();
         for &update in updates {
-            self.needed.push(step.lacks(update) || awaits_next_cycle(step, update.value));
+            self.needed.push(lacks(step, update) || awaits_next_cycle(step, update.value));
         }
     }
 

@@ -6,10 +6,10 @@ mod contacts;
 mod partners;
 mod rumors;
 
+use seedbed_common::parts::monitor::Step;
 use seedbed_sim::{Invariant, InvariantResult};
 
 use super::{Epidemic, EpidemicMessage, Exchange, Update};
-use crate::invariants::Step;
 
 type EpidemicStep<'a> = Step<'a, Epidemic>;
 
@@ -46,38 +46,35 @@ fn updates_in(message: &EpidemicMessage) -> &[Update] {
     }
 }
 
-impl EpidemicStep<'_> {
-    /// The number of the cycle on the host's wall clock.
-    fn cycle(&self) -> u64 {
-        let (earliest, latest) = self.world.wall_clock_interval(self.host);
-        earliest.nanos().midpoint(latest.nanos()).max(0) as u64 / self.node.params.cycle.0
-    }
+/// The number of the cycle on the host's wall clock.
+fn cycle_of(step: &EpidemicStep<'_>) -> u64 {
+    let (earliest, latest) = step.world.wall_clock_interval(step.host);
+    earliest.nanos().midpoint(latest.nanos()).max(0) as u64 / step.node.params.cycle.0
+}
 
-    /// The updates of a message that is about to be handled, unless the host may refuse it.
-    fn accepted_updates<'m>(&self, message: &'m EpidemicMessage) -> &'m [Update] {
-        let contacts = self.node.incoming_contacts;
-        let limit = self.node.rumor_options().connections;
-        let is_busy = limit
-            .is_some_and(|limit| contacts.count >= limit.get() && contacts.cycle == self.cycle());
-        if is_busy && starts_contact(self.node, message) { &[] } else { updates_in(message) }
-    }
+/// The updates of a message that is about to be handled, unless the host may refuse it.
+fn accepted_updates<'m>(step: &EpidemicStep<'_>, message: &'m EpidemicMessage) -> &'m [Update] {
+    let contacts = step.node.incoming_contacts;
+    let limit = step.node.rumor_options().connections;
+    let is_busy = limit
+        .is_some_and(|limit| contacts.count >= limit.get() && contacts.cycle == cycle_of(step));
+    if is_busy && starts_contact(step.node, message) { &[] } else { updates_in(message) }
+}
 
-    /// Whether the host has neither the update, nor a death certificate that cancels it.
-    fn lacks(&self, update: Update) -> bool {
-        let has_value =
-            update.withdrawn_ns.is_none() && self.node.known.contains_key(&update.value);
-        !has_value && !self.node.certificates.has(update.value)
-    }
+/// Whether the host has neither the update, nor a death certificate that cancels it.
+fn lacks(step: &EpidemicStep<'_>, update: Update) -> bool {
+    let has_value = update.withdrawn_ns.is_none() && step.node.known.contains_key(&update.value);
+    !has_value && !step.node.certificates.has(update.value)
+}
 
-    fn is_hot(&self, value: u64) -> bool {
-        self.node.hot_rumors.iter().any(|rumor| rumor.value == value)
-    }
+fn is_hot(step: &EpidemicStep<'_>, value: u64) -> bool {
+    step.node.hot_rumors.iter().any(|rumor| rumor.value == value)
+}
 
-    /// Section 1.4: news becomes a hot rumor.
-    fn ensure_spreads(&self, value: u64) -> InvariantResult {
-        let spreads = self.node.is_cycle_scheduled && self.is_hot(value);
-        self.ensure(spreads || self.node.params.rumors.is_none(), || {
-            format!("does not spread its news about {value}")
-        })
-    }
+/// Section 1.4: news becomes a hot rumor.
+fn ensure_spreads(step: &EpidemicStep<'_>, value: u64) -> InvariantResult {
+    let spreads = step.node.is_cycle_scheduled && is_hot(step, value);
+    step.ensure(spreads || step.node.params.rumors.is_none(), || {
+        format!("does not spread its news about {value}")
+    })
 }

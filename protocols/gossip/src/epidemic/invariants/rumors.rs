@@ -1,10 +1,12 @@
 //! The invariant of the time for which a rumor stays hot (section 1.4).
 
+use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap};
 
-use super::{Epidemic, EpidemicMessage, EpidemicStep};
+use super::{
+    Epidemic, EpidemicMessage, EpidemicStep, accepted_updates, ensure_spreads, is_hot, lacks,
+};
 use crate::epidemic::StopRule;
-use crate::invariants::{HostMonitor, monitor_hosts};
 
 /// A rumor survives this many times `k` tosses of the coin with a probability below e^-40.
 const COIN_PATIENCE: u32 = 40;
@@ -73,7 +75,7 @@ impl RumorMonitor {
             return Ok(());
         }
         let stopped: Vec<u64> =
-            self.tallies.keys().copied().filter(|value| !step.is_hot(*value)).collect();
+            self.tallies.keys().copied().filter(|value| !is_hot(step, *value)).collect();
         for value in stopped {
             let count = self.tallies.remove(&value).unwrap_or_default().unnecessary_cycles;
             let is_early = if node.certificates.has(value) {
@@ -94,8 +96,8 @@ impl HostMonitor<Epidemic> for RumorMonitor {
         let is_blind = !step.node.rumor_options().feedback;
         match message {
             EpidemicMessage::Mail(_) | EpidemicMessage::Rumors { .. } => {
-                let updates = step.accepted_updates(message).iter();
-                let news = updates.filter(|update| step.lacks(**update));
+                let updates = accepted_updates(step, message).iter();
+                let news = updates.filter(|update| lacks(step, **update));
                 self.news.extend(news.map(|update| update.value));
             }
             EpidemicMessage::Feedback(verdicts) => {
@@ -115,7 +117,7 @@ impl HostMonitor<Epidemic> for RumorMonitor {
 
     fn on_handled(&mut self, step: &mut EpidemicStep<'_>) -> InvariantResult {
         while let Some(value) = self.news.pop() {
-            step.ensure_spreads(value)?;
+            ensure_spreads(step, value)?;
         }
         if step.node.cycles_begun != self.cycles_begun {
             self.cycles_begun = step.node.cycles_begun;
@@ -126,9 +128,9 @@ impl HostMonitor<Epidemic> for RumorMonitor {
         self.check_lifetimes(step)
     }
 
-    fn on_delivered(&mut self, step: &mut EpidemicStep<'_>, value: u64) -> InvariantResult {
+    fn on_delivered(&mut self, step: &mut EpidemicStep<'_>, &value: &u64) -> InvariantResult {
         let is_from_client = step.sender.is_none();
-        if is_from_client { step.ensure_spreads(value) } else { Ok(()) }
+        if is_from_client { ensure_spreads(step, value) } else { Ok(()) }
     }
 
     fn on_sent(

@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
+use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap};
 
 use super::{Deadline, Plumtree, PlumtreeMessage, PlumtreeStep};
-use crate::invariants::{HostMonitor, monitor_hosts};
 use crate::plumtree::node::NewValue;
 
 /// Without loss, this alone brings each value to all hosts of a connected overlay.
@@ -55,7 +55,7 @@ impl HostMonitor<Plumtree> for ForwardingMonitor {
         Ok(())
     }
 
-    fn on_delivered(&mut self, step: &mut PlumtreeStep<'_>, value: u64) -> InvariantResult {
+    fn on_delivered(&mut self, step: &mut PlumtreeStep<'_>, &value: &u64) -> InvariantResult {
         self.waiting.push(NewValue { value, sender: step.sender });
         self.follow_batch(step.node);
         Ok(())

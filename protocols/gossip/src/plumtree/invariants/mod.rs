@@ -8,10 +8,10 @@ mod walks;
 
 use std::time::Duration;
 
+use seedbed_common::parts::monitor::Step;
 use seedbed_sim::Invariant;
 
 use super::{Plumtree, PlumtreeMessage, ViewMessage};
-use crate::invariants::Step;
 
 type PlumtreeStep<'a> = Step<'a, Plumtree>;
 

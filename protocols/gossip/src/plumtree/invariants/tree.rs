@@ -1,9 +1,11 @@
 //! The invariant of prunes, grafts and comparisons (Plumtree, sections 3.3 and 3.5).
 
+use seedbed_common::message_classes;
+use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap, VecSet};
 
 use super::{Deadline, Plumtree, PlumtreeMessage, PlumtreeStep};
-use crate::invariants::{HostMonitor, VerifiedChecksum, message_classes, monitor_hosts};
+use crate::invariants::VerifiedChecksum;
 use crate::plumtree::Spread;
 
 message_classes!(PlumtreeMessage {
@@ -114,7 +116,7 @@ impl HostMonitor<Plumtree> for TreeMonitor {
         }
     }
 
-    fn on_delivered(&mut self, _: &mut PlumtreeStep<'_>, value: u64) -> InvariantResult {
+    fn on_delivered(&mut self, _: &mut PlumtreeStep<'_>, &value: &u64) -> InvariantResult {
         self.missing.remove(&value);
         Ok(())
     }

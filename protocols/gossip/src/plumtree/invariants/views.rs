@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use seedbed_common::message_classes;
+use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap, VecSet};
 
 use super::PlumtreeMessage::View;
 use super::{Plumtree, PlumtreeMessage, PlumtreeStep, ViewMessage};
-use crate::invariants::{HostMonitor, message_classes, monitor_hosts};
 use crate::plumtree::views::{SILENT_INTERVALS_MAX, Views};
 
 message_classes!(PlumtreeMessage {

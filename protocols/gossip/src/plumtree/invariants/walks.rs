@@ -1,10 +1,11 @@
 //! The invariant of joins and shuffles (HyParView, sections 4.2 and 4.4).
 
+use seedbed_common::message_classes;
+use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_sim::{Invariant, InvariantResult, NodeId};
 
 use super::PlumtreeMessage::View;
 use super::{Plumtree, PlumtreeMessage, PlumtreeStep, ViewMessage};
-use crate::invariants::{HostMonitor, message_classes, monitor_hosts};
 use crate::plumtree::views::Views;
 
 message_classes!(PlumtreeMessage {

@@ -1,6 +1,8 @@
 //! The invariants of SWIM, in addition to those of the membership service.
 
 mod claims;
+mod news;
+mod probes;
 mod suspicions;
 
 use seedbed_services_extra::membership::{MemberStatus, MemberUpdate, no_resurrection};
@@ -22,6 +24,7 @@ pub(super) fn all(params: &SwimParams) -> Vec<Box<dyn Invariant<Swim>>> {
             all.push(suspicions::accusation_after_help());
         }
     }
+    all.extend([probes::probes_decide(), news::news_spreads()]);
     all
 }
 
