@@ -131,8 +131,8 @@ pub use kernel::sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_KEPT, UNSYNCE
 pub use kernel::trace::{MessageFate, OutcomeKind, TraceEntry, TraceEvent, Tracer};
 pub use kernel::{
     ClockFault, Condition, CrashPoint, CrashTiming, Fault, Input, InputEvent, Kernel,
-    NODE_PANICKED, PassedPoint, PendingMessage, Stop, Submission, Taken, TrafficSample,
-    UnfinishedClient, UnsentOperation, Violation, panic_message,
+    NODE_PANICKED, PassedPoint, PendingMessage, StepEvent, StepWatcher, Stop, Submission, Taken,
+    TrafficSample, UnfinishedClient, UnsentOperation, Violation, panic_message,
 };
 pub use network::{
     BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND,

@@ -7,7 +7,7 @@
 //! pace.rs       the time scale of the protocol with these options
 //! cluster.rs    hosts, zones, disks, clocks and the network
 //! workloads.rs  the clients and the checks
-//! faults.rs     the faults
+//! faults/       the faults
 //! ```
 //!
 //! A value comes from the first of these that has it: the scenario, the protocol's

@@ -219,6 +219,7 @@ pub(crate) struct Core {
     pub(crate) clogged: ClogsByLink,
     pub(crate) watches: Vec<(u64, Condition)>,
     pub(crate) watches_made: u64,
+    pub(crate) step_watch: Option<Box<super::step_events::StepWatch>>,
     /// The reasons for which `run` must return before it handles another event.
     pub(crate) pending_stops: Vec<Stop>,
     /// One entry for each pending [`Stop::Command`].
@@ -317,6 +318,7 @@ impl Core {
             clogged: BTreeMap::new(),
             watches: Vec::new(),
             watches_made: 0,
+            step_watch: None,
             pending_stops: Vec::new(),
             commands: Default::default(),
             host_watcher: None,

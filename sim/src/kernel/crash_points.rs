@@ -104,7 +104,9 @@ impl Kernel {
 
     /// Whether every step must take the slow path, even without disk access or busy time.
     pub(super) fn watches_steps(&self) -> bool {
-        let has_step_faults = self.holds.watching_steps > 0 || self.point_log.is_some();
+        let has_step_faults = self.holds.watching_steps > 0
+            || self.point_log.is_some()
+            || self.core.step_watch.is_some();
         self.has_slow_hosts || has_step_faults || self.core.network.has_streams()
     }
 

@@ -13,14 +13,15 @@ use crate::util::id::{HoldId, NodeId};
 
 impl Kernel {
     /// Defers the effects of a step until its busy time and its reads are over.
+    /// With `must_wait`, even a step that takes no time ends in an event of its own.
     #[inline(never)]
-    pub(super) fn prolong_step(&mut self, id: NodeId) {
+    pub(super) fn prolong_step(&mut self, id: NodeId, must_wait: bool) {
         let machine = &mut self.core.hosts[id.index()].machine;
         let stuck = machine.reads.count > 0 && machine.disk.blocks_operation();
         let (busy, reads) = (std::mem::take(&mut machine.busy), machine.reads.count);
         let (usual_ns, reading) = self.reading_time(id);
         let takes = busy.saturating_add(reading);
-        if takes == Duration::ZERO && !stuck {
+        if takes == Duration::ZERO && !stuck && !must_wait {
             return self.apply_until_blocked(id);
         }
         let now = self.core.now;

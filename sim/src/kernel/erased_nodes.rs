@@ -50,6 +50,8 @@ pub(crate) trait Nodes {
 
     /// The node of a running host, for traces.
     fn node(&self, host: NodeId) -> Option<&dyn Any>;
+    /// The name of the status of `host`. Empty if it has none, or is down.
+    fn status_name(&self, host: NodeId) -> &'static str;
     /// Drops the node of `host` and its timers.
     fn remove(&mut self, host: NodeId);
 

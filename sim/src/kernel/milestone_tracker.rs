@@ -157,6 +157,7 @@ impl<N: Node> MilestoneTracker<N> {
             self.pending.remove(position);
             if let Some(entry) = self.entries.get(index) {
                 core.reach(index);
+                core.note_step_milestone(entry.milestone.name);
                 // A milestone that already holds at the heal took no further work.
                 if entry.milestone.is_convergence() && core.healed_at != Some(core.now) {
                     core.record_activity();

@@ -35,6 +35,7 @@ mod receipts;
 mod schedule;
 pub(crate) mod sim;
 mod step;
+mod step_events;
 mod tampering;
 pub(crate) mod trace;
 mod typed_nodes;
@@ -77,6 +78,7 @@ use self::operator::OperatorRequest;
 pub use self::operator::Submission;
 pub use self::point_log::PassedPoint;
 pub use self::schedule::{Input, InputEvent, Taken};
+pub use self::step_events::{StepEvent, StepWatcher};
 
 /// A running simulation of any protocol. [`crate::Sim`] adds typed access.
 pub struct Kernel {
@@ -105,7 +107,7 @@ pub struct Kernel {
     joined: BTreeSet<NodeId>,
     /// Whether the configuration changes the processor of any host.
     has_slow_hosts: bool,
-    /// Whether the kernel needs to see every step: a processor is slow, a crash waits for a step,
+    /// Whether the kernel needs to see every step: a processor is slow, a fault waits for a step,
     /// or hosts use streams.
     always_slow: bool,
     /// Whether a tracer, an observer, a fault or a schedule needs to see each message that leaves.
@@ -125,7 +127,7 @@ pub struct Kernel {
 pub enum Stop {
     /// Simulated time reached `until`.
     Until,
-    /// A wake-up from [`Kernel::wake_at`] is due.
+    /// A wake-up from [`Kernel::wake_at`] is due, or a [`StepWatcher`] has asked for one.
     Wake(u64),
     /// A condition that was registered with [`Kernel::watch`] holds.
     Condition(u64),

@@ -202,6 +202,7 @@ impl Kernel {
             core.show(&ObserverEvent::Booted { host: id });
             if incarnation > 1 {
                 core.reach_by_name(RESTARTED);
+                core.note_step_milestone(RESTARTED);
             }
             nodes.booted(id, core);
         });
@@ -236,12 +237,13 @@ impl Kernel {
         if self.always_slow {
             self.apply_step_faults(id);
         }
+        let must_wait = self.show_step(id);
         let machine = &mut self.core.hosts[id.index()].machine;
         if self.schedule.is_some() {
             (machine.busy, machine.reads) = Default::default();
         }
-        if machine.busy != Duration::ZERO || machine.reads.count != 0 {
-            self.prolong_step(id);
+        if must_wait || machine.busy != Duration::ZERO || machine.reads.count != 0 {
+            self.prolong_step(id, must_wait);
         } else {
             self.apply_until_blocked(id);
         }

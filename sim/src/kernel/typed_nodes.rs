@@ -337,6 +337,10 @@ impl<N: Node> Nodes for TypedNodes<N> {
         Some(arm(&mut self.hosts[host.index()].timers, &N::WAKE_TIMER?, false))
     }
 
+    fn status_name(&self, host: NodeId) -> &'static str {
+        self.status_of.zip(self.hosts.node(host)).map_or("", |(status_of, node)| status_of(node))
+    }
+
     fn node(&self, host: NodeId) -> Option<&dyn Any> {
         Some(self.hosts.node(host)?)
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
 use super::declare::{Area, CommonFields, FaultDeclaration, FaultSettings, Manual, fault, manual};
-use super::{CrashLoss, CrashMoment, Fault, FaultKind, RandomKind};
+use super::{CrashLoss, CrashMoment, Fault, FaultKind, RandomKind, RandomTrigger};
 use crate::notation::{Notations, deserialize_by_notations, only_key};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
@@ -80,6 +80,9 @@ pub struct RandomFaults {
     /// `[]`, no crash waits.
     #[serde(rename = "in")]
     pub moments: Option<Vec<CrashMoment>>,
+    /// Makes each fault wait for a rare event, from its start time until the heal at most. It then
+    /// hits a host or the link of that event.
+    pub trigger: Option<RandomTrigger>,
     /// Injects only the faults with these numbers, counted from 1. The run still generates the
     /// others, so the listed faults keep their times and targets. `shrink` writes this field.
     #[schemars(extend("range" = Ranges { valid: "1..10000", usual: "1..1000" }))]
@@ -125,6 +128,12 @@ impl RandomFaults {
              faults.",
         fault_class: None,
     );
+
+    /// Whether `only` allows the fault with this number.
+    #[must_use]
+    pub fn includes(&self, number: u32) -> bool {
+        self.only.as_ref().is_none_or(|only| only.contains(&number))
+    }
 }
 
 impl FaultDeclaration for RandomFaults {
@@ -141,5 +150,8 @@ impl FaultDeclaration for RandomFaults {
 impl FaultSettings for RandomFaults {
     fn check(&self, at: &Cursor<'_>) {
         check_random(self, at);
+        if let Some(trigger) = &self.trigger {
+            trigger.check(&at.key("trigger"));
+        }
     }
 }

@@ -20,6 +20,7 @@ mod kind;
 mod network;
 mod partitions;
 mod sockets;
+mod trigger;
 
 use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
@@ -38,6 +39,7 @@ pub use self::hosts::*;
 pub use self::network::*;
 pub use self::partitions::*;
 pub use self::sockets::*;
+pub use self::trigger::*;
 use super::units::Nanos;
 use super::validate::Cursor;
 use crate::notation::{Notations, deserialize_by_notations, only_key};

@@ -20,12 +20,16 @@ mod plan;
 mod priorities;
 mod random;
 mod random_targets;
+mod rare_events;
 mod select;
 mod settings;
 mod sockets;
+mod triggered;
 mod waiting;
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_interface::{CLIENTS_FINISHED, FaultClass, Tolerance};
@@ -39,6 +43,8 @@ pub(crate) use self::holds::{Span, join_cut, list};
 use self::manual::ActionLog;
 use self::plan::FaultState;
 use self::random::Draw;
+use self::rare_events::EventWatch;
+use self::triggered::{EVENT_TAG, Strike};
 use self::waiting::PendingFault;
 use super::FaultSource;
 use super::setup::build::{RunSetup, duration};
@@ -89,6 +95,8 @@ enum Action {
     Step { fault_id: usize, step: usize, deadline: Option<SimTime> },
     /// Fire a random fault.
     Draw { draw: usize, deadline: SimTime },
+    /// Fire a random fault whose event has occurred.
+    Strike(Strike),
     /// End a fault whose duration is over.
     Release { active: u64 },
     /// Stop waiting for a crash point.
@@ -138,6 +146,7 @@ pub(crate) struct FaultInjector {
     /// Pending triggers: the fault id and the delay, by watch id.
     watched: VecMap<u64, (usize, Duration)>,
     draws: Vec<Draw>,
+    event_watch: Rc<RefCell<EventWatch>>,
     /// Invariant: the span of each active fault has no end yet.
     active: BTreeMap<u64, ActiveFault>,
     /// The latest key of `active`.
@@ -292,6 +301,7 @@ impl FaultInjector {
     /// Executes the action scheduled under `tag`.
     pub(crate) fn on_wake(&mut self, tag: u64, world: &mut World) -> Reminder {
         match self.agenda.remove(&tag) {
+            None if tag == EVENT_TAG && !self.healed => self.on_event(world),
             None => {}
             Some(Action::Heal) => {
                 self.heal_everything(world);
@@ -318,6 +328,7 @@ impl FaultInjector {
                 self.draw_or_wait(draw, deadline, world);
                 self.attribute(spans, self.draws[draw].fault_id, Some(self.draws[draw].number));
             }
+            Some(Action::Strike(strike)) => self.strike(strike, world),
             Some(Action::Roll { firing, hosts }) => {
                 let spans = self.spans.len();
                 self.roll(firing, hosts, world);
@@ -405,6 +416,7 @@ impl FaultInjector {
         for (watch, _) in std::mem::take(&mut self.watched) {
             world.unwatch(watch);
         }
+        world.watch_steps(None);
 
         self.cancel_pending(world);
         self.healed = true;

@@ -11,6 +11,7 @@ use super::decisions::{ChosenEffect, ChosenFault};
 use super::holds::list;
 use super::hosts::{describe_clock, step_clocks};
 use super::sockets::NEW_ADDRESS;
+use super::triggered::Strike;
 use super::waiting::WRITE_TIMEOUT;
 use super::{Action, FaultInjector, FireResult, Firing, POLL, SELECTOR_TIMEOUT};
 use crate::format::{self, FaultKind, Nanos, RandomFaults, RandomKind, RestartAddress};
@@ -24,9 +25,11 @@ pub(super) struct Draw {
     /// The number within its `random` entry, from 1.
     pub(super) number: u32,
     pub(super) kind: RandomKind,
-    lasts: Nanos,
+    pub(super) lasts: Nanos,
     /// A separate stream for choosing the target, independent of other faults.
-    rng: Rng,
+    pub(super) rng: Rng,
+    /// Whether it starts to wait for its event when the previous fault fires, and not at a time.
+    pub(super) follows_previous: bool,
 }
 
 impl FaultInjector {
@@ -43,6 +46,10 @@ impl FaultInjector {
         if kinds.is_empty() {
             return;
         }
+        if random.trigger.is_some() {
+            self.watch_events(world);
+        }
+        let again = random.trigger.as_ref().and_then(|trigger| trigger.again);
         let mut rng = self.faults[fault_id].rng.clone();
         let (fewest, most) = (u64::from(random.times.0), u64::from(random.times.1));
         let most = most.max(fewest);
@@ -51,11 +58,14 @@ impl FaultInjector {
             let own = self.stream_of_draw(fault_id, number);
             // Omitted faults still consume their random numbers, so that the others do not change.
             let number = number as u32;
-            if random.only.as_ref().is_some_and(|only| !only.contains(&number)) {
+            if !random.includes(number) && random.trigger.is_none() {
                 continue;
             }
-            self.draws.push(Draw { fault_id, number, kind, lasts, rng: own });
-            self.schedule_draw(self.draws.len() - 1, at, world);
+            let follows_previous = number > 1 && again.is_some_and(|again| rng.chance(again));
+            self.draws.push(Draw { fault_id, number, kind, lasts, rng: own, follows_previous });
+            if !follows_previous {
+                self.schedule_draw(self.draws.len() - 1, at, world);
+            }
         }
         self.faults[fault_id].rng = rng;
     }
@@ -76,12 +86,27 @@ impl FaultInjector {
                 u128::from(offset.0) * u128::from(position).pow(3) / u128::from(count).pow(3);
             self.commands.draws += 1;
             let number = self.commands.draws;
-            if random.only.as_ref().is_none_or(|only| only.contains(&number)) {
+            if random.includes(number) {
                 let rng = self.stream_of_draw(fault_id, position);
-                self.draws.push(Draw { fault_id, number, kind, lasts, rng });
+                self.draws.push(Draw {
+                    fault_id,
+                    number,
+                    kind,
+                    lasts,
+                    rng,
+                    follows_previous: false,
+                });
                 let at = Nanos(self.offset_of(world.now()).0 + offset as u64);
                 self.schedule_draw(self.draws.len() - 1, at, world);
             }
+        }
+    }
+
+    /// The entry that has generated a fault.
+    pub(super) fn random_of(&self, draw: usize) -> &RandomFaults {
+        match &self.faults[self.draws[draw].fault_id].fault {
+            format::Fault::Random(random) => random,
+            _ => unreachable!("only `random` draws faults"),
         }
     }
 
@@ -113,6 +138,7 @@ impl FaultInjector {
         for fault_id in 0..self.faults.len() {
             self.faults[fault_id].rng = self.stream_of_draw(fault_id, 0);
         }
+        self.reseed_triggered();
         let begun_until = world.now() + SELECTOR_TIMEOUT;
         let ahead = |(tag, action): (&u64, &Action)| match action {
             Action::Draw { draw, deadline } if *deadline > begun_until => Some((*tag, *draw)),
@@ -127,23 +153,20 @@ impl FaultInjector {
 
     fn draw_again(&mut self, draw: usize, world: &mut World) {
         let Draw { fault_id, number, .. } = self.draws[draw];
-        let format::Fault::Random(random) = self.faults[fault_id].fault.clone() else {
-            unreachable!("only `random` draws faults")
-        };
+        let random = self.random_of(draw);
         let mut rng = self.stream_of_draw(fault_id, u64::from(number));
         let earliest = random.from.max(self.offset_of(world.now()));
-        let (at, kind, lasts) = draw_one(&mut rng, &random, &self.kinds_left(&random), earliest);
-        self.draws[draw] = Draw { fault_id, number, kind, lasts, rng };
+        let (at, kind, lasts) = draw_one(&mut rng, random, &self.kinds_left(random), earliest);
+        self.draws[draw] = Draw { fault_id, number, kind, lasts, rng, follows_previous: false };
         self.schedule_draw(draw, at, world);
     }
 
     /// Fires a random fault, or retries later if it cannot affect any host now.
     pub(super) fn draw_or_wait(&mut self, draw: usize, deadline: SimTime, world: &mut World) {
-        let mut drawn = self.draws[draw].clone();
-        let fault_id = drawn.fault_id;
-        let format::Fault::Random(random) = self.faults[fault_id].fault.clone() else {
-            unreachable!("only `random` draws faults")
-        };
+        let (fault_id, random) = (self.draws[draw].fault_id, self.random_of(draw));
+        if random.trigger.is_some() {
+            return self.await_rare_event(draw);
+        }
         // With `stable`, a fault waits for a quiet period after the previous one. It is dropped if
         // that period ends after `until`. The first fault never waits, so at least one fires.
         let quiet_until = self.faults[fault_id].quiet_until;
@@ -157,6 +180,20 @@ impl FaultInjector {
             }
             return;
         }
+        if self.fire_draw(draw, None, world) == FireResult::Idle && world.now() < deadline {
+            self.schedule(world, world.now() + POLL, Action::Draw { draw, deadline });
+        }
+    }
+
+    /// Tries to fire a random fault now, at the target of `strike` or else at any target.
+    pub(super) fn fire_draw(
+        &mut self,
+        draw: usize,
+        strike: Option<Strike>,
+        world: &mut World,
+    ) -> FireResult {
+        let (mut drawn, random) = (self.draws[draw].clone(), self.random_of(draw).clone());
+        let fault_id = drawn.fault_id;
         self.faults[fault_id].reached += 1;
         let is_instant = matches!(drawn.kind, RandomKind::ClockStep | RandomKind::Reset);
         let firing = Firing {
@@ -167,25 +204,30 @@ impl FaultInjector {
             is_random: true,
         };
         let pool = self.pool_of(&random, &mut drawn.rng, world);
-        let fired = self.inject_random(&random, &mut drawn, &firing, &pool, world);
-        let fired = fired.unwrap_or(FireResult::Idle);
+        let mut resolver = self.resolver(world, &mut drawn.rng);
+        let chosen = match strike {
+            Some(strike) => resolver.target_strike(&random, strike, &pool),
+            None => resolver.target_random(&random, drawn.kind, &pool),
+        };
+        let fired = match chosen {
+            Some(chosen) => self.inject_random(chosen, &mut drawn, &firing, world),
+            None => FireResult::Idle,
+        };
         if fired == FireResult::Effective {
             self.count(&firing);
             if firing.lasts.is_none() {
                 self.mark(firing.kind, world);
             }
         }
-        if fired != FireResult::Idle {
-            if let Some(stable) = random.stable {
-                let waits =
-                    if fired == FireResult::Pending { WRITE_TIMEOUT } else { Duration::ZERO };
-                let lasts = duration(drawn.lasts) + duration(stable) + waits;
-                self.faults[fault_id].quiet_until = world.now() + lasts;
-            }
-        } else if world.now() < deadline {
-            self.draws[draw] = drawn;
-            self.schedule(world, world.now() + POLL, Action::Draw { draw, deadline });
+        if fired != FireResult::Idle
+            && let Some(stable) = random.stable
+        {
+            let waits = if fired == FireResult::Pending { WRITE_TIMEOUT } else { Duration::ZERO };
+            let lasts = duration(drawn.lasts) + duration(stable) + waits;
+            self.faults[fault_id].quiet_until = world.now() + lasts;
         }
+        self.draws[draw] = drawn;
+        fired
     }
 
     /// The hosts that a `random` may target.
@@ -199,17 +241,13 @@ impl FaultInjector {
         pool
     }
 
-    /// Injects a random fault. Returns `None` if it cannot affect any host now.
     fn inject_random(
         &mut self,
-        random: &RandomFaults,
+        ChosenFault { effect, bodies }: ChosenFault,
         draw: &mut Draw,
         firing: &Firing,
-        pool: &[NodeId],
         world: &mut World,
-    ) -> Option<FireResult> {
-        let ChosenFault { effect, bodies } =
-            self.resolver(world, &mut draw.rng).target_random(random, draw.kind, pool)?;
+    ) -> FireResult {
         let (text, fired) = match effect {
             ChosenEffect::Holds(target) => (target.text.clone(), self.take(firing, target, world)),
             ChosenEffect::ClockStep { host, by_ns } => {
@@ -233,7 +271,7 @@ impl FaultInjector {
         if matches!(fired, FireResult::Effective | FireResult::Open) {
             self.report_random(firing, &text, world);
         }
-        Some(fired)
+        fired
     }
 
     /// Adds a random fault to the list that `run` prints.

@@ -4,6 +4,8 @@
 //! at once, frequent faults would mask the rare combinations (Groce et al., *Swarm testing*, ISSTA
 //! 2012).
 
+mod triggered;
+
 use seedbed_interface::{CLIENTS_FINISHED, FaultClass, Tolerance};
 use seedbed_sim::Rng;
 use serde_json::{Value, json};
@@ -16,6 +18,9 @@ use crate::format::{FaultKind, Nanos, RandomKind};
 
 /// The value of `optional`. A sweep counts the faults that took effect, over all seeds.
 const OPTIONAL: &str = "generated";
+
+/// The values of `lose` that keep all synced data.
+const CRASH_MODELS: [&str; 4] = ["torn", "nothing", "reorder", "strict"];
 
 /// Each kind of fault, with its chances in 12 to be part of a storm. Add a new kind at the end.
 /// Any change here changes the generated scenarios, and so their digests.
@@ -55,19 +60,24 @@ const KINDS: [(RandomKind, u64); RandomKind::COUNT - RandomKind::FOR_SOCKETS.len
 /// A pattern of faults: its name, its chances in 12, and the function that generates it.
 type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<Value>);
 
-const PATTERNS: [FaultPattern; 13] = [
-    ("storm", 11, storm),
+const PATTERNS: [FaultPattern; 18] = [
+    ("storm", 9, storm),
     ("aimed storm", 4, aimed_storm),
     ("quick restarts", 4, quick_restarts),
     ("outage", 2, outage),
     ("blank disks", 2, blank_disks),
-    ("rolling restart", 1, rolling_restart),
+    ("rolling restart", 12, rolling_restart),
     ("slow network", 4, slow_network),
     ("lossy network", 3, lossy_network),
     ("late copies", 4, late_copies),
     ("some messages", 4, some_messages),
     ("slow disks", 3, slow_disks),
     ("frozen host", 3, frozen_host),
+    ("triggered restarts", 4, triggered::restarts),
+    ("triggered failovers", 5, triggered::failovers),
+    ("triggered links", 4, triggered::links),
+    ("triggered outage", 2, triggered::outage),
+    ("damaged restart", 2, damaged_restart),
     ("lasting", 12, lasting_faults),
 ];
 
@@ -80,6 +90,8 @@ struct FaultDraft<'a> {
     kinds: Vec<RandomKind>,
     /// Whether all hosts may be down at once, at no cost but time.
     survives_outage: bool,
+    /// Whether the scenario restarts hosts gracefully.
+    has_rolling_restart: bool,
     /// Whether the heal reaches only a core of the hosts.
     is_core_only: bool,
 }
@@ -101,9 +113,22 @@ impl Draft<'_> {
             && (tolerance.crashes > 0 || self.params.tolerance(self.hosts.len() + 2).crashes > 0)
             && survives_any_crashes
             && !without.contains(&RandomKind::Crash);
+        let has_rolling_restart = (survives_outage || kinds.contains(&RandomKind::Crash))
+            && chance(&mut self.streams.open("graceful stops"), 1, 6);
+        // A rolling restart does not wait for crashed hosts, so both could exceed the tolerance.
+        if has_rolling_restart && !survives_outage {
+            kinds.retain(|kind| !may_crash_host(*kind));
+        }
         let (pace, is_core_only) = (self.pace, self.is_core_only());
-        let limits =
-            FaultDraft { draft: self, pace, tolerance, kinds, survives_outage, is_core_only };
+        let limits = FaultDraft {
+            draft: self,
+            pace,
+            tolerance,
+            kinds,
+            survives_outage,
+            has_rolling_restart,
+            is_core_only,
+        };
 
         let mut faults = Vec::new();
         for (name, twelfths, generate) in PATTERNS {
@@ -297,13 +322,14 @@ impl FaultDraft<'_> {
 
 /// Chooses the crash models of a `random` fault, and the moments for which its crashes wait.
 fn add_crash_options(body: &mut Value, rng: &mut Rng) {
-    let mut some_of = |items: &[&str]| {
-        let certain = pick(rng, items);
-        let kept = items.iter().filter(|item| chance(rng, 1, 2) || **item == certain);
-        kept.copied().collect::<Value>()
-    };
-    body["lose"] = some_of(&["torn", "nothing", "reorder", "strict"]);
-    body["in"] = some_of(&["write", "disk", "send", "step"]);
+    body["lose"] = json!(some_of(rng, &CRASH_MODELS));
+    body["in"] = json!(some_of(rng, &["write", "disk", "send", "step"]));
+}
+
+/// At least one of the items.
+fn some_of<T: Copy + PartialEq>(rng: &mut Rng, items: &[T]) -> Vec<T> {
+    let certain = pick(rng, items);
+    items.iter().copied().filter(|item| chance(rng, 1, 2) || *item == certain).collect()
 }
 
 fn storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
@@ -351,7 +377,7 @@ fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
         json!({ "crash": {
             "at": limits.any_time(rng),
             "select": pick(rng, &["all", "majority"]),
-            "lose": pick(rng, &["torn", "nothing", "reorder", "strict"]),
+            "lose": pick(rng, &CRASH_MODELS),
             "for": Nanos(limits.near_scale(rng)),
         }})
     };
@@ -371,15 +397,42 @@ fn blank_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
     }})]
 }
 
-fn rolling_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
-    if !limits.survives_outage {
+/// A host restarts right after bit rot, because many protocols read their files only at boot.
+fn damaged_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
+    if !limits.allows(RandomKind::BitRot) || !limits.allows(RandomKind::Crash) {
         return Vec::new();
     }
+    let (at, host) = (limits.any_time(rng), pick(rng, &limits.draft.hosts));
+    let down = limits.pace.shortest;
+    // Unlike an explicit crash, a random one stays within the tolerance.
+    let fault = |kind: RandomKind, lasts: u64| {
+        json!({ "random": {
+            "from": at,
+            "until": Nanos(at.0 + 1),
+            "select": host,
+            "kinds": [kind],
+            "times": [1, 1],
+            "for": [Nanos(lasts), Nanos(lasts)],
+        }})
+    };
+    let damaged = 2 * down + limits.near_scale(rng);
+    vec![fault(RandomKind::BitRot, damaged), fault(RandomKind::Crash, down)]
+}
+
+/// Graceful restarts of all hosts in turn. Most hosts have their turn before the heal.
+fn rolling_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
+    if !limits.has_rolling_restart {
+        return Vec::new();
+    }
+    let at = limits.any_time(rng).min(limits.any_time(rng));
+    let mut hosts = limits.draft.hosts.clone();
+    rng.shuffle(&mut hosts);
+    let turn = ((limits.pace.heal_at - at.0) / hosts.len() as u64).max(1);
     vec![json!({ "rolling_restart": {
-        "at": limits.any_time(rng),
-        "select": "all",
-        "down": Nanos(limits.near_scale(rng)),
-        "gap": Nanos(limits.near_scale(rng)),
+        "at": at,
+        "select": hosts,
+        "down": Nanos(limits.near_scale(rng).min(turn)),
+        "gap": Nanos(limits.near_scale(rng).min(turn)),
     }})]
 }
 
@@ -485,7 +538,8 @@ fn lasting_faults(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
             (RandomKind::DiskStuck, json!({ "disk_stuck": { "select": target } })),
             (RandomKind::Partition, json!({ "partition": { "isolate": target } })),
         ];
-        for (from, to) in [(target.as_str(), "rest"), ("rest", target.as_str())] {
+        let others = pick(rng, &["rest", "rest", "random"]);
+        for (from, to) in [(target.as_str(), others), (others, target.as_str())] {
             let cut = json!({ "partition": { "one_way": { "from": from, "to": to } } });
             choices.push((RandomKind::Partition, cut));
         }
