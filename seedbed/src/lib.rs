@@ -70,10 +70,10 @@ pub mod advanced {
     pub use seedbed_common::AnyProtocol;
     pub use seedbed_common::options::Options;
     pub use seedbed_common::{
-        Backlog, CLIENTS_FINISHED, CleanupOps, Content, FileRange, Flow, HistoryMeasure,
-        HistoryMeasureFn, HistoryRecord, HostInfo, InitialFile, InputFile, Properties, RunTotals,
-        STABLE_LEADER, STEADY_TRAFFIC, calls, checker_history, client_config, parse_options,
-        translate_history,
+        Backlog, CLIENTS_FINISHED, CleanupOps, Content, Exemption, ExemptionKind, FileRange, Flow,
+        HistoryMeasure, HistoryMeasureFn, HistoryRecord, HostInfo, InitialFile, InputFile,
+        OPERATIONS_RESUME, Properties, RunTotals, STABLE_LEADER, STEADY_TRAFFIC, calls,
+        checker_history, client_config, parse_options, translate_history,
     };
 }
 

@@ -29,9 +29,10 @@ pub use protocol::service::{
 };
 pub use protocol::{Protocol, Selector};
 pub use seedbed_interface::{
-    AnyProtocol, Backlog, BugInfo, CLIENTS_FINISHED, Content, FaultClass, FileRange, HostInfo,
-    InitialFile, InputFile, OptionsError, Picture, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Shape,
-    ShapeKind, Status, Tile, TileState, Tolerance, units,
+    AnyProtocol, Backlog, BugInfo, CLIENTS_FINISHED, Content, Exemption, ExemptionKind, FaultClass,
+    FileRange, HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture,
+    RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Shape, ShapeKind, Status, Tile, TileState, Tolerance,
+    units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

@@ -5,6 +5,7 @@ mod backlog;
 mod declaration;
 pub mod decode;
 mod encode;
+mod exemption;
 mod inputs;
 pub mod path;
 mod picture;
@@ -23,14 +24,16 @@ pub use backlog::Backlog;
 pub use declaration::{Declaration, DeclaredFields, DeclaredValue, JsonField};
 pub use decode::{DecodeError, DecodeErrorKind, decode};
 pub use encode::encode;
+pub use exemption::{Exemption, ExemptionKind};
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
 pub use picture::{Picture, Shape, ShapeKind, Tile, TileState};
 pub use probe::Probe;
 pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,
-    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError,
-    RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Setup, Status, TargetedOp, Verdict, Vocabulary,
+    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OPERATIONS_RESUME,
+    OTHER_OPERATIONS, OperationTally, OptionsError, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Setup,
+    Status, TargetedOp, Verdict, Vocabulary,
 };
 pub use random_kind::RandomKind;
 pub use snapshot::{Part, PartKey, Snapshot};

@@ -12,14 +12,14 @@ use std::time::Duration;
 
 use seedbed_sim::{
     AnyWorkload, ClientConfig, ClientRecord, Config, Isolation, Kernel, NodeId, Retry, Rng,
-    Subject, Target, TransportNeeds, Value,
+    SimTime, Subject, Target, TransportNeeds, Value,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::{
-    Backlog, Declaration, DecodeError, DecodeErrorKind, FaultClass, InputFile, Picture, Snapshot,
-    Tolerance,
+    Backlog, Declaration, DecodeError, DecodeErrorKind, Exemption, FaultClass, InputFile, Picture,
+    Snapshot, Tolerance,
 };
 
 /// A name used in scenario files, and its one-line description.
@@ -48,6 +48,8 @@ pub trait AnyProtocol: Sync {
     fn service(&self) -> &'static dyn AnyService;
     /// The names that it adds to scenario files.
     fn vocabulary(&self) -> Vocabulary;
+    /// The names that a sweep need not reach.
+    fn exemptions(&self) -> Vec<Exemption>;
     /// Reads the `params` of a scenario; `null` stands for the defaults.
     ///
     /// # Errors
@@ -181,6 +183,27 @@ pub const STABLE_LEADER: &str = "stable-leader";
 /// A guarantee: the traffic of a healed and idle system does not keep growing.
 pub const STEADY_TRAFFIC: &str = "steady-traffic";
 
+/// A guarantee: after the heal, each kind of operation of the workloads succeeds again.
+pub const OPERATIONS_RESUME: &str = "operations-resume";
+
+/// The kind of all operations whose type is not an enum.
+pub const OTHER_OPERATIONS: &str = "operation";
+
+/// The outcomes of one kind of operation in a history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OperationTally {
+    /// One of [`AnyService::operation_kinds`], or [`OTHER_OPERATIONS`].
+    pub kind: &'static str,
+    /// The time of the first invocation.
+    pub first: SimTime,
+    /// The number that took effect.
+    pub ok: u64,
+    /// The number that did not take effect.
+    pub fail: u64,
+    /// The number with an unknown outcome.
+    pub info: u64,
+}
+
 /// The input of a simulation.
 pub struct Setup<'a> {
     /// Hosts, network and limits.
@@ -301,6 +324,12 @@ pub trait AnyService: Sync {
     fn plan(&self, workload: &str, options: &Json) -> Option<Result<ClientPlan, OptionsError>>;
     /// The final operations. After the heal, every client retries each one until it ends `ok`.
     fn final_operations(&self, members: &[NodeId]) -> Vec<TargetedOp>;
+    /// The variants of the operations' type. Empty unless it is an enum.
+    fn operation_kinds(&self) -> Vec<&'static str>;
+    /// The kinds that a healthy system may refuse for ever.
+    fn refusable_operations(&self) -> &'static [&'static str];
+    /// The outcomes of each kind that a history invokes.
+    fn tally_operations(&self, history: &ClientHistory) -> Vec<OperationTally>;
     /// The history checkers.
     fn checks(&self) -> Vec<NameAndAbout>;
     /// The checkers whose violation may go away if the final operations run later.

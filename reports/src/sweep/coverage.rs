@@ -135,6 +135,9 @@ pub(super) fn unreached_section(overview: Overview<'_>) -> Markup {
                         b { (list.label) ":" } " " (list.names.join(", "))
                     }
                 }
+                @for exemption in &unreached.exempt {
+                    p.muted { b { "exempt:" } " " (exemption) }
+                }
             }
         });
     }
@@ -142,8 +145,8 @@ pub(super) fn unreached_section(overview: Overview<'_>) -> Markup {
         @if !cards.is_empty() {
             h2 { "Not reached" }
             p.muted {
-                "No run reached these milestones or delivered these messages. "
-                code { "--require-reached" } " fails unless they are optional."
+                "No run reached these milestones, messages or operations. "
+                code { "--require-reached" } " fails unless they are optional or exempt."
             }
             div.columns {
                 @for card in cards { (card) }

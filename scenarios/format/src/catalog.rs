@@ -181,6 +181,8 @@ pub struct ServiceEntry {
     pub workloads: Vec<Entry>,
     /// Its history checkers and bounds.
     pub checks: Vec<Entry>,
+    /// The kinds of its operations.
+    pub operation_kinds: Vec<&'static str>,
     /// Its script verbs.
     pub verbs: Vec<Entry>,
     /// Validates an operation (`op` of `submit` and `agree`).

@@ -99,6 +99,9 @@ pub struct Scenario {
     /// The client workloads. Each entry maps a workload name to its options.
     #[serde(default, skip_serializing_if = "is_default")]
     pub workloads: Vec<Named>,
+    /// Periods in which no workload starts an operation. A burst follows each of them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub silences: Vec<Silence>,
     /// Allows the workloads to complete no operation without making the run vacuous. The text gives
     /// the reason.
     pub optional_workloads: Option<String>,
@@ -133,8 +136,8 @@ pub struct Scenario {
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(with = "BTreeMap<String, ProbabilitySchema>")]
     pub sometimes: VecMap<String, Probability>,
-    /// Milestones and message kinds that this scenario need not reach. A sweep exempts a name
-    /// only if all of the protocol's scenarios list it.
+    /// Milestones, message kinds and operations that this scenario need not reach. A sweep exempts
+    /// a name only if all of the protocol's scenarios list it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub unreachable: Vec<String>,
     /// Numbers to measure in each run. A sweep checks their bounds, if any.
@@ -402,6 +405,18 @@ impl JsonSchema for Protocols {
             ],
         })
     }
+}
+
+/// A period in which no workload starts an operation. Clients with a `rate` then send the
+/// operations that were due meanwhile, as fast as they can. Pending and final operations go on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Silence {
+    /// The start, counted from the start of the run.
+    pub at: Nanos,
+    /// The length.
+    #[serde(rename = "for")]
+    pub duration: Nanos,
 }
 
 /// Switches to another seed during a run. The new seed determines all later random choices:

@@ -7,6 +7,7 @@
 //! pace.rs       the time scale of the protocol with these options
 //! cluster.rs    hosts, zones, disks, clocks and the network
 //! workloads.rs  the clients and the checks
+//! silences.rs   the silences and bursts of the clients
 //! faults/       the faults
 //! ```
 //!
@@ -19,6 +20,7 @@ mod declared;
 mod faults;
 mod options;
 mod pace;
+mod silences;
 mod validate;
 mod workloads;
 
@@ -160,6 +162,14 @@ impl Generator {
         {
             pace.faults_from += warm_up.0;
             pace.heal_at += warm_up.0;
+        }
+
+        let has_generated_clients = !given.has_own_workloads && !self.workloads.is_empty();
+        if has_generated_clients && wants(GeneratedField::End) && given.heal_at.is_none() {
+            let silences = silences::generate(&mut pace, &times, &mut streams.open("silences"));
+            if !silences.is_empty() {
+                merge_missing(scenario, json!({ "silences": silences }));
+            }
         }
 
         let draft = Draft { generator: self, streams, params, declared, hosts, pace };

@@ -1,6 +1,6 @@
 //! Generates the clients and the checks.
 
-use seedbed_interface::{STABLE_LEADER, STEADY_TRAFFIC};
+use seedbed_interface::{OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 use serde_json::{Value, json};
 
 use super::options::OptionTree;
@@ -61,7 +61,14 @@ impl Draft<'_> {
         let mut rng = self.streams.open(&format!("{stream} load"));
         // Races need operations that overlap, which is rare at a low rate.
         let is_dense = chance(&mut rng, 1, 6);
-        let clients = if is_dense { rng.range(3..7) } else { draw_between(&mut rng, 1, 5) };
+        let clients = if is_dense {
+            rng.range(3..7)
+        } else if chance(&mut rng, 1, 12) {
+            // A client has one operation in flight, so only many clients fill a batch or a queue.
+            rng.range(7..11)
+        } else {
+            draw_between(&mut rng, 1, 5)
+        };
         let (least, most) = if is_dense { DENSE_OPERATIONS } else { OPERATIONS };
         let operations = draw_between(&mut rng, least, most);
         let rate = Magnitude::rate(operations, pace.heal_at).amount;
@@ -98,9 +105,14 @@ impl Draft<'_> {
         if tests_leader {
             checks.push(json!(STABLE_LEADER));
         }
-        // This check makes a run longer.
+        // These checks make a run longer.
         if self.guarantees(STEADY_TRAFFIC) && chance(&mut self.streams.open("traffic"), 1, 8) {
             checks.push(json!(STEADY_TRAFFIC));
+        }
+        let may_resume =
+            self.guarantees(OPERATIONS_RESUME) && has_declared_world && !self.is_core_only();
+        if may_resume && chance(&mut self.streams.open(OPERATIONS_RESUME), 1, 3) {
+            checks.push(json!(OPERATIONS_RESUME));
         }
         Value::from(checks)
     }

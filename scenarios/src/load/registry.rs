@@ -362,6 +362,7 @@ fn service_entry(service: &'static dyn AnyService) -> ServiceEntry {
     ServiceEntry {
         workloads: service.workloads().into_iter().map(workload).collect(),
         checks: entries(&service.checks()),
+        operation_kinds: service.operation_kinds(),
         operation: Some(OptionsCheck::new(|document, path, op| {
             wrong_options(document, path, op, service.parse_op(op).err())
         })),

@@ -7,7 +7,7 @@ use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_interface::{AnyProtocol, AnyRun, AnyService, CleanupOps, Vocabulary};
+use seedbed_interface::{AnyProtocol, AnyRun, AnyService, ClientPlan, Vocabulary};
 use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, ClientRecord,
     HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop, VecSet,
@@ -76,10 +76,7 @@ pub(crate) struct World {
     pub(crate) fault_hosts: Option<Vec<Vec<NodeId>>>,
     pub(crate) protocol: &'static dyn AnyProtocol,
     pub(crate) vocabulary: Vocabulary,
-    /// The cleanup operations of each workload, which clients run after the heal.
-    cleanup: Vec<CleanupOps>,
-    /// The final operations of each workload.
-    finals: Vec<CleanupOps>,
+    workloads: Vec<ClientPlan>,
     /// The hosts that get the final operations.
     final_hosts: Vec<NodeId>,
     /// The length of the history when the clients last began to repeat their final operations.
@@ -124,8 +121,6 @@ impl World {
         };
         let disks = built.topology.hosts.iter().map(sync_time);
         let slowest_disk = disks.min_by_key(|(_, time)| Reverse(*time));
-        let plans = built.workloads.into_iter();
-        let (cleanup, finals) = plans.map(|plan| (plan.cleanup, plan.final_operations)).unzip();
         World {
             slowest_disk,
             run,
@@ -147,8 +142,7 @@ impl World {
             fault_hosts: None,
             protocol,
             vocabulary,
-            cleanup,
-            finals,
+            workloads: built.workloads,
             params: built.host_params.into_iter().map(|(_, given)| given).collect(),
             param_changes: Vec::new(),
             keyed,
@@ -234,10 +228,28 @@ impl World {
 
     fn begin_final_operations(&mut self, wait: Duration) {
         let hosts = &self.final_hosts;
-        let cleanup = self.cleanup.iter().flat_map(|of_workload| of_workload(hosts)).collect();
+        let cleanup = self.workloads.iter().flat_map(|plan| (plan.cleanup)(hosts)).collect();
         let mut finals = self.service.final_operations(hosts);
-        finals.extend(self.finals.iter().flat_map(|of_workload| of_workload(hosts)));
+        finals.extend(self.workloads.iter().flat_map(|plan| (plan.final_operations)(hosts)));
         self.run.kernel_mut().finish_clients(cleanup, wait, finals);
+    }
+
+    /// Whether the final operations have begun, and every initial member can answer them.
+    pub(crate) fn are_all_members_back(&self) -> bool {
+        self.members().iter().all(|host| self.final_hosts.contains(host))
+    }
+
+    /// The numbers of the clients whose workloads leave nothing to undo, unlike an operator's.
+    pub(crate) fn clients_without_cleanup(&self) -> Vec<u32> {
+        let mut clients = Vec::new();
+        let mut first = 0;
+        for plan in &self.workloads {
+            if (plan.cleanup)(&self.final_hosts).is_empty() {
+                clients.extend(first..first + plan.clients);
+            }
+            first += plan.clients;
+        }
+        clients
     }
 
     pub(crate) fn kind_index(&self, name: &str) -> Option<u16> {

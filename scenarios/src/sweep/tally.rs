@@ -14,8 +14,8 @@ use crate::format::Expect;
 use crate::load::Criteria;
 use crate::run::programs::NOT_ALLOWED;
 use crate::run::{
-    IDLE_WORKLOADS, INVALID_SCENARIO, OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord,
-    Verdict, Warning, add_received,
+    IDLE_WORKLOADS, INVALID_SCENARIO, KindSet, OPERATIONS_COMMITTED, RUN_PANICKED, Received,
+    RunRecord, Verdict, Warning, add_received,
 };
 use crate::util::sample::{Precision, Sample};
 
@@ -58,6 +58,8 @@ pub struct UnitTally {
     pub totals: Totals,
     /// The message kinds that hosts have handled in any run.
     pub received: Received,
+    /// The kinds of operation that have succeeded in any run.
+    pub succeeded: KindSet,
     /// The system calls that were refused in any run.
     pub refused_calls: VecSet<String>,
     /// The outcomes of the assertions in hosted code.
@@ -201,6 +203,7 @@ impl UnitTally {
             .operations
             .saturating_add(committed.map_or(record.operations.ok, |count| *count as u64));
         add_received(&mut self.received, &record.received);
+        self.succeeded.add(&record.succeeded);
         self.refused_calls.extend(record.refused_calls.iter().cloned());
         self.assertions.add(&record.assertions);
         if let Some(report) = &record.checks {

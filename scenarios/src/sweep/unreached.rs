@@ -1,5 +1,6 @@
-//! The milestones and message kinds that no run of a sweep has reached.
+//! The milestones, message kinds and operations that no run of a sweep has reached.
 
+use seedbed_interface::{Exemption, ExemptionKind};
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
@@ -7,6 +8,7 @@ use super::outcome::Summary;
 use super::plan::UnitInfo;
 use super::tally::UnitTally;
 use super::verdict::{Finding, UnitVerdict};
+use crate::load::Reachable;
 use crate::run::{Received, add_received};
 
 /// The parts of one protocol that no run has reached.
@@ -17,6 +19,9 @@ pub struct Unreached {
     pub milestones: Vec<String>,
     /// Message kinds that no host has received.
     pub kinds: Vec<String>,
+    /// Kinds of operation that have never succeeded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub operations: Vec<String>,
     /// For each role, the kinds from `Protocol::RECEIVES` that it never received. Omits those
     /// already in `kinds`.
     pub by_role: VecMap<String, Vec<String>>,
@@ -24,6 +29,12 @@ pub struct Unreached {
     /// kinds that hosts of the same role did receive in another status. A sweep need not reach
     /// these combinations, because they may be impossible.
     pub by_role_optional: VecMap<String, Vec<String>>,
+    /// The unreached names that the protocol exempts. The lists above omit them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exempt: Vec<Exemption>,
+    /// A description of each mistake in the protocol's exemptions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub wrong_exemptions: Vec<String>,
 }
 
 /// One list of an [`Unreached`], for display.
@@ -31,7 +42,7 @@ pub struct Unreached {
 pub struct UnreachedList<'a> {
     /// A heading, such as `messages to candidate`.
     pub label: String,
-    /// Milestones or message kinds; never empty.
+    /// Milestones, message kinds or operations; never empty.
     pub names: &'a [String],
     /// Whether the list fails [`Summary::require_reached`].
     pub is_required: bool,
@@ -45,6 +56,7 @@ impl Unreached {
         let mut lists = vec![
             list("milestones".to_owned(), &self.milestones[..], true),
             list("messages".to_owned(), &self.kinds, true),
+            list("operations".to_owned(), &self.operations, true),
         ];
         for (role, kinds) in &self.by_role {
             lists.push(list(format!("messages to {role}"), kinds, true));
@@ -59,8 +71,6 @@ impl Unreached {
     /// Combines the units of one protocol.
     fn of(units: &[(&UnitInfo, &UnitTally)]) -> Option<Unreached> {
         let reachable = units.iter().find(|(_, tally)| tally.runs > 0)?.0.reachable.as_deref()?;
-        let is_wanted =
-            |name: &String| units.iter().any(|(unit, _)| !unit.criteria.unreachable.contains(name));
         let mut received = Received::new();
         for (_, tally) in units.iter() {
             add_received(&mut received, &tally.received);
@@ -75,12 +85,18 @@ impl Unreached {
             })
         };
         let select = |names: &[String], is_missing: &dyn Fn(&String) -> bool| -> Vec<String> {
-            names.iter().filter(|name| is_wanted(name) && is_missing(name)).cloned().collect()
+            names.iter().filter(|name| is_missing(name)).cloned().collect()
         };
         let milestones = select(&reachable.milestones, &|name| {
             units.iter().all(|(_, tally)| tally.reached(name) == 0)
         });
         let kinds = select(&reachable.kinds, &|kind| !is_received(kind, &|_, _| true));
+        let mut operations = Vec::new();
+        for (index, kind) in reachable.operations.iter().enumerate() {
+            if !units.iter().any(|(_, tally)| tally.succeeded.contains(index)) {
+                operations.push(kind.clone());
+            }
+        }
         let (mut by_role, mut by_role_optional) = (VecMap::new(), VecMap::new());
         for (name, expected) in &reachable.receives {
             let is_named = |role: &str, status: &str| role == name || status == name;
@@ -98,10 +114,83 @@ impl Unreached {
             });
             by_role_optional.insert(name.clone(), missing);
         }
-        for lists in [&mut by_role, &mut by_role_optional] {
+
+        let mut unreached = Unreached {
+            milestones,
+            kinds,
+            operations,
+            by_role,
+            by_role_optional,
+            ..Unreached::default()
+        };
+        unreached.apply_exemptions(reachable);
+        unreached.retain(&|name| {
+            units.iter().any(|(unit, _)| !unit.criteria.unreachable.contains(name))
+        });
+        Some(unreached)
+    }
+
+    fn retain(&mut self, is_wanted: &dyn Fn(&String) -> bool) {
+        for names in [&mut self.milestones, &mut self.kinds, &mut self.operations] {
+            names.retain(is_wanted);
+        }
+        for lists in [&mut self.by_role, &mut self.by_role_optional] {
+            for kinds in lists.values_mut() {
+                kinds.retain(is_wanted);
+            }
             lists.retain(|_, kinds| !kinds.is_empty());
         }
-        Some(Unreached { milestones, kinds, by_role, by_role_optional })
+    }
+
+    /// Moves the names that the protocol exempts to `exempt`.
+    fn apply_exemptions(&mut self, reachable: &Reachable) {
+        for exemption in &reachable.exemptions {
+            let kind = exemption.kind;
+            let mut names = Vec::new();
+            for name in &exemption.names {
+                match self.remove_exempt(name, kind, reachable) {
+                    Ok(true) => names.push(name.clone()),
+                    Ok(false) => {}
+                    Err(why) => self.wrong_exemptions.push(format!("`{name}` ({kind}), but {why}")),
+                }
+            }
+            if !names.is_empty() {
+                self.exempt.push(Exemption { names, ..exemption.clone() });
+            }
+        }
+    }
+
+    /// Returns whether the name was unreached, or why its exemption is wrong.
+    fn remove_exempt(
+        &mut self,
+        name: &String,
+        kind: ExemptionKind,
+        reachable: &Reachable,
+    ) -> Result<bool, String> {
+        // An operation may have the same name as a message kind.
+        let mut lists = Vec::new();
+        if kind != ExemptionKind::NotOffered {
+            lists.push((&reachable.milestones, &mut self.milestones));
+            lists.push((&reachable.kinds, &mut self.kinds));
+        }
+        if kind != ExemptionKind::UnusedPart {
+            lists.push((&reachable.operations, &mut self.operations));
+        }
+        let valid: Vec<String> = lists.iter().flat_map(|(known, _)| *known).cloned().collect();
+        if !valid.contains(name) {
+            return Err(format!("that name is unknown: use one of [{}]", valid.join(", ")));
+        }
+
+        let mut was_unreached = false;
+        for (_, unreached) in lists {
+            was_unreached |= unreached.contains(name);
+            unreached.retain(|other| other != name);
+        }
+        // A scenario may plant a bug or exceed the tolerance, so the other kinds can be reached.
+        if !was_unreached && matches!(kind, ExemptionKind::UnusedPart | ExemptionKind::NotOffered) {
+            return Err("a run reached it, or it is listed twice: remove it".to_owned());
+        }
+        Ok(was_unreached)
     }
 }
 
@@ -134,6 +223,9 @@ impl Summary {
                 add(format!("no run of `{protocol}` has recorded what it reached: sweep it again"));
                 continue;
             };
+            for mistake in &unreached.wrong_exemptions {
+                add(format!("`{protocol}` exempts {mistake}"));
+            }
             for list in unreached.lists().into_iter().filter(|list| list.is_required) {
                 let names = list.names.join(", ");
                 add(format!("no seed of `{protocol}` reached these {}: {names}", list.label));

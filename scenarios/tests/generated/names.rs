@@ -41,7 +41,9 @@ impl Names {
         kinds.extend(["client-request", "client-reply"].map(str::to_owned));
         let checkers = names(service.map_or(&[], |service| &service.checks));
         let mut bounds = names(&catalog.checks);
-        bounds.retain(|name| !["stable-leader", "steady-traffic"].contains(&name.as_str()));
+        bounds.retain(|name| {
+            !["stable-leader", "steady-traffic", "operations-resume"].contains(&name.as_str())
+        });
         let invariants = names(&entry.invariants);
         let properties =
             [&invariants[..], &checkers, &bounds, &names(&catalog.properties)].concat();

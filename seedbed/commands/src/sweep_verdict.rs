@@ -25,7 +25,7 @@ impl SweepProblems {
     pub const INVALID_FILES: &str = "some scenario files are invalid";
     pub const NONDETERMINISTIC: &str = "some runs are not deterministic";
     pub const UNWRITTEN: &str = "a file could not be written";
-    pub const UNREACHED: &str = "some milestones or message kinds were not reached";
+    pub const UNREACHED: &str = "some milestones, messages or operations were not reached";
 
     /// Records the result of one step. `text` describes the problem if `exit` is not a success.
     pub fn add(&mut self, exit: Exit, text: &'static str) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::trace::OutcomeKind;
 use crate::kernel::Kernel;
+use crate::kernel::client_phases::Resumption;
 use crate::kernel::core::InternalEvent;
 use crate::kernel::final_operations::{FinalProgress, FinalStep};
 use crate::kernel::messages::{Body, ClientMessage, InFlight};
@@ -26,7 +27,11 @@ pub(crate) struct Client {
     /// The number of operations invoked so far.
     begun: u64,
     pub(super) current: Option<PendingOperation>,
-    pub(super) last: Option<(Value, Outcome<Value>)>,
+    /// The workload's latest operation that has ended.
+    last: Option<(Value, Outcome<Value>)>,
+    pub(super) last_final: Option<(Value, Outcome<Value>)>,
+    pub(super) has_program_ended: bool,
+    pub(super) resumption: Option<Resumption>,
     /// The backlog of start times that the open loop has scheduled.
     pub(super) due: VecDeque<SimTime>,
     believed_leader: Option<NodeId>,
@@ -97,6 +102,9 @@ impl Client {
             begun: 0,
             current: None,
             last: None,
+            last_final: None,
+            has_program_ended: false,
+            resumption: None,
             due: VecDeque::new(),
             believed_leader: None,
             state: ClientState::Working,
@@ -202,31 +210,41 @@ impl Kernel {
                     None => self.clients[number as usize].state = ClientState::Finished,
                 },
             },
-            ClientState::Done | ClientState::Finished => {}
+            ClientState::Finished => self.advance_resumed(number),
+            ClientState::Done => {}
         }
     }
 
-    fn ask_program(&mut self, number: u32) {
+    pub(super) fn next_of_program(&mut self, number: u32) -> Next<Value> {
         self.client_rng(number);
         let members = &self.core.shared.members;
         let client = &mut self.clients[number as usize];
-        let open_loop = client.config.interval.is_some();
-        let intended = match client.due.front() {
-            Some(due) => *due,
-            None if open_loop => return,
-            None => self.core.now,
-        };
         let view = ClientView { number, generation: client.generation, members };
         let rng = client.rng.as_mut().expect("made above");
-        match client.program.next(&view, client.last.as_ref(), rng) {
+        let next = client.program.next(&view, client.last.as_ref(), rng);
+        client.has_program_ended = matches!(next, Next::Done);
+        next
+    }
+
+    fn ask_program(&mut self, number: u32) {
+        let (client, now) = (&self.clients[number as usize], self.core.now);
+        let due = match client.due.front() {
+            Some(due) => *due,
+            None if client.config.interval.is_some() => return,
+            None => now,
+        };
+        let intended = due.max(self.silence_end());
+        let next =
+            if now < intended { Next::Wait(intended - now) } else { self.next_of_program(number) };
+        let client = &mut self.clients[number as usize];
+        match next {
             Next::Invoke(op, target) => {
                 client.due.pop_front();
                 self.invoke(number, op, target, intended, false);
             }
             Next::Wait(time) => {
                 client.waits = true;
-                let at = self.core.now + time;
-                self.wake_client_at(number, at);
+                self.wake_client_at(number, now + time);
             }
             Next::Done => {
                 client.due.clear();
@@ -235,7 +253,14 @@ impl Kernel {
         }
     }
 
-    fn invoke(&mut self, number: u32, op: Value, target: Target, intended: SimTime, last: bool) {
+    pub(super) fn invoke(
+        &mut self,
+        number: u32,
+        op: Value,
+        target: Target,
+        intended: SimTime,
+        last: bool,
+    ) {
         let now = self.core.now;
         let client = &mut self.clients[number as usize];
         client.begun += 1;
@@ -245,9 +270,10 @@ impl Kernel {
             (*sent, *refused, *undecided) = (0, 0, 0);
         }
         let id = OpId { client: NodeId::client(number), number: client.begun };
+        let least = client.resumption.map_or(Duration::ZERO, |resumption| resumption.timeout);
         let (timeout, attempt_timeout) = match &client.state {
             ClientState::Finishing(progress) => (progress.timeout, progress.timeout),
-            _ => (client.config.timeout, client.config.attempt_timeout),
+            _ => (client.config.timeout.max(least), client.config.attempt_timeout.max(least / 2)),
         };
         let deadline = now + timeout;
         self.record(id, last, HistoryEvent::Invoke { op: op.clone(), intended });
@@ -286,9 +312,7 @@ impl Kernel {
     /// Sends one attempt of the current operation to `host`.
     fn attempt(&mut self, number: u32, host: NodeId) {
         let client = &mut self.clients[number as usize];
-        let Some(current) = &mut client.current else {
-            return;
-        };
+        let Some(current) = &mut client.current else { return };
         current.asked = host;
         current.waiting = true;
         current.attempt += 1;
@@ -406,9 +430,7 @@ impl Kernel {
 
     fn retry_later(&mut self, number: u32) {
         let client = &self.clients[number as usize];
-        let Some(current) = &client.current else {
-            return;
-        };
+        let Some(current) = &client.current else { return };
         let (op, attempt) = (current.id.number, current.attempt);
         let at = self.core.now + client.config.pause;
         let retry = InternalEvent::ClientRetry { client: number, op, attempt };
@@ -509,7 +531,9 @@ impl Kernel {
             client.generation += 1;
             client.believed_leader = None;
         }
-        client.last = Some((current.op, outcome));
+        let is_final = current.last && client.resumption.is_none();
+        let latest = if is_final { &mut client.last_final } else { &mut client.last };
+        *latest = Some((current.op, outcome));
         self.core.operations_ended(self.operations.ok);
         self.wake_client_at(number, self.core.now + pause);
     }

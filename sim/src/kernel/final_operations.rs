@@ -109,7 +109,7 @@ impl Kernel {
         let client = &mut self.clients[number as usize];
         if !client.is_repeating() {
             let view = ClientView { number, generation: client.generation, members: &members };
-            let last = match (&client.own_final, &client.last) {
+            let last = match (&client.own_final, &client.last_final) {
                 (Some(_), Some((_, Outcome::Ok(ret)))) => Some(ret),
                 _ => None,
             };
@@ -142,7 +142,8 @@ impl Kernel {
     }
 
     fn describe_wait(&self, id: NodeId, client: &Client) -> String {
-        let repeated = client.last.as_ref().filter(|_| client.is_repeating()).map(|(op, _)| op);
+        let repeated =
+            client.last_final.as_ref().filter(|_| client.is_repeating()).map(|(op, _)| op);
         let Some(op) = client.current.as_ref().map(|current| &current.op).or(repeated) else {
             return format!("{id} has not begun its next final operation");
         };

@@ -7,6 +7,7 @@
 pub(crate) mod activity;
 mod assertions;
 mod blocking;
+mod client_phases;
 mod clients;
 mod clocks;
 mod commands;
@@ -43,6 +44,7 @@ mod typed_nodes;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use crate::check::invariant::{InvariantError, Subject};
@@ -86,6 +88,8 @@ pub struct Kernel {
     pub(crate) nodes: Box<dyn Nodes>,
     config: Config,
     clients: Vec<Client>,
+    /// The periods in which no workload starts an operation.
+    silences: Vec<Range<SimTime>>,
     /// The final operations of every client, after the heal.
     finals: Vec<FinalStep>,
     /// When the clients stopped their workloads.
@@ -191,6 +195,7 @@ impl Kernel {
             has_slow_hosts: config.hosts.iter().any(|host| host.cpu != Cpu::PLAIN),
             config,
             clients: Vec::new(),
+            silences: Vec::new(),
             finals: Vec::new(),
             workloads_ended: None,
             retry,

@@ -42,9 +42,9 @@ pub enum Step {
     },
     /// Sweeps generated scenarios, with seeds that differ from day to day.
     Generated {
-        /// The wall time for each protocol.
-        #[arg(default_value = "10s")]
-        time: String,
+        /// The number of seeds for each protocol. Fewer than 1,000 may miss a rare milestone.
+        #[arg(default_value_t = 1_000)]
+        seeds: u64,
         /// Defaults to all protocols that need no program.
         protocols: Vec<String>,
     },
@@ -191,7 +191,9 @@ impl Step {
             Step::Determinism { family, time } => {
                 sweeps::sweep_family(shell, family, time, &["--check-determinism"])
             }
-            Step::Generated { time, protocols } => sweeps::sweep_generated(shell, time, protocols),
+            Step::Generated { seeds, protocols } => {
+                sweeps::sweep_generated(shell, *seeds, protocols)
+            }
             Step::Reseeded { scenarios, protocols, first } => {
                 sweeps::sweep_reseeded(shell, *scenarios, protocols, *first)
             }

@@ -42,15 +42,17 @@ fn accepts_unknown(summary: &Summary, out: &Path) -> Result<bool> {
     Ok(unknown.all(|run| summary.as_expected.get(&run.scenario) == Some(&true)))
 }
 
-pub fn sweep_generated(shell: &Shell, time: &str, protocols: &[String]) -> Result<()> {
+/// Each protocol must pass and reach all its parts. The sweep itself fails at 2 % unknown runs.
+pub fn sweep_generated(shell: &Shell, count: u64, protocols: &[String]) -> Result<()> {
     let seedbed = cargo::build_seedbed(shell)?;
     let protocols =
         if protocols.is_empty() { &list_protocols(shell, &seedbed)? } else { protocols };
     let first = clock::days_since_1970() * SEEDS_PER_DAY;
-    let seeds = format!("{first}..{}", first + SEEDS_PER_DAY);
+    let seeds = format!("{first}..{}", first + count);
     let mut failed = Vec::new();
     for name in protocols {
-        let sweep = cmd!(shell, "{seedbed} sweep --protocol {name} --seeds {seeds} --for {time}");
+        let sweep =
+            cmd!(shell, "{seedbed} sweep --protocol {name} --seeds {seeds} --require-reached");
         if sweep
             .args(["--overwrite", "--out", &format!("target/long/generated/{name}")])
             .run()

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use seedbed_interface::{
     AnyParams, AnyProtocol, AnyRun, AnyService, Backlog, BugInfo, ClientHistory, ClientPlan,
-    Declaration, DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile,
-    NameAndAbout, OptionsError, Picture, Setup, Snapshot, Status, TargetedOp, Tolerance, Verdict,
-    Vocabulary, decode, encode,
+    Declaration, DecodeError, Exemption, FaultClass, FileRange, HostInfo, InitialFile, InputFile,
+    NameAndAbout, OperationTally, OptionsError, Picture, Setup, Snapshot, Status, TargetedOp,
+    Tolerance, Verdict, Vocabulary, decode, encode,
 };
 use seedbed_sim::{
     ClientRecord, Invariant, InvariantResult, Isolation, Kernel, Message, NodeId, Observation,
@@ -23,6 +23,7 @@ use seedbed_sim::{
 use serde_json::Value as Json;
 
 use crate::protocol::history::{has_observation, subject_of};
+use crate::protocol::operation_kinds::{operation_kinds, tally_operations};
 use crate::{HistoryRecord, Measure, Properties, Protocol, RunTotals, Selector, TestableService};
 
 /// The registry entry of a protocol.
@@ -110,6 +111,10 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             words.measures.push((measure.name(), measure.about()));
         }
         words
+    }
+
+    fn exemptions(&self) -> Vec<Exemption> {
+        P::exemptions()
     }
 
     fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>> {
@@ -395,6 +400,18 @@ impl<S: TestableService> AnyService for Typed<S> {
 
     fn final_operations(&self, members: &[NodeId]) -> Vec<TargetedOp> {
         erase_operations::<S>(S::final_operations(members))
+    }
+
+    fn operation_kinds(&self) -> Vec<&'static str> {
+        operation_kinds::<S>()
+    }
+
+    fn refusable_operations(&self) -> &'static [&'static str] {
+        S::REFUSABLE_OPERATIONS
+    }
+
+    fn tally_operations(&self, history: &ClientHistory) -> Vec<OperationTally> {
+        tally_operations::<S>(history)
     }
 
     fn checks(&self) -> Vec<NameAndAbout> {

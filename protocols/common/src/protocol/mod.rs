@@ -5,6 +5,7 @@ pub(crate) mod erase;
 pub(crate) mod history;
 pub(crate) mod measure;
 pub(crate) mod mix;
+mod operation_kinds;
 mod planted;
 pub(crate) mod properties;
 pub(crate) mod service;
@@ -13,8 +14,8 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_interface::{
-    Backlog, BugInfo, FaultClass, FileRange, HostInfo, InitialFile, InputFile, OptionsError,
-    Picture, Status, Tolerance,
+    Backlog, BugInfo, Exemption, FaultClass, FileRange, HostInfo, InitialFile, InputFile,
+    OptionsError, Picture, Status, Tolerance,
 };
 use seedbed_sim::{Embeds, Invariant, Milestone, Node, NodeId, Rng, View};
 use serde::de::DeserializeOwned;
@@ -102,6 +103,12 @@ pub trait Protocol:
 
     /// The states that a run is expected to reach.
     fn milestones() -> Vec<Milestone<Self>> {
+        Vec::new()
+    }
+
+    /// The milestones, message kinds and operations that `sweep --require-reached` does not
+    /// require, each with its reason. If one is only rare, widen [`Protocol::generated_fields`].
+    fn exemptions() -> Vec<Exemption> {
         Vec::new()
     }
 
@@ -219,7 +226,8 @@ pub trait Protocol:
     /// default is [`TestableService::guarantees`].
     ///
     /// The list may also have [`STABLE_LEADER`](crate::STABLE_LEADER),
-    /// [`STEADY_TRAFFIC`](crate::STEADY_TRAFFIC) and
+    /// [`STEADY_TRAFFIC`](crate::STEADY_TRAFFIC),
+    /// [`OPERATIONS_RESUME`](crate::OPERATIONS_RESUME) and
     /// `DURABLE_TERM` of the service `log`. Generated scenarios check those only for a
     /// protocol that lists them.
     fn guarantees(_params: &Self::Params) -> Vec<&'static str> {

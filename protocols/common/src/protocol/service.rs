@@ -101,6 +101,9 @@ pub trait TestableService: Service + Sized {
     /// are short for it: `put x 1` means `{"put": ["x", 1]}`, and a number may stand for a string.
     /// Each `#` becomes a new number. By default, the playground samples the workloads.
     const EXAMPLES: &'static [&'static str] = &[];
+    /// The kinds of operation that a healthy system may refuse for ever, as serde names the
+    /// variants of `Op`. The check [`OPERATIONS_RESUME`](crate::OPERATIONS_RESUME) ignores them.
+    const REFUSABLE_OPERATIONS: &'static [&'static str] = &[];
 
     /// The type-erased service, for the registry. Only `compile_once!` overrides it.
     #[doc(hidden)]

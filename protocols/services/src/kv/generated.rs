@@ -2,19 +2,22 @@
 
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 
-/// The operations of the workload `kv`, besides `put`.
+/// The operations of the workload `kv` that every linearizable store gets, besides `put`.
 const OPERATIONS: [&str; 6] = ["get", "append", "delete", "compare_and_set", "versioned", "scan"];
+/// The operations that a store gets only if it asks for them.
+const OPTIONAL_OPERATIONS: [&str; 3] = ["put_empty", "put_many", "siblings"];
 
 /// The workload `kv` for
 /// [`Protocol::generated_fields`](seedbed_common::Protocol::generated_fields). The seed draws the
-/// weights of `put` and of the given `operations`, and switches some of the latter off.
+/// weights of `put` and of the given `operations`, and switches some of the latter off. It also
+/// draws 1 to 200 keys, and sometimes adds large values.
 ///
 /// ```
 /// let workload = seedbed_services::kv::generated_load(&["get", "delete"]);
 /// assert_eq!(workload["kv"]["mix"]["append"], 0);
 /// ```
 pub fn generated_load(operations: &[&str]) -> Json {
-    let mut mix = json!({ "put": between(1, 5) });
+    let mut mix = json!({ "put": between(1, 5), "put_large": one_of([0, 0, 0, 1]) });
     for name in OPERATIONS {
         mix[name] = json!(0);
     }
@@ -26,8 +29,14 @@ pub fn generated_load(operations: &[&str]) -> Json {
             _ => one_of([json!(0), between(1, 5)]),
         };
     }
+    if operations.contains(&"scan") {
+        mix["scan_to_end"] = one_of([0, 0, 1]);
+    }
+    // Few keys cause conflicts. With many, a lost write is seldom overwritten before a read.
+    let keys = [(1, 1), (2, 4), (2, 4), (2, 20), (5, 20), (20, 200)];
     json!({ "kv": {
-        "keys": between(1, 20),
+        "keys": one_of(keys.map(|(least, most)| between(least, most))),
+        "large_size": between("64B", "4KiB"),
         "popular": one_of(["uniform", "zipf", "hot"]),
         "sticky": one_of([None, Some(false), Some(true)]),
         "final_gets": one_of([0, 2]),
@@ -40,9 +49,27 @@ pub(super) fn fields(guarantees: &[&str]) -> Declaration {
         // The checkers of weaker models know only reads and writes.
         return Declaration::new().workloads([generated_load(&["get"])]).checks(["promised"]);
     }
-    let load = Declaration::new().workloads([generated_load(&OPERATIONS)]).checks(["promised"]);
-    let cart = Declaration::new()
-        .workloads(json!([{ "cart": { "by": one_of(["compare-and-set", "append"]) } }]))
-        .checks(["promised", "nothing-lost", "reads-sound"]);
-    Declaration::one_of([load.clone(), load.clone(), load.clone(), load.clone(), load, cart])
+    Declaration::one_of(linearizable_loads(&Declaration::new(), generated_load(&OPERATIONS)))
+}
+
+/// Sets the workloads and checks of a linearizable store that executes all that
+/// [`Keys::apply`](super::Keys::apply) does. They have every operation but `Configure`.
+pub fn with_all_operations(declaration: Declaration) -> Declaration {
+    let mut load = generated_load(&[&OPERATIONS[..], &OPTIONAL_OPERATIONS].concat());
+    for level in ["read_level", "write_level"] {
+        load["kv"][level] = one_of([None, None, None, Some("quorum")]);
+    }
+    let mut alternatives = linearizable_loads(&declaration, load);
+    let bank = json!([{ "bank": { "accounts": between(2, 10) } }]);
+    alternatives.push(declaration.workloads(bank).checks(["bank"]));
+    Declaration::one_of(alternatives)
+}
+
+/// Alternatives of which most have `load`, and one has a cart.
+fn linearizable_loads(base: &Declaration, load: Json) -> Vec<Declaration> {
+    let mut alternatives = vec![base.clone().workloads([load]).checks(["promised"]); 7];
+    let cart = json!([{ "cart": { "by": one_of(["compare-and-set", "append"]) } }]);
+    let checks = ["promised", "nothing-lost", "reads-sound"];
+    alternatives.push(base.clone().workloads(cart).checks(checks));
+    alternatives
 }

@@ -20,8 +20,14 @@ pub(super) fn linearizable() -> CheckKind<Kv> {
         seedbed_checkers::linearizable::NAME,
         "each key behaves like a single copy that executes one operation at a time",
         |records| {
-            let keys = KeyUsage::of(records);
+            let mut keys = KeyUsage::of(records);
+            // A single copy has no siblings, so these operations are gets and puts.
+            let unmodelled = std::mem::take(&mut keys.unmodelled);
+            keys.plain.extend(unmodelled.difference(&keys.accounts).cloned());
             let mut verdict = keys.not_judged();
+            if let outside @ Verdict::Fail(_) = scans_stay_in_range(records) {
+                return outside;
+            }
             if !keys.versioned.is_empty() {
                 let versioned = of_versions(records, &keys);
                 let found = stores::linearizable_versioned_kv(&versioned, Budget::default());
@@ -31,6 +37,23 @@ pub(super) fn linearizable() -> CheckKind<Kv> {
             stores::linearizable_kv(&plain, Budget::default()).merge(verdict)
         },
     )
+}
+
+/// The history of a key omits the scans that should not return it, so this needs its own check.
+fn scans_stay_in_range(records: &[HistoryRecord<Kv>]) -> Verdict {
+    if !invocations(records).any(|op| matches!(op, KvOp::Scan(..))) {
+        return Verdict::Pass;
+    }
+    let check = CheckKind::<Kv>::from_calls(seedbed_checkers::linearizable::NAME, "", |calls| {
+        for call in calls {
+            let Some(KvRet::All(found)) = call.ret() else { continue };
+            ensure(found.iter().all(|(key, _)| call.op.scans(key)), || {
+                InvariantError::from("a scan returned a key outside its range").item(call.id)
+            })?;
+        }
+        Ok(())
+    });
+    (check.checker)(records)
 }
 
 pub(super) fn sessions() -> CheckKind<Kv> {
@@ -163,7 +186,7 @@ pub(super) fn strongest_level() -> HistoryMeasure<Kv> {
 /// writes the service's own operations.
 pub(super) fn text(records: &[HistoryRecord<Kv>]) -> Result<String, HistoryError> {
     let keys = KeyUsage::of(records);
-    let is_modelled = keys.accounts.is_empty() && keys.unmodelled.is_none();
+    let is_modelled = keys.accounts.is_empty() && keys.unmodelled.is_empty();
     if is_modelled && keys.versioned.is_empty() {
         of_keys(records, &keys, ReadAllSplit::Concurrent).to_json_lines()
     } else if is_modelled && keys.plain.is_empty() {
@@ -181,8 +204,8 @@ struct KeyUsage {
     versioned: BTreeSet<Text>,
     /// Keys used in unversioned operations.
     plain: BTreeSet<Text>,
-    /// A key in an operation that no single-key model has: `Read`, `Write` or `PutMany`.
-    unmodelled: Option<Text>,
+    /// Keys used in `Read`, `Write` or `PutMany`, which only `linearizable` judges.
+    unmodelled: BTreeSet<Text>,
 }
 
 impl KeyUsage {
@@ -211,7 +234,7 @@ impl KeyUsage {
             }
         }
         plain.retain(|key| !accounts.contains(key) && !unmodelled.contains(key));
-        KeyUsage { accounts, versioned, plain, unmodelled: unmodelled.pop_first() }
+        KeyUsage { accounts, versioned, plain, unmodelled }
     }
 
     /// Returns `Unknown` if a key fits no single-key model, and `Pass` otherwise.
@@ -221,7 +244,7 @@ impl KeyUsage {
                 "the key `{key}` is used in transfers; use the check `bank`"
             ));
         }
-        if let Some(key) = &self.unmodelled {
+        if let Some(key) = self.unmodelled.first() {
             return Verdict::unknown(format!(
                 "this check cannot judge `read`, `write` or `put_many` on `{key}`"
             ));
@@ -267,14 +290,33 @@ struct Translation<O, R> {
     answer: fn(&Text, &O, &KvRet) -> R,
 }
 
+impl<O, R> Translation<O, R> {
+    /// Splits an operation on several keys into one for each of them that is in `keys`.
+    fn split(&self, op: &KvOp, keys: &BTreeSet<Text>) -> BTreeMap<Text, O> {
+        let KvOp::PutMany(pairs) = op else {
+            let scanned = keys.iter().filter(|key| op.scans(key));
+            return scanned.map(|key| (key.clone(), (self.get)(key))).collect();
+        };
+        let mut puts = BTreeMap::new();
+        for (key, value) in pairs.iter().filter(|(key, _)| keys.contains(key)) {
+            if let Some((_, put)) = (self.ask)(&KvOp::Put(key.clone(), value.clone())) {
+                puts.insert(key.clone(), put);
+            }
+        }
+        puts
+    }
+}
+
 /// The history of the unversioned keys. A missing key reads as nil.
 fn of_keys(records: &[HistoryRecord<Kv>], keys: &KeyUsage, reads: ReadAllSplit) -> KvHistory {
     let translation = Translation {
         ask: |op| match op {
             // An empty append is a no-op: it does not even create the key.
             KvOp::Append(_, more) if more.is_empty() => None,
-            KvOp::Get(key) => Some((key, MapOp::Get(text_of(key)))),
-            KvOp::Put(key, new) => Some((key, MapOp::Put(text_of(key), value_of(new)))),
+            KvOp::Get(key) | KvOp::Read(key) => Some((key, MapOp::Get(text_of(key)))),
+            KvOp::Put(key, new) | KvOp::Write(key, new, _) => {
+                Some((key, MapOp::Put(text_of(key), value_of(new))))
+            }
             KvOp::Append(key, more) => Some((key, MapOp::Append(text_of(key), text_of(more)))),
             KvOp::Delete(key) => Some((key, MapOp::Delete(text_of(key)))),
             KvOp::CompareAndSet(key, old, new) => {
@@ -286,6 +328,7 @@ fn of_keys(records: &[HistoryRecord<Kv>], keys: &KeyUsage, reads: ReadAllSplit) 
         answer: |key, op, ret| match (op, ret) {
             (MapOp::CompareAndSet(..), ret) => MapRet::Swapped(*ret == KvRet::Done),
             (_, KvRet::Value(found)) => MapRet::Value(value_of(found)),
+            (_, KvRet::Siblings(found, _)) => MapRet::Value(value_of(&found.join(" | "))),
             (_, KvRet::All(found)) => MapRet::Value(value_of(found.value(key))),
             (_, KvRet::AllSiblings(found)) => {
                 let newest = found.get(key).and_then(|siblings| siblings.first());
@@ -354,11 +397,9 @@ fn by_key<O, R>(
             if let Some((key, op)) = (translation.ask)(op).filter(|(key, _)| keys.contains(*key)) {
                 begun.push((history.invoke(process, time_ns, op), key.clone()));
             } else if reads == ReadAllSplit::Concurrent {
-                for key in keys.iter().filter(|key| op.scans(key)) {
+                for (key, part) in translation.split(op, keys) {
                     parts += 1;
-                    let process = process.part(parts);
-                    let id = history.invoke(process, time_ns, (translation.get)(key));
-                    begun.push((id, key.clone()));
+                    begun.push((history.invoke(process.part(parts), time_ns, part), key));
                 }
             }
             open.insert(record.op, (op, begun));

@@ -1,11 +1,11 @@
 //! The workload `kv`: clients that read and write keys.
 
-use seedbed_common::units::{Nanos, Rate};
+use seedbed_common::units::{Nanos, Rate, Size};
 use seedbed_common::{
     ClientState, OperationMix, OptionsError, WorkloadKind, WorkloadPlan, client_config,
     eight_attempts, options,
 };
-use seedbed_sim::{Outcome, Rng, Target};
+use seedbed_sim::{Outcome, Rng, Target, VecSet};
 use serde::{Deserialize, Serialize};
 
 use super::{Consistency, Kv, KvOp, KvRet, Text};
@@ -37,6 +37,9 @@ options! {
         /// The relative frequency of each kind of operation.
         #[nested(Mix::schema)]
         pub mix: Mix = Mix::default(),
+        /// The size of the values of `put_large`.
+        #[range("1B..16MiB", usual = "32B..64KiB")]
+        pub large_size: Size = Size(1024),
         /// With `true`, the first client uses the first host unless redirected, and so on. With
         /// `false`, each operation goes to a random host. By default a client uses the host that
         /// answered last.
@@ -100,6 +103,21 @@ options! {
         /// Scans between two keys.
         #[range("0..1000000", usual = "0..100")]
         pub scan: u32 = 0,
+        /// Scans from a key to the end.
+        #[range("0..1000000", usual = "0..100")]
+        pub scan_to_end: u32 = 0,
+        /// Writes of the empty string, which reads like a missing key.
+        #[range("0..1000000", usual = "0..100")]
+        pub put_empty: u32 = 0,
+        /// Writes of a new value of `large_size`.
+        #[range("0..1000000", usual = "0..100")]
+        pub put_large: u32 = 0,
+        /// Writes of up to three keys in one operation.
+        #[range("0..1000000", usual = "0..100")]
+        pub put_many: u32 = 0,
+        /// A read of a key's siblings, followed by a write with their context.
+        #[range("0..1000000", usual = "0..100")]
+        pub siblings: u32 = 0,
     }
 }
 
@@ -109,10 +127,10 @@ impl LoadOptions {
         if self.mix.total_weight() == 0 {
             return Err(OptionsError::new("mix", "at least one weight must be greater than 0"));
         }
-        let LoadOptions { mix, read_level, write_level, .. } = *self;
+        let LoadOptions { mix, large_size, read_level, write_level, .. } = *self;
         let keys = KeyDistribution::new(self.keys, self.popular);
         let next = move |client: &mut ClientState<'_, Kv>| {
-            let op = mix.follow_up(client).unwrap_or_else(|| mix.draw(client, &keys));
+            let op = mix.follow_up(client).unwrap_or_else(|| mix.draw(client, &keys, large_size));
             let level = if op.is_read() { read_level } else { write_level };
             match level {
                 Some(level) => KvOp::With(level, Box::new(op)),
@@ -189,10 +207,15 @@ enum DrawnKind {
     Delete,
     GetVersioned,
     Scan,
+    ScanToEnd,
+    PutEmpty,
+    PutLarge,
+    PutMany,
+    ReadSiblings,
 }
 
 impl Mix {
-    fn weights(self) -> [(DrawnKind, u32); 7] {
+    fn weights(self) -> [(DrawnKind, u32); 12] {
         [
             (DrawnKind::Get, self.get),
             (DrawnKind::Put, self.put),
@@ -202,6 +225,11 @@ impl Mix {
             (DrawnKind::Get, self.compare_and_set),
             (DrawnKind::GetVersioned, self.versioned),
             (DrawnKind::Scan, self.scan),
+            (DrawnKind::ScanToEnd, self.scan_to_end),
+            (DrawnKind::PutEmpty, self.put_empty),
+            (DrawnKind::PutLarge, self.put_large),
+            (DrawnKind::PutMany, self.put_many),
+            (DrawnKind::ReadSiblings, self.siblings),
         ]
     }
 
@@ -227,12 +255,15 @@ impl Mix {
             (KvOp::GetVersioned(key), KvRet::NoKey) => {
                 Some(KvOp::PutVersioned(key.clone(), unique_value(client), 0))
             }
+            (KvOp::Read(key), KvRet::Siblings(_, context)) => {
+                Some(KvOp::Write(key.clone(), unique_value(client), context.clone()))
+            }
             _ => None,
         }
     }
 
     /// Chooses a new operation on a random key.
-    fn draw(self, client: &mut ClientState<'_, Kv>, keys: &KeyDistribution) -> KvOp {
+    fn draw(self, client: &mut ClientState<'_, Kv>, keys: &KeyDistribution, large: Size) -> KvOp {
         let kind = self.draw_kind(client.rng);
         let key = keys.draw(client);
         match kind {
@@ -241,6 +272,18 @@ impl Mix {
             DrawnKind::Append => KvOp::Append(key, unique_value(client)),
             DrawnKind::Delete => KvOp::Delete(key),
             DrawnKind::GetVersioned => KvOp::GetVersioned(format!("versioned-{key}").into()),
+            DrawnKind::ReadSiblings => KvOp::Read(key),
+            DrawnKind::PutEmpty => KvOp::Put(key, Text::default()),
+            DrawnKind::PutLarge => {
+                // With repetitions in place of padding, a mix of two values differs from both.
+                let unique = unique_value(client);
+                KvOp::Put(key, unique.repeat((large.0 as usize).div_ceil(unique.len())).into())
+            }
+            DrawnKind::PutMany => {
+                let distinct = VecSet::from_iter([key, keys.draw(client), keys.draw(client)]);
+                KvOp::PutMany(distinct.into_iter().map(|key| (key, unique_value(client))).collect())
+            }
+            DrawnKind::ScanToEnd => KvOp::Scan(key, Text::default()),
             DrawnKind::Scan => {
                 let other = keys.draw(client);
                 if key <= other { KvOp::Scan(key, other) } else { KvOp::Scan(other, key) }

@@ -25,6 +25,9 @@ pub(super) fn check(root: &Cursor<'_>) {
     check_params(&root.key("params"));
     check_inputs(&root.key("inputs"));
     check_workloads(&root.key("workloads"));
+    for (silence, at) in root.key("silences").each(&scenario.silences) {
+        at.key("for").error_if(silence.duration.0 == 0, "`for` must be greater than 0");
+    }
     match &scenario.end {
         Some(end) => check_end(end, &root.key("end")),
         None if scenario.script.is_empty() && scenario.search.is_empty() => {

@@ -20,7 +20,7 @@ pub(super) struct Vocabulary<'a> {
     pub(super) selectors: Vec<&'a str>,
     pub(super) milestones: Vec<&'a str>,
     pub(super) kinds: Vec<&'a str>,
-    /// The milestones and message kinds of any of the protocols.
+    /// The milestones, message kinds and operations of any of the protocols.
     reachable: Vec<&'a str>,
     pub(super) invariants: Vec<&'a str>,
     pub(super) measures: Vec<&'a str>,
@@ -74,7 +74,7 @@ impl<'a> Vocabulary<'a> {
         if scenario.network.is_stream() || all_need_streams {
             milestones.push(seedbed_sim::STREAM_BROKEN);
         }
-        let mut reachable = Vec::new();
+        let mut reachable = service.map(|entry| entry.operation_kinds.clone()).unwrap_or_default();
         for (_, entry) in &protocols {
             reachable.extend(names(&entry.milestones));
             reachable.extend(entry.kinds.iter().map(String::as_str));
@@ -128,7 +128,7 @@ impl<'a> Vocabulary<'a> {
         let (what, valid) = match sort {
             NameKind::Milestone => ("milestone", &self.milestones),
             NameKind::Kind => ("message kind", &self.kinds),
-            NameKind::Reachable => ("milestone or message kind", &self.reachable),
+            NameKind::Reachable => ("operation, milestone or message kind", &self.reachable),
             NameKind::Invariant => ("invariant", &self.invariants),
             NameKind::Measure => ("measure", &self.measures),
             NameKind::Property => ("property", &self.properties),

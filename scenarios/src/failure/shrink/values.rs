@@ -21,7 +21,7 @@ pub(super) fn counts_below(limit: f64) -> impl Iterator<Item = u64> {
 }
 
 pub(super) fn fewer_workloads(case: &Case) -> Vec<Value> {
-    shorter_lists(&case.scenario, &top("workloads"), 0)
+    ["silences", "workloads"].map(|field| shorter_lists(&case.scenario, &top(field), 0)).concat()
 }
 
 /// Lowers `clients` or `rate` of one workload. Any other option may decide a guarantee, as

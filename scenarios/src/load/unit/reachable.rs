@@ -1,6 +1,6 @@
-//! The milestones and message kinds that the runs of a protocol can reach.
+//! The milestones, message kinds and operations that the runs of a protocol can reach.
 
-use seedbed_interface::AnyProtocol;
+use seedbed_interface::{AnyProtocol, Exemption};
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +19,12 @@ pub struct Reachable {
     pub(crate) kinds: Vec<String>,
     /// The message kinds that each role should receive, from `Protocol::RECEIVES`.
     pub(crate) receives: VecMap<String, Vec<String>>,
+    /// The kinds of the service's operations, in the order of a record's `succeeded`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) operations: Vec<String>,
+    /// From `Protocol::exemptions`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) exemptions: Vec<Exemption>,
     /// The milestones for convergence plots. `None` in older results.
     pub convergence: Option<Convergence>,
 }
@@ -52,6 +58,13 @@ impl Reachable {
             after_heal: owned(words.convergence_after_heal),
             measures: MainMeasure::all_of(protocol),
         });
-        Reachable { milestones, kinds: words.kinds, receives, convergence }
+        Reachable {
+            milestones,
+            kinds: words.kinds,
+            receives,
+            operations: owned(protocol.service().operation_kinds()),
+            exemptions: protocol.exemptions(),
+            convergence,
+        }
     }
 }

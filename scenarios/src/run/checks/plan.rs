@@ -1,10 +1,11 @@
 //! Decides before a run which checks it makes.
 
-use seedbed_interface::{AnyParams, AnyProtocol, STABLE_LEADER, STEADY_TRAFFIC};
+use seedbed_interface::{AnyParams, AnyProtocol};
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
 use crate::format::{Check, Contract, Expect, Named, PROMISED, Scenario};
+use crate::run::QUALITY_CHECKS;
 
 /// The names under which reports list the criteria of a whole sweep.
 pub(crate) const SOMETIMES: &str = "sometimes-milestones";
@@ -103,9 +104,9 @@ impl CheckPlan {
                 }
             }
         }
-        // One of these holds only for some faults, and the other makes the run longer.
+        // One of these holds only for some faults, and the others make the run longer.
         for name in params.guarantees() {
-            if [STABLE_LEADER, STEADY_TRAFFIC].contains(&name) && !plan.has(name) {
+            if QUALITY_CHECKS.iter().any(|(quality, _)| *quality == name) && !plan.has(name) {
                 plan.skip(name, NOT_NAMED);
             }
         }

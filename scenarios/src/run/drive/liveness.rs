@@ -17,7 +17,7 @@ use crate::run::world::World;
 use crate::run::{CLIENTS_FINISHED, Warning};
 
 /// A system is stuck if it needs this many times its bound.
-const PATIENCE: u32 = 10;
+pub(super) const PATIENCE: u32 = 10;
 /// A bound is at least this many round trips, each with one sync.
 const ROUND_TRIPS_MIN: u32 = 10;
 /// How often the driver looks at unfinished clients within one bound.
@@ -48,7 +48,7 @@ fn hardware_bound(world: &World) -> Duration {
     slowest_round_trip(world).saturating_add(sync).saturating_mul(ROUND_TRIPS_MIN)
 }
 
-fn approximate(time: Duration) -> String {
+pub(super) fn approximate(time: Duration) -> String {
     Nanos(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)).approximate()
 }
 
@@ -60,12 +60,9 @@ impl Driver<'_> {
             self.suspicion = None;
         }
         let Some(client) = self.world.unfinished_client() else { return Ok(()) };
-        let bound = self.liveness_bound;
         self.were_clients_late = true;
 
-        // One lost message costs a client its attempt timeout.
-        let timeouts = self.world.client_configs().map(|config| config.attempt_timeout);
-        let bound = timeouts.fold(bound.max(hardware_bound(self.world)), Duration::max);
+        let bound = self.client_bound();
         let now = self.world.now();
         let progress = self.look_at_backlogs();
         let idle_since = self.backlogs.shrank_at.map_or(client.since, |at| at.max(client.since));
@@ -84,8 +81,15 @@ impl Driver<'_> {
         Ok(())
     }
 
+    /// The time that a client may need for an operation after the heal.
+    pub(super) fn client_bound(&self) -> Duration {
+        // One lost message costs a client its attempt timeout.
+        let timeouts = self.world.client_configs().map(|config| config.attempt_timeout);
+        timeouts.fold(self.liveness_bound.max(hardware_bound(self.world)), Duration::max)
+    }
+
     /// Describes a backlog that has shrunk since the last look, if there is one.
-    fn look_at_backlogs(&mut self) -> Option<String> {
+    pub(super) fn look_at_backlogs(&mut self) -> Option<String> {
         self.backlogs.observe(self.world.run.backlogs(), self.world.now())
     }
 

@@ -1,13 +1,14 @@
 //! The second stage of a run: executes the simulation until its end, a violation or a limit.
 //!
-//! `driver.rs` has the main loop. `liveness.rs` and `qualities.rs` have the checks that must watch
-//! or extend the running simulation.
+//! `driver.rs` has the main loop. `liveness.rs`, `qualities.rs` and `resume.rs` have the checks
+//! that must watch or extend the running simulation.
 
 mod actions;
 mod backlogs;
 mod driver;
 pub(super) mod liveness;
 pub(super) mod qualities;
+mod resume;
 mod startup;
 
 use std::cell::RefCell;
@@ -56,6 +57,8 @@ pub(super) struct FinalResults {
     pub(super) clients_finished: Option<Duration>,
     /// Whether `stable-leader` had a leader to watch.
     pub(super) has_watched_leader: bool,
+    /// Why `operations-resume` got no verdict.
+    pub(super) why_not_resumed: Option<&'static str>,
 }
 
 pub(super) fn run_to_end(ready: ReadyRun<'_>) -> FinishedRun<'_> {
@@ -129,6 +132,8 @@ fn drive(
     ending.checked = Some(driver.check_until_converged()?);
     driver.watch_traffic()?;
     let has_failed = ending.checked.iter().flatten().any(CheckResult::has_failed);
+    ending.why_not_resumed =
+        if has_failed { Some("a history check has failed") } else { driver.resume_workloads()? };
     if !has_failed && (driver.finish_actions()? || driver.world.is_disturbed) {
         // The history has grown since its check.
         ending.checked = None;

@@ -1,6 +1,6 @@
 //! Checks for systems that are safe and live, but worse than they should be.
 
-use seedbed_interface::{NameAndAbout, STABLE_LEADER, STEADY_TRAFFIC};
+use seedbed_interface::{NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_sim::NodeId;
 
 use super::driver::{Driver, RunEnd};
@@ -9,6 +9,7 @@ use super::driver::{Driver, RunEnd};
 pub(crate) const QUALITY_CHECKS: &[NameAndAbout] = &[
     (STABLE_LEADER, "the leader at the first fault keeps its term; for faults of followers only"),
     (STEADY_TRAFFIC, "after the heal and the final operations, traffic does not keep growing"),
+    (OPERATIONS_RESUME, "after the final operations, each kind of operation succeeds again"),
 ];
 
 /// `steady-traffic` compares this many periods, each as long as the protocol's liveness bound.

@@ -1,13 +1,15 @@
-//! The message kinds that hosts have handled, by role and status.
+//! The message kinds that hosts have handled, by role and status, and the successful operations.
 
 use seedbed_sim::{Kernel, VecMap};
 use serde::{Deserialize, Serialize};
+
+use crate::run::world::World;
 
 /// The handled message kinds, keyed by the host's role and then by the node's status. If a node has
 /// no status, its role is also the second key.
 pub type Received = VecMap<String, VecMap<String, KindSet>>;
 
-/// A set of message kinds, stored as one `0` or `1` per kind in the protocol's order. Trailing
+/// A set of kinds of messages or operations, stored as one `0` or `1` per kind, in order. Trailing
 /// zeros are omitted. Storing names would double the size of a results file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -20,7 +22,15 @@ impl KindSet {
         self.0.as_bytes().get(kind) == Some(&b'1')
     }
 
-    fn add(&mut self, other: &KindSet) {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn insert(&mut self, kind: usize) {
+        self.add(&KindSet("0".repeat(kind) + "1"));
+    }
+
+    pub(crate) fn add(&mut self, other: &KindSet) {
         let digit = |kind| if self.contains(kind) || other.contains(kind) { '1' } else { '0' };
         self.0 = (0..self.0.len().max(other.0.len())).map(digit).collect();
     }
@@ -33,10 +43,22 @@ pub(crate) fn received_in(sim: &Kernel) -> Received {
         for (role, status) in sim.receivers(kind) {
             let status = if status.is_empty() { role } else { status };
             let statuses = received.entry(role.to_owned()).or_default();
-            statuses.entry(status.to_owned()).or_default().add(&KindSet("0".repeat(kind) + "1"));
+            statuses.entry(status.to_owned()).or_default().insert(kind);
         }
     }
     received
+}
+
+/// The kinds of operation that have succeeded in a run.
+pub(crate) fn succeeded_in(world: &World) -> KindSet {
+    let tallies = world.service.tally_operations(world.records());
+    let mut succeeded = KindSet::default();
+    for (index, kind) in world.service.operation_kinds().into_iter().enumerate() {
+        if tallies.iter().any(|tally| tally.kind == kind && tally.ok > 0) {
+            succeeded.insert(index);
+        }
+    }
+    succeeded
 }
 
 /// Adds `more` to `total`.

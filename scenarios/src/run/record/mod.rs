@@ -12,7 +12,7 @@ use super::drive::FinishedRun;
 use super::host_names::use_names;
 use super::measure::Measurements;
 use super::measure::convergence::series_end;
-use super::measure::received::received_in;
+use super::measure::received::{received_in, succeeded_in};
 use super::programs::hash_program_files;
 use super::verdict::{Conclusion, FailedRun};
 use super::world::World;
@@ -93,6 +93,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         unfinished: measured.unfinished,
         messages: measured.messages,
         received: received_in(world),
+        succeeded: succeeded_in(world),
         operations: measured.operations,
         faults: count_faults(run),
         assertions: world.assertions().cloned().chain(injector.assertions()).collect(),

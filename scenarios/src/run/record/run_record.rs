@@ -10,7 +10,7 @@ use super::digest::RunDigest;
 use crate::format::{ExpectedViolation, Reseed};
 use crate::run::CheckReport;
 use crate::run::measure::convergence::{CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START};
-use crate::run::measure::received::Received;
+use crate::run::measure::received::{KindSet, Received};
 use crate::run::measure::series::Series;
 
 /// The version of the object's layout.
@@ -66,6 +66,9 @@ pub struct RunRecord {
     /// The message kinds that hosts have handled, by role and status.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub received: Received,
+    /// The kinds of operation that have succeeded.
+    #[serde(default, skip_serializing_if = "KindSet::is_empty")]
+    pub succeeded: KindSet,
     /// Operation counters.
     pub operations: Operations,
     /// How often each kind of fault took effect.

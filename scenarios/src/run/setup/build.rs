@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::network::build_network;
 use super::topology::{NO_ROLE, Topology};
-use crate::format::{self, FileSystemRules, Nanos, Scenario, Speed};
+use crate::format::{self, FileSystemRules, Nanos, Scenario, Silence, Speed};
 
 /// The configuration of one run.
 pub(crate) struct RunSetup {
@@ -25,6 +25,7 @@ pub(crate) struct RunSetup {
     /// The params of each host, parsed and as JSON. Faults merge their overrides into the JSON.
     pub(crate) host_params: Vec<(Rc<dyn AnyParams>, Rc<Value>)>,
     pub(crate) workloads: Vec<ClientPlan>,
+    silences: Vec<Silence>,
     pub(crate) topology: Topology,
     /// The external programs that any host may start, at any boot.
     pub(crate) programs: BTreeSet<String>,
@@ -86,7 +87,8 @@ pub(crate) fn build(
         },
         buggify: Buggify { on: scenario.buggify.on, fires: scenario.buggify.fires },
     };
-    Ok(RunSetup { config, params, host_params, workloads, topology, programs })
+    let silences = scenario.silences.clone();
+    Ok(RunSetup { config, params, host_params, workloads, silences, topology, programs })
 }
 
 /// Counts the clients. Fails if clients and hosts together exceed the memory limit.
@@ -122,6 +124,10 @@ impl RunSetup {
             is_checked,
             is_measured,
         });
+        for silence in &self.silences {
+            let start = SimTime::from_nanos(silence.at.0);
+            run.kernel_mut().add_silence(start..start.saturating_add(silence.duration.duration()));
+        }
         // Clients begin when every host has booted.
         let start = SimTime::ZERO + self.config.boot_spread;
         let mut number = 0;

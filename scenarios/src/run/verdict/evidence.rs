@@ -1,6 +1,8 @@
 //! Lists the properties that a finished run has checked, and those that it has skipped.
 
-use seedbed_interface::{CLIENTS_FINISHED, STABLE_LEADER, STEADY_TRAFFIC, Verdict};
+use seedbed_interface::{
+    CLIENTS_FINISHED, OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC, Verdict,
+};
 use seedbed_sim::{TEST_COMPLETE, Violation};
 
 use crate::format::Check;
@@ -42,6 +44,7 @@ pub(super) fn report(
             _ if name == STABLE_LEADER && !run.ending.has_watched_leader => {
                 Some("no fault began while there was a leader")
             }
+            _ if name == OPERATIONS_RESUME => run.ending.why_not_resumed,
             _ if name == STEADY_TRAFFIC && !run.injector.healed => Some(NO_HEAL),
             Some((_, Verdict::Pass | Verdict::Fail(..))) => None,
         };

@@ -71,7 +71,8 @@ impl MergeArgs {
             problems.add(exit, SweepProblems::INVALID_FILES);
         }
         if self.reached.is_required {
-            let exit = sweep_text::report_unreached(console, &merged.summary.require_reached());
+            let findings = sweep_text::require_reached(console, &merged.summary);
+            let exit = sweep_text::report_unreached(console, &findings);
             problems.add(exit, SweepProblems::UNREACHED);
         }
         if let Some(file) = &self.junit.file {

@@ -322,7 +322,7 @@ impl SweepArgs {
     fn unreached(&self, console: &Console, shard: Shard, outcome: &SweepOutcome) -> Vec<Finding> {
         if self.reached.is_required {
             if shard.is_whole() {
-                return outcome.summary.require_reached();
+                return sweep_text::require_reached(console, &outcome.summary);
             }
             console.print_stderr(
                 "hint: a shard has only some of the seeds; pass --require-reached to `merge`\n",

@@ -164,6 +164,16 @@ fn unreached_line(summary: &Summary, is_shard: bool) -> String {
     format!("  not reached in {owner}: {milestones}, {kinds} ({note})\n")
 }
 
+/// Prints the exemptions that `--require-reached` grants, and returns its findings.
+pub fn require_reached(console: &Console, summary: &Summary) -> Vec<Finding> {
+    for (protocol, unreached) in &summary.unreached {
+        for exemption in unreached.iter().flat_map(|unreached| &unreached.exempt) {
+            console.print_stderr(&format!("note: `{protocol}` exempts {exemption}\n"));
+        }
+    }
+    summary.require_reached()
+}
+
 /// Prints the findings of `--require-reached`, and returns their exit code.
 pub fn report_unreached(console: &Console, findings: &[Finding]) -> Exit {
     if findings.is_empty() {
@@ -174,7 +184,7 @@ pub fn report_unreached(console: &Console, findings: &[Finding]) -> Exit {
     }
     console.print_stderr(
         "help: add seeds, faults or scenarios, or list the names under `unreachable` in each \
-         scenario\n",
+         scenario, or in `Protocol::exemptions`\n",
     );
     Exit::Unproven
 }

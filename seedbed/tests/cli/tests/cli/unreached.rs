@@ -58,7 +58,7 @@ fn a_name_is_exempt_only_if_all_scenarios_call_it_unreachable() {
     lab.expect(0, "sweep b.json --require-reached");
     lab.expect_words(5, "sweep a.json b.json --require-reached", "these messages: ring\n");
     write(&lab, "typo.json", json!([[]]), &["kik"]);
-    lab.expect_words(3, "validate typo.json", "no milestone or message kind `kik`");
+    lab.expect_words(3, "validate typo.json", "no operation, milestone or message kind `kik`");
 }
 
 #[test]

@@ -38,7 +38,11 @@ fn a_page_is_green_only_if_the_exit_code_is_zero() {
     lab.expect(0, "sweep a.json --out out --shard 1/2");
     let cases = [
         (5, "merge out", "some runs are missing"),
-        (5, "sweep a.json --require-reached", "some milestones or message kinds were not reached"),
+        (
+            5,
+            "sweep a.json --require-reached",
+            "some milestones, messages or operations were not reached",
+        ),
         (3, "sweep a.json invalid.json", "some scenario files are invalid"),
     ];
     for (index, (code, line, problem)) in cases.into_iter().enumerate() {
