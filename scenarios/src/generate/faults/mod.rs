@@ -61,7 +61,7 @@ const KINDS: [(RandomKind, u64); RandomKind::COUNT - RandomKind::FOR_SOCKETS.len
 type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<Value>);
 
 const PATTERNS: [FaultPattern; 18] = [
-    ("storm", 9, storm),
+    ("storm", 11, storm),
     ("aimed storm", 4, aimed_storm),
     ("quick restarts", 4, quick_restarts),
     ("outage", 2, outage),
@@ -73,9 +73,9 @@ const PATTERNS: [FaultPattern; 18] = [
     ("some messages", 4, some_messages),
     ("slow disks", 3, slow_disks),
     ("frozen host", 3, frozen_host),
-    ("triggered restarts", 4, triggered::restarts),
-    ("triggered failovers", 5, triggered::failovers),
-    ("triggered links", 4, triggered::links),
+    ("triggered restarts", 5, triggered::restarts),
+    ("triggered failovers", 4, triggered::failovers),
+    ("triggered links", 3, triggered::links),
     ("triggered outage", 2, triggered::outage),
     ("damaged restart", 2, damaged_restart),
     ("lasting", 12, lasting_faults),

@@ -33,7 +33,9 @@ impl FaultDraft<'_> {
         let until = if is_early { draw_between(rng, 0, heal_at / 4).max(1) } else { heal_at };
         // Early faults are short, so that some operations still succeed.
         let longest = longest.min(heal_at / if is_early { 12 } else { 3 }).max(1);
-        let most = (2 * heal_at / longest).clamp(4, if is_early { 8 } else { 30 });
+        // Each fault is another chance to hit a bug, and short ones leave time for many.
+        let most = (2 * heal_at / longest).clamp(4, 20).max(heal_at / longest / 2);
+        let most = most.min(if is_early { 10 } else { 120 });
         let times = draw_between(rng, most / 3, most);
         let mut body = json!({
             "from": Nanos(from),

@@ -45,7 +45,7 @@ impl Resolver<'_> {
         let (world, rng) = (self.world, &mut *self.rng);
         let members = &self.injector.topology.members;
         match kind {
-            RandomKind::Crash => self.draw_crash(random, pool),
+            RandomKind::Crash => self.draw_crash(random, pool, None),
             RandomKind::Pause => {
                 let running = |host: &NodeId| world.is_up(*host) && !world.is_paused(*host);
                 let running: Vec<_> = pool.iter().copied().filter(running).collect();
@@ -205,8 +205,14 @@ impl Resolver<'_> {
         self.rng.pick(&up).copied()
     }
 
-    /// Half of the random crashes wait for a point in the host's work.
-    fn draw_crash(&mut self, random: &RandomFaults, pool: &[NodeId]) -> Option<ChosenFault> {
+    /// Half of the random crashes wait for a point in the host's work. With `forced`, all wait
+    /// for that point, unless `in` is empty.
+    pub(super) fn draw_crash(
+        &mut self,
+        random: &RandomFaults,
+        pool: &[NodeId],
+        forced: Option<CrashMoment>,
+    ) -> Option<ChosenFault> {
         let host = self.draw_host_to_crash(pool)?;
         let (injector, world, rng) = (self.injector, self.world, &mut *self.rng);
         let salt = rng.next();
@@ -220,10 +226,11 @@ impl Resolver<'_> {
         if model.is_some() && loss != CrashLoss::default() {
             body["lose"] = json!(loss);
         }
-        if salt >> 63 == 0 || moments.is_empty() || !injector.can_wait_for_write(world.now()) {
+        let is_immediate = salt >> 63 == 0 && forced.is_none();
+        if is_immediate || moments.is_empty() || !injector.can_wait_for_write(world.now()) {
             return Some(ChosenFault::new(target_crash(&[host], model), vec![body]));
         }
-        let moment = moments[choice(2, moments.len())];
+        let moment = forced.unwrap_or(moments[choice(2, moments.len())]);
         let (at, when) = crash_timing(moment);
         let target = target_crash_at(host, 0, CrashPoint { at, model, blank: false, salt }, when);
         let mut timed = body.clone();

@@ -61,10 +61,13 @@ impl ArmedDraw {
         let has_chance = |cases: u64, all: u64| mix(of_class, count) % all < cases;
         let is_chosen = match self.interest {
             Interest::Rare { thinning } => {
-                let all = if count > RARE_COUNT_MAX { 4 * count } else { count + 3 };
+                let is_too_frequent = thinning > 1 && count > RARE_COUNT_MAX;
+                let all = if is_too_frequent { 4 * count } else { count + 3 };
                 of_class.is_multiple_of(thinning) && has_chance(2, all)
             }
-            Interest::Class(wanted) => class == wanted && has_chance(8, count + 8),
+            Interest::Class(wanted) => {
+                class == wanted && has_chance(8, count.min(RARE_COUNT_MAX) + 8)
+            }
             Interest::Host(wanted) => host == wanted && has_chance(8, count.min(100) + 24),
         };
         is_chosen && self.sources.contains(&class.source)

@@ -17,7 +17,7 @@ use super::select::Resolver;
 use super::{Action, FaultInjector, FireResult};
 use crate::format::generate::draw_between;
 use crate::format::{
-    Fault, FaultKind, Nanos, RandomFaults, RandomKind, RandomTrigger, TriggerTarget,
+    CrashMoment, Fault, FaultKind, Nanos, RandomFaults, RandomKind, RandomTrigger, TriggerTarget,
 };
 use crate::run::world::World;
 
@@ -31,9 +31,17 @@ pub(super) struct Strike {
     target: TriggerTarget,
     /// Equals the host of the event if there is no other host.
     peer: NodeId,
+    /// The time since the event.
+    delay: Duration,
 }
 
 impl Strike {
+    /// Whether the victim is about to send the message of the event.
+    fn precedes_send(&self) -> bool {
+        let is_message = matches!(self.cause.event, StepEvent::Message { .. });
+        is_message && self.delay.is_zero() && self.victim() == self.cause.host
+    }
+
     fn victim(&self) -> NodeId {
         if self.target == TriggerTarget::Peer { self.peer } else { self.cause.host }
     }
@@ -77,8 +85,9 @@ impl FaultInjector {
             let target = *rng.pick(&trigger.hits).expect("validation rejects an empty `hits`");
             let any_other = rng.pick(&others).copied().unwrap_or(cause.host);
             let peer = cause.receiver.filter(|host| others.contains(host)).unwrap_or(any_other);
-            let strike = Strike { cause, target, peer };
-            match draw_delay(rng, *kind, trigger.after) {
+            let delay = draw_delay(rng, *kind, trigger.after);
+            let strike = Strike { cause, target, peer, delay };
+            match delay {
                 Duration::ZERO => self.strike(strike, world),
                 delay => self.schedule(world, world.now() + delay, Action::Strike(strike)),
             }
@@ -151,6 +160,9 @@ impl Resolver<'_> {
         let suits_link = matches!(kind, K::Partition | K::Clog | K::Loss | K::Delay | K::Reorder);
         let mut chosen = if strike.target == TriggerTarget::Link && suits_link {
             self.target_link(strike, kind, lasts)?
+        } else if kind == K::Crash && strike.precedes_send() {
+            // The message may wait for a sync. Of a broadcast, only the first copy leaves.
+            self.draw_crash(random, &[strike.victim()], Some(CrashMoment::Send))?
         } else {
             self.target_random(random, kind, &[strike.victim()])?
         };
