@@ -41,6 +41,7 @@ mod templates;
 mod tick;
 mod tracing;
 mod transport;
+mod triggers;
 mod vacuity;
 
 use std::path::Path;

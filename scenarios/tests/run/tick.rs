@@ -56,6 +56,8 @@ pub struct Params {
     backlog: Option<u64>,
     /// The term that the host reports.
     term: Option<u64>,
+    /// A host has the status `senior` once its timer has fired this many times.
+    senior: Option<u64>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
@@ -237,7 +239,9 @@ impl Protocol for Tick {
     const ABOUT: &'static str = "hosts that tick";
 
     fn status(&self) -> seedbed_interface::Status {
-        seedbed_interface::Status { epoch: self.params.term, ..Default::default() }
+        let is_senior = self.params.senior.is_some_and(|ticks| self.ticks >= ticks);
+        let name = if is_senior { "senior" } else { "" }.into();
+        seedbed_interface::Status { name, epoch: self.params.term, ..Default::default() }
     }
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
