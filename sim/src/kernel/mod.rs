@@ -7,6 +7,7 @@
 pub(crate) mod activity;
 mod assertions;
 mod blocking;
+mod client_phases;
 mod clients;
 mod clocks;
 mod commands;
@@ -35,6 +36,7 @@ mod receipts;
 mod schedule;
 pub(crate) mod sim;
 mod step;
+mod step_events;
 mod tampering;
 pub(crate) mod trace;
 mod typed_nodes;
@@ -42,6 +44,7 @@ mod typed_nodes;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use crate::check::invariant::{InvariantError, Subject};
@@ -77,6 +80,7 @@ use self::operator::OperatorRequest;
 pub use self::operator::Submission;
 pub use self::point_log::PassedPoint;
 pub use self::schedule::{Input, InputEvent, Taken};
+pub use self::step_events::{StepEvent, StepWatcher};
 
 /// A running simulation of any protocol. [`crate::Sim`] adds typed access.
 pub struct Kernel {
@@ -84,6 +88,8 @@ pub struct Kernel {
     pub(crate) nodes: Box<dyn Nodes>,
     config: Config,
     clients: Vec<Client>,
+    /// The periods in which no workload starts an operation.
+    silences: Vec<Range<SimTime>>,
     /// The final operations of every client, after the heal.
     finals: Vec<FinalStep>,
     /// When the clients stopped their workloads.
@@ -105,7 +111,7 @@ pub struct Kernel {
     joined: BTreeSet<NodeId>,
     /// Whether the configuration changes the processor of any host.
     has_slow_hosts: bool,
-    /// Whether the kernel needs to see every step: a processor is slow, a crash waits for a step,
+    /// Whether the kernel needs to see every step: a processor is slow, a fault waits for a step,
     /// or hosts use streams.
     always_slow: bool,
     /// Whether a tracer, an observer, a fault or a schedule needs to see each message that leaves.
@@ -125,7 +131,7 @@ pub struct Kernel {
 pub enum Stop {
     /// Simulated time reached `until`.
     Until,
-    /// A wake-up from [`Kernel::wake_at`] is due.
+    /// A wake-up from [`Kernel::wake_at`] is due, or a [`StepWatcher`] has asked for one.
     Wake(u64),
     /// A condition that was registered with [`Kernel::watch`] holds.
     Condition(u64),
@@ -189,6 +195,7 @@ impl Kernel {
             has_slow_hosts: config.hosts.iter().any(|host| host.cpu != Cpu::PLAIN),
             config,
             clients: Vec::new(),
+            silences: Vec::new(),
             finals: Vec::new(),
             workloads_ended: None,
             retry,
