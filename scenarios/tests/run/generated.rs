@@ -4,6 +4,11 @@ use serde_json::json;
 
 use crate::consensus::{passing, try_run};
 
+/// Runs the scenario that `seed` once generated. Each change of the generator would lose the case.
+fn passing_saved(protocol: &str, seed: u64) {
+    passing(&format!("../tests/samples/generated/{protocol}-{seed}"), json!({}), seed);
+}
+
 #[test]
 fn a_heartbeat_must_be_shorter_than_its_timeout() {
     for (protocol, option) in [
@@ -126,14 +131,14 @@ fn a_row_that_was_handed_off_is_not_lost() {
     passing("cassandra/join-and-leave", json!({}), 179);
 }
 
-/// In these seeds, power failures in quick succession once lost both copies of a record.
+/// Power failures in quick succession once lost both copies of a record.
 #[test]
 fn generated_power_failures_stay_within_the_contract_of_kafka() {
     let settings = json!({
         "protocol": "kafka", "params.acks": "all", "params.log_flush_interval_messages": null,
         "params.replication_factor": 2, "params.min_insync_replicas": 2,
     });
-    for seed in [403, 843, 953] {
+    for seed in 0..30 {
         passing("suites/generated.base", settings.clone(), seed);
     }
 }
@@ -141,29 +146,29 @@ fn generated_power_failures_stay_within_the_contract_of_kafka() {
 /// A throttled clone of the commit log's chunk once blocked Bigtable for minutes.
 #[test]
 fn a_slow_clone_does_not_block_colossus() {
-    passing("suites/generated.base", json!({ "protocol": "colossus" }), 1134);
+    passing_saved("colossus", 1134);
 }
 
 /// Each retry of a scan once read all its blocks again, until the disks never caught up.
 #[test]
 fn retries_do_not_overload_the_disks_of_colossus() {
-    passing("suites/generated.base", json!({ "protocol": "colossus" }), 3626);
+    passing_saved("colossus", 3626);
 }
 
 /// Restarted hosts once kept gossiping a dead member, until another host had forgotten its death.
 #[test]
 fn restarts_do_not_revive_a_dead_member() {
-    passing("suites/generated.base", json!({ "protocol": "heartbeat" }), 20_816_000_164);
+    passing_saved("heartbeat", 20_816_000_164);
 }
 
 /// The low count of a restarted member reaches a host only after the member's next crash.
 #[test]
 fn a_forgotten_member_may_return_in_a_new_incarnation() {
-    passing("suites/generated.base", json!({ "protocol": "heartbeat" }), 20_816_008_988);
+    passing_saved("heartbeat", 20_816_008_988);
 }
 
 /// A late request once created a removed SSTable again, and the empty file caused a panic.
 #[test]
 fn an_sstable_that_was_created_again_counts_as_missing() {
-    passing("suites/generated.base", json!({ "protocol": "colossus" }), 5404);
+    passing_saved("colossus", 5404);
 }
