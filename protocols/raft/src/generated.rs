@@ -12,6 +12,7 @@ const CHUNK_BYTES_FOR_PAYLOADS: u64 = 1_000;
 /// The declaration of the protocol `raft`.
 pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
     let mut clients = generated_clients();
+    clients["log"]["barriers"] = one_of(["0%", "0%", "20%"]);
     if params.snapshot_chunk.0 < CHUNK_BYTES_FOR_PAYLOADS {
         clients["log"]["payload"] = Json::Null;
     } else if params.snapshot_entries.is_none() && params.snapshot_size.is_none() {

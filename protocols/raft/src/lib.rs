@@ -185,7 +185,7 @@ use seedbed_common::{
     AnyProtocol, Backlog, CLIENTS_FINISHED, FaultClass, FileRange, Measure, OptionsError, Protocol,
     RoleKind, Schema, Selector, Status, Tolerance, entry,
 };
-use seedbed_common::{Picture, STABLE_LEADER, STEADY_TRAFFIC};
+use seedbed_common::{OPERATIONS_RESUME, Picture, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_services::log::DURABLE_TERM;
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
@@ -344,6 +344,10 @@ impl Protocol for Raft {
         let mut all = vec!["log-consistent", DURABLE_TERM, STEADY_TRAFFIC];
         if params.pre_vote && params.check_quorum {
             all.push(STABLE_LEADER);
+        }
+        // Without the no-op, a new leader serves no read until a client has written.
+        if params.noop {
+            all.push(OPERATIONS_RESUME);
         }
         all
     }

@@ -50,7 +50,7 @@ use std::time::Duration;
 use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
-use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
+use seedbed_common::{Exemption, FaultClass, Measure, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::{Invariant, Milestone};
 
@@ -127,6 +127,10 @@ impl Protocol for Plumtree {
     /// A crash loses the values that only one host knows.
     fn guarantees(_: &PlumtreeParams) -> Vec<&'static str> {
         vec!["reads-sound", STEADY_TRAFFIC]
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![Exemption::not_offered(&["Withdraw"], "Plumtree has no death certificates")]
     }
 
     fn guarantees_without_crashes(params: &PlumtreeParams) -> Vec<&'static str> {

@@ -55,9 +55,10 @@ use std::time::Duration;
 use seedbed_common::parts::failover;
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    Backlog, FaultClass, FileRange, Measure, OptionsError, Picture, Protocol, Schema, Selector,
-    Status, Tolerance,
+    Backlog, Exemption, FaultClass, FileRange, Measure, OPERATIONS_RESUME, OptionsError, Picture,
+    Protocol, STABLE_LEADER, STEADY_TRAFFIC, Schema, Selector, Status, Tolerance,
 };
+use seedbed_services::kv::with_all_operations;
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
 use crate::metrics::log_progress;
@@ -121,8 +122,18 @@ impl Protocol for Kv {
         BUGS
     }
 
-    fn guarantees(_: &KvParams) -> Vec<&'static str> {
-        vec!["linearizable"]
+    fn guarantees(params: &KvParams) -> Vec<&'static str> {
+        let mut all = Raft::guarantees(&params.raft);
+        all.retain(|name| [STABLE_LEADER, STEADY_TRAFFIC, OPERATIONS_RESUME].contains(name));
+        all.insert(0, "linearizable");
+        all
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![
+            Exemption::unused_part(&["members-changed"], "the store cannot change its members"),
+            Exemption::not_offered(&["configure"], "the store has no shards"),
+        ]
     }
 
     fn tolerance(params: &KvParams, hosts: usize) -> Tolerance {
@@ -163,7 +174,7 @@ impl Protocol for Kv {
         // Replies expire within a run only if the timeout is far below its usual range.
         let timeout = one_of([json!("60s"), json!("0s"), between("50ms", "2s")]);
         let options = json!({ "raft": generated::options(), "session_timeout": timeout });
-        let usual = Declaration::new().params(options);
+        let usual = with_all_operations(Declaration::new().params(options));
         let alternatives = generated::heals(usual, &params.raft);
         generated::with_drift(Declaration::one_of(alternatives), &params.raft)
     }

@@ -14,8 +14,9 @@
 //! guarantee this must not reply with a log.
 //!
 //! A protocol without membership changes or leadership transfer rejects `Members` and `Lead`.
-//! Only an enclosing protocol sends `Barrier`. After a leader has appended a command, it calls
-//! `ctx.accepted(id, index)`, so that the script step `submit` learns the index.
+//! `Barrier` is for an enclosing protocol, so a workload sends it only with the option `barriers`.
+//! After a leader has appended a command, it calls `ctx.accepted(id, index)`, so that the script
+//! step `submit` learns the index.
 //!
 //! # Delivered items
 //!
@@ -423,6 +424,9 @@ options! {
         /// slow if the log is long.
         #[range("0%..100%", usual = "0%..100%")]
         pub reads: Probability = Probability::default(),
+        /// The share of the remaining operations that are read barriers at a random host.
+        #[range("0%..100%", usual = "0%..100%")]
+        pub barriers: Probability = Probability::default(),
         /// Pads every command to at least this size; without it commands are numbers.
         #[range("0B..1MiB", usual = "0B..64KiB")]
         pub payload: Option<Size> = None,
@@ -444,6 +448,9 @@ impl LogOptions {
         let mut mix = OperationMix::<Log>::new();
         if self.reads != Probability::default() {
             mix = mix.share(self.reads, Target::Any, |_| LogOp::Read);
+        }
+        if self.barriers != Probability::default() {
+            mix = mix.share(self.barriers, Target::Any, |_| LogOp::Barrier);
         }
         let mix = mix.rest(Target::Leader, move |client| {
             let number = u64::from(client.number) + 1;
