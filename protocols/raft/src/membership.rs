@@ -13,7 +13,7 @@
 
 use seedbed_common::planted;
 use seedbed_services::log::LogRet;
-use seedbed_sim::{Answer, NodeId, OpId};
+use seedbed_sim::{Answer, NodeId, OpId, VecSet};
 use serde::Serialize;
 
 use crate::bugs::Bug;
@@ -186,7 +186,16 @@ fn change_one_voter(current: &Members, target: &Members) -> Members {
     } else if let Some(removed) = to_remove {
         voters.retain(|host| host != removed);
     }
+    // A step that does not approach the target would make the change endless.
+    let remaining = count_differences(&current.voters, &target.voters);
+    assert_eq!(count_differences(&voters, &target.voters), remaining.saturating_sub(1));
     Members::new(voters, current.learners.clone())
+}
+
+/// The number of hosts that only one of the lists has.
+fn count_differences(first: &[NodeId], second: &[NodeId]) -> usize {
+    let hosts: VecSet<&NodeId> = first.iter().chain(second).collect();
+    hosts.iter().filter(|host| first.contains(host) != second.contains(host)).count()
 }
 
 #[cfg(test)]
@@ -205,10 +214,7 @@ mod tests {
         let mut sizes = Vec::new();
         while now != target {
             let next = change_one_voter(&now, &target);
-            let differ = |a: &Members, b: &Members| {
-                a.voters.iter().filter(|host| !b.voters.contains(host)).count()
-            };
-            assert_eq!(differ(&now, &next) + differ(&next, &now), 1, "{now:?} to {next:?}");
+            assert_eq!(count_differences(&now.voters, &next.voters), 1, "{now:?} to {next:?}");
             sizes.push(next.voters.len());
             now = next;
         }

@@ -234,3 +234,44 @@ impl Summary {
         findings
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// No run has reached the milestone `repaired`, and no `scan` has succeeded.
+    fn exempt(exemption: Exemption) -> Unreached {
+        let names = |names: &[&str]| names.iter().map(ToString::to_string).collect();
+        let reachable = Reachable {
+            milestones: names(&["elected", "repaired"]),
+            operations: names(&["get", "scan"]),
+            exemptions: vec![exemption],
+            ..Reachable::default()
+        };
+        let mut unreached = Unreached {
+            milestones: names(&["repaired"]),
+            operations: names(&["scan"]),
+            ..Unreached::default()
+        };
+        unreached.apply_exemptions(&reachable);
+        unreached
+    }
+
+    #[test]
+    fn an_exemption_removes_only_its_own_names() {
+        let unreached = exempt(Exemption::not_offered(&["scan"], "the keys have no order"));
+        assert!(unreached.operations.is_empty() && unreached.wrong_exemptions.is_empty());
+        assert_eq!(unreached.milestones, ["repaired"]);
+        assert_eq!(unreached.exempt[0].names, ["scan"]);
+    }
+
+    #[test]
+    fn a_misspelt_or_disproved_exemption_is_a_mistake() {
+        let mistakes = |exemption| exempt(exemption).wrong_exemptions.concat();
+        assert!(mistakes(Exemption::needs_bug(&["repair"], "")).contains("is unknown"));
+        assert!(mistakes(Exemption::not_offered(&["get"], "")).contains("a run reached it"));
+        assert!(mistakes(Exemption::unused_part(&["elected"], "")).contains("a run reached it"));
+        // A scenario of the sweep may have planted the bug.
+        assert_eq!(mistakes(Exemption::needs_bug(&["elected"], "")), "");
+    }
+}

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use seedbed_scenarios::format::{Catalog, Entry, Fault};
+use seedbed_scenarios::format::{Catalog, Entry, Fault, Nanos};
 use serde_json::Value;
 
 /// The names that are valid in scenarios of one protocol.
@@ -65,6 +65,11 @@ impl Names {
         for path in json_files(&folder) {
             let text = std::fs::read_to_string(path).expect("a readable scenario");
             found.learn(&serde_json::from_str(&text).expect("the library is JSON"));
+        }
+        // The writer chooses each option on its own, so a heartbeat must suit the default timeout.
+        if let Some(heartbeats) = found.params.get_mut("heartbeat") {
+            let parse = |value: &Value| Nanos::parse(value.as_str()?).ok();
+            heartbeats.retain(|value| parse(value) < Some(Nanos::from_millis(150)));
         }
         for (name, manual) in Fault::MANUALS {
             let faults: Vec<Value> =

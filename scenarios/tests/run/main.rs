@@ -36,6 +36,7 @@ mod scripts;
 mod search;
 mod series;
 mod shrinking;
+mod silences;
 mod stores;
 mod templates;
 mod tick;

@@ -38,6 +38,19 @@ fn growing_traffic_is_found() {
 }
 
 #[test]
+fn a_system_that_serves_only_the_final_operations_is_found() {
+    let record = |rejects: Option<u64>, checks: &[&str]| {
+        let workloads = json!([{ "adds": { "clients": 2 } }]);
+        crate::run(
+            json!({ "params": { "rejects": rejects }, "workloads": workloads, "checks": checks }),
+        )
+    };
+    assert_eq!(record(None, &["operations-resume"]).verdict, Verdict::Pass);
+    assert_eq!(record(Some(100), &[]).verdict, Verdict::Pass);
+    assert!(record(Some(100), &["operations-resume"]).violates("operations-resume"));
+}
+
+#[test]
 fn a_term_that_a_crash_undoes_is_found() {
     let catalog = runner().catalog;
     let names = catalog.protocols["raft"].invariants.iter().map(|entry| entry.name.as_str());

@@ -17,6 +17,8 @@ use serde_json::Value;
 
 /// The period of ticks.
 pub const TICK: Duration = Duration::from_millis(10);
+/// The number that the final operation adds.
+const FINAL_NUMBER: u64 = 7777;
 
 #[derive(Debug, Serialize)]
 pub struct Tick {
@@ -44,6 +46,8 @@ pub struct Params {
     unpromised: Vec<String>,
     /// Host n1 accepts requests but never replies.
     mute: bool,
+    /// Once its timer has fired this many times, host n1 rejects all but the final additions.
+    rejects: Option<u64>,
     /// A host ignores additions if its number is at least this value. Numbers start at 1.
     deaf: Option<u32>,
     /// The selector `leader` also matches the second running host.
@@ -108,7 +112,7 @@ impl TestableService for Numbers {
     }
 
     fn final_operations(_: &[NodeId]) -> Vec<(u64, Target)> {
-        vec![(7777, Target::Leader)]
+        vec![(FINAL_NUMBER, Target::Leader)]
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
@@ -212,6 +216,9 @@ impl Node for Tick {
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, number: u64) {
         if self.me != NodeId::host(0) {
             return ctx.try_elsewhere(id, Some(NodeId::host(0)));
+        }
+        if number != FINAL_NUMBER && self.params.rejects.is_some_and(|ticks| self.ticks >= ticks) {
+            return ctx.reject(id);
         }
         self.last += 1;
         let index = self.last;
