@@ -16,8 +16,10 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_common::units::Nanos;
-use seedbed_common::{FaultClass, Picture, Protocol, Schema, Tolerance, options, words};
-use seedbed_services::kv::{Keys, Kv, KvOp, KvRet, Text, VersionedValue};
+use seedbed_common::{
+    Exemption, FaultClass, OPERATIONS_RESUME, Picture, Protocol, Schema, Tolerance, options, words,
+};
+use seedbed_services::kv::{Keys, Kv, KvOp, KvRet, Text, VersionedValue, with_all_operations};
 use seedbed_sim::{Context, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
@@ -208,6 +210,10 @@ impl Protocol for LastWriterWins {
         ]
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        vec![Exemption::not_offered(&["configure"], "the store has no shards")]
+    }
+
     fn tolerance(_: &LastWriterWinsParams, hosts: usize) -> Tolerance {
         Tolerance::of_memory(hosts)
     }
@@ -221,12 +227,14 @@ impl Protocol for LastWriterWins {
     }
 
     fn guarantees(_: &LastWriterWinsParams) -> Vec<&'static str> {
-        vec!["eventual-convergence"]
+        vec!["eventual-convergence", OPERATIONS_RESUME]
     }
 
     /// A crash loses the writes that only one host knows.
     fn generated_fields(_: &LastWriterWinsParams) -> Declaration {
-        Declaration::new().without_faults([RandomKind::Crash])
+        let all_operations = with_all_operations(Declaration::new()).checks(["promised"]);
+        Declaration::one_of([Declaration::new(), all_operations])
+            .without_faults([RandomKind::Crash])
     }
 
     fn view(&self, picture: &mut Picture) {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::options::Options;
 use seedbed_common::{
-    BugInfo, Measure, Picture, Protocol, RoleKind, Schema, Status, Tile, Tolerance,
+    BugInfo, Measure, OPERATIONS_RESUME, Picture, Protocol, RoleKind, Schema, Status, Tile,
+    Tolerance,
 };
 use seedbed_sim::{Invariant, Milestone};
 
@@ -82,6 +83,10 @@ impl<P: CommitProtocol> Protocol for Site<P> {
 
     fn bugs() -> &'static [BugInfo] {
         P::BUGS
+    }
+
+    fn guarantees(_: &P::Params) -> Vec<&'static str> {
+        vec!["serializable", OPERATIONS_RESUME]
     }
 
     fn tolerance(_: &P::Params, hosts: usize) -> Tolerance {

@@ -16,6 +16,7 @@ pub mod forged_raft;
 pub mod oral_messages;
 pub mod transfers;
 
+use seedbed_common::generate::{Declaration, RandomKind, json};
 use seedbed_common::{AnyProtocol, Measure, RunTotals, entry};
 use seedbed_sim::{Context, Node, NodeId, Observation, View, Watch};
 
@@ -45,6 +46,21 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
         entry::<oral_messages::General>(),
         entry::<backoff::Contender>(),
     ]
+}
+
+/// The generated scenarios of a protocol that never repeats a message.
+fn without_loss() -> Declaration {
+    use RandomKind::{Bandwidth, Clog, Loss, PartialPartition, Partition, SwizzleClog};
+    // The first message must not arrive before its receiver has booted.
+    let latency = json!({ "uniform": ["11ms", "20ms"] });
+    Declaration::new().network(json!({ "latency": latency, "loss": "0%" })).without_faults([
+        Bandwidth,
+        Clog,
+        Loss,
+        PartialPartition,
+        Partition,
+        SwizzleClog,
+    ])
 }
 
 /// The members that have the role, in order.

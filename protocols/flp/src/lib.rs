@@ -51,11 +51,13 @@ mod rules;
 
 use std::time::Duration;
 
+use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Measure, Protocol, RoleKind, Schema, Status, Tolerance, entry, options,
+    AnyProtocol, Measure, OPERATIONS_RESUME, Protocol, RoleKind, Schema, Status, Tolerance, entry,
+    options,
 };
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::{Invariant, Milestone, NodeId, Rng};
 
 pub use bugs::Bug;
 pub use inbox::Received;
@@ -138,6 +140,29 @@ impl<R: Rules> Protocol for Rounds<R> {
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {
         R::BUGS
+    }
+
+    fn guarantees(_: &Params) -> Vec<&'static str> {
+        vec!["consensus", OPERATIONS_RESUME]
+    }
+
+    /// In a quarter of the seeds, only a quorum of the hosts recovers.
+    fn generated_fields(_: &Params) -> Declaration {
+        let usual = Declaration::new();
+        Declaration::one_of([usual.clone(), usual.clone(), usual.clone(), usual.core_only()])
+    }
+
+    /// Any n - f hosts.
+    fn liveness_core(
+        params: &Params,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
+        rng.shuffle(&mut core);
+        core.truncate(params.quorum(hosts.len()));
+        core.sort_unstable();
+        Some(core)
     }
 
     fn tolerance(params: &Params, hosts: usize) -> Tolerance {

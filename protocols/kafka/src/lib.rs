@@ -85,6 +85,7 @@ mod broker;
 mod bugs;
 mod client;
 mod controller;
+mod generated;
 mod invariants;
 mod log;
 mod measures;

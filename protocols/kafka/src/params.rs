@@ -1,7 +1,7 @@
 //! The options of Kafka. Their names and defaults are Kafka's, unless a comment says otherwise.
 
 use seedbed_common::parts::heartbeat::check_interval;
-use seedbed_common::units::Nanos;
+use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{OptionsError, Schema, options};
 use seedbed_raft::RaftParams;
 use seedbed_raft::multi::GroupParams;
@@ -10,9 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Bug;
 use crate::log::REMEMBERED_BATCHES;
-
-/// A controller takes a snapshot after this many entries of its Raft log.
-const SNAPSHOT_ENTRIES: u32 = 200;
+use crate::record::Partition;
 
 options! {
     /// The settings of brokers, controllers, producers and consumers.
@@ -65,6 +63,12 @@ options! {
         /// The most leaders that one write to the metadata log elects. ZooKeeper mode had 1.
         #[range("1..1000000", usual = "1..10000")]
         pub controller_max_records_per_batch: u32 = 10_000,
+        /// A controller takes a snapshot after this many log entries. Kafka counts bytes.
+        #[range("1..1000000", usual = "2..10000")]
+        pub metadata_log_max_records_between_snapshots: u32 = 200,
+        /// The most bytes of a snapshot in one message between controllers. Kafka has 1 MiB.
+        #[range("1B..1GiB", usual = "64B..1MiB")]
+        pub controller_quorum_fetch_snapshot_max_bytes: Size = Size(16 << 10),
         /// The acknowledgements that a producer waits for: 0, 1 (the leader) or `all` (the ISR).
         pub acks: Acks = Acks::All,
         /// Whether batches have sequence numbers, so that retries neither duplicate nor reorder.
@@ -231,13 +235,20 @@ impl KafkaParams {
         self.transaction_version == 2
     }
 
+    /// The cleaner's policy for a partition. A coordinator needs the last record with each key,
+    /// however old it is.
+    pub(crate) fn cleanup_policy_of(&self, partition: Partition) -> CleanupPolicy {
+        if partition.is_internal() { CleanupPolicy::Compact } else { self.cleanup_policy }
+    }
+
     /// The settings of the controllers' Raft group.
     pub(crate) fn quorum(&self, controllers: &[NodeId]) -> GroupParams {
         let timeout = self.controller_quorum_election_timeout;
         let raft = RaftParams {
             election_timeout: [timeout, Nanos(2 * timeout.0)],
             heartbeat: Nanos(timeout.0 / 3),
-            snapshot_entries: SNAPSHOT_ENTRIES.try_into().ok(),
+            snapshot_entries: self.metadata_log_max_records_between_snapshots.try_into().ok(),
+            snapshot_chunk: self.controller_quorum_fetch_snapshot_max_bytes,
             ..RaftParams::default()
         };
         GroupParams {

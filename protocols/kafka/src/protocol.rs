@@ -2,21 +2,21 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, between, json, maybe, one_of};
+use seedbed_common::generate::Declaration;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    Backlog, BugInfo, FaultClass, Measure, OptionsError, Picture, Protocol, RoleKind, Schema,
-    Selector, Status, Tolerance,
+    Backlog, BugInfo, Exemption, FaultClass, Measure, OPERATIONS_RESUME, OptionsError, Picture,
+    Protocol, RoleKind, Schema, Selector, Status, Tolerance,
 };
 use seedbed_raft::{Raft, multi, reported_milestones};
-use seedbed_sim::{Invariant, Milestone, NodeId, View};
+use seedbed_sim::{Invariant, Milestone, NodeId, Rng, VecSet, View};
 
 use crate::broker::Replica;
 use crate::client::Consumer;
 use crate::controller::QUORUM;
 use crate::invariants::{self, newest_metadata};
 use crate::record::Partition;
-use crate::{Acks, CleanupPolicy, Kafka, KafkaParams, bugs, measures};
+use crate::{Acks, CleanupPolicy, Kafka, KafkaParams, OffsetReset, bugs, generated, measures};
 
 /// The partition that a host's status and the selectors `leader` and `follower` refer to.
 const FIRST_PARTITION: Partition = Partition::Topic(0);
@@ -64,8 +64,23 @@ impl Protocol for Kafka {
         }
         all.push(all_in_sync());
         all.push(group_stable());
+        all.push(logs_clean());
         all.extend(reported_milestones());
         all
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![
+            Exemption::needs_untolerated_fault(
+                &["disk-damage-noticed"],
+                "only bit rot damages a controller's files",
+            ),
+            Exemption::unused_part(&["members-changed"], "the set of controllers is fixed"),
+            Exemption::unused_part(
+                &["raft/read-index", "raft/read-index-reply"],
+                "the active controller reads its own copy of the metadata",
+            ),
+        ]
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
@@ -132,10 +147,15 @@ impl Protocol for Kafka {
 
     fn guarantees(params: &KafkaParams) -> Vec<&'static str> {
         let mut checks = Vec::new();
+        // Without a reset, a member that has no valid position can never read again.
+        if params.auto_offset_reset != OffsetReset::None {
+            checks.push(OPERATIONS_RESUME);
+        }
         let keeps_acknowledged = params.acks == Acks::All && !params.unclean_leader_election_enable;
         if !keeps_acknowledged {
             return checks;
         }
+        checks.push("committed-offsets");
         // With one epoch for several transactions, a late request can end the wrong one.
         let has_safe_transactions = params.has_epoch_per_transaction();
         if params.enable_idempotence && has_safe_transactions {
@@ -148,6 +168,22 @@ impl Protocol for Kafka {
             checks.extend(["nothing-lost", "atomic-transactions"]);
         }
         checks
+    }
+
+    /// All brokers but one, if that leaves each partition a leader and the controllers a majority.
+    /// Otherwise the core has all hosts.
+    fn liveness_core(
+        params: &KafkaParams,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        let has_only_brokers = hosts.iter().all(|(_, role)| *role == "broker");
+        let has_all_replicas = hosts.len() >= params.replication_factor as usize;
+        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
+        if has_only_brokers && has_all_replicas && survives_loss_of_broker(params) {
+            core.remove(rng.below(core.len() as u64) as usize);
+        }
+        Some(core)
     }
 
     /// Without syncs, a committed record survives in the memory of `min_insync_replicas` hosts. The
@@ -199,35 +235,16 @@ impl Protocol for Kafka {
     }
 
     fn generated_fields(params: &KafkaParams) -> Declaration {
-        let partitions = params.num_partitions;
-        let producers = |transactions: &str| {
-            json!({ "produce": {
-                "clients": between(1, 2),
-                "partitions": partitions,
-                "length": between(1, 3),
-                "keys": one_of([None, Some(3)]),
-                "transactions": transactions,
-                "aborts": one_of(["0%", "30%"]),
-            }})
-        };
-        let poll = json!({ "poll": { "clients": 1, "partitions": partitions, "commits": "20%" } });
-        let consume = json!({ "consume": { "clients": between(1, 2) } });
-        let replicas = params.replication_factor;
-        // A transaction hangs for ever if a partition loses its marker, or gets a write after the
-        // marker (KIP-890).
-        let has_transactions = Self::guarantees(params).contains(&"atomic-transactions");
-        let transactions = maybe(has_transactions.then(|| producers("100%")));
-        Declaration::new()
-            // Each partition has its own traffic.
-            .params(json!({ "num_partitions": between(1, 3), "replication_factor": between(1, 3) }))
-            .nodes(json!({
-                "broker": between(replicas, replicas + 2),
-                "controller": one_of([0, 0, 1]),
-                "client": one_of([0, 0, 1]),
-            }))
-            .workloads([producers("0%"), transactions, maybe(poll), maybe(consume)])
-            .checks(["promised", "group-stable"])
+        generated::declaration(params)
     }
+}
+
+/// Whether each partition still elects a leader and commits if any one broker never returns. With
+/// syncs, the ISR and the ELR together always have `min_insync_replicas` members.
+pub(crate) fn survives_loss_of_broker(params: &KafkaParams) -> bool {
+    params.always_syncs()
+        && !params.unclean_leader_election_enable
+        && (2..params.replication_factor).contains(&params.min_insync_replicas)
 }
 
 fn all_in_sync() -> Milestone<Kafka> {
@@ -258,6 +275,25 @@ fn group_stable() -> Milestone<Kafka> {
             && (0..node.cluster.params.num_partitions).all(has_one_owner)
     })
     .marks_convergence()
+}
+
+fn logs_clean() -> Milestone<Kafka> {
+    let about = "retention has emptied a broker's logs, or compaction has left one record per key";
+    Milestone::anywhere("logs-clean", about, |_, _, node: &Kafka| {
+        let is_clean = |Replica { log, .. }: &Replica| match node
+            .cluster
+            .params
+            .cleanup_policy_of(log.partition)
+        {
+            CleanupPolicy::Delete => log.start == log.end(),
+            CleanupPolicy::Compact => {
+                let records = log.batches_from(0).iter().flat_map(|batch| &batch.records);
+                let mut keys = VecSet::new();
+                records.filter_map(|record| record.payload.key()).all(|key| keys.insert(key))
+            }
+        };
+        !node.replicas.is_empty() && node.replicas.values().all(is_clean)
+    })
 }
 
 /// The running replicas of a partition to which the controller has given this role.

@@ -64,7 +64,7 @@ bugs! {
         about: "A replica applies its own vote in a decided slot, although that may be outdated.",
         source: "a commit index without the ballot",
     }
-    LeaseForgotten = "lease-forgotten" breaks "linearizable" {
+    LeaseForgotten = "lease-forgotten" breaks "lease-kept" {
         about: "A restarted acceptor promises to a scout while its earlier lease still runs.",
         source: "Paxos Made Live, section 5.2, omitting the wait after a restart",
     }

@@ -1,4 +1,4 @@
-//! The invariants of Multi-Paxos: those of Paxos in every slot, and three of its own.
+//! The invariants of Multi-Paxos: those of Paxos in every slot, and four of its own.
 
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ pub(crate) fn all<M: StateMachine>(params: &Params) -> Vec<BoxedInvariant<M>> {
     let mut all = vec![acceptor_durable()];
     all.extend(safety::invariants());
     all.push(lease_quorum());
+    all.push(lease_kept());
     all.push(state_from_log(params.window.into()));
     all
 }
@@ -146,6 +147,35 @@ fn lease_quorum<M: StateMachine>() -> BoxedInvariant<M> {
                 words::bracketed(acceptors)
             );
             InvariantError::new(text).hosts(&[host])
+        })
+    })
+}
+
+/// The followers' side of a lease. A breach rarely leads to a stale read that a client notices.
+fn lease_kept<M: StateMachine>() -> BoxedInvariant<M> {
+    // The ballot and the end of each follower's latest grant.
+    let mut grants: VecMap<NodeId, (Ballot, Duration)> = VecMap::new();
+    let about = "an acceptor helps no other host's ballot while its grant of a lease lasts";
+    invariant::<MultiPaxos<M>>("lease-kept", about, Watch::SENT, move |seen, world| {
+        let Sent { from, message, .. } = *seen else { return Ok(()) };
+        if let HeartbeatReply { ballot, lease_end, .. } = *message {
+            let latest = grants.entry(from).or_insert((ballot, lease_end));
+            *latest = (ballot, lease_end).max(*latest);
+        }
+        let (P1b { ballot, .. } | P2b { ballot, .. }) = *message else { return Ok(()) };
+        let Some(&(granted, end)) = grants.get(&from) else { return Ok(()) };
+        // A reply for a lower ballot may have waited for a sync since before the grant.
+        if ballot < granted || ballot.host == granted.host {
+            return Ok(());
+        }
+        let leader = granted.host;
+        let relies_on_lease = world.node(leader).is_some_and(|node| {
+            let has_ballot = node.leadership.as_ref().is_some_and(|own| own.ballot == granted);
+            has_ballot && node.params.reads == ReadPath::Lease
+        });
+        ensure(!relies_on_lease || end <= world.monotonic_clock(leader), || {
+            let text = format!("{from} joins ballot {ballot} while {leader} still has its lease");
+            InvariantError::new(text).hosts(&[from, leader])
         })
     })
 }

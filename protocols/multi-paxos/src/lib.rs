@@ -98,16 +98,16 @@ use seedbed_common::generate::Declaration;
 use seedbed_common::parts::failover::{self, LogProgress};
 use std::time::Duration;
 
-use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::parts;
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Backlog, Measure, OptionsError, Picture, Protocol, RoleKind, Schema, Selector,
-    Status, Tile, Tolerance, entry, options,
+    AnyProtocol, Backlog, Exemption, Measure, OptionsError, Picture, Protocol, RoleKind, Schema,
+    Selector, Status, Tile, Tolerance, entry, options,
 };
-use seedbed_sim::{Invariant, Milestone, View};
+use seedbed_common::{OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
+use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 use serde::{Deserialize, Serialize};
 
 pub use bugs::Bug;
@@ -251,6 +251,15 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         ]
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        let mut exemptions = M::exemptions();
+        exemptions.push(Exemption::needs_untolerated_fault(
+            &["disk-rebuilt", "recover", "recover-reply"],
+            "a host rebuilds its state after it has lost its disk",
+        ));
+        exemptions
+    }
+
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
         let mut measures = failover::measures(Self::log_progress);
         measures.extend([parts::leader::leaderless_time(), parts::leader::elections()]);
@@ -294,7 +303,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     }
 
     fn guarantees(_: &Params) -> Vec<&'static str> {
-        vec![M::GUARANTEE, STEADY_TRAFFIC]
+        vec![M::GUARANTEE, STABLE_LEADER, STEADY_TRAFFIC, OPERATIONS_RESUME]
     }
 
     /// The protocol does not claim to tolerate lost disks: data is lost if a majority loses theirs.
@@ -302,6 +311,15 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         // Leases need clocks with a bounded drift. Without them, safety depends on no clock.
         let clocks = params.reads == ReadPath::Log;
         Tolerance { crashes: hosts.saturating_sub(1) / 2, clocks, ..Tolerance::default() }
+    }
+
+    /// Any majority of the initial members.
+    fn liveness_core(_: &Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
+        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
+        rng.shuffle(&mut core);
+        core.truncate(hosts.len() / 2 + 1);
+        core.sort_unstable();
+        Some(core)
     }
 
     fn liveness_bound(params: &Params, _: usize) -> Duration {

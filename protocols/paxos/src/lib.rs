@@ -64,11 +64,13 @@ mod proposer;
 pub mod safety;
 mod view;
 
+use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Picture, Protocol, RoleKind, Schema, Status, Tolerance, entry, options,
+    AnyProtocol, OPERATIONS_RESUME, Picture, Protocol, RoleKind, Schema, Status, Tolerance, entry,
+    options,
 };
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::{Invariant, Milestone, NodeId, Rng};
 
 use crate::proposer::Phase;
 
@@ -132,6 +134,25 @@ impl Protocol for Paxos {
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {
         bugs::BUGS
+    }
+
+    fn guarantees(_: &Params) -> Vec<&'static str> {
+        vec!["consensus", OPERATIONS_RESUME]
+    }
+
+    /// In a quarter of the seeds, only a quorum of the hosts recovers.
+    fn generated_fields(_: &Params) -> Declaration {
+        let usual = Declaration::new();
+        Declaration::one_of([usual.clone(), usual.clone(), usual.clone(), usual.core_only()])
+    }
+
+    /// Any majority.
+    fn liveness_core(_: &Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
+        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
+        rng.shuffle(&mut core);
+        core.truncate(hosts.len() / 2 + 1);
+        core.sort_unstable();
+        Some(core)
     }
 
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {

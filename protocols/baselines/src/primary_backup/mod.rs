@@ -25,10 +25,10 @@ use seedbed_common::generate::{Declaration, RandomKind, json};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    FaultClass, OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
-    options,
+    Exemption, FaultClass, OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status,
+    Tolerance, options,
 };
-use seedbed_services::kv::generated_load;
+use seedbed_services::kv::{generated_load, with_all_operations};
 use seedbed_sim::{Milestone, View};
 
 pub use node::PrimaryBackup;
@@ -47,6 +47,27 @@ options! {
         pub sessions: bool = true,
     }
 }
+
+/// If `timeout` spans this many heartbeats, the usual latencies cause no suspicion.
+const HEARTBEATS_WITH_MARGIN: u64 = 4;
+
+/// The faults that can keep a heartbeat from arriving in time.
+const CAUSES_OF_SUSPICION: [RandomKind; 14] = [
+    RandomKind::Crash,
+    RandomKind::Pause,
+    RandomKind::Slow,
+    RandomKind::Partition,
+    RandomKind::PartialPartition,
+    RandomKind::Clog,
+    RandomKind::SwizzleClog,
+    RandomKind::Loss,
+    RandomKind::Reorder,
+    RandomKind::Delay,
+    RandomKind::Bandwidth,
+    RandomKind::ReadErrors,
+    RandomKind::WriteErrors,
+    RandomKind::FailedSync,
+];
 
 impl Protocol for PrimaryBackup {
     const NAME: &'static str = "primary-backup";
@@ -71,7 +92,27 @@ impl Protocol for PrimaryBackup {
                 node.is_primary() && others.any(|(_, other)| other.is_primary())
             },
         );
-        vec![taken_over, split_brain]
+        let replicated = Milestone::anywhere(
+            "backups-agree",
+            "all running hosts have the primary's epoch and store",
+            |world, _, primary: &Self| {
+                let Some(store) = primary.store.as_ref().filter(|_| primary.is_primary()) else {
+                    return false;
+                };
+                world.nodes().all(|(_, node)| {
+                    let has_store = node
+                        .store
+                        .as_ref()
+                        .is_some_and(|own| own.applied == store.applied && own.keys == store.keys);
+                    node.epoch == primary.epoch && has_store
+                })
+            },
+        );
+        vec![taken_over, split_brain, replicated]
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![Exemption::not_offered(&["configure"], "the store has no shards")]
     }
 
     fn status(&self) -> Status {
@@ -119,8 +160,20 @@ impl Protocol for PrimaryBackup {
     }
 
     /// If the only host with the state crashes while the others recover, they all wait for ever.
-    fn generated_fields(_: &PrimaryBackupParams) -> Declaration {
-        let load = generated_load(&["get", "append"]);
-        Declaration::new().workloads([load]).checks(json!([])).without_faults([RandomKind::Crash])
+    fn generated_fields(params: &PrimaryBackupParams) -> Declaration {
+        let usual = with_all_operations(Declaration::new())
+            .checks(["backups-agree"])
+            .without_faults([RandomKind::Crash]);
+        let has_margin = params.timeout.0 >= HEARTBEATS_WITH_MARGIN * params.heartbeat.0;
+        if !params.sessions || !has_margin {
+            return usual;
+        }
+        // While no host is suspected, the store is linearizable.
+        let calm = Declaration::new()
+            .workloads([generated_load(&["get", "append", "delete", "compare_and_set"])])
+            .network(json!({ "loss": "0%", "reorder": "0%", "priorities": null }))
+            .checks(["linearizable", "backups-agree"])
+            .without_faults(CAUSES_OF_SUSPICION);
+        Declaration::one_of([usual.clone(), usual, calm])
     }
 }

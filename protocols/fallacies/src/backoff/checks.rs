@@ -2,7 +2,9 @@
 
 use super::{BackoffParams, Contender};
 use crate::prelude::*;
-use seedbed_common::generate::{Declaration, between, json};
+use crate::without_loss;
+use seedbed_common::generate::{Declaration, RandomKind, between, json};
+use seedbed_sim::Milestone;
 
 impl Protocol for Contender {
     const NAME: &'static str = "backoff";
@@ -34,8 +36,24 @@ impl Protocol for Contender {
         ]
     }
 
+    fn milestones() -> Vec<Milestone<Self>> {
+        let about = "each writer has updated the row exactly once";
+        vec![Milestone::anywhere("all-written", about, |world, _, _: &Self| {
+            let writers = world.members().len() as u64 - 1;
+            let version = node_with(world, "server").map(|node| node.server.version);
+            version == Some(writers) && completion_time(world).is_some()
+        })]
+    }
+
+    /// The writes have no ids, so a duplicate starts a second attempt of the same writer.
     fn generated_fields(_: &BackoffParams) -> Declaration {
-        Declaration::new().nodes(json!({ "server": 1, "writer": between(1, 10) }))
+        let latency = json!({ "uniform": ["11ms", "20ms"] });
+        without_loss()
+            .network(json!({ "latency": latency, "loss": "0%", "duplicate": "0%" }))
+            .without_faults([RandomKind::Duplicate])
+            .params(json!({ "base": between("1ms", "100ms"), "cap": between("10ms", "2s") }))
+            .nodes(json!({ "server": 1, "writer": between(1, 10) }))
+            .checks(["all-written"])
     }
 }
 

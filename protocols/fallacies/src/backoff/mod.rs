@@ -1,5 +1,5 @@
 //! Writers contend for one row. Each reads its version, and writes once by compare-and-set.
-//! After a conflict, a writer sleeps and starts again. No message may be lost.
+//! After a conflict, a writer sleeps and starts again. No message may be lost or duplicated.
 //!
 //! The rules are those of "Exponential Backoff And Jitter" (Brooker, AWS Architecture Blog, 2015).
 

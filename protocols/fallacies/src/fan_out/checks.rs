@@ -2,7 +2,9 @@
 
 use super::{FanOut, FanOutParams};
 use crate::prelude::*;
+use crate::without_loss;
 use seedbed_common::generate::{Declaration, between, json};
+use seedbed_sim::Milestone;
 
 impl Protocol for FanOut {
     const NAME: &'static str = "fan-out";
@@ -42,6 +44,13 @@ impl Protocol for FanOut {
         })]
     }
 
+    fn milestones() -> Vec<Milestone<Self>> {
+        let about = "the web server has built all pages, and waits for no reply";
+        vec![Milestone::anywhere("all-built", about, |_, _, web: &Self| {
+            web.page_times.len() == web.params.pages as usize && web.in_flight.is_empty()
+        })]
+    }
+
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
         vec![
             at_end("page_time_ns", "the mean time to build a page", |world| {
@@ -61,8 +70,12 @@ impl Protocol for FanOut {
 
     /// No deadline holds under every fault.
     fn generated_fields(_: &FanOutParams) -> Declaration {
-        Declaration::new()
-            .params(json!({ "deadline": "1000h" }))
+        let params = json!({
+            "deadline": "1000h", "pages": between(1, 5), "items": between(1, 100),
+            "batch": between(1, 30), "parallel": between(1, 100),
+        });
+        Declaration::one_of([Declaration::new(), without_loss().checks(["all-built"])])
+            .params(params)
             .nodes(json!({ "web": 1, "cache": between(1, 5) }))
     }
 }

@@ -55,6 +55,9 @@ pub struct FanOut {
     next_request: u32,
     /// The requests of the current page that wait for a reply.
     in_flight: VecSet<u32>,
+    /// The items that the current page has received.
+    #[serde(skip)]
+    received: Vec<u32>,
     /// The number of hedged requests, over all pages.
     hedged_requests: u64,
 }
@@ -87,7 +90,10 @@ impl Node for FanOut {
     /// same moment, so it gets a copy.
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, request: u32) {
         self.hedged_requests += 1;
-        self.send_get(ctx, request, self.cache_at(request + 1));
+        let next_cache = self.cache_at(request + 1);
+        let is_other_cache = next_cache != self.cache_at(request);
+        assert!(is_other_cache || self.caches.len() == 1, "a copy must go to another cache");
+        self.send_get(ctx, request, next_cache);
     }
 
     fn describe_timer(request: u32) -> String {
@@ -108,6 +114,7 @@ impl FanOut {
             return;
         }
         ctx.cancel_timer(batch.request);
+        self.received.extend(&batch.keys);
         // The page needs all of its items, so the last reply decides its time.
         if self.next_request == self.params.requests() && self.in_flight.is_empty() {
             self.finish_page(ctx);
@@ -116,6 +123,8 @@ impl FanOut {
     }
 
     fn finish_page(&mut self, ctx: &mut Context<'_, Self>) {
+        self.received.sort_unstable();
+        assert!(self.received.drain(..).eq(0..self.params.items), "a page needs each item once");
         let now = ctx.monotonic_clock();
         let time = now.saturating_sub(self.page_started_at);
         ctx.note(|| format!("finishes page {} in {}", self.current_page(), words::duration(time)));
@@ -140,6 +149,7 @@ impl FanOut {
             self.in_flight.insert(request);
             self.next_request += 1;
         }
+        assert!(self.in_flight.len() <= self.params.parallel as usize, "`parallel` is the limit");
     }
 
     fn cache_at(&self, position: u32) -> NodeId {

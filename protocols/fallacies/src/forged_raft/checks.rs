@@ -2,9 +2,10 @@
 
 use seedbed_common::generate::{Declaration, json};
 use seedbed_common::parts::leader;
-use seedbed_common::{Picture, Status};
+use seedbed_common::{Exemption, Picture, Status};
 use seedbed_raft::Message::AppendReply;
 use seedbed_raft::{AppendOutcome, Raft, RaftParams};
+use seedbed_services::log::generated_with_operator;
 use seedbed_sim::{Milestone, Observation, Watch, invariant, lift};
 
 use super::{ForgedRaft, ForgedRaftParams, RAFT};
@@ -31,6 +32,25 @@ impl Protocol for ForgedRaft {
     fn milestones() -> Vec<Milestone<Self>> {
         let inner = Raft::milestones().into_iter();
         inner.map(|milestone| milestone.lift(RAFT, |node: &Self| &*node.raft)).collect()
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![
+            Exemption::needs_untolerated_fault(
+                &["disk-damage-noticed"],
+                "only bit rot damages Raft's files",
+            ),
+            Exemption::unused_part(
+                &[
+                    "snapshot-taken",
+                    "snapshot-installed",
+                    "install-snapshot",
+                    "install-reply",
+                    "snapshot-saved",
+                ],
+                "Raft runs with its default options, which take no snapshots",
+            ),
+        ]
     }
 
     fn invariants(_: &ForgedRaftParams) -> Vec<Box<dyn Invariant<Self>>> {
@@ -69,6 +89,6 @@ impl Protocol for ForgedRaft {
 
     /// A forger shows what happens without authentication.
     fn generated_fields(_: &ForgedRaftParams) -> Declaration {
-        Declaration::new().params(json!({ "forge_after": null }))
+        generated_with_operator().params(json!({ "forge_after": null }))
     }
 }

@@ -2,7 +2,8 @@
 
 use super::{General, GeneralParams};
 use crate::prelude::*;
-use seedbed_common::generate::{Declaration, between, json};
+use seedbed_common::generate::{Declaration, between, json, one_of};
+use seedbed_sim::Milestone;
 
 impl Protocol for General {
     const NAME: &'static str = "oral-messages";
@@ -36,12 +37,31 @@ impl Protocol for General {
         })]
     }
 
-    /// `traitor` is for single hosts.
-    fn generated_fields(_: &GeneralParams) -> Declaration {
-        Declaration::new()
+    fn milestones() -> Vec<Milestone<Self>> {
+        vec![Milestone::anywhere(
+            "all-decided",
+            "all generals have decided",
+            |world, _, _: &Self| world.nodes().all(|(_, node)| node.decision.is_some()),
+        )]
+    }
+
+    /// `traitor` is for single hosts. OM(m) tolerates m traitors among more than 3m generals.
+    fn generated_fields(params: &GeneralParams) -> Declaration {
+        let loyal = Declaration::new()
             .params(json!({ "traitor": false, "round": between("50ms", "1s") }))
             // The first order must not arrive before its receiver has booted.
             .network(json!({ "latency": { "uniform": ["11ms", "20ms"] } }))
+            .checks(["all-decided"]);
+        let (generals, traitors) = match params.relays {
+            1 => (between(4, 7), one_of([["n1"], ["n2"], ["n4"]])),
+            2 => (between(7, 8), one_of([["n1", "n2"], ["n2", "n7"]])),
+            _ => return loyal,
+        };
+        let betrayed = loyal
+            .clone()
+            .nodes(generals)
+            .hosts([json!({ "select": traitors, "params": { "traitor": true } })]);
+        Declaration::one_of([loyal, betrayed.clone(), betrayed])
     }
 }
 

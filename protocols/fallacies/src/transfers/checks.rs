@@ -71,8 +71,10 @@ impl Protocol for Transfers {
     /// The other settings show how transfers get lost or repeated.
     fn generated_fields(_: &TransferParams) -> Declaration {
         Declaration::new()
-            .params(json!({ "retry": true, "deduplicate": true, "transfers": between(1, 1000) }))
+            .params(json!({ "retry": true, "deduplicate": true, "transfers": between(1, 300) }))
+            .params(json!({ "timeout": between("1ms", "500ms") }))
             .nodes(json!({ "bank": 1, "payer": 1 }))
+            .checks(["all-finished"])
     }
 
     fn view(&self, picture: &mut Picture) {

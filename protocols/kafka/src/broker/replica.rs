@@ -113,8 +113,11 @@ impl Replica {
     /// Takes a new fetch id, so that the response to the fetch in flight no longer counts. The
     /// timeout starts again.
     fn abandon_fetch(&mut self, ctx: &Ctx<'_>, params: &KafkaParams) {
-        // The leader holds a fetch back while it has no new records.
-        let timeout = params.replica_fetch_wait_max.duration() + params.request_timeout.duration();
+        // The leader holds a fetch back while it has no new records, and ends that wait only at a
+        // tick. With a shorter timeout, the follower could abandon each fetch before its response.
+        let response_time =
+            params.request_timeout.duration().max(2 * params.retry_backoff.duration());
+        let timeout = params.replica_fetch_wait_max.duration() + response_time;
         self.fetch_id += 1;
         self.fetch_deadline = ctx.monotonic_clock() + timeout;
     }

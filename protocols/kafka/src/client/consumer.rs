@@ -98,7 +98,7 @@ impl Consumer {
             self.positions.insert(fetched.partition, Some(fetched.next));
             ctx.reply(fetch.op, MessagesRet::Consumed(Some(fetched)));
         } else {
-            ctx.reply(fetch.op, MessagesRet::Consumed(None));
+            ctx.reject(fetch.op);
         }
     }
 }

@@ -101,6 +101,8 @@ impl Producer {
         }
         queue.next_sequence += 1;
         queue.in_flight.insert(sequence);
+        assert!(records.len() <= size_max as usize, "a batch must respect `batch_num_messages`");
+        assert!(queue.in_flight.len() <= window as usize, "the batches must fit the window");
         Some(SentBatch { queue: id, sequence, records })
     }
 

@@ -158,6 +158,7 @@ impl GroupMachine for Metadata {
         }
         // Any record may have removed a leader, or brought a candidate back.
         let has_more_elections = self.elect_leaders(params);
+        self.assert_consistent(params);
         Some(MetadataChange { offset: self.offset, has_more_elections })
     }
 }
@@ -185,6 +186,20 @@ impl Metadata {
     pub fn leaders(&self) -> VecMap<Partition, CurrentLeader> {
         let partitions = self.partitions.iter();
         partitions.filter_map(|(id, state)| Some((*id, state.current_leader()?))).collect()
+    }
+
+    /// Checks the partitions that the last record has changed.
+    fn assert_consistent(&self, params: &KafkaParams) {
+        for state in self.partitions.values().filter(|state| state.partition_epoch == self.offset) {
+            if let Some(leader) = state.leader {
+                assert!(state.isr.contains(&leader), "a leader must be in its ISR");
+                assert!(!self.brokers[&leader].is_fenced, "a fenced broker must not lead");
+            }
+            for host in &state.elr {
+                assert!(state.is_below_min_isr(params), "only a small ISR has an ELR");
+                assert!(!state.isr.contains(host), "the ISR and the ELR must be disjoint");
+            }
+        }
     }
 
     /// All logs are empty at first, so all replicas are in sync.
@@ -231,6 +246,7 @@ impl Metadata {
         if state.epoch != current.epoch || current.is_shutting_down {
             return;
         }
+        assert_eq!(state.epoch, current.epoch, "only a registration changes a broker's epoch");
         self.brokers.insert(broker, state);
         if state.is_fenced {
             self.demote(broker, Demotion::Fenced, params);
@@ -359,7 +375,6 @@ impl PartitionState {
             }
             self.set_isr([leader].into(), params);
         }
-        assert!(leader.is_none_or(|host| self.isr.contains(&host)), "a leader must be in its ISR");
         self.leader = leader;
         self.leader_epoch += 1;
     }

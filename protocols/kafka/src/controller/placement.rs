@@ -1,6 +1,6 @@
 //! The placement of replicas by rack (KIP-36). A scenario's zones are the racks.
 
-use seedbed_sim::NodeId;
+use seedbed_sim::{NodeId, VecSet};
 
 /// The brokers, grouped by rack. Invariant: no rack is empty.
 #[derive(Clone, Debug)]
@@ -36,6 +36,13 @@ impl Racks {
                 }
             }
         }
+        let is_used = |rack: &&Vec<NodeId>| rack.iter().any(|broker| replicas.contains(broker));
+        let used_racks = racks.iter().filter(is_used).count();
+        assert_eq!(used_racks, count.min(racks.len()), "the replicas must spread over the racks");
+        let distinct: VecSet<NodeId> = replicas.iter().copied().collect();
+        let expected = count.min(racks.iter().map(Vec::len).sum());
+        assert_eq!(replicas.len(), expected, "a partition must get all its replicas");
+        assert_eq!(distinct.len(), expected, "a broker must have only one replica of a partition");
         replicas
     }
 }

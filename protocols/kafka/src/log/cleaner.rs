@@ -7,9 +7,9 @@ use seedbed_common::parts::journal;
 use seedbed_common::planted;
 use seedbed_sim::{DiskHandle, DiskResult, NodeId, VecMap};
 
-use super::{LogWrite, PartitionLog, REMEMBERED_BATCHES};
+use super::{LogWrite, PartitionLog, ProducerState, REMEMBERED_BATCHES};
 use crate::messages::Offset;
-use crate::record::{Batch, Payload, ProducerId};
+use crate::record::{Batch, Epoch, Payload, ProducerId, Record};
 use crate::{Bug, CleanupPolicy, KafkaParams};
 
 /// Compaction keeps the last record with each key.
@@ -21,8 +21,18 @@ pub enum RecordKey {
     Transaction(NodeId),
 }
 
+/// The state that the cleaner must not change, although it follows from the batches.
+#[derive(PartialEq)]
+struct LogEssentials {
+    end: Offset,
+    last_stable_offset: Offset,
+    epoch_starts: VecMap<Epoch, Offset>,
+    producers: VecMap<ProducerId, ProducerState>,
+    latest: VecMap<RecordKey, Record>,
+}
+
 impl Payload {
-    pub(super) fn key(&self) -> Option<RecordKey> {
+    pub(crate) fn key(&self) -> Option<RecordKey> {
         match *self {
             Payload::Message(message) => message.key.map(RecordKey::Message),
             Payload::Marker { .. } => None,
@@ -50,15 +60,9 @@ impl PartitionLog {
         let active = self.batches_from(cleanable_end);
         let cleanable = &self.batches[..self.batches.len() - active.len()];
 
-        // A coordinator needs the last record with each key, however old it is.
-        let policy = if self.partition.is_internal() {
-            CleanupPolicy::Compact
-        } else {
-            params.cleanup_policy
-        };
         let mut batches = cleanable.to_vec();
         let mut start = self.start;
-        match policy {
+        match params.cleanup_policy_of(self.partition) {
             CleanupPolicy::Delete => start = start.max(expired_end(cleanable, now, params)),
             CleanupPolicy::Compact => self.compact(&mut batches),
         }
@@ -76,9 +80,27 @@ impl PartitionLog {
         let write = LogWrite::Append { batches, high_watermark: self.high_watermark, start };
         journal::append(disk, &self.file_name(self.file_number + 1), &write)?;
         self.file_number += 1;
+        let before = self.essentials();
         self.take_batches();
         self.apply(write);
+        if self.bug.is_none() {
+            assert!(self.essentials() == before, "the cleaner must keep what the broker needs");
+        }
         Ok(Some(self.file_number))
+    }
+
+    fn essentials(&self) -> LogEssentials {
+        let mut epoch_starts = VecMap::new();
+        for batch in &self.batches {
+            epoch_starts.entry(batch.leader_epoch).or_insert(batch.offset);
+        }
+        LogEssentials {
+            end: self.end(),
+            last_stable_offset: self.last_stable_offset(),
+            epoch_starts,
+            producers: self.producers.clone(),
+            latest: self.latest.clone(),
+        }
     }
 
     /// Removes the aborted records, and those whose key has a later record that is not aborted.
@@ -111,6 +133,7 @@ impl PartitionLog {
                 disk.remove(&file)?;
             }
         }
+        assert!(self.files(disk).first() >= Some(&durable), "only the replaced files must go");
         Ok(())
     }
 }

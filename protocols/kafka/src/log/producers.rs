@@ -18,7 +18,7 @@ use crate::wire::ErrorCode;
 pub const REMEMBERED_BATCHES: usize = 5;
 
 /// The part that a log remembers of one producer.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProducerState {
     /// The highest epoch in the producer's batches and markers.
     epoch: Epoch,
@@ -26,7 +26,7 @@ pub struct ProducerState {
     recent: Vec<RecentBatch>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct RecentBatch {
     sequence: u32,
     offset: Offset,

@@ -11,7 +11,7 @@ use super::history::{
     Acknowledged, Calls, LatestKeys, ReadOffsets, acknowledged, fetched, final_read, lost,
     may_have_expired, offsets,
 };
-use super::{Messages, MessagesOp, Offset, ProducerRecord};
+use super::{Messages, MessagesOp, MessagesRet, Offset, ProducerRecord};
 use crate::record::Partition;
 
 pub(super) fn all() -> Vec<CheckKind<Messages>> {
@@ -25,6 +25,11 @@ pub(super) fn all() -> Vec<CheckKind<Messages>> {
             "producer-order",
             "the messages of one operation keep their order in each partition",
             producer_order,
+        ),
+        CheckKind::from_calls(
+            "committed-offsets",
+            "a stored offset is one that a client has committed, and is never lost",
+            committed_offsets,
         ),
         needing_final_read(
             "nothing-lost",
@@ -118,6 +123,31 @@ fn producer_order(calls: &Calls) -> InvariantResult {
                 let text = format!("{} overtook an earlier message of its producer", record.value);
                 return violation(InvariantError::new(text).item(call.id));
             }
+        }
+    }
+    Ok(())
+}
+
+/// Commits have no sequence numbers, so a late copy of one may restore any earlier offset.
+fn committed_offsets(calls: &Calls) -> InvariantResult {
+    for read in calls {
+        let MessagesOp::CommittedOffset(partition) = read.op else { continue };
+        let Some(&MessagesRet::Committed(stored)) = read.ret() else { continue };
+        let mut commits = calls.iter().filter_map(|call| match call.op {
+            MessagesOp::CommitOffset(other, offset) if other == partition => Some((call, offset)),
+            _ => None,
+        });
+        let partition = Partition::Topic(partition);
+        if let Some(stored) = stored {
+            if !commits.any(|(call, offset)| offset == stored && call.invoked <= read.ended) {
+                let text = format!("{partition} has offset {stored}, which no client committed");
+                return violation(InvariantError::new(text).item(read.id));
+            }
+        } else if let Some((commit, offset)) =
+            commits.find(|(call, _)| call.ret().is_some() && call.precedes(read))
+        {
+            let text = format!("{partition} has lost its committed offset {offset}");
+            return violation(InvariantError::new(text).item(commit.id).item(read.id));
         }
     }
     Ok(())

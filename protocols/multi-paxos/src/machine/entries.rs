@@ -1,9 +1,9 @@
 //! The plain log, which offers the same service as Raft's log.
 
-use seedbed_common::BugInfo;
-use seedbed_common::generate::Declaration;
-use seedbed_services::log::generated_with_operator;
+use seedbed_common::generate::{Declaration, json, maybe};
+use seedbed_common::{BugInfo, Exemption};
 use seedbed_services::log::{self, Committed, Log, LogOp, LogRet};
+use seedbed_services::log::{generated_clients, generated_operator};
 use seedbed_sim::{OpId, codec};
 use serde::{Deserialize, Serialize};
 
@@ -48,7 +48,15 @@ impl StateMachine for Entries {
     const BUGS: &'static [BugInfo] = bugs::OF_LOG;
 
     fn generated_fields() -> Declaration {
-        generated_with_operator()
+        let mut operator = generated_operator();
+        operator["operator"]["lead"] = json!("0%");
+        Declaration::new()
+            .workloads([generated_clients(), maybe(operator)])
+            .checks(["promised", "logs-agree"])
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![Exemption::not_offered(&["lead"], "a leader cannot hand over its ballot")]
     }
 
     fn apply(&mut self, slot: Slot, command: &Command<LogOp>, _: Option<Bug>) -> Option<Committed> {

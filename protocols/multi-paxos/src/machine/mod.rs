@@ -6,7 +6,7 @@ mod store;
 use std::fmt::{Debug, Display};
 
 use seedbed_common::generate::Declaration;
-use seedbed_common::{BugInfo, TestableService};
+use seedbed_common::{BugInfo, Exemption, TestableService};
 use seedbed_sim::{NodeId, OpId, Service};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -61,9 +61,10 @@ pub trait StateMachine: Clone + Debug + Default + Serialize + DeserializeOwned +
     const BUGS: &'static [BugInfo];
 
     /// See [`Protocol::generated_fields`](seedbed_common::Protocol::generated_fields).
-    fn generated_fields() -> Declaration {
-        Declaration::new()
-    }
+    fn generated_fields() -> Declaration;
+
+    /// The [exemptions](seedbed_common::Protocol::exemptions) that only this state machine has.
+    fn exemptions() -> Vec<Exemption>;
 
     /// Executes the command of a slot. Returns the item to deliver, if any.
     fn apply(

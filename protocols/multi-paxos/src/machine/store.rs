@@ -1,7 +1,10 @@
 //! The key/value store, which executes each request at most once.
 
-use seedbed_common::{BugInfo, planted};
-use seedbed_services::kv::{Applied, Keys, Kv, KvOp, KvRet, Sessions};
+use seedbed_common::generate::Declaration;
+use seedbed_common::{BugInfo, Exemption, planted};
+use seedbed_services::kv::{
+    Applied, Keys, Kv, KvOp, KvRet, Sessions, generated_load, with_all_operations,
+};
 use seedbed_sim::{OpId, codec};
 use serde::{Deserialize, Serialize};
 
@@ -39,6 +42,21 @@ impl StateMachine for Store {
     const ABOUT: &'static str = "a key/value store on Multi-Paxos, with sessions";
     const GUARANTEE: &'static str = "linearizable";
     const BUGS: &'static [BugInfo] = bugs::OF_STORE;
+
+    fn generated_fields() -> Declaration {
+        let usual = with_all_operations(Declaration::new());
+        let converging = Declaration::new()
+            .workloads([generated_load(&["get", "append"])])
+            .checks(["promised", "logs-agree"]);
+        Declaration::one_of([usual.clone(), usual.clone(), converging, usual.core_only()])
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![
+            Exemption::unused_part(&["members-changed"], "the store cannot change its members"),
+            Exemption::not_offered(&["configure"], "the store has no shards"),
+        ]
+    }
 
     fn apply(&mut self, slot: Slot, command: &Command<KvOp>, bug: Option<Bug>) -> Option<Applied> {
         let &Command::Request { id, ref op } = command else { return None };

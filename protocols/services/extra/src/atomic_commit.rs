@@ -44,6 +44,7 @@
 //! | name | demands |
 //! |---|---|
 //! | `serializable` | Commits read the counters in one order that respects real time. |
+//! | `non-trivial` | Only a vote of `no` aborts a transaction. It needs a run without faults. |
 //!
 //! # Offered by
 //!
@@ -51,7 +52,7 @@
 
 use std::fmt;
 
-use seedbed_common::generate::{Declaration, between, json, one_of};
+use seedbed_common::generate::{Declaration, RandomKind, between, json, one_of};
 use seedbed_common::units::Probability;
 use seedbed_common::{
     Call, CheckKind, ClientState, OperationMix, Picture, ShapeKind, TestableService, Tile,
@@ -256,10 +257,41 @@ impl CommitLoadOptions {
     }
 }
 
+/// The faults that can make a host time out or lose a lock.
+const CAUSES_OF_ABORTS: [RandomKind; 21] = [
+    RandomKind::Crash,
+    RandomKind::Pause,
+    RandomKind::Slow,
+    RandomKind::ClockStep,
+    RandomKind::ClockDrift,
+    RandomKind::ClockStrobe,
+    RandomKind::ClockFreeze,
+    RandomKind::Partition,
+    RandomKind::PartialPartition,
+    RandomKind::Clog,
+    RandomKind::SwizzleClog,
+    RandomKind::Loss,
+    RandomKind::Reorder,
+    RandomKind::Delay,
+    RandomKind::Bandwidth,
+    RandomKind::ReadErrors,
+    RandomKind::WriteErrors,
+    RandomKind::FailedSync,
+    RandomKind::DiskFull,
+    RandomKind::DiskSlow,
+    RandomKind::DiskStuck,
+];
+
+/// At most this many transactions may abort before the first commit, while the hosts boot.
+const EARLY_ABORTS_MAX: usize = 8;
+
 impl TestableService for AtomicCommit {
     const ABOUT: &'static str = "transactions that commit at all participants or at none";
     const EXAMPLES: &'static [&'static str] =
         &[r#"begin {"key": 1}"#, r#"begin {"key": 1, "votes": ["yes", "no"]}"#];
+
+    // A transaction that was lost on its way has no outcome at any host.
+    const REFUSABLE_OPERATIONS: &'static [&'static str] = &["outcome"];
 
     compile_once!();
 
@@ -277,13 +309,41 @@ impl TestableService for AtomicCommit {
 
     fn checks() -> Vec<CheckKind<Self>> {
         let about = "committed transactions read the counters in one order that respects real time";
-        vec![CheckKind::from_calls("serializable", about, check_serializable)]
+        vec![
+            CheckKind::from_calls("serializable", about, check_serializable),
+            CheckKind::from_calls(
+                "non-trivial",
+                "without faults and conflicts, only a vote of `no` aborts a transaction",
+                check_non_trivial,
+            ),
+        ]
+    }
+
+    fn guarantees() -> Vec<&'static str> {
+        vec!["serializable"]
     }
 
     fn generated_fields(_: &[&str]) -> Declaration {
         let share = one_of(["0%", "5%", "30%"]);
-        let options = json!({ "keys": between(1, 10), "no": share, "read_only": share });
-        Declaration::new().workloads(json!([{ "transactions": options }])).checks(["promised"])
+        let keys = one_of([json!(1), between(2, 10), between(2, 10), between(10, 200)]);
+        let options = json!({ "keys": keys, "no": share, "read_only": share });
+        let usual =
+            Declaration::new().workloads(json!([{ "transactions": options }])).checks(["promised"]);
+
+        // A protocol that always aborts passes all other checks.
+        let alone = json!({ "clients": 1, "keys": 1, "no": share, "read_only": share });
+        let calm = Declaration::new()
+            .workloads(json!([{ "transactions": alone }]))
+            .hosts([json!({ "select": "all", "disk": { "latency": "100us" } })])
+            .network(json!({
+                "latency": { "uniform": ["50us", "300us"] },
+                "loss": "0%", "reorder": "0%", "priorities": null,
+            }))
+            .without_faults(CAUSES_OF_ABORTS)
+            .checks(["promised", "non-trivial"]);
+        let mut alternatives = vec![usual; 9];
+        alternatives.push(calm);
+        Declaration::one_of(alternatives)
     }
 
     fn view(event: &CommitEvent, picture: &mut Picture) {
@@ -296,6 +356,27 @@ impl TestableService for AtomicCommit {
         };
         picture.shape("transactions", ShapeKind::Table).set(event.id, tile);
     }
+}
+
+/// Rule AC4 (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
+fn check_non_trivial(calls: &[Call<AtomicCommit>]) -> InvariantResult {
+    let mut has_committed = false;
+    let mut early_aborts = 0;
+    for call in calls {
+        let CommitOp::Begin { votes, .. } = &call.op else { continue };
+        match call.ret() {
+            Some(CommitRet::Committed(_)) => has_committed = true,
+            Some(CommitRet::Aborted) if !votes.contains(&Vote::No) => {
+                early_aborts += 1;
+                ensure(!has_committed && early_aborts <= EARLY_ABORTS_MAX, || {
+                    let text = format!("{} aborted, although all participants agreed", call.id);
+                    InvariantError::new(text).item(call.id)
+                })?;
+            }
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// A transaction that may have committed.
