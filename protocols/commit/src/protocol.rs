@@ -9,7 +9,7 @@ use seedbed_common::{
     BugInfo, Measure, OPERATIONS_RESUME, Picture, Protocol, RoleKind, Schema, Status, Tile,
     Tolerance,
 };
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::{Invariant, Milestone, NodeId, Rng};
 
 use crate::coordinator::COORDINATOR;
 use crate::participant::Stage;
@@ -93,12 +93,38 @@ impl<P: CommitProtocol> Protocol for Site<P> {
         P::tolerance(hosts)
     }
 
+    /// All participants, and a majority of the coordinators.
+    fn liveness_core(
+        _: &P::Params,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        if P::COORDINATORS_MAX == 1 {
+            return None;
+        }
+        let coordinators = hosts.iter().filter(|(_, role)| *role == COORDINATOR);
+        let mut lost: Vec<NodeId> = coordinators.map(|(host, _)| *host).collect();
+        rng.shuffle(&mut lost);
+        lost.truncate(lost.len().saturating_sub(1) / 2);
+        Some(hosts.iter().map(|(host, _)| *host).filter(|host| !lost.contains(host)).collect())
+    }
+
     fn liveness_bound(params: &P::Params, _: usize) -> Duration {
         P::timeout(params) * TIMEOUTS_UNTIL_LIVE
     }
 
     fn generated_fields(_: &P::Params) -> Declaration {
         let coordinators = between(1, P::COORDINATORS_MAX);
-        Declaration::new().nodes(json!({ COORDINATOR: coordinators, "participant": between(1, 4) }))
+        let with = |coordinators| {
+            Declaration::new()
+                .nodes(json!({ COORDINATOR: coordinators, "participant": between(1, 4) }))
+        };
+        let usual = with(coordinators);
+        if P::COORDINATORS_MAX == 1 {
+            return usual;
+        }
+        // No transaction may block if a coordinator never returns.
+        let one_lost = with(json!(P::COORDINATORS_MAX)).core_only();
+        Declaration::one_of([usual.clone(), usual, one_lost])
     }
 }

@@ -12,11 +12,16 @@ const TIMEOUTS_UNTIL_STARTED: u64 = 3;
 
 /// Kafka detects a failed broker only by its missing heartbeats. With these faults, a broker that
 /// cannot serve may still send them, and so keep its leaderships.
-const PARTIAL_FAILURES: [RandomKind; 5] = [
+const PARTIAL_FAILURES: [RandomKind; 10] = [
     RandomKind::Partition,
     RandomKind::PartialPartition,
     RandomKind::Clog,
     RandomKind::SwizzleClog,
+    RandomKind::Loss,
+    RandomKind::Delay,
+    RandomKind::Bandwidth,
+    RandomKind::Slow,
+    RandomKind::DiskSlow,
     RandomKind::DiskStuck,
 ];
 

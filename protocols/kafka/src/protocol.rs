@@ -280,16 +280,15 @@ fn group_stable() -> Milestone<Kafka> {
 fn logs_clean() -> Milestone<Kafka> {
     let about = "retention has emptied a broker's logs, or compaction has left one record per key";
     Milestone::anywhere("logs-clean", about, |_, _, node: &Kafka| {
-        let is_clean = |Replica { log, .. }: &Replica| match node
-            .cluster
-            .params
-            .cleanup_policy_of(log.partition)
-        {
-            CleanupPolicy::Delete => log.start == log.end(),
-            CleanupPolicy::Compact => {
-                let records = log.batches_from(0).iter().flat_map(|batch| &batch.records);
-                let mut keys = VecSet::new();
-                records.filter_map(|record| record.payload.key()).all(|key| keys.insert(key))
+        let is_clean = |Replica { log, .. }: &Replica| {
+            let batches = log.batches_from(0).iter().filter(|batch| !batch.is_marker());
+            let mut records = batches.flat_map(|batch| &batch.records);
+            match node.cluster.params.cleanup_policy_of(log.partition) {
+                CleanupPolicy::Delete => records.next().is_none(),
+                CleanupPolicy::Compact => {
+                    let mut keys = VecSet::new();
+                    records.filter_map(|record| record.payload.key()).all(|key| keys.insert(key))
+                }
             }
         };
         !node.replicas.is_empty() && node.replicas.values().all(is_clean)

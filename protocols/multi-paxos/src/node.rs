@@ -211,6 +211,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         if self.is_snapshot_due() {
             self.take_snapshot(ctx)?;
         }
+        self.assert_log_is_bounded();
         Ok(())
     }
 

@@ -146,6 +146,18 @@ impl<M: StateMachine> MultiPaxos<M> {
         new_slots > 0 && (has_many_slots || has_large_log)
     }
 
+    pub(crate) fn assert_log_is_bounded(&self) {
+        let new_slots = self.replica.applied - self.files.snapshot_slot;
+        if let Some(limit) = self.params.snapshot_entries {
+            assert!(new_slots < u64::from(limit), "the log must respect `snapshot_entries`");
+        }
+        if let Some(limit) = self.params.snapshot_size
+            && new_slots > 0
+        {
+            assert!(self.files.log_bytes < limit.0, "the log must respect `snapshot_size`");
+        }
+    }
+
     /// Starts a new generation of files. Each host does so on its own schedule.
     pub(crate) fn take_snapshot(&mut self, ctx: &mut Ctx<'_, M>) -> DiskResult {
         let applied = self.replica.applied;
@@ -201,6 +213,8 @@ impl<M: StateMachine> MultiPaxos<M> {
                 ctx.disk().remove(&name)?;
             }
         }
+        let oldest = ctx.disk().list("").iter().map(|name| generation_of(name)).min();
+        assert!(oldest >= Some(generation), "only the older generations must go");
         ctx.sync();
         Ok(())
     }

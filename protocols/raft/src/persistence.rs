@@ -60,6 +60,11 @@ impl Raft {
 
     fn write_entries(&mut self, ctx: &mut Ctx<'_>, entries: &[Entry]) {
         assert!(!entries.is_empty(), "an empty write could start a needless segment");
+        // One step may append several times. A valid record after a torn one would look like
+        // corruption, and the host could never boot again.
+        if self.has_disk_failed {
+            return;
+        }
         planted!(self, FollowerWritesNothing if !self.is_leader() => return);
         let written = self.storage.append(ctx.disk(), self.log.last(), entries);
         self.check_write(ctx, written);

@@ -18,11 +18,32 @@ struct NextStamp {
     sequence: u32,
 }
 
+/// The producers in the checked part of a partition.
+#[derive(Default)]
+struct CheckedProducers {
+    end: Offset,
+    /// The cleaner can remove a batch while its sync is still in flight, and so before this check.
+    has_missed_batches: bool,
+    next_stamps: VecMap<ProducerId, NextStamp>,
+}
+
 pub(super) fn idempotence() -> KafkaInvariant {
-    let mut partitions = VecMap::<Partition, VecMap<ProducerId, NextStamp>>::new();
+    let mut partitions = VecMap::<Partition, CheckedProducers>::new();
     let check = move |partition, batch: &Batch| {
+        let checked = partitions.entry(partition).or_default();
+        if batch.offset > checked.end {
+            checked.has_missed_batches = true;
+            checked.next_stamps.clear();
+        }
+        checked.end = batch.end;
+
         let Some(stamp) = batch.producer.filter(|_| !batch.is_marker()) else { return Ok(()) };
-        let next = partitions.entry(partition).or_default().entry(stamp.id).or_default();
+        let first = if checked.has_missed_batches {
+            NextStamp { epoch: stamp.epoch, sequence: stamp.sequence }
+        } else {
+            NextStamp::default()
+        };
+        let next = checked.next_stamps.entry(stamp.id).or_insert(first);
         let continues_epoch = stamp.epoch == next.epoch && stamp.sequence == next.sequence;
         let begins_epoch = stamp.epoch > next.epoch && stamp.sequence == 0;
         let expected = *next;

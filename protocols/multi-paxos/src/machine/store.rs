@@ -1,6 +1,6 @@
 //! The key/value store, which executes each request at most once.
 
-use seedbed_common::generate::Declaration;
+use seedbed_common::generate::{Declaration, RandomKind};
 use seedbed_common::{BugInfo, Exemption, planted};
 use seedbed_services::kv::{
     Applied, Keys, Kv, KvOp, KvRet, Sessions, generated_load, with_all_operations,
@@ -11,6 +11,18 @@ use serde::{Deserialize, Serialize};
 use super::{OpKind, Operation, StateMachine};
 use crate::bugs::{self, Bug};
 use crate::message::{Command, Slot};
+
+/// A leader outside the core keeps leading while it has a majority. If these faults outlast the
+/// heal, a host of the core may never reach that leader, and cannot answer its clients.
+const FAULTS_OF_LINKS: [RandomKind; 7] = [
+    RandomKind::Partition,
+    RandomKind::PartialPartition,
+    RandomKind::Clog,
+    RandomKind::SwizzleClog,
+    RandomKind::Loss,
+    RandomKind::Delay,
+    RandomKind::Bandwidth,
+];
 
 /// The state machine of `multi-paxos`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -48,7 +60,8 @@ impl StateMachine for Store {
         let converging = Declaration::new()
             .workloads([generated_load(&["get", "append"])])
             .checks(["promised", "logs-agree"]);
-        Declaration::one_of([usual.clone(), usual.clone(), converging, usual.core_only()])
+        let core_only = usual.clone().without_faults(FAULTS_OF_LINKS).core_only();
+        Declaration::one_of([usual.clone(), usual, converging, core_only])
     }
 
     fn exemptions() -> Vec<Exemption> {

@@ -257,8 +257,8 @@ impl CommitLoadOptions {
     }
 }
 
-/// The faults that can make a host time out or lose a lock.
-const CAUSES_OF_ABORTS: [RandomKind; 21] = [
+/// The faults that can make a host time out, lose a lock, or vote again after it has left.
+const CAUSES_OF_ABORTS: [RandomKind; 22] = [
     RandomKind::Crash,
     RandomKind::Pause,
     RandomKind::Slow,
@@ -271,6 +271,7 @@ const CAUSES_OF_ABORTS: [RandomKind; 21] = [
     RandomKind::Clog,
     RandomKind::SwizzleClog,
     RandomKind::Loss,
+    RandomKind::Duplicate,
     RandomKind::Reorder,
     RandomKind::Delay,
     RandomKind::Bandwidth,
@@ -337,7 +338,7 @@ impl TestableService for AtomicCommit {
             .hosts([json!({ "select": "all", "disk": { "latency": "100us" } })])
             .network(json!({
                 "latency": { "uniform": ["50us", "300us"] },
-                "loss": "0%", "reorder": "0%", "priorities": null,
+                "loss": "0%", "duplicate": "0%", "reorder": "0%", "priorities": null,
             }))
             .without_faults(CAUSES_OF_ABORTS)
             .checks(["promised", "non-trivial"]);
