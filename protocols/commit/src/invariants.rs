@@ -135,7 +135,8 @@ fn locks_held<P: CommitProtocol>() -> SiteInvariant<P> {
 #[derive(Default)]
 struct Consent {
     agreed: VecSet<NodeId>,
-    /// The number of all participants. The first one that agrees reports it.
+    /// The number of all participants. It comes from the first vote, because a crash can keep a
+    /// `Prepared` record and prevent its report.
     needed: Option<usize>,
 }
 
@@ -148,15 +149,14 @@ fn commit_needs_votes<P: CommitProtocol>() -> SiteInvariant<P> {
         if let Sent { from, message, .. } = *seen
             && matches!(meaning::<P>(message), Meaning::Yes | Meaning::ReadOnly)
         {
-            transactions.entry(message.transaction.id).or_default().agreed.insert(from);
+            let consent = transactions.entry(message.transaction.id).or_default();
+            consent.agreed.insert(from);
+            consent.needed.get_or_insert(message.transaction.branches.len());
         }
         let Delivered { host, item: &CommitEvent { id, progress, .. } } = *seen else {
             return Ok(());
         };
         let consent = transactions.entry(id).or_default();
-        if let CommitStep::Prepared(participants) = progress {
-            consent.needed = Some(participants);
-        }
         let commits = progress == CommitStep::Decided(Decision::Commit);
         let is_unanimous = consent.needed == Some(consent.agreed.len());
         ensure(!commits || is_unanimous, || {

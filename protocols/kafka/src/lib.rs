@@ -64,6 +64,7 @@
 //! - The end offset of an epoch is part of the fetch response, as since Kafka 2.8.
 //! - The active controller pushes metadata changes. Brokers send their requests to all controllers.
 //! - A broker's epoch is its number of boots, and a producer's id derives from its host.
+//! - Controllers count the log entries between two snapshots, not the bytes.
 //! - With `log_flush_interval_messages: 1`, a crash loses nothing and counts as a clean shutdown.
 //! - A controlled shutdown fences the broker at once, and waits for at most one session. A
 //!   controller that stops does not resign, so its successor needs an election timeout.

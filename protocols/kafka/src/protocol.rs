@@ -148,7 +148,7 @@ impl Protocol for Kafka {
     fn guarantees(params: &KafkaParams) -> Vec<&'static str> {
         let mut checks = Vec::new();
         // Without a reset, a member that has no valid position can never read again.
-        if params.auto_offset_reset != OffsetReset::None {
+        if params.auto_offset_reset != OffsetReset::None && outlasts_lost_messages(params) {
             checks.push(OPERATIONS_RESUME);
         }
         let keeps_acknowledged = params.acks == Acks::All && !params.unclean_leader_election_enable;
@@ -237,6 +237,15 @@ impl Protocol for Kafka {
     fn generated_fields(params: &KafkaParams) -> Declaration {
         generated::declaration(params)
     }
+}
+
+/// Whether an operation or a transaction has the time to wait for the retry of a lost fetch.
+fn outlasts_lost_messages(params: &KafkaParams) -> bool {
+    let retry = params.replica_fetch_wait_max.duration()
+        + params.request_timeout.duration()
+        + 2 * params.retry_backoff.duration();
+    params.delivery_timeout.duration() >= 2 * retry
+        && params.transaction_timeout.duration() >= retry
 }
 
 /// Whether each partition still elects a leader and commits if any one broker never returns. With
