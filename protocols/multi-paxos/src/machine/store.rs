@@ -1,13 +1,28 @@
 //! The key/value store, which executes each request at most once.
 
-use seedbed_common::{BugInfo, planted};
-use seedbed_services::kv::{Applied, Keys, Kv, KvOp, KvRet, Sessions};
+use seedbed_common::generate::{Declaration, RandomKind};
+use seedbed_common::{BugInfo, Exemption, planted};
+use seedbed_services::kv::{
+    Applied, Keys, Kv, KvOp, KvRet, Sessions, generated_load, with_all_operations,
+};
 use seedbed_sim::{OpId, codec};
 use serde::{Deserialize, Serialize};
 
 use super::{OpKind, Operation, StateMachine};
 use crate::bugs::{self, Bug};
 use crate::message::{Command, Slot};
+
+/// A leader outside the core keeps leading while it has a majority. If these faults outlast the
+/// heal, a host of the core may never reach that leader, and cannot answer its clients.
+const FAULTS_OF_LINKS: [RandomKind; 7] = [
+    RandomKind::Partition,
+    RandomKind::PartialPartition,
+    RandomKind::Clog,
+    RandomKind::SwizzleClog,
+    RandomKind::Loss,
+    RandomKind::Delay,
+    RandomKind::Bandwidth,
+];
 
 /// The state machine of `multi-paxos`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -39,6 +54,22 @@ impl StateMachine for Store {
     const ABOUT: &'static str = "a key/value store on Multi-Paxos, with sessions";
     const GUARANTEE: &'static str = "linearizable";
     const BUGS: &'static [BugInfo] = bugs::OF_STORE;
+
+    fn generated_fields() -> Declaration {
+        let usual = with_all_operations(Declaration::new());
+        let converging = Declaration::new()
+            .workloads([generated_load(&["get", "append"])])
+            .checks(["promised", "logs-agree"]);
+        let core_only = usual.clone().without_faults(FAULTS_OF_LINKS).core_only();
+        Declaration::one_of([usual.clone(), usual, converging, core_only])
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![
+            Exemption::unused_part(&["members-changed"], "the store cannot change its members"),
+            Exemption::not_offered(&["configure"], "the store has no shards"),
+        ]
+    }
 
     fn apply(&mut self, slot: Slot, command: &Command<KvOp>, bug: Option<Bug>) -> Option<Applied> {
         let &Command::Request { id, ref op } = command else { return None };
