@@ -93,12 +93,13 @@ mod sstable;
 use std::time::Duration;
 
 use seedbed_chubby::{self as chubby, Chubby, ChubbyParams};
-use seedbed_common::generate::{Declaration, Json, between, json};
+use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::parts::roles::{NODE, require_hosts};
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Backlog, Content, HostInfo, InitialFile, InputFile, Measure, OptionsError,
-    Protocol, RoleKind, Schema, Selector, Status, Tolerance, entry, options,
+    AnyProtocol, Backlog, Content, Exemption, HostInfo, InitialFile, InputFile, Measure,
+    OPERATIONS_RESUME, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
+    entry, options,
 };
 use seedbed_gfs::{Gfs, GfsParams};
 use seedbed_services::files::FileSystem;
@@ -232,6 +233,15 @@ impl Protocol for Bigtable {
         all
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        let mut all = unused_parts("");
+        all.push(Exemption::not_offered(
+            &["transfer", "get-versioned", "put-versioned", "read", "write", "with", "configure"],
+            "the table has only single-row operations and scans",
+        ));
+        all
+    }
+
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
         measures::all()
     }
@@ -304,7 +314,7 @@ impl Protocol for Bigtable {
     }
 
     fn guarantees(_: &BigtableParams) -> Vec<&'static str> {
-        vec!["linearizable"]
+        vec!["linearizable", OPERATIONS_RESUME]
     }
 
     fn tolerance(params: &BigtableParams, hosts: usize) -> Tolerance {
@@ -340,11 +350,28 @@ impl Protocol for Bigtable {
     }
 }
 
+/// The parts of GFS and Chubby that Bigtable does not reach. `prefix` precedes the kinds of its
+/// messages.
+fn unused_parts(prefix: &str) -> Vec<Exemption> {
+    let mut all = Gfs::embedded_exemptions(&format!("{prefix}{GFS}"));
+    all.extend(chubby::raft_exemptions(&format!("{prefix}{CHUBBY}/")));
+    let request = format!("{prefix}{CHUBBY}/store");
+    let reply = format!("{prefix}{CHUBBY}/stored");
+    all.push(Exemption::unused_part(
+        &["write-fenced", &request, &reply],
+        "Bigtable does not use Chubby's guarded store",
+    ));
+    all
+}
+
 /// The options of generated scenarios.
 fn generated_params() -> Json {
     json!({
         // Each tablet and each chunk has its own traffic.
         "tablets": between(1, 4),
+        // Compactions and splits need small limits, because a run has few keys and mutations.
+        "memtable": one_of([between(1, 4), between(1, 4), between(4, 100)]),
+        "split_keys": one_of([between(2, 3), between(2, 8), json!(1000)]),
         "gfs": { "replicas": between(2, 3), "lease": between("2s", "5s") },
         // A run lasts for several leases, so a fast heartbeat would make it expensive.
         "chubby": {

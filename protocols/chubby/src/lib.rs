@@ -69,8 +69,8 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Backlog, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance,
-    entry, options,
+    AnyProtocol, Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema,
+    Selector, Status, Tolerance, entry, options,
 };
 use seedbed_raft::multi::{self, GroupId, raft_safety};
 use seedbed_raft::{Raft, RaftParams, reported_milestones};
@@ -133,6 +133,17 @@ impl ChubbyParams {
     }
 }
 
+/// The parts of Raft that a cell does not reach. `prefix` precedes the kinds of Chubby's messages.
+pub fn raft_exemptions(prefix: &str) -> Vec<Exemption> {
+    let request = format!("{prefix}raft/read-index");
+    let reply = format!("{request}-reply");
+    vec![
+        Exemption::unused_part(&[&request, &reply], "only the master reads, under its lease"),
+        Exemption::unused_part(&["members-changed"], "the cell keeps its replicas"),
+        Exemption::needs_untolerated_fault(&["disk-damage-noticed"], "only bit rot damages a file"),
+    ]
+}
+
 impl Protocol for Chubby {
     const NAME: &'static str = "chubby";
     const ABOUT: &'static str = "a lock service with sessions, sequencers and caches (Burrows)";
@@ -154,6 +165,10 @@ impl Protocol for Chubby {
         ];
         let own = own.map(|(name, about)| Milestone::reported(name, about));
         own.into_iter().chain(reported_milestones()).collect()
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        raft_exemptions("")
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
@@ -197,7 +212,7 @@ impl Protocol for Chubby {
     }
 
     fn guarantees(_: &ChubbyParams) -> Vec<&'static str> {
-        vec!["mutual-exclusion", "fencing", "linearizable"]
+        vec!["mutual-exclusion", "fencing", "linearizable", OPERATIONS_RESUME]
     }
 
     /// Any number of hosts may crash. The cell stops while it has no majority.
@@ -228,6 +243,7 @@ impl Protocol for Chubby {
             "locking": between("0%", "100%"),
             "shared": one_of(["0%", "30%"]),
             "writes": between("10%", "60%"),
+            "membership": one_of(["0%", "10%", "40%"]),
             "pause": between("30ms", "1s"),
             "timeout": between("1s", "1min"),
         });

@@ -22,7 +22,8 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, RandomKind};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Content, HostInfo, InitialFile, InputFile, Protocol, Schema, entry, options,
+    AnyProtocol, Content, Exemption, HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, Protocol,
+    Schema, TestableService, entry, options,
 };
 use seedbed_services::files::{self, FileOp, FileRet, FileSystem, Files, INPUT};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, View, codec};
@@ -204,6 +205,14 @@ impl Protocol for Directory {
 
     fn outputs(world: &View<'_, Self>) -> Vec<(String, Vec<u8>)> {
         files::outputs(world)
+    }
+
+    fn guarantees(_: &DirectoryParams) -> Vec<&'static str> {
+        [Files::guarantees(), vec![OPERATIONS_RESUME]].concat()
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![Exemption::not_offered(&["seal"], "only GFS seals files")]
     }
 
     fn liveness_bound(params: &DirectoryParams, _: usize) -> Duration {

@@ -8,11 +8,12 @@ use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::journal;
 use seedbed_common::{
-    BugInfo, Content, FaultClass, FileRange, HostInfo, InitialFile, InputFile, Measure,
-    OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
+    BugInfo, Content, Exemption, FaultClass, FileRange, HostInfo, InitialFile, InputFile, Measure,
+    OPERATIONS_RESUME, OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status,
+    TestableService, Tolerance,
 };
 use seedbed_directory::extents::{self, Extents, Integrity};
-use seedbed_services::files::{self, FileSystem, INPUT, StorageCosts, StoredPiece};
+use seedbed_services::files::{self, FileSystem, Files, INPUT, StorageCosts, StoredPiece};
 use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
@@ -134,6 +135,10 @@ impl Protocol for Gfs {
         check_interval("heartbeat", params.heartbeat, "`dead_after`", params.dead_after)
     }
 
+    fn guarantees(_: &GfsParams) -> Vec<&'static str> {
+        [Files::guarantees(), vec![OPERATIONS_RESUME]].concat()
+    }
+
     /// All hosts may crash if their disks survive. Bit rot must spare `SPARED_REPLICAS` of each
     /// chunk.
     fn tolerance(params: &GfsParams, hosts: usize) -> Tolerance {
@@ -179,7 +184,10 @@ impl Protocol for Gfs {
 
     fn generated_fields(params: &GfsParams) -> Declaration {
         let replicas = params.replicas;
+        // With the default size, each file has only one chunk.
+        let small_chunk = between("256B", "4KiB");
         Declaration::new()
+            .params(json!({ "chunk": one_of([small_chunk.clone(), small_chunk, json!("64MiB")]) }))
             // After a crash of the master, no write succeeds for this long.
             .warm_up(params.lease)
             .nodes(json!({
@@ -261,6 +269,10 @@ impl FileSystem for Gfs {
 
     fn embedded_params(params: &GfsParams, first: &'static str) -> GfsParams {
         GfsParams { master: Some(first), ..params.clone() }
+    }
+
+    fn embedded_exemptions(directory: &str) -> Vec<Exemption> {
+        vec![Exemption::unused_part(&[&format!("{directory}/log")], "the master has no shadow")]
     }
 
     fn collect_files(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>> {

@@ -53,6 +53,19 @@ bugs! {
         about: "A reduce task consumes the output of every attempt of a map task.",
         source: "apache/spark#22112 (SPARK-23243), the deterministic half",
     }
+    CountersLost = "counters-lost" breaks "counters-exact" {
+        about: "A restarted coordinator finishes a job before it has the counters of all map tasks.",
+        source: "the paper, section 4.9; an earlier version of this implementation",
+    }
+    NoTimeToConfirm = "no-time-to-confirm" breaks "attempts-justified" {
+        about: "The coordinator gives up an attempt if the next heartbeat omits it, although that \
+                heartbeat may have crossed the assignment.",
+        source: "the paper, section 3.3: only the tasks of a failed worker run again",
+    }
+    OutputsLeaked = "outputs-leaked" breaks "orders-obeyed" {
+        about: "A worker keeps the map outputs of finished jobs for ever.",
+        source: "a common leak of shuffle files",
+    }
 }
 
 impl Worker {

@@ -6,6 +6,7 @@ use seedbed_sim::{VecMap, codec};
 use serde::{Deserialize, Serialize};
 
 use crate::jobs::{Job, MapEmitter, Pair, Record, ReduceEmitter, SideEffects};
+use crate::message::Counters;
 
 /// A byte range of a file. One map task processes the lines that *start* in it, so every line
 /// belongs to exactly one split (section 4.4).
@@ -187,16 +188,24 @@ impl<'a> Computation<'a> {
         Ok((text.into_bytes().into(), effects))
     }
 
-    /// The expected output of each reduce task, computed without splits, combiners or failures.
-    /// Ignores the crashes and pauses that the functions ask for.
-    pub(crate) fn run_sequentially(self, inputs: &[(String, Content)]) -> Vec<Content> {
+    /// The expected output of each reduce task and the counters, computed without splits, combiners
+    /// or failures. Ignores the crashes and pauses that the functions ask for.
+    pub(crate) fn run_sequentially(self, inputs: &[(String, Content)]) -> (Vec<Content>, Counters) {
         let mut pairs = Vec::new();
         let mut effects = SideEffects::default();
         for (file, text) in inputs {
             let split = Split::whole_file(file);
-            for (offset, line) in split.lines(text.bytes().unwrap_or_default()) {
+            // This does not use `Split::lines`, so that a mistake there shows as a difference.
+            let mut offset = 0;
+            for line in text.bytes().unwrap_or_default().split_inclusive(|byte| *byte == b'\n') {
                 let mut emitter = MapEmitter { pairs: &mut pairs, effects: &mut effects };
-                self.map_line(&split, offset, line, &mut emitter);
+                self.map_line(
+                    &split,
+                    offset,
+                    line.strip_suffix(b"\n").unwrap_or(line),
+                    &mut emitter,
+                );
+                offset += line.len() as u64;
             }
         }
         let mut outputs = vec![String::new(); self.reduce_count as usize];
@@ -205,7 +214,7 @@ impl<'a> Computation<'a> {
             let mut emitter = ReduceEmitter { text, effects: &mut effects };
             self.job.reduce(&key, &as_strs(&values), &mut emitter);
         }
-        outputs.into_iter().map(|text| text.into_bytes().into()).collect()
+        (outputs.into_iter().map(|text| text.into_bytes().into()).collect(), effects.counters)
     }
 }
 
@@ -267,7 +276,7 @@ mod tests {
                 let mut map_outputs: Vec<Partitions> =
                     inputs.iter().map(|(file, text)| map_file(computation, file, text)).collect();
                 map_outputs.rotate_left(rotation % inputs.len());
-                for (reduce, expected) in (0..).zip(computation.run_sequentially(&inputs)) {
+                for (reduce, expected) in (0..).zip(computation.run_sequentially(&inputs).0) {
                     let fetched: Vec<Content> =
                         map_outputs.iter().map(|output| output.get(reduce)).collect();
                     let (output, _) = computation.reduce(&fetched, 0).unwrap();

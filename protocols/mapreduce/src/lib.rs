@@ -34,6 +34,8 @@
 //!   state from the workers.
 //! - When no task is waiting, idle workers run backup attempts of slow tasks (section 3.6). This
 //!   keeps one straggler from delaying the job.
+//! - A job's counters include one attempt of every task (section 4.9). A restarted coordinator
+//!   therefore needs a report of each map task, even if all reduce tasks have committed.
 //! - A job can choose to skip lines that have crashed a worker twice (section 4.6).
 //!
 //! # How this differs from the paper
@@ -64,6 +66,7 @@ mod bugs;
 mod compute;
 mod context;
 mod coordinator;
+mod generated;
 mod invariants;
 pub mod jobs;
 mod measures;

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, between, json, one_of};
+use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    Backlog, BugInfo, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile, Measure,
-    OptionsError, Picture, Protocol, RoleKind, Schema, Status, Tolerance,
+    Backlog, BugInfo, Exemption, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile,
+    Measure, OptionsError, Picture, Protocol, RoleKind, Schema, Status, Tolerance,
 };
 use seedbed_services::files::{self, FileSystem};
 use seedbed_sim::{Invariant, Milestone, NodeId, View, lift};
@@ -20,7 +20,7 @@ use crate::message::FILES;
 use crate::node::{COORDINATOR, MapReduce, WORKER};
 use crate::params::MapReduceParams;
 use crate::worker::BytesTransferred;
-use crate::{invariants, measures};
+use crate::{generated, invariants, measures};
 
 /// The longest time that a job in the scenario library takes without faults.
 const JOB_TIME: Duration = Duration::from_secs(40);
@@ -36,7 +36,7 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     const TAKES_INPUTS: bool = true;
 
     fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all();
+        let mut all = invariants::all(params);
         for invariant in F::invariants(&params.files) {
             all.push(lift(invariant, FILES, MapReduce::files));
         }
@@ -53,6 +53,10 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             milestones.push(milestone.lift(FILES, MapReduce::files));
         }
         milestones
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        F::embedded_exemptions(FILES)
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
@@ -152,14 +156,11 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     fn generated_fields(_: &Self::Params) -> Declaration {
         // These rates spread a small job over the time of the faults.
         let rate = between("1kB/s", "20kB/s");
-        let text = json!({ "files": between(1, 6), "size": between("500B", "4000B") });
-        let job = json!({ "run": one_of(["wc", "indexer"]), "reduces": between(1, 4) });
-        Declaration::new()
+        let cluster = Declaration::new()
             .params(json!({ "map_rate": rate, "reduce_rate": rate }))
             .nodes(json!({ COORDINATOR: 1, WORKER: between(3, 5) }))
-            .inputs(json!([{ "random_text": text }]))
-            .workloads(json!([{ "job": job }]))
-            .checks(["promised"])
+            .checks(["promised"]);
+        generated::with_jobs(&cluster)
     }
 }
 

@@ -28,6 +28,7 @@
 //! | name | operations |
 //! |---|---|
 //! | `job` | one `Run`; the options are those of [`JobSpec`] |
+//! | `jobs` | a series of `Run`, each with its own output folder, and optionally `Wait` |
 //!
 //! # Final operations
 //!
@@ -37,7 +38,7 @@
 //!
 //! | name | demands |
 //! |---|---|
-//! | `jobs-over` | Every job is reported to its client as finished. |
+//! | `jobs-over` | Every job is reported to its client as finished, unless another job has its folder. |
 //!
 //! The check does not look at the output. A protocol checks that with an invariant of its own.
 //!
@@ -50,7 +51,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use seedbed_checkers::{Explanation, Outcome, Verdict};
-use seedbed_common::units::Size;
+use seedbed_common::units::{Nanos, Probability, Size};
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, OptionsError, TestableService, WorkloadKind,
     WorkloadPlan, checker_history, options, parse_options,
@@ -268,11 +269,14 @@ impl<P: Programs> TestableService for Jobs<P> {
     const MAIN_MEASURES: &'static [&'static str] = &["job_time_ns"];
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
-        vec![WorkloadKind::new(
-            "job",
-            "a client submits a job and waits for it to finish",
-            plan::<P>,
-        )]
+        vec![
+            WorkloadKind::new(
+                "job",
+                "a client submits a job and waits for it to finish",
+                plan::<P>,
+            ),
+            WorkloadKind::new("jobs", "a client submits one job after another", plan_series::<P>),
+        ]
     }
 
     fn final_operations(_: &[NodeId]) -> Vec<(JobOp, Target)> {
@@ -309,13 +313,17 @@ impl<P: Programs> TestableService for Jobs<P> {
 
 const JOB_TIMEOUT: Duration = Duration::from_secs(3_600);
 
-fn plan<P: Programs>(spec: JobSpec) -> Result<WorkloadPlan<Jobs<P>>, OptionsError> {
-    let spec = spec.check::<P>()?;
-    let config = ClientConfig {
+fn client_config() -> ClientConfig {
+    ClientConfig {
         timeout: JOB_TIMEOUT,
         attempt_timeout: Duration::from_secs(5),
         ..ClientConfig::default()
-    };
+    }
+}
+
+fn plan<P: Programs>(spec: JobSpec) -> Result<WorkloadPlan<Jobs<P>>, OptionsError> {
+    let spec = spec.check::<P>()?;
+    let config = client_config();
     Ok(WorkloadPlan::new(1, config, move |_| Box::new(Submitter(Some(Box::new(spec.clone()))))))
 }
 
@@ -336,13 +344,84 @@ impl<P: Programs> Workload<Jobs<P>> for Submitter {
     }
 }
 
+options! {
+    /// The options of the workload `jobs`.
+    struct JobSeries {
+        /// The job to repeat. The workload chooses its `output`.
+        #[nested(JobSpec::schema)]
+        job: JobSpec = JobSpec::default(),
+        /// The number of operations.
+        #[range("1..1000000", usual = "1..10")]
+        times: u32 = 3,
+        /// The longest pause before an operation.
+        #[range("0s..1000h", usual = "0s..1min")]
+        pause: Nanos = Nanos::from_secs(1),
+        /// The share of operations after the first that wait for the jobs of all clients.
+        #[range("0%..100%", usual = "0%..100%")]
+        waits: Probability = Probability::NEVER,
+        /// The share of jobs that write to the folder `shared`. It admits only equal jobs.
+        #[range("0%..100%", usual = "0%..100%")]
+        shared: Probability = Probability::NEVER,
+    }
+}
+
+fn plan_series<P: Programs>(options: JobSeries) -> Result<WorkloadPlan<Jobs<P>>, OptionsError> {
+    options.job.clone().check::<P>().map_err(|error| error.inside("job"))?;
+    Ok(WorkloadPlan::new(1, client_config(), move |_| {
+        Box::new(SeriesSubmitter { options: options.clone(), invoked: 0, has_paused: false })
+    }))
+}
+
+/// Alternates between a pause and an operation.
+struct SeriesSubmitter {
+    options: JobSeries,
+    invoked: u32,
+    has_paused: bool,
+}
+
+impl<P: Programs> Workload<Jobs<P>> for SeriesSubmitter {
+    fn next(
+        &mut self,
+        client: &ClientView<'_>,
+        _: Option<(&JobOp, &seedbed_sim::Outcome<JobRet>)>,
+        rng: &mut Rng,
+    ) -> Next<JobOp> {
+        if self.invoked == self.options.times {
+            return Next::Done;
+        }
+        self.has_paused = !self.has_paused;
+        if self.has_paused {
+            return Next::Wait(rng.duration(Duration::ZERO, self.options.pause.duration()));
+        }
+        self.invoked += 1;
+        if self.invoked > 1 && rng.chance(self.options.waits) {
+            return Next::Invoke(JobOp::Wait, Target::Leader);
+        }
+        let output = if rng.chance(self.options.shared) {
+            "shared".to_owned()
+        } else {
+            format!("c{}.{}", client.number + 1, self.invoked)
+        };
+        let spec = JobSpec { output, ..self.options.job.clone() };
+        Next::Invoke(JobOp::Run(Box::new(spec)), Target::Leader)
+    }
+}
+
 fn jobs_over<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Verdict {
     let history = checker_history::<Jobs<P>>(records);
+    let has_rival = |spec: &JobSpec| {
+        history.iter().any(|(_, other)| match (&other.op, &other.outcome) {
+            (JobOp::Run(rival), Outcome::Ok(_)) => {
+                **rival != *spec && rival.folder() == spec.folder()
+            }
+            _ => false,
+        })
+    };
     let mut has_job = false;
     for (id, operation) in history.iter() {
         if let JobOp::Run(spec) = &operation.op {
             has_job = true;
-            if !matches!(operation.outcome, Outcome::Ok(_)) {
+            if !matches!(operation.outcome, Outcome::Ok(_)) && !has_rival(spec) {
                 let summary = format!("job `{}` was never reported as finished", spec.run);
                 return Verdict::Fail(Explanation::new("jobs-over", summary, &history, [id]));
             }

@@ -57,9 +57,10 @@ use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+    Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector,
+    Status, TestableService, Tolerance, options,
 };
-use seedbed_services::files::{StorageCosts, StoredPiece, cost_measures};
+use seedbed_services::files::{Files, StorageCosts, StoredPiece, cost_measures};
 use seedbed_sim::{
     Context, Invariant, InvariantError, Milestone, NodeId, View, ensure, lift, state_invariant,
 };
@@ -129,6 +130,12 @@ impl Protocol for Colossus {
         all
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        let mut all = crate::unused_parts(&format!("{BIGTABLE}/"));
+        all.push(Exemption::not_offered(&["seal"], "only GFS seals files"));
+        all
+    }
+
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
         cost_measures()
     }
@@ -170,6 +177,10 @@ impl Protocol for Colossus {
         enough.map_err(|problem| problem + ", or lower `data` and `parity`")
     }
 
+    fn guarantees(_: &ColossusParams) -> Vec<&'static str> {
+        [Files::guarantees(), vec![OPERATIONS_RESUME]].concat()
+    }
+
     fn tolerance(params: &ColossusParams, hosts: usize) -> Tolerance {
         Bigtable::tolerance(&params.bigtable, hosts)
     }
@@ -195,6 +206,8 @@ impl Protocol for Colossus {
                 "bigtable": crate::generated_params(),
                 "data": between(1, 4),
                 "parity": between(1, 3),
+                // The custodian rebuilds only if a fault outlasts this time.
+                "dead_after": between("500ms", "2s"),
             }))
             .warm_up(Nanos::from_secs(12))
             // Priorities ignore the warm-up. The stack then starts too late for any checked write.

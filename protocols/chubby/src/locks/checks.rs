@@ -2,7 +2,7 @@
 
 use seedbed_checkers::{Budget, KvOp, KvRet, Value, Verdict, stores};
 use seedbed_common::{Call, CheckKind, Content, HistoryRecord, calls, translate_history};
-use seedbed_sim::{InvariantError, InvariantResult, OpId, violation};
+use seedbed_sim::{InvariantError, InvariantResult, OpId, VecSet, violation};
 
 use super::{Locks, LocksOp, LocksRet, Token};
 
@@ -94,15 +94,24 @@ fn fencing(calls: &[Call<Locks>]) -> InvariantResult {
     Ok(())
 }
 
-/// Checks the files as the keys of a key/value store.
+/// Checks the files as the keys of a key/value store. Skips those that depend on sessions.
 fn linearizable(records: &[HistoryRecord<Locks>]) -> Verdict {
-    if calls::<Locks>(records).iter().any(depends_on_sessions) {
+    let calls = calls::<Locks>(records);
+    let skipped: VecSet<&String> =
+        calls.iter().filter(|call| depends_on_sessions(call)).filter_map(file_of).collect();
+    if !skipped.is_empty() && calls.iter().filter_map(file_of).all(|file| skipped.contains(file)) {
         return Verdict::unknown(
             "linearizable: cannot judge ephemeral files, or a refused `delete`".to_owned(),
         );
     }
-    let history = translate_history(records, |_, op: &LocksOp| as_kv_op(op), as_kv_ret);
+    let is_skipped = |op: &LocksOp| op.file().is_some_and(|file| skipped.contains(file));
+    let ask = |_, op: &LocksOp| if is_skipped(op) { None } else { as_kv_op(op) };
+    let history = translate_history(records, ask, as_kv_ret);
     stores::linearizable_kv(&history, Budget::default())
+}
+
+fn file_of(call: &Call<Locks>) -> Option<&String> {
+    call.op.file()
 }
 
 /// The model of a key/value store has no sessions and no locks.

@@ -83,6 +83,11 @@ pub enum SessionEvent {
 }
 
 impl LocksOp {
+    /// The file whose content this operation reads or can change.
+    fn file(&self) -> Option<&String> {
+        if let LocksOp::Read(name) = self { Some(name) } else { self.written_file() }
+    }
+
     /// The file whose content this operation can change. Taking a lock changes no content.
     pub(crate) fn written_file(&self) -> Option<&String> {
         match self {

@@ -11,6 +11,9 @@ use super::{Locks, LocksOp, LocksRet};
 /// One in this many changes of a file is a delete.
 const DELETE_PERIOD: u64 = 5;
 
+/// The prefix of the ephemeral files.
+const MEMBER: &str = "member";
+
 options! {
     /// The options of the workload `locks`.
     struct LockLoad {
@@ -29,6 +32,10 @@ options! {
         /// The share of the other turns that write, swap or delete a file. The rest read one.
         #[range("0%..100%", usual = "0%..100%")]
         writes: Probability = Probability::from_ratio(1, 4),
+        /// The share of turns that write, read, list, watch or delete ephemeral files (`member1`,
+        /// ...). The other shares apply to the remaining turns.
+        #[range("0%..100%", usual = "0%..100%")]
+        membership: Probability = Probability::NEVER,
         /// The mean pause before each operation.
         #[range("1ns..1000h", usual = "10ms..1h")]
         pause: Nanos = Nanos::from_millis(100),
@@ -84,6 +91,10 @@ impl Workload<Locks> for LockClient {
 }
 
 impl LockClient {
+    fn unique_content(&self, client: &ClientView<'_>) -> Content {
+        format!("c{}-{}", client.number + 1, self.operations).into_bytes().into()
+    }
+
     fn choose_operation(
         &self,
         client: &ClientView<'_>,
@@ -96,6 +107,18 @@ impl LockClient {
             return op;
         }
 
+        if self.options.membership != Probability::NEVER && rng.chance(self.options.membership) {
+            let file = format!("{MEMBER}{name_number}");
+            return match rng.below(8) {
+                0 => LocksOp::Watch(MEMBER.to_owned()),
+                1 => LocksOp::List(MEMBER.to_owned()),
+                2 => LocksOp::Delete(file),
+                // The lock of an ephemeral file must outlast its content.
+                3 => LocksOp::Acquire(file),
+                4 | 5 => LocksOp::Read(file),
+                _ => LocksOp::WriteEphemeral(file, self.unique_content(client)),
+            };
+        }
         if rng.chance(self.options.locking) {
             let lock = format!("lock{name_number}");
             let is_shared = rng.chance(self.options.shared);
@@ -106,8 +129,7 @@ impl LockClient {
             return LocksOp::Read(file);
         }
 
-        let content: Content =
-            format!("c{}-{}", client.number + 1, self.operations).into_bytes().into();
+        let content = self.unique_content(client);
         // A swap needs the expected content, so it follows a read.
         if let (LocksOp::Read(file), Outcome::Ok(LocksRet::Content(old))) = (last_op, outcome) {
             LocksOp::Swap(file.clone(), old.clone(), content)

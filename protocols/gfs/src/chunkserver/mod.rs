@@ -84,7 +84,10 @@ pub(crate) struct Replica {
 
 impl Replica {
     fn new(file: Extents) -> Replica {
-        Replica { file, awaits_sync: false, lease: None, revoked_version: NO_VERSION }
+        // A restart or a deletion may have erased the revocation of the stored version's lease, and
+        // its grant may still be in flight.
+        let revoked_version = file.version();
+        Replica { file, awaits_sync: false, lease: None, revoked_version }
     }
 
     pub(crate) fn version(&self) -> Version {

@@ -48,7 +48,10 @@ impl Coordinator {
                 ctx.note(|| format!("already has a result for {task}"));
             }
             match task.kind {
-                TaskKind::Map => self.on_map_completion(ctx, worker, completion),
+                TaskKind::Map => {
+                    self.on_map_completion(ctx, worker, completion);
+                    self.finish_job_if_complete(ctx, task.job)?;
+                }
                 TaskKind::Reduce => self.on_reduce_completion(ctx, worker, completion)?,
             }
         }

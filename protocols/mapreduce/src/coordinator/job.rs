@@ -24,7 +24,7 @@ pub(crate) struct JobState {
     /// The input of each map task.
     #[serde(skip)]
     pub(super) splits: Vec<Split>,
-    pub(super) maps: Tasks,
+    pub(crate) maps: Tasks,
     pub(crate) reduces: Tasks,
     /// For each worker, the map tasks whose input is on its disk. The next one to try is last.
     #[serde(skip)]
@@ -122,6 +122,7 @@ impl JobState {
                 self.add_split(file, start, start + size.0);
                 start += size.0;
             }
+            assert!(len - start <= size.0, "the last split must not exceed `split`");
         }
         self.add_split(file, start, Split::END_OF_FILE);
     }
@@ -139,8 +140,8 @@ impl JobState {
     /// inflate the counters.
     pub(super) fn sum_counters(&self) -> Counters {
         let mut sums = Counters::new();
-        for result in self.maps.results().chain(self.reduces.results()) {
-            for (name, count) in &result.counters {
+        for counters in self.maps.counters().chain(self.reduces.counters()) {
+            for (name, count) in counters {
                 *sums.entry(name.clone()).or_default() += count;
             }
         }

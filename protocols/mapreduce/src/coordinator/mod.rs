@@ -17,15 +17,17 @@ mod scheduling;
 pub(crate) mod tasks;
 mod workers;
 
-use seedbed_common::{Backlog, Picture, words};
+use seedbed_common::{Backlog, Picture, planted, words};
 use seedbed_services::files::{FileOp, FileRet, INPUT, ListedFile};
-use seedbed_services::jobs::{JobOp, JobRet, JobSpec};
+use seedbed_services::jobs::{AttemptId, JobOp, JobRet, JobSpec, Task, TaskKind};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
 use serde::Serialize;
 
 use self::job::{JobInput, JobStage, JobState};
 use self::journal::JournalEntry;
+use self::tasks::TaskState;
 use self::workers::WorkerState;
+use crate::bugs::Bug;
 use crate::context::{Ctx, FilePurpose, MessageOf, Setup};
 use crate::jobs::JobSet;
 use crate::message::JobMessage;
@@ -36,7 +38,7 @@ use crate::paths::temporary_folder;
 pub(crate) struct Coordinator {
     incarnation: u32,
     /// The number of attempts started in this incarnation.
-    attempt_count: u32,
+    pub(crate) attempt_count: u32,
     /// The live workers.
     workers: VecMap<NodeId, WorkerState>,
     /// Indexed by job number. Invariant: only the first unfinished job has left the queue.
@@ -178,6 +180,21 @@ impl Coordinator {
         self.jobs.iter_mut().find(|job| !job.is_finished())
     }
 
+    /// The attempts that a worker is presumed to run.
+    pub(crate) fn attempts_on(&self, worker: NodeId) -> impl Iterator<Item = (AttemptId, Task)> {
+        let attempts = self.workers.get(&worker).into_iter().flat_map(|state| &state.attempts);
+        attempts.map(|(attempt, assigned)| (*attempt, assigned.task))
+    }
+
+    /// The state of a task, if its job has created its tasks in this incarnation.
+    pub(crate) fn task(&self, task: Task) -> Option<&TaskState> {
+        let job = self.jobs.get(task.job as usize)?;
+        match task.kind {
+            TaskKind::Map => job.maps.get(task.number),
+            TaskKind::Reduce => job.reduces.get(task.number),
+        }
+    }
+
     /// Draws the tasks of the latest job that has started.
     pub(crate) fn draw(&self, picture: &mut Picture) {
         if let Some(job) = self.jobs.iter().rfind(|job| job.has_started()) {
@@ -294,6 +311,13 @@ impl Coordinator {
             return Ok(());
         }
         assert!(job.is_running(), "job {number} must have run before it finishes");
+        // Section 4.9: the counters include every map task. After a restart, some must first be
+        // reported or run again.
+        let has_counters = job.maps.are_all_counted();
+        planted!(ctx, CountersLost => let has_counters = true);
+        if !has_counters {
+            return Ok(());
+        }
         ctx.note(|| {
             let tasks = words::count(job.reduces.completed_count, "reduce task", "reduce tasks");
             format!("finishes job {number} with {tasks} counted")

@@ -36,13 +36,17 @@ struct StartedTask {
 }
 
 #[derive(Debug, Default, Serialize)]
-struct TaskState {
+pub(crate) struct TaskState {
     /// More than one attempt runs if the task has a backup.
-    attempts: Vec<PlacedAttempt>,
+    pub(crate) attempts: Vec<PlacedAttempt>,
     /// When the latest attempt started.
     #[serde(skip)]
     last_start: Duration,
-    result: Option<TaskResult>,
+    pub(crate) result: Option<TaskResult>,
+    /// The counters of the latest result. They outlast it, because the job may finish without
+    /// running a map task again whose output is lost.
+    #[serde(skip)]
+    counters: Option<Counters>,
     is_completed: bool,
     /// How often each input line has crashed a worker, by the line's offset.
     crashes_by_line: VecMap<u64, u32>,
@@ -57,11 +61,9 @@ pub(crate) struct PlacedAttempt {
 
 /// The attempt whose output counts.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct TaskResult {
+pub(crate) struct TaskResult {
     attempt: AttemptId,
-    pub(super) worker: NodeId,
-    #[serde(skip)]
-    pub(super) counters: Counters,
+    pub(crate) worker: NodeId,
 }
 
 /// Queries.
@@ -75,7 +77,7 @@ impl Tasks {
         }
     }
 
-    pub(super) fn count(&self) -> u32 {
+    pub(crate) fn count(&self) -> u32 {
         self.tasks.len() as u32
     }
 
@@ -99,8 +101,17 @@ impl Tasks {
         self.tasks[number as usize].result.as_ref().is_some_and(|result| result.worker == worker)
     }
 
-    pub(super) fn results(&self) -> impl Iterator<Item = &TaskResult> {
-        self.tasks.iter().filter_map(|task| task.result.as_ref())
+    pub(super) fn get(&self, number: u32) -> Option<&TaskState> {
+        self.tasks.get(number as usize)
+    }
+
+    /// The counters of each task that has ever had a result.
+    pub(super) fn counters(&self) -> impl Iterator<Item = &Counters> {
+        self.tasks.iter().filter_map(|task| task.counters.as_ref())
+    }
+
+    pub(super) fn are_all_counted(&self) -> bool {
+        self.tasks.iter().all(|task| task.counters.is_some())
     }
 
     /// The task whose latest attempt has run longest, and for at least `min_age`. Skips the tasks
@@ -164,7 +175,8 @@ impl Tasks {
         let Completion { attempt, task, counters, .. } = completion;
         let state = &mut self.tasks[task.number as usize];
         assert!(state.result.is_none(), "{task} already has a result");
-        state.result = Some(TaskResult { attempt, worker, counters });
+        state.result = Some(TaskResult { attempt, worker });
+        state.counters = Some(counters);
         self.idle.remove(&task.number);
     }
 
@@ -190,6 +202,8 @@ impl Tasks {
         if task.attempts.is_empty() {
             self.idle.insert(number);
         }
+        let completed = self.tasks.iter().filter(|task| task.is_completed).count();
+        assert_eq!(self.completed_count as usize, completed, "a reset task is not completed");
     }
 
     /// Resets every task whose result comes from `worker`.

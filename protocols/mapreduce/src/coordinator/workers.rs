@@ -97,6 +97,7 @@ impl Coordinator {
     ) {
         let now = ctx.monotonic_clock();
         let time_to_confirm = HEARTBEATS_TO_CONFIRM * ctx.params.heartbeat.duration();
+        planted!(ctx, NoTimeToConfirm => let time_to_confirm = Duration::ZERO);
         let mut lost = Vec::new();
         for (&attempt, &AssignedTask { task, since }) in &self.workers[&worker].attempts {
             let is_reported = reported.iter().any(|running| running.attempt == attempt);
@@ -150,6 +151,11 @@ impl Coordinator {
             ctx.note(|| format!("declares worker {worker} dead"));
             self.on_worker_failed(ctx, worker);
         }
+        let deadline = now.saturating_sub(ctx.params.worker_timeout.duration());
+        assert!(
+            self.workers.values().all(|state| state.last_heartbeat >= deadline),
+            "a silent worker must not keep its tasks"
+        );
         let interval = ctx.params.heartbeat.duration();
         ctx.set_timer(JobTimer::Heartbeat, interval);
     }

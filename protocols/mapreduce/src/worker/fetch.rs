@@ -92,6 +92,10 @@ impl Worker {
                 ctx.send(worker, JobMessage::Fetch(FetchRequest { attempt: id, task, maps }));
             }
         }
+        assert!(
+            shuffle.in_flight_count() <= ctx.params.fetches.max(1) as usize,
+            "{task} must not exceed `fetches`"
+        );
         if was_idle && shuffle.in_flight_count() > 0 {
             let timeout = ctx.params.fetch_timeout.duration();
             ctx.set_timer(JobTimer::FetchTimeout(id), timeout);

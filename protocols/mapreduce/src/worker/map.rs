@@ -18,16 +18,16 @@ const READ_AHEAD_BYTES: u64 = 4 * 1024;
 
 /// Identifies a map task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct MapKey {
+pub(crate) struct MapKey {
     pub(super) job: u32,
     map: u32,
 }
 
 /// The output of a completed map task.
 #[derive(Debug)]
-pub(super) struct StoredOutput {
+pub(crate) struct StoredOutput {
     /// Boxed to keep the table of map outputs compact, because every fetch searches that table.
-    completion: Box<Completion>,
+    pub(crate) completion: Box<Completion>,
     partitions: Partitions,
 }
 

@@ -40,10 +40,10 @@ pub(crate) struct Worker {
     pub(crate) attempts: VecMap<AttemptId, Attempt>,
     /// The completion reports that the coordinator has not acknowledged.
     #[serde(skip)]
-    unacknowledged: VecMap<AttemptId, Completion>,
+    pub(crate) unacknowledged: VecMap<AttemptId, Completion>,
     /// The output of the map tasks that completed here. It is kept until the job has finished.
     #[serde(skip)]
-    map_outputs: VecMap<MapKey, StoredOutput>,
+    pub(crate) map_outputs: VecMap<MapKey, StoredOutput>,
     /// All reduce attempts of this worker share one copy of the locations.
     #[serde(skip)]
     locations: KnownLocations,
@@ -291,6 +291,7 @@ impl Worker {
             ctx.cancel_timer(JobTimer::Computed(*id));
             ctx.cancel_timer(JobTimer::FetchTimeout(*id));
         }
+        planted!(ctx, OutputsLeaked => return);
         self.map_outputs.retain(|key, _| key.job != job);
         self.attempts.retain(|_, attempt| attempt.task.job != job);
         self.unacknowledged.retain(|_, completion| completion.task.job != job);

@@ -41,7 +41,7 @@
 //! |---|---|
 //! | `appends` | `Append` to the shared file `log`, and optionally `Read` |
 //! | `writes` | `Write` to the client's own region of the file `regions` |
-//! | `names` | `Create`, `Snapshot`, `Rename` and `Remove` under `names/` |
+//! | `names` | `Create`, `Snapshot`, `Rename` and `Remove` under `names/`; optionally all others |
 //! | `streams` | `Read`, `Write` or `Append` at full speed; no check judges the data |
 //!
 //! # Final operations
@@ -77,8 +77,8 @@ pub use costs::{StorageCosts, StoredPiece, cost_measures};
 use seedbed_common::compile_once;
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::{
-    CheckKind, Content, HistoryMeasure, HistoryRecord, OptionsError, Protocol, TestableService,
-    WorkloadKind,
+    CheckKind, Content, Exemption, HistoryMeasure, HistoryRecord, OptionsError, Protocol,
+    TestableService, WorkloadKind,
 };
 
 /// The name prefix of the scenario's input files, which exist from the start of the run.
@@ -86,6 +86,8 @@ pub const INPUT: &str = "in/";
 
 /// The name prefix of a run's output files.
 pub const OUTPUT: &str = "out/";
+
+const ALL_CHECKS: [&str; 4] = ["appends-kept", "writes-kept", "names-kept", "records-sound"];
 
 /// The `files` service.
 #[derive(Debug)]
@@ -101,6 +103,12 @@ pub trait FileSystem: Protocol<Service = Files> {
     fn embedded_params(params: &Self::Params, first: &'static str) -> Self::Params {
         let _ = first;
         params.clone()
+    }
+
+    /// The exemptions of a protocol that embeds this one in `directory`.
+    fn embedded_exemptions(directory: &str) -> Vec<Exemption> {
+        let _ = directory;
+        Vec::new()
     }
 
     /// Collects the files whose names start with `prefix` from the state of all hosts. Returns
@@ -266,6 +274,7 @@ impl TestableService for Files {
         "list /",
         "remove /a",
     ];
+    const REFUSABLE_OPERATIONS: &'static [&'static str] = &["seal"];
 
     compile_once!();
 
@@ -339,8 +348,10 @@ impl TestableService for Files {
         let size = between("24B", "64B");
         let appends =
             json!({ "appends": { "reads": one_of(["0%", "10%", "50%"]), "record": size } });
-        let writes = json!({ "writes": { "region": size } });
-        let names = json!({ "names": {} });
+        // A large region spans several chunks. A large record would be refused.
+        let region = one_of([size.clone(), size, between("64B", "1KiB")]);
+        let writes = json!({ "writes": { "region": region } });
+        let names = json!({ "names": { "contents": one_of(["0%", "30%", "60%"]) } });
         // A check is unknown without the workload that it judges.
         let with = |workloads: Json, checks: &[&str]| {
             let checks: Vec<_> =
@@ -351,7 +362,8 @@ impl TestableService for Files {
             with(json!([appends]), &["appends-kept", "records-sound"]),
             with(json!([writes]), &["writes-kept"]),
             with(json!([names]), &["names-kept"]),
-            with(json!([appends, writes, names]), guarantees),
+            with(json!([appends, names]), &["appends-kept", "records-sound", "names-kept"]),
+            with(json!([appends, writes, names]), &ALL_CHECKS),
         ])
     }
 }

@@ -68,7 +68,12 @@ workload_options! {
 
 workload_options! {
     /// The options of the workload `names`.
-    struct Names(clients = 3, timeout_secs = 2) {}
+    struct Names(clients = 3, timeout_secs = 2) {
+        /// The share of operations that involve content. They copy the files of `appends` and
+        /// `writes`, and read, measure, list, seal or change the copies.
+        #[range("0%..100%", usual = "0%..100%")]
+        contents: Probability = Probability::NEVER,
+    }
 }
 
 options! {
@@ -128,7 +133,14 @@ fn writes(options: Writes) -> Result<WorkloadPlan<Files>, OptionsError> {
 }
 
 fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
-    let mix = OperationMix::<Files, String>::new()
+    let mut mix = OperationMix::<Files, String>::new();
+    if options.contents != Probability::NEVER {
+        mix = mix.share(options.contents, Target::Any, |client| {
+            let fresh = format!("{NAMES}c{}.{}", client.number + 1, client.count());
+            content_operation(fresh, client.kept, client.rng)
+        });
+    }
+    let mix = mix
         .rest(Target::Any, |client| {
             let fresh = format!("{NAMES}c{}.{}", client.number + 1, client.count());
             let choice = client.rng.below(4);
@@ -151,6 +163,26 @@ fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
             _ => None,
         });
     Ok(options.plan(mix))
+}
+
+/// A change of a copy must not reach its source, which `appends-kept` and `writes-kept` check.
+fn content_operation(fresh: String, kept: &mut Vec<String>, rng: &mut Rng) -> FileOp {
+    let choice = rng.below(9);
+    if kept.is_empty() || choice < 2 {
+        let source = if rng.below(2) == 0 { LOG } else { REGIONS };
+        return FileOp::Snapshot(source.to_owned(), fresh);
+    }
+    let index = rng.below(kept.len() as u64) as usize;
+    let content = Content::from(vec![b'x'; 20 * rng.below(4) as usize]);
+    match choice {
+        2 => FileOp::Length(kept[index].clone()),
+        3 => FileOp::Read(kept[index].clone(), rng.below(300), rng.below(300)),
+        4 => FileOp::List(NAMES.to_owned()),
+        5 => FileOp::Seal(kept[index].clone()),
+        // A late copy of a change creates a removed file again, so the client leaves this one.
+        6 => FileOp::Append(kept.swap_remove(index), content),
+        _ => FileOp::Write(kept.swap_remove(index), rng.below(300), content),
+    }
 }
 
 fn streams(options: Streams) -> Result<WorkloadPlan<Files>, OptionsError> {
