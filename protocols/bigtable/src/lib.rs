@@ -336,11 +336,17 @@ impl Protocol for Bigtable {
     }
 
     fn generated_fields(_: &BigtableParams) -> Declaration {
+        let operations = ["get", "append", "delete", "compare_and_set", "scan", "put_empty"];
+        // `put_many` is refused unless its keys are in one row.
+        let mut one_row = generated_load(&[&operations[..], &["put_many"]].concat());
+        one_row["kv"]["keys"] = json!(1);
+        let mut loads = vec![generated_load(&operations); 7];
+        loads.push(one_row);
         Declaration::new()
             .params(generated_params())
             .warm_up(Nanos::from_secs(8))
             .nodes(generated_nodes())
-            .workloads([generated_load(&["get", "append", "delete", "compare_and_set", "scan"])])
+            .workloads([one_of(loads)])
             .checks(["promised"])
     }
 

@@ -186,7 +186,7 @@ impl Protocol for Gfs {
         let replicas = params.replicas;
         // With the default size, each file has only one chunk.
         let small_chunk = between("256B", "4KiB");
-        Declaration::new()
+        let declaration = Declaration::new()
             .params(json!({ "chunk": one_of([small_chunk.clone(), small_chunk, json!("64MiB")]) }))
             // After a crash of the master, no write succeeds for this long.
             .warm_up(params.lease)
@@ -195,7 +195,11 @@ impl Protocol for Gfs {
                 params::SHADOW: one_of([0, 0, 1]),
                 params::CHUNKSERVER: between(replicas, replicas + 3),
                 params::CLIENT: one_of([0, 0, 1, 2]),
-            }))
+            }));
+        // Priorities ignore the warm-up, and often let no write succeed. Few seeds may have them.
+        let mut alternatives = vec![declaration.clone().network(json!({ "priorities": null })); 4];
+        alternatives.push(declaration);
+        Declaration::one_of(alternatives)
     }
 }
 

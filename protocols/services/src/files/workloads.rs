@@ -167,8 +167,11 @@ fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
 
 /// A change of a copy must not reach its source, which `appends-kept` and `writes-kept` check.
 fn content_operation(fresh: String, kept: &mut Vec<String>, rng: &mut Rng) -> FileOp {
+    if kept.is_empty() {
+        return FileOp::Create(fresh);
+    }
     let choice = rng.below(9);
-    if kept.is_empty() || choice < 2 {
+    if choice < 2 {
         let source = if rng.below(2) == 0 { LOG } else { REGIONS };
         return FileOp::Snapshot(source.to_owned(), fresh);
     }
