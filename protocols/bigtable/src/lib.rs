@@ -372,12 +372,9 @@ fn unused_parts(prefix: &str) -> Vec<Exemption> {
 
 /// The options of generated scenarios.
 fn generated_params() -> Json {
-    json!({
+    let usual = json!({
         // Each tablet and each chunk has its own traffic.
         "tablets": between(1, 4),
-        // Compactions and splits need small limits, because a run has few keys and mutations.
-        "memtable": one_of([between(1, 4), between(1, 4), between(4, 100)]),
-        "split_keys": one_of([between(2, 3), between(2, 8), json!(1000)]),
         "gfs": { "replicas": between(2, 3), "lease": between("2s", "5s") },
         // A run lasts for several leases, so a fast heartbeat would make it expensive.
         "chubby": {
@@ -388,7 +385,22 @@ fn generated_params() -> Json {
                 "noop": true,
             },
         },
-    })
+    });
+
+    // Compactions and splits need small limits, because a run has few keys and mutations.
+    let mut eager = usual.clone();
+    eager["memtable"] = between(1, 4);
+    eager["split_keys"] = between(2, 3);
+    // The log of a server that is cut off is then sealed before the fault ends. Afterwards, the
+    // server retries its append before it learns that its session has expired.
+    eager["poll"] = json!("200ms");
+    eager["gfs"]["lease"] = json!("1500ms");
+    eager["gfs"]["retry"] = json!("100ms");
+    eager["chubby"]["lease"] = json!("2s");
+    eager["chubby"]["retry"] = json!("200ms");
+    eager["chubby"]["grace"] = json!("1min");
+    eager["chubby"]["lock_delay"] = json!("0s");
+    one_of([usual, eager.clone(), eager])
 }
 
 /// The hosts of generated scenarios.

@@ -250,7 +250,11 @@ impl Protocol for Chubby {
         let separate = json!({ "chubby": 3, "node": between(2, 3), STORE: between(0, 1) });
         Declaration::new()
             // Without `noop`, Raft's reads may wait for ever.
-            .params(json!({ "raft": { "noop": true } }))
+            .params(one_of([
+                json!({ "raft": { "noop": true } }),
+                // Few faults outlast a session with the default lease.
+                json!({ "raft": { "noop": true }, "lease": between("1s", "2s"), "lock_delay": "0s" }),
+            ]))
             .nodes(one_of([between(3, 5), separate.clone(), separate]))
             .workloads(json!([{ "locks": options }]))
             .checks(["promised"])

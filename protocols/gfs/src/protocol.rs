@@ -198,7 +198,9 @@ impl Protocol for Gfs {
             }));
         // Priorities ignore the warm-up, and often let no write succeed. Few seeds may have them.
         let mut alternatives = vec![declaration.clone().network(json!({ "priorities": null })); 4];
-        alternatives.push(declaration);
+        alternatives.push(declaration.clone());
+        // Clients cannot see whether lost replicas are replaced.
+        alternatives.push(declaration.checks(["fully-replicated"]));
         Declaration::one_of(alternatives)
     }
 }

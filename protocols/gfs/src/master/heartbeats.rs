@@ -62,7 +62,10 @@ impl Master {
         if self.is_shadow {
             return;
         }
-        if !rejected.is_empty() {
+        // A crash may undo the records that have made a replica an orphan, unless they are durable.
+        if rejected.iter().any(|replica| self.namespace.chunk(replica.chunk).is_none()) {
+            self.send_when_durable(ctx, from, GfsMessage::Discard(rejected, heartbeat.id()));
+        } else if !rejected.is_empty() {
             ctx.send(from, GfsMessage::Discard(rejected, heartbeat.id()));
         }
         let leases = self.extend_leases(ctx, from, heartbeat.leases_to_extend);
