@@ -81,6 +81,9 @@ struct Operation {
     append_index: Option<u32>,
     /// The chunkserver on which the last read failed.
     failed_replica: Option<NodeId>,
+    /// The number of reads that a replica has not answered in time.
+    #[serde(skip)]
+    unanswered_reads: u32,
 }
 
 /// The reply that the current step waits for.
@@ -172,6 +175,7 @@ impl Client {
             failed_version: None,
             append_index: None,
             failed_replica: None,
+            unanswered_reads: 0,
         };
         self.last_operation += 1;
         self.operations.insert(self.last_operation, operation);
@@ -254,6 +258,9 @@ impl Client {
     pub(crate) fn on_timeout(&mut self, ctx: &mut Ctx<'_>, number: u64) {
         let Some(operation) = self.operations.get_mut(&number) else { return };
         operation.timeouts += 1;
+        if let Stage::Reading { .. } = operation.stage {
+            operation.unanswered_reads += 1;
+        }
         // Section 3.1, step 7: a write makes a few attempts before it starts over. Starting over
         // costs a new lease, and may append a record twice.
         let is_writing = matches!(operation.stage, Stage::Pushing { .. } | Stage::Writing { .. });

@@ -5,7 +5,13 @@ use seedbed_services::files::{FileOp, FileRet};
 
 use super::{Client, Stage, nearest, operation_awaiting};
 use crate::message::{CallId, ChunkData, ChunkLocation, GfsMessage};
-use crate::node::Ctx;
+use crate::node::{Ctx, GfsTimer};
+
+/// After this many unanswered reads, an operation backs off.
+const READS_BEFORE_BACKOFF: u32 = 3;
+
+/// The timeout of a read doubles at most this many times.
+const DOUBLINGS_MAX: u32 = 3;
 
 impl Client {
     /// Sends a read to the nearest replica. Any replica will do, so reads need no primary.
@@ -34,6 +40,14 @@ impl Client {
         let ChunkLocation { chunk, version, .. } = location;
         ctx.send(replica, GfsMessage::Read { call, chunk, version, range });
         operation.stage = Stage::Reading { location, is_cached, replica };
+
+        // Each retry costs a disk read. Without a backoff, many readers would fill a replica's
+        // queue faster than it drains, and the overload would outlast its cause.
+        let doublings = operation.unanswered_reads.saturating_sub(READS_BEFORE_BACKOFF);
+        if doublings > 0 {
+            let timeout = self.params.retry.duration() * 2_u32.pow(doublings.min(DOUBLINGS_MAX));
+            ctx.set_timer(GfsTimer::Operation(number), timeout);
+        }
     }
 
     /// A chunk that has never had a lease has no replicas. It reads like an empty replica.
