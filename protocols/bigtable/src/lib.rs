@@ -93,12 +93,13 @@ mod sstable;
 use std::time::Duration;
 
 use seedbed_chubby::{self as chubby, Chubby, ChubbyParams};
-use seedbed_common::generate::{Declaration, Json, between, json};
+use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::parts::roles::{NODE, require_hosts};
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Backlog, Content, HostInfo, InitialFile, InputFile, Measure, OptionsError,
-    Protocol, RoleKind, Schema, Selector, Status, Tolerance, entry, options,
+    AnyProtocol, Backlog, Content, Exemption, HostInfo, InitialFile, InputFile, Measure,
+    OPERATIONS_RESUME, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
+    entry, options,
 };
 use seedbed_gfs::{Gfs, GfsParams};
 use seedbed_services::files::FileSystem;
@@ -232,6 +233,15 @@ impl Protocol for Bigtable {
         all
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        let mut all = unused_parts("");
+        all.push(Exemption::not_offered(
+            &["transfer", "get-versioned", "put-versioned", "read", "write", "with", "configure"],
+            "the table has only single-row operations and scans",
+        ));
+        all
+    }
+
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
         measures::all()
     }
@@ -304,7 +314,7 @@ impl Protocol for Bigtable {
     }
 
     fn guarantees(_: &BigtableParams) -> Vec<&'static str> {
-        vec!["linearizable"]
+        vec!["linearizable", OPERATIONS_RESUME]
     }
 
     fn tolerance(params: &BigtableParams, hosts: usize) -> Tolerance {
@@ -326,11 +336,17 @@ impl Protocol for Bigtable {
     }
 
     fn generated_fields(_: &BigtableParams) -> Declaration {
+        let operations = ["get", "append", "delete", "compare_and_set", "scan", "put_empty"];
+        // `put_many` is refused unless its keys are in one row.
+        let mut one_row = generated_load(&[&operations[..], &["put_many"]].concat());
+        one_row["kv"]["keys"] = json!(1);
+        let mut loads = vec![generated_load(&operations); 7];
+        loads.push(one_row);
         Declaration::new()
             .params(generated_params())
             .warm_up(Nanos::from_secs(8))
             .nodes(generated_nodes())
-            .workloads([generated_load(&["get", "append", "delete", "compare_and_set", "scan"])])
+            .workloads([one_of(loads)])
             .checks(["promised"])
     }
 
@@ -340,9 +356,23 @@ impl Protocol for Bigtable {
     }
 }
 
+/// The parts of GFS and Chubby that Bigtable does not reach. `prefix` precedes the kinds of its
+/// messages.
+fn unused_parts(prefix: &str) -> Vec<Exemption> {
+    let mut all = Gfs::embedded_exemptions(&format!("{prefix}{GFS}"));
+    all.extend(chubby::raft_exemptions(&format!("{prefix}{CHUBBY}/")));
+    let request = format!("{prefix}{CHUBBY}/store");
+    let reply = format!("{prefix}{CHUBBY}/stored");
+    all.push(Exemption::unused_part(
+        &["write-fenced", &request, &reply],
+        "Bigtable does not use Chubby's guarded store",
+    ));
+    all
+}
+
 /// The options of generated scenarios.
 fn generated_params() -> Json {
-    json!({
+    let usual = json!({
         // Each tablet and each chunk has its own traffic.
         "tablets": between(1, 4),
         "gfs": { "replicas": between(2, 3), "lease": between("2s", "5s") },
@@ -355,7 +385,22 @@ fn generated_params() -> Json {
                 "noop": true,
             },
         },
-    })
+    });
+
+    // Compactions and splits need small limits, because a run has few keys and mutations.
+    let mut eager = usual.clone();
+    eager["memtable"] = between(1, 4);
+    eager["split_keys"] = between(2, 3);
+    // The log of a server that is cut off is then sealed before the fault ends. Afterwards, the
+    // server retries its append before it learns that its session has expired.
+    eager["poll"] = json!("200ms");
+    eager["gfs"]["lease"] = json!("1500ms");
+    eager["gfs"]["retry"] = json!("100ms");
+    eager["chubby"]["lease"] = json!("2s");
+    eager["chubby"]["retry"] = json!("200ms");
+    eager["chubby"]["grace"] = json!("1min");
+    eager["chubby"]["lock_delay"] = json!("0s");
+    one_of([usual, eager.clone(), eager])
 }
 
 /// The hosts of generated scenarios.
