@@ -2,6 +2,7 @@
 
 use std::fmt::{Debug, Display};
 
+use seedbed_common::Exemption;
 use seedbed_common::TestableService;
 use seedbed_common::generate::Declaration;
 pub use seedbed_common::parts::causality::Replica;
@@ -28,6 +29,10 @@ pub trait Crdt:
     /// The history checks that the replicated type passes.
     fn guarantees() -> Vec<&'static str> {
         Self::Service::guarantees()
+    }
+    /// See [`Protocol::exemptions`](seedbed_common::Protocol::exemptions).
+    fn exemptions() -> Vec<Exemption> {
+        Vec::new()
     }
     /// See [`Protocol::generated_fields`](seedbed_common::Protocol::generated_fields).
     fn generated_fields() -> Declaration {

@@ -51,7 +51,9 @@ use seedbed_common::generate::Declaration;
 use std::time::Duration;
 
 use seedbed_common::parts::logarithm;
-use seedbed_common::{AnyProtocol, FaultClass, Protocol, Schema, entry};
+use seedbed_common::{
+    AnyProtocol, Exemption, FaultClass, OPERATIONS_RESUME, Protocol, Schema, entry,
+};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::{Invariant, Milestone};
 
@@ -113,8 +115,12 @@ impl<C: Crdt> Protocol for Replicated<C> {
         Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        C::exemptions()
+    }
+
     fn guarantees(_: &Params) -> Vec<&'static str> {
-        C::guarantees()
+        [C::guarantees(), vec![OPERATIONS_RESUME]].concat()
     }
 
     fn generated_fields(_: &Params) -> Declaration {

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use seedbed_common::generate::{Declaration, json};
-use seedbed_common::words;
+use seedbed_common::generate::{Declaration, Json, between, json, one_of};
+use seedbed_common::{Exemption, words};
 use seedbed_services::kv::generated_load;
 use seedbed_services::kv::{Applied, Keys, Kv, KvOp, Text, VersionedValue};
 use seedbed_sim::VecMap;
@@ -68,6 +68,17 @@ impl Crdt for LwwMap {
         vec!["eventual-convergence"]
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        vec![Exemption::not_offered(&["configure"], "each host has all keys")]
+    }
+
+    fn generated_fields() -> Declaration {
+        let bank = json!({ "bank": { "accounts": between(2, 10) } });
+        let [plain, all] = generated_loads(&["versioned"]);
+        let load = one_of([plain.clone(), plain, all.clone(), all, bank]);
+        Declaration::new().workloads([load]).checks(["promised"])
+    }
+
     /// Runs the operation on a copy of the local values, and writes the results. A condition
     /// therefore sees only this host's values, and two hosts can both succeed.
     fn prepare(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {
@@ -108,6 +119,16 @@ impl Crdt for LwwMap {
     }
 }
 
+/// Two workloads. The first has only `get` and `put`, so its final reads must return a written
+/// value. The second has the operations that need only one key, and the `others`.
+fn generated_loads(others: &[&str]) -> [Json; 2] {
+    let operations =
+        ["get", "append", "delete", "compare_and_set", "scan", "put_empty", "put_many", "siblings"];
+    let mut all = generated_load(&[&operations, others].concat());
+    all["kv"]["write_level"] = one_of([None, None, Some("quorum")]);
+    [generated_load(&["get"]), all]
+}
+
 /// The only key of a [`SingleRegister`], as in workloads with `"keys": 1`.
 const ONLY_KEY: &str = "k1";
 
@@ -124,10 +145,22 @@ impl Crdt for SingleRegister {
         vec!["eventual-convergence"]
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        let on_other_keys = ["transfer", "get-versioned", "put-versioned"];
+        let mut all = LwwMap::exemptions();
+        all.push(Exemption::not_offered(
+            &on_other_keys,
+            "their workloads need other keys than `k1`",
+        ));
+        all
+    }
+
     fn generated_fields() -> Declaration {
-        let mut load = generated_load(&["get"]);
-        load["kv"]["keys"] = json!(1);
-        Declaration::new().workloads([load]).checks(["promised"])
+        let mut loads = generated_loads(&[]);
+        for load in &mut loads {
+            load["kv"]["keys"] = json!(1);
+        }
+        Declaration::new().workloads([one_of(loads)]).checks(["promised"])
     }
 
     fn prepare(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use seedbed_checkers::{SetOp, SetRet};
 use seedbed_common::parts::causality::{CausalContext, Dot};
-use seedbed_common::words;
+use seedbed_common::{Exemption, words};
 use seedbed_services_extra::set::Set;
 use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,10 @@ impl Crdt for GSet {
     /// It rejects removals, so `nothing-revived` would have nothing to judge.
     fn guarantees() -> Vec<&'static str> {
         vec!["nothing-lost", "replicas-equal", "reads-sound"]
+    }
+
+    fn exemptions() -> Vec<Exemption> {
+        vec![Exemption::not_offered(&["remove"], "the set only grows")]
     }
 
     fn prepare(&self, _: Replica, op: &SetOp<u64>) -> Option<Outcome<Self>> {

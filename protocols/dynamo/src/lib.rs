@@ -83,9 +83,10 @@ mod siblings;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, json};
+use seedbed_common::generate::{Declaration, json, one_of};
 use seedbed_common::{
-    AnyProtocol, Measure, OptionsError, Picture, Protocol, Schema, Tile, Tolerance, entry, words,
+    AnyProtocol, Exemption, Measure, OptionsError, Picture, Protocol, Schema, Tile, Tolerance,
+    entry, words,
 };
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::generated_load;
@@ -150,6 +151,18 @@ impl Protocol for Dynamo {
         bugs::BUGS
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        let conditional = ["compare-and-set", "get-versioned", "put-versioned"];
+        vec![
+            Exemption::not_offered(&conditional, "the writes of a key have no total order"),
+            Exemption::not_offered(
+                &["transfer", "put-many", "scan"],
+                "each key has its own replicas",
+            ),
+            Exemption::not_offered(&["configure"], "the ring assigns the keys"),
+        ]
+    }
+
     fn guarantees(params: &DynamoParams) -> Vec<&'static str> {
         let ring = &params.ring;
         // Section 4.5: with R + W > N, each read quorum meets each write quorum. That needs both
@@ -184,21 +197,33 @@ impl Protocol for Dynamo {
         let mut fields = params
             .ring
             .generated_fields()
-            .workloads([generated_load(&["get", "delete"])])
+            .workloads([generated_load(&["get", "delete", "put_empty"])])
             .checks(["promised", "nothing-to-repair"]);
         // While a host joins, the quorums of the old and the new ring need not overlap.
         if Dynamo::guarantees(params).contains(&"no-stale-reads") {
             fields = fields.spare(0);
         }
+        // `no-stale-reads` cannot judge these operations.
+        let mut load = generated_load(&["get", "delete", "append", "siblings"]);
+        for level in ["read_level", "write_level"] {
+            load["kv"][level] = one_of([None, None, Some("quorum")]);
+        }
+        let all_operations = params
+            .ring
+            .generated_leave(fields.clone())
+            .workloads([load])
+            .checks(["eventual-convergence", "nothing-to-repair"]);
+        let mut alternatives = vec![fields.clone(), fields.clone(), all_operations];
+
         // Section 4.4: the union of the siblings has every addition to the cart.
         if params.reconcile == Reconcile::Siblings && params.clock_limit.is_none() {
+            let by = one_of(["rewrite", "rewrite", "append"]);
             let cart = fields
-                .clone()
-                .workloads(json!([generated_load(&["get"]), { "cart": {} }]))
+                .workloads(json!([generated_load(&["get"]), { "cart": { "by": by } }]))
                 .checks(["eventual-convergence", "nothing-lost", "reads-sound"]);
-            return Declaration::one_of([fields, cart]);
+            alternatives.extend([params.ring.generated_leave(cart.clone()), cart]);
         }
-        fields
+        Declaration::one_of(alternatives)
     }
 
     fn view(&self, picture: &mut Picture) {

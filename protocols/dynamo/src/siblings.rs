@@ -97,6 +97,7 @@ impl Siblings {
     fn keep_only_latest(&mut self) {
         let latest = self.versions.iter().map(|(dot, version)| (version.time_ns, *dot)).max();
         self.versions.retain(|dot, version| Some((version.time_ns, *dot)) == latest);
+        assert!(latest.is_none_or(|(_, dot)| self.versions.contains_key(&dot)), "the latest stays");
     }
 
     /// The values, latest timestamp first.
@@ -134,8 +135,12 @@ impl Siblings {
         // old entries are dropped. A version that such an entry covered can then come back as a
         // sibling. The entry of a current sibling must stay, or no write would ever replace it.
         let removable = self.entries_without_sibling();
-        planted!(in params.bug, PrunesAnyEntry => let removable = bugs::all_clock_entries(self));
-        self.truncated_context(removable, limit as usize)
+        planted!(in params.bug, PrunesAnyEntry => {
+            return self.truncated_context(bugs::all_clock_entries(self), limit as usize)
+        });
+        let context = self.truncated_context(removable, limit as usize);
+        assert!(self.versions.keys().all(|dot| context.has(dot)), "a context covers all siblings");
+        context
     }
 
     fn entries_without_sibling(&self) -> Vec<Replica> {

@@ -58,7 +58,7 @@ mod stamp;
 
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::units::Nanos;
-use seedbed_common::{AnyProtocol, Protocol, Schema, Tolerance, entry, options};
+use seedbed_common::{AnyProtocol, OPERATIONS_RESUME, Protocol, Schema, Tolerance, entry, options};
 use seedbed_services::kv::Text;
 use seedbed_sim::{Context, Invariant, Milestone};
 use serde::{Deserialize, Serialize};
@@ -150,7 +150,11 @@ impl Protocol for Hat {
             Isolation::MonotonicAtomicView if params.item_cut => "read-committed",
             Isolation::MonotonicAtomicView => "monotonic-atomic-view",
         };
-        if params.item_cut { vec![level, "item-cut"] } else { vec![level] }
+        if params.item_cut {
+            vec![level, "item-cut", OPERATIONS_RESUME]
+        } else {
+            vec![level, OPERATIONS_RESUME]
+        }
     }
 
     fn tolerance(_: &HatParams, hosts: usize) -> Tolerance {
@@ -169,5 +173,6 @@ impl Protocol for Hat {
                 .nodes(5)
                 .zones(json!({ "east": ["n1", "n2", "n3"], "west": ["n4", "n5"] })),
         ])
+        .checks(["promised", "all-stable"])
     }
 }

@@ -51,9 +51,12 @@ mod web;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, between, json, one_of};
+use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::units::Nanos;
-use seedbed_common::{AnyProtocol, Measure, Picture, Protocol, Schema, Tolerance, entry, options};
+use seedbed_common::{
+    AnyProtocol, Exemption, Measure, OPERATIONS_RESUME, Picture, Protocol, Schema, Tolerance,
+    entry, options,
+};
 use seedbed_services::kv::generated_load;
 use seedbed_sim::{Invariant, Milestone};
 use serde::{Deserialize, Serialize};
@@ -162,9 +165,17 @@ impl Protocol for Memcache {
         Ok(())
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        vec![Exemption::not_offered(&["configure"], "the database has no shards")]
+    }
+
     /// Without leases, a stale set can stay in the cache for ever.
     fn guarantees(params: &MemcacheParams) -> Vec<&'static str> {
-        if params.leases { vec!["eventual-convergence"] } else { Vec::new() }
+        if params.leases {
+            vec!["eventual-convergence", OPERATIONS_RESUME]
+        } else {
+            vec![OPERATIONS_RESUME]
+        }
     }
 
     fn tolerance(_: &MemcacheParams, hosts: usize) -> Tolerance {
@@ -196,7 +207,7 @@ impl Protocol for Memcache {
                 GUTTER: between(0, 1),
             }))
             .zones(json!({}))
-            .workloads([generated_load(&["get", "delete"])])
+            .workloads([one_of([generated_load(&["get", "delete"]), load_with(&CACHED_READS)])])
             .checks(checks);
         let two_regions = one_region
             .clone()
@@ -207,11 +218,40 @@ impl Protocol for Memcache {
                 GUTTER: ["n4", "n8"],
             }))
             .zones(json!({ "master": "n1..n4", "replica": "n5..n8" }));
-        Declaration::one_of([one_region, two_regions])
+        // Section 4.3: a cold cluster does not promise to converge.
+        let cold_cluster = one_region
+            .clone()
+            .nodes(json!({ DATABASE: ["n1"], WEB: ["n2", "n4"], MEMCACHED: ["n3", "n5"] }))
+            .zones(json!({ "warm": "n1..n3", "cold": "n4..n5" }))
+            .hosts(json!([{ "select": "cold", "params": { "cold": true } }]))
+            .checks([""; 0]);
+        let warm = Declaration::one_of([one_region, two_regions]);
+
+        // Without `get`, all operations run at the master, which is a single copy.
+        let uncached = warm.clone().workloads([load_with(&[])]).checks(["linearizable"]);
+        let bank = json!([{ "bank": { "accounts": between(2, 10) } }]);
+        let bank = warm.clone().workloads(bank).checks(["bank"]);
+        let mut alternatives = vec![warm; 7];
+        alternatives.extend([cold_cluster.clone(), cold_cluster, uncached, bank]);
+        Declaration::one_of(alternatives)
     }
 
     fn view(&self, picture: &mut Picture) {
         self.database.draw(picture);
         self.cache.draw(picture);
     }
+}
+
+/// The operations of the workload `kv` that send a `get` to the cache.
+const CACHED_READS: [&str; 2] = ["get", "compare_and_set"];
+
+/// A workload with these operations, and all that only the master executes.
+fn load_with(operations: &[&str]) -> Json {
+    let at_master = ["append", "delete", "versioned", "scan", "put_empty", "put_many", "siblings"];
+    let mut load = generated_load(&[operations, &at_master].concat());
+    load["kv"]["write_level"] = one_of([None, None, Some("quorum")]);
+    if operations.is_empty() {
+        load["kv"]["final_gets"] = json!(0);
+    }
+    load
 }

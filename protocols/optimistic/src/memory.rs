@@ -19,11 +19,11 @@
 
 use std::fmt;
 
-use seedbed_common::generate::{Declaration, json};
+use seedbed_common::generate::{Declaration, json, one_of};
 use seedbed_common::parts::causality::VersionVector;
 use seedbed_common::units::Nanos;
 use seedbed_common::words::list;
-use seedbed_common::{Protocol, Schema, Tolerance, options};
+use seedbed_common::{Exemption, OPERATIONS_RESUME, Protocol, Schema, Tolerance, options};
 use seedbed_services::kv::generated_load;
 use seedbed_services::kv::{Keys, Kv, KvOp, KvRet};
 use seedbed_sim::{Context, Message, Milestone, Node, NodeId, OpId, VecMap};
@@ -259,12 +259,29 @@ impl Protocol for SharedMemory {
         vec![Milestone::reported("write-held-back", "a write has arrived before its predecessors")]
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        let others = [
+            "append",
+            "compare-and-set",
+            "transfer",
+            "get-versioned",
+            "put-versioned",
+            "read",
+            "write",
+            "put-many",
+            "configure",
+            "scan",
+        ];
+        vec![Exemption::not_offered(&others, "the consistency models define only reads and writes")]
+    }
+
     fn guarantees(params: &MemoryParams) -> Vec<&'static str> {
-        vec![match params.delivery {
+        let model = match params.delivery {
             Delivery::Total => "sequential",
             Delivery::Causal => "causal-memory",
             Delivery::Fifo => "pram",
-        }]
+        };
+        vec![model, OPERATIONS_RESUME]
     }
 
     fn tolerance(_: &MemoryParams, _: usize) -> Tolerance {
@@ -272,7 +289,8 @@ impl Protocol for SharedMemory {
     }
 
     fn generated_fields(_: &MemoryParams) -> Declaration {
-        let mut load = generated_load(&["get"]);
+        let mut load = generated_load(&["get", "delete"]);
+        load["kv"]["write_level"] = one_of([None, None, Some("quorum")]);
         load["kv"]["sticky"] = json!(true);
         Declaration::new().workloads([load]).checks(["promised"])
     }

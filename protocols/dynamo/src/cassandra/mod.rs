@@ -60,9 +60,11 @@ mod write;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, Json, RandomKind, between, json};
+use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 use seedbed_common::units::Nanos;
-use seedbed_common::{Measure, OptionsError, Picture, Protocol, Schema, Tile, Tolerance, words};
+use seedbed_common::{
+    Exemption, Measure, OptionsError, Picture, Protocol, Schema, Tile, Tolerance, words,
+};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::Consistency;
 use seedbed_services::kv::generated_load;
@@ -121,6 +123,14 @@ impl Protocol for Cassandra {
         Ok(())
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        vec![
+            Exemption::not_offered(&["get-versioned", "put-versioned"], "a column has no version"),
+            Exemption::not_offered(&["transfer", "scan"], "each row has its own replicas"),
+            Exemption::not_offered(&["configure"], "the ring assigns the rows"),
+        ]
+    }
+
     fn guarantees(params: &CassandraParams) -> Vec<&'static str> {
         params.ring.guarantees()
     }
@@ -141,20 +151,30 @@ impl Protocol for Cassandra {
     fn generated_fields(params: &CassandraParams) -> Declaration {
         let with = |workloads: Json, checks: &[&str]| {
             let mut fields = params.ring.generated_fields().workloads(workloads).checks(checks);
+            fields = fields.params(json!({ "ring": { "per_zone": one_of([false, false, true]) } }));
+            if params.ring.per_zone {
+                let zones = json!({ "east": "n1..n3", "west": "n4..n5" });
+                fields = fields.nodes(5).zones(zones).spare(0);
+            }
             // With a periodic commit log, a crash loses acknowledged writes.
             if params.sync_period.is_some() {
                 fields = fields.without_faults([RandomKind::Crash]);
             }
             fields
         };
-        let load = json!([generated_load(&["get", "delete"])]);
-        let mut alternatives = vec![with(load, &["promised", "nothing-to-repair"])];
+        let converges = |load: Json| with(json!([load]), &["promised", "nothing-to-repair"]);
+        let mut alternatives = vec![
+            converges(generated_load(&["get", "delete", "put_empty"])),
+            params.ring.generated_leave(converges(load_with_all_operations())),
+        ];
 
         // A periodic commit log loses acknowledged writes, and an expired tombstone revives a row.
         let keeps_rows = params.sync_period.is_none() && params.grace >= Nanos::from_secs(3_600);
         if keeps_rows {
-            let cart = json!([{ "cart": { "by": "columns", "removals": "30%" } }]);
-            alternatives.push(with(cart, &["nothing-lost", "reads-sound"]));
+            let columns = json!({ "by": "columns", "removals": between("5%", "30%") });
+            let cart = json!([{ "cart": one_of([columns, json!({ "by": "append" })]) }]);
+            let fields = with(cart, &["nothing-lost", "reads-sound"]);
+            alternatives.push(params.ring.generated_leave(fields));
         }
         // Lightweight transactions need all hosts to agree on the replicas of a key.
         if params.sync_period.is_none() && !params.ring.random_tokens {
@@ -176,4 +196,16 @@ impl Protocol for Cassandra {
             Tile::new(words::list(row.keys().map(|key| row.value(key)))).note(row)
         });
     }
+}
+
+/// A workload with each plain operation, at any consistency level.
+fn load_with_all_operations() -> Json {
+    let mut load = generated_load(&["get", "delete", "append", "siblings", "put_many"]);
+    // Each of these keys is a row, and `put_many` must often stay within one row.
+    load["kv"]["popular"] = json!("hot");
+    let levels = ["one", "quorum", "local-quorum", "all"];
+    for level in ["read_level", "write_level"] {
+        load["kv"][level] = one_of([Json::Null, one_of(levels)]);
+    }
+    load
 }

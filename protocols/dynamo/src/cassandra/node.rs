@@ -85,6 +85,7 @@ impl Node for Cassandra {
         let Some(quorum) = self.find_quorum(ctx, key, level) else {
             return ctx.try_elsewhere(id, None);
         };
+        self.assert_level_kept(ctx, &op, &quorum);
         let client = ClientRequest { id, op: op.plain().clone() };
         if level == Consistency::Serial {
             self.start_serial_operation(ctx, client, quorum);
@@ -172,6 +173,24 @@ impl Cassandra {
         // This host comes first, and then the others of its zone.
         hosts.sort_by_key(|host| (*host != ctx.me(), !is_local(host)));
         Some(Quorum { key, level, replicas, hosts, needed })
+    }
+
+    /// The invariant `reply-quorum` trusts the level and the replicas of a quorum.
+    fn assert_level_kept(&self, ctx: &CassandraCtx<'_>, op: &KvOp, quorum: &Quorum) {
+        let params = self.params();
+        let default = if op.is_read() { params.read } else { params.write };
+        let requested = if let KvOp::With(level, _) = op { *level } else { default };
+        let is_conditional = matches!(op.plain(), KvOp::CompareAndSet(..));
+        assert!(quorum.level == requested || is_conditional, "{op} must run at {requested}");
+
+        for home in self.storage.ring.homes(&quorum.key) {
+            let is_remote = ctx.zone_of(home) != ctx.zone_of(ctx.me());
+            assert_eq!(
+                quorum.replicas.contains(&home),
+                !(is_remote && quorum.level == Consistency::LocalQuorum),
+                "only `local-quorum` ignores the home hosts in other zones"
+            );
+        }
     }
 
     /// The timestamp for a write: the wall clock, rounded down to the resolution.

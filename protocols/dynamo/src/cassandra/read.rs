@@ -109,12 +109,21 @@ impl Cassandra {
         for row in read.rows.values() {
             merged.merge(row, self.params().bug);
         }
+        assert!(
+            read.rows.len() >= read.quorum.needed
+                || read.digests.values().all(|theirs| *theirs == digest(&merged)),
+            "a digest counts toward the quorum only if it matches the result"
+        );
         let id = read.client.id;
         let result = merged.result_of_read(&read.client.op);
 
         let stale_rows = read.rows.iter().filter(|(_, row)| **row != merged);
         let stale_hosts: Vec<NodeId> = stale_rows.map(|(host, _)| *host).collect();
         if stale_hosts.is_empty() || !self.params().read_repair {
+            assert!(
+                !self.params().read_repair || read.rows.values().all(|row| *row == merged),
+                "a read must repair the stale replicas before it replies"
+            );
             return ctx.answer(id, Answer::Done(result));
         }
 

@@ -55,6 +55,7 @@ struct Column {
 
 impl Column {
     fn merge(&mut self, other: &Column, bug: Option<Bug>) {
+        let latest_ns = self.cells().chain(other.cells()).map(|cell| cell.time_ns).max();
         if let Some(cell) = &other.base
             && cell.wins_over(self.base.as_ref(), bug)
         {
@@ -70,6 +71,8 @@ impl Column {
         if let Some(base) = &self.base {
             self.elements.retain(|_, cell| cell.time_ns > base.time_ns);
         }
+        let kept_ns = self.cells().map(|cell| cell.time_ns).max();
+        assert_eq!(kept_ns, latest_ns, "a merge keeps the latest timestamp");
     }
 
     fn cells(&self) -> impl Iterator<Item = &Cell> {

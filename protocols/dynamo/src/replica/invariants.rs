@@ -145,14 +145,23 @@ impl<S: RingStore> Obligations<S> {
 
 /// Section 4.3: the N copies of a key are on N different hosts.
 pub(crate) fn distinct_homes<S: RingStore>() -> Box<dyn Invariant<S>> {
-    let about = "the home hosts of a written key are distinct";
+    let about = "a written key has N distinct home hosts";
     invariant::<S>("distinct-homes", about, Watch::SENT, |seen, world| {
         let Observation::Sent { from, message, .. } = *seen else { return Ok(()) };
         let Some(RingMessage::ReplicaWrite { key, .. }) = S::unwrap(message) else { return Ok(()) };
         let Some(node) = world.node(from) else { return Ok(()) };
-        let homes = node.storage().ring.homes(key);
+        let Storage { ring, options, .. } = node.storage();
+        let homes = ring.homes(key);
         let distinct: VecSet<&NodeId> = homes.iter().collect();
-        ensure(distinct.len() == homes.len(), || {
+        // Without `per_zone`, all hosts count as one zone.
+        let zone_of = |host: &NodeId| ring.members[host].zone.filter(|_| options.per_zone);
+        let zones: VecSet<Option<u16>> = ring.owners().iter().map(zone_of).collect();
+        let has_enough_homes = zones.iter().all(|zone| {
+            let count =
+                |hosts: &[NodeId]| hosts.iter().filter(|host| zone_of(host) == *zone).count();
+            count(&homes) == count(ring.owners()).min(options.replicas as usize)
+        });
+        ensure(distinct.len() == homes.len() && has_enough_homes, || {
             let text = format!("{from} places the copies of {key} on {}", words::list(&homes));
             InvariantError::new(text).hosts(&[from])
         })

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
-use seedbed_common::options;
 use seedbed_common::units::Nanos;
+use seedbed_common::{OPERATIONS_RESUME, options};
 use serde::{Deserialize, Serialize};
 
 options! {
@@ -52,7 +52,11 @@ pub enum Placement {
 impl RingParams {
     /// Hints and read repair can miss a write. Only anti-entropy makes the replicas converge.
     pub(crate) fn guarantees(&self) -> Vec<&'static str> {
-        if self.repair.is_some() { vec!["eventual-convergence"] } else { Vec::new() }
+        if self.repair.is_some() {
+            vec!["eventual-convergence", OPERATIONS_RESUME]
+        } else {
+            vec![OPERATIONS_RESUME]
+        }
     }
 
     /// The time for handoff and repair to reach every replica.
@@ -80,5 +84,12 @@ impl RingParams {
             // With one ring over several zones, a zone may have no replica for a local quorum.
             .zones(json!({}))
             .spare(one_of([0, 0, 1]))
+    }
+
+    /// Lets the first host leave the ring in half of the seeds.
+    pub(crate) fn generated_leave(&self, fields: Declaration) -> Declaration {
+        let leave_after = between(self.gossip, Nanos(10 * self.gossip.0));
+        let host = json!({ "select": "n1", "params": { "ring": { "leave_after": leave_after } } });
+        Declaration::one_of([fields.clone(), fields.hosts(json!([host]))])
     }
 }

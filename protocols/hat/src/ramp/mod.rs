@@ -43,7 +43,7 @@ mod partition;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
-use seedbed_common::{Measure, Protocol, Schema, Tolerance, options};
+use seedbed_common::{Exemption, Measure, OPERATIONS_RESUME, Protocol, Schema, Tolerance, options};
 use seedbed_services::kv::Text;
 use seedbed_sim::{Context, Invariant, Milestone};
 use serde::{Deserialize, Serialize};
@@ -122,8 +122,13 @@ impl Protocol for Ramp {
         bugs::BUGS
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        let interactive = ["begin", "do", "commit", "abort"];
+        vec![Exemption::not_offered(&interactive, "RAMP needs the whole read set at once")]
+    }
+
     fn guarantees(_: &RampParams) -> Vec<&'static str> {
-        vec!["read-atomic"]
+        vec!["read-atomic", OPERATIONS_RESUME]
     }
 
     fn tolerance(_: &RampParams, hosts: usize) -> Tolerance {
@@ -135,7 +140,7 @@ impl Protocol for Ramp {
         let options = json!({
             "interactive": false,
             "shape": one_of(["mixed", "separate"]),
-            "keys": between(2, 10),
+            "keys": one_of([between(2, 10), between(2, 10), between(10, 40)]),
             "length": between(1, 5),
             "sticky": one_of([false, true]),
         });

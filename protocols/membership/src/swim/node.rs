@@ -271,11 +271,9 @@ impl Swim {
         if self.members.live_count() >= ctx.members().len() {
             return;
         }
-        let is_missing = |peer: &NodeId| match self.members.get(*peer) {
-            Some(claim) => !claim.status.is_live() && claim.status != MemberStatus::Left,
-            None => true,
-        };
-        let missing: Vec<NodeId> = ctx.peers().filter(is_missing).collect();
+        // A host that has left may have rejoined since, without knowing of this member.
+        let missing: Vec<NodeId> =
+            ctx.peers().filter(|peer| !self.members.is_live(*peer)).collect();
         let Some(&host) = ctx.rng().pick(&missing) else { return };
         if self.is_alone() {
             // This is a join: the member needs the whole list.

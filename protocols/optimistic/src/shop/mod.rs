@@ -31,7 +31,7 @@ mod service;
 use std::time::Duration;
 
 use seedbed_common::units::Nanos;
-use seedbed_common::{Protocol, Schema, Tolerance, options};
+use seedbed_common::{OPERATIONS_RESUME, Protocol, Schema, Tolerance, options};
 use seedbed_sim::{Context, Milestone};
 
 pub use bugs::{BUGS, Bug};
@@ -78,7 +78,7 @@ impl Protocol for Shop {
     }
 
     fn guarantees(_: &ShopParams) -> Vec<&'static str> {
-        vec!["promises-kept"]
+        vec!["promises-kept", OPERATIONS_RESUME]
     }
 
     fn tolerance(_: &ShopParams, hosts: usize) -> Tolerance {

@@ -240,6 +240,8 @@ impl Shop {
             }
             planted!(self, SaleNotSynced => ctx.reply(order, ShopRet::Sold));
             self.originate(ctx, Booking::Sale { order, seats })?;
+            let sold: u64 = self.sales.values().sum();
+            assert!(sold <= self.params.stock, "a host must not knowingly oversell");
         }
         // The shop must remember each promise, even one that it has only heard of from another
         // host.
@@ -285,6 +287,7 @@ impl Shop {
                 to_refund.push(rank.order);
             }
         }
+        assert!(!self.params.escrow || to_refund.is_empty(), "escrow never oversells");
         for order in to_refund {
             ctx.reached("apologized");
             ctx.note(|| format!("refunds the order {order}, which exceeds the stock"));

@@ -53,8 +53,8 @@ pub use seedbed_checkers::{SetOp, SetRet};
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Probability;
 use seedbed_common::{
-    CheckKind, HistoryMeasure, HistoryRecord, OperationMix, OptionsError, Picture, TestableService,
-    Tile, WorkloadKind, WorkloadPlan, compile_once, workload_options,
+    CheckKind, HistoryMeasure, HistoryRecord, OPERATIONS_RESUME, OperationMix, OptionsError,
+    Picture, TestableService, Tile, WorkloadKind, WorkloadPlan, compile_once, workload_options,
 };
 use seedbed_services::final_reads::{FinalReads, latency_measures};
 use seedbed_sim::{NodeId, Outcome, Target};
@@ -130,9 +130,17 @@ impl TestableService for Set {
                 "re_adds": re_adds,
                 "sticky": one_of([false, true]),
             });
+            // A random host may lack the value to remove. The removals of sticky clients succeed.
+            let mut sticky = options.clone();
+            sticky["sticky"] = json!(true);
+            let mut workloads = vec![json!({ "elements": options })];
+            if removals != "0%" {
+                workloads.push(json!({ "elements": sticky }));
+            }
             let mut checks = guarantees.to_vec();
-            checks.retain(|name| Some(*name) != unjudged);
-            Declaration::new().workloads(json!([{ "elements": options }])).checks(checks)
+            // The generator adds `operations-resume` to some of the seeds.
+            checks.retain(|name| Some(*name) != unjudged && *name != OPERATIONS_RESUME);
+            Declaration::new().workloads(workloads).checks(checks)
         };
         let growing = elements(json!("0%"), json!("0%"), Some("nothing-revived"));
         if !guarantees.contains(&"nothing-revived") {

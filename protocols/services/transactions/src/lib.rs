@@ -199,14 +199,15 @@ impl TestableService for Transactions {
             json!({ "transactions": {
                 "shape": one_of(shapes),
                 "interactive": is_interactive,
-                "keys": between(2, 10),
+                // Few keys cause conflicts. With many, a lost write is seldom overwritten.
+                "keys": one_of([between(2, 10), between(2, 10), between(10, 40)]),
                 "length": between(1, 5),
                 "aborts": one_of(["0%", "10%"]),
                 "sticky": one_of([false, true]),
             }})
         };
-        let interactive = group(&["mixed", "mixed", "withdrawal", "on-call"], true);
-        let one_shot = group(&["mixed", "separate", "separate"], false);
+        let interactive = group(&["mixed", "mixed", "withdrawal", "on-call", "bank"], true);
+        let one_shot = group(&["mixed", "separate", "separate", "spread"], false);
         Declaration::new().workloads(some_of([interactive, one_shot])).checks(["promised"])
     }
 }

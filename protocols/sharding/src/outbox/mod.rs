@@ -44,7 +44,8 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+    Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector,
+    Status, Tolerance, options,
 };
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
@@ -121,8 +122,12 @@ impl Protocol for Outbox {
         BUGS
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        crate::raft_exemptions()
+    }
+
     fn guarantees(_: &OutboxParams) -> Vec<&'static str> {
-        vec!["cursor-stability"]
+        vec!["cursor-stability", OPERATIONS_RESUME]
     }
 
     fn tolerance(params: &OutboxParams, hosts: usize) -> Tolerance {

@@ -55,10 +55,30 @@ pub(super) fn execute(
         // For `settle`, the router then waits until all groups have completed this configuration.
         ShardOp::Query(_) | ShardOp::Settle => return KvRet::Config(Box::new(latest.clone())),
     };
+    assert_fulfilled(op, next.as_ref().unwrap_or(latest));
     let Some(next) = next else { return KvRet::Refused };
     assert_eq!(next.number, history.len() as u64, "configurations are numbered without gaps");
     history.push(next);
     KvRet::Done
+}
+
+/// After a request, the latest configuration has the change, unless that is impossible.
+fn assert_fulfilled(op: &ShardOp, config: &ShardConfig) {
+    let is_member = |group: &GroupId| config.groups.contains(group);
+    match op {
+        ShardOp::Join(joining) => assert!(joining.iter().all(is_member), "each group must join"),
+        ShardOp::Leave(leaving) => assert!(
+            !leaving.iter().any(is_member)
+                || config.groups.iter().all(|group| leaving.contains(group)),
+            "the groups must leave, unless they are the last ones"
+        ),
+        ShardOp::Move(shard, to) => assert_eq!(
+            config.owners[*shard as usize] == *to,
+            is_member(to),
+            "a shard must move if, and only if, its receiver has joined"
+        ),
+        ShardOp::Query(_) | ShardOp::Settle => {}
+    }
 }
 
 /// The configuration after a `join` or `leave`, or `None` if the service refuses it.

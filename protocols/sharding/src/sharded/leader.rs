@@ -42,6 +42,14 @@ impl ShardedKv {
             }
             ShardRequest::Confirm { router, id, config_number } => {
                 if store.has_completed_config(config_number) {
+                    assert!(
+                        store.config.number >= config_number,
+                        "a group confirms only adopted numbers"
+                    );
+                    assert!(
+                        store.moves.values().all(|open| open.config_number > config_number),
+                        "a group confirms a configuration only after its moves"
+                    );
                     let result = CallResult::Done(KvRet::Done);
                     ctx.send(router, ShardedMessage::Result { group, id, part: group, result });
                 }

@@ -52,10 +52,11 @@ mod router;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, between, json};
+use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+    Backlog, Exemption, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector, Status,
+    Tolerance, options,
 };
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
@@ -135,8 +136,14 @@ impl Protocol for ShardedKv {
         Raft::check_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        let mut all = crate::raft_exemptions();
+        all.push(Exemption::not_offered(&["scan"], "a range of keys spans several shards"));
+        all
+    }
+
     fn guarantees(_: &ShardedParams) -> Vec<&'static str> {
-        vec!["linearizable"]
+        vec!["linearizable", OPERATIONS_RESUME]
     }
 
     fn tolerance(params: &ShardedParams, hosts: usize) -> Tolerance {
@@ -164,7 +171,6 @@ impl Protocol for ShardedKv {
             "shards": params.shards,
             "pause": between("50ms", "1s"),
         }});
-        let load = generated_load(&["get", "append", "delete", "compare_and_set", "versioned"]);
         let options = json!({
             // Without a group, clients wait until the operator succeeds, which may be never.
             "joined": 1,
@@ -173,6 +179,24 @@ impl Protocol for ShardedKv {
             "retry": between("50ms", "500ms"),
         });
         let fields = params.groups.generated_fields().params(options);
-        fields.workloads([load, reshard]).checks(["promised", "shards-settled"])
+        let with = |load: Json, check: &str| {
+            fields.clone().workloads([load, reshard.clone()]).checks([check, "shards-settled"])
+        };
+        let mut alternatives = vec![with(generated_load(&SINGLE_KEY_OPERATIONS), "promised"); 4];
+
+        // The store rejects an operation on several shards. These workloads often stay within one.
+        let mut load = generated_load(&[&SINGLE_KEY_OPERATIONS[..], &["put_many"]].concat());
+        load["kv"]["popular"] = json!("hot");
+        for level in ["read_level", "write_level"] {
+            load["kv"][level] = one_of([None, None, Some("quorum")]);
+        }
+        alternatives.push(with(load, "promised"));
+        if params.shards <= 3 {
+            alternatives.push(with(json!({ "bank": { "accounts": between(6, 10) } }), "bank"));
+        }
+        Declaration::one_of(alternatives)
     }
 }
+
+const SINGLE_KEY_OPERATIONS: [&str; 7] =
+    ["get", "append", "delete", "compare_and_set", "versioned", "put_empty", "siblings"];

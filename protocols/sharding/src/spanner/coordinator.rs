@@ -66,6 +66,7 @@ impl GroupLeader<'_> {
 
         let commit_timestamp = self.choose_commit_timestamp(open);
         assert!(commit_timestamp > self.state.max_timestamp, "a leader's timestamps must increase");
+        assert!(Some(commit_timestamp) > open.latest_at_arrival, "the start rule must hold");
         let decision = Decision::Commit(commit_timestamp);
         let share = share.clone();
         planted!(in self.bug(), OutcomeBeforeLog => {

@@ -114,7 +114,12 @@ impl GroupLeader<'_> {
                         self.wound(ctx, holder, tx);
                     }
                 }
-                self.conflicting_holders(tx).is_empty()
+                let remaining = self.conflicting_holders(tx);
+                for holder in &remaining {
+                    let can_abort = self.state.open[holder].stage.can_abort();
+                    assert!(*holder < tx || !can_abort, "{tx} must wound the younger {holder}");
+                }
+                remaining.is_empty()
             }
             ConflictRule::NoWait => {
                 self.abort(ctx, tx);
@@ -127,6 +132,7 @@ impl GroupLeader<'_> {
 
     /// Tries to abort `younger`, which holds a lock that `older` needs.
     fn wound(&mut self, ctx: &mut SpannerCtx<'_>, younger: TxId, older: TxId) {
+        assert!(older < younger, "only an older transaction wounds another one");
         let open = self.open_mut(younger);
         if open.stage.can_abort() {
             self.abort(ctx, younger);
@@ -150,6 +156,11 @@ impl GroupLeader<'_> {
 
     /// Takes the locks that `tx` waits for, and continues its read or its commit.
     fn grant(&mut self, ctx: &mut SpannerCtx<'_>, tx: TxId) {
+        if let Some(now) = self.host.true_time(ctx) {
+            let lease = self.tablet().lease;
+            let is_valid = lease.term == self.state.term && now.latest <= lease.until;
+            assert!(is_valid, "a leader grants locks only within its own lease");
+        }
         let address = TxAddress { group: self.group, tx };
         let open = self.open_mut(tx);
         assert_eq!(open.stage, TxStage::Locking, "a transaction takes locks only before it votes");
@@ -157,10 +168,26 @@ impl GroupLeader<'_> {
         if let Some(keys) = open.waiting_read.take() {
             // The locks keep other writers out, so the read returns the latest versions.
             open.locks.read.extend(keys.iter().cloned());
+            self.assert_no_conflict(tx);
             self.host.send_versions(ctx, address, &keys, None);
         } else if let Some(share) = open.share.clone() {
             open.locks.add_share(&share);
+            self.assert_no_conflict(tx);
             self.on_share_locked(ctx, tx, share);
+        }
+    }
+
+    /// A write lock excludes all other locks on its key.
+    fn assert_no_conflict(&self, tx: TxId) {
+        let own = &self.state.open[&tx].locks;
+        for (other, open) in &self.state.open {
+            for (writer, holder) in [(own, &open.locks), (&open.locks, own)] {
+                let mut held = holder.read.iter().chain(&holder.write);
+                assert!(
+                    *other == tx || !held.any(|key| writer.write.contains(key)),
+                    "{tx} and {other} must not hold conflicting locks"
+                );
+            }
         }
     }
 }

@@ -90,8 +90,8 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, FaultClass, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance,
-    options,
+    Backlog, Exemption, FaultClass, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema,
+    Selector, Status, Tolerance, options,
 };
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
@@ -226,9 +226,13 @@ impl Protocol for Spanner {
         Raft::check_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
+    fn exemptions() -> Vec<Exemption> {
+        crate::raft_exemptions()
+    }
+
     fn guarantees(params: &SpannerParams) -> Vec<&'static str> {
         let is_stale = params.staleness > Nanos::ZERO;
-        vec![if is_stale { "serializable" } else { "strict-serializable" }]
+        vec![if is_stale { "serializable" } else { "strict-serializable" }, OPERATIONS_RESUME]
     }
 
     fn tolerance(params: &SpannerParams, hosts: usize) -> Tolerance {

@@ -22,6 +22,7 @@ impl GroupLeader<'_> {
     pub(super) fn prepare(&mut self, ctx: &mut SpannerCtx<'_>, tx: TxId, share: Share) {
         assert_eq!(self.state.open[&tx].stage, TxStage::Locking, "a leader prepares only once");
         let timestamp = self.choose_prepare_timestamp(ctx);
+        assert!(timestamp > self.state.max_timestamp, "a leader's timestamps must increase");
         if self.append(ctx, TabletCommand::Prepare { tx, timestamp, share }) {
             self.open_mut(tx).stage = TxStage::Preparing(timestamp);
         }

@@ -22,6 +22,7 @@ use serde::Serialize;
 
 use super::leader::{Leadership, TxStage};
 use super::message::GroupRequest;
+use super::tablet::Tablet;
 use super::{Bug, ReadReplica, Spanner, SpannerCtx, SpannerMessage};
 use crate::transaction::{ReadSet, Share, Timestamp, TxAddress};
 
@@ -96,7 +97,14 @@ impl Spanner {
             let read = &self.waiting_snapshot_reads[&address];
             // A leader promises to give later transactions higher timestamps. It does so even if
             // the read must wait. Otherwise new transactions could delay the read forever.
+            let Tablet { lease, max_applied_timestamp, .. } = *self.tablet(group);
             if let Some(leadership) = self.leaders.get_mut(&group) {
+                let is_in_lease =
+                    lease.term == leadership.term && read.read_timestamp <= lease.until;
+                assert!(
+                    is_in_lease || read.read_timestamp <= max_applied_timestamp,
+                    "a leader promises only timestamps that its successor will know"
+                );
                 leadership.promise(read.read_timestamp);
             }
             if self.awaits_outcome(group, read) {
