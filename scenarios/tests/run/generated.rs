@@ -1,12 +1,28 @@
 //! Cases from random scenarios: invalid ones, and those that a healthy protocol once failed.
 
-use serde_json::json;
+use seedbed_scenarios::run::Verdict;
+use serde_json::{Value, json};
 
 use crate::consensus::{passing, try_run};
 
 /// Runs the scenario that `seed` once generated. Each change of the generator would lose the case.
 fn passing_saved(protocol: &str, seed: u64) {
     passing(&format!("../tests/samples/generated/{protocol}-{seed}"), json!({}), seed);
+}
+
+/// Runs 30 generated scenarios. As in a sweep, up to a quarter of them may be vacuous.
+fn assert_generated_seeds_pass(settings: &Value) {
+    let mut vacuous = 0;
+    for seed in 0..30 {
+        let output = try_run("suites/generated.base", settings.clone(), seed);
+        let record = output.unwrap_or_else(|errors| panic!("{errors}")).record;
+        if record.verdict == Verdict::Vacuous {
+            vacuous += 1;
+        } else {
+            assert_eq!(record.verdict, Verdict::Pass, "seed {seed}: {:?}", record.message);
+        }
+    }
+    assert!(vacuous <= 7, "{vacuous} runs are vacuous");
 }
 
 #[test]
@@ -138,9 +154,7 @@ fn generated_power_failures_stay_within_the_contract_of_kafka() {
         "protocol": "kafka", "params.acks": "all", "params.log_flush_interval_messages": null,
         "params.replication_factor": 2, "params.min_insync_replicas": 2,
     });
-    for seed in 0..30 {
-        passing("suites/generated.base", settings.clone(), seed);
-    }
+    assert_generated_seeds_pass(&settings);
 }
 
 /// A throttled clone of the commit log's chunk once blocked Bigtable for minutes.

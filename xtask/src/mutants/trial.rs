@@ -148,7 +148,7 @@ fn find_failure(
     }))
 }
 
-/// Runs the seeds in order, until one fails or a limit kills the process. Returns the finished runs.
+/// Runs the seeds in order, until one fails or a limit kills the process. Returns their records.
 fn sweep(
     program: &Path,
     protocol: &str,
@@ -175,7 +175,7 @@ fn sweep(
 mod tests {
     use super::*;
 
-    /// Stands in for a family's program. `action` runs at seed 3, and may set `verdict` or `digest`.
+    /// Replaces a family's program. `action` runs at seed 3, and may set `verdict` or `digest`.
     fn program(action: &str) -> tempfile::TempPath {
         let script = format!(
             r#"#!/bin/bash

@@ -12,7 +12,14 @@ const HOSTS_MAX: usize = 12;
 const RUN_BOUNDS_MAX: u32 = 100;
 
 pub(super) fn fields(params: &EpidemicParams) -> Declaration {
-    let certificates = |keep_for, dormant_for| json!({ "keep_for": keep_for, "dormant_for": dormant_for, "keepers": between(0, 4) });
+    let keepers = between(0, 4);
+    let certificates = |active, dormant| {
+        json!({
+            "keep_for": active,
+            "dormant_for": dormant,
+            "keepers": keepers,
+        })
+    };
     // Within a run, certificates expire, become dormant, or stay active.
     let withdrawals = one_of([
         certificates(between("1s", "5s"), one_of(["0s", "1s", "5s"])),
