@@ -240,7 +240,7 @@ impl Protocol for Chubby {
         let options = json!({
             "clients": between(2, 7),
             "names": between(1, 2),
-            "locking": between("0%", "100%"),
+            "locking": one_of([between("0%", "100%"), between("70%", "100%")]),
             "shared": one_of(["0%", "30%"]),
             "writes": between("10%", "60%"),
             "membership": one_of(["0%", "10%", "40%"]),
