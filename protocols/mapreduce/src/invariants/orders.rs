@@ -4,7 +4,7 @@
 //! too much only causes more attempts. The output shows neither mistake.
 
 use seedbed_services::files::FileSystem;
-use seedbed_services::jobs::{AttemptId, Task};
+use seedbed_services::jobs::{AttemptId, Task, TaskKind};
 use seedbed_sim::{InvariantError, Observation, Watch, ensure, invariant};
 
 use super::JobInvariant;
@@ -17,7 +17,7 @@ use crate::worker::Worker;
 #[derive(Debug, PartialEq, Eq)]
 struct Holdings {
     running: Vec<(AttemptId, Task)>,
-    /// The completion reports that it resends.
+    /// The reports of map tasks that it resends. Those of reduce tasks show in the output.
     reports: Vec<(AttemptId, Task)>,
     /// The attempts whose map output it stores.
     outputs: Vec<(AttemptId, Task)>,
@@ -26,9 +26,10 @@ struct Holdings {
 impl Holdings {
     fn of(worker: &Worker) -> Holdings {
         let outputs = worker.map_outputs.values().map(|output| &output.completion);
+        let reports = worker.unacknowledged.iter().map(|(id, report)| (*id, report.task));
         Holdings {
             running: worker.attempts.iter().map(|(id, attempt)| (*id, attempt.task)).collect(),
-            reports: worker.unacknowledged.iter().map(|(id, report)| (*id, report.task)).collect(),
+            reports: reports.filter(|(_, task)| task.kind == TaskKind::Map).collect(),
             outputs: outputs.map(|report| (report.attempt, report.task)).collect(),
         }
     }
