@@ -248,12 +248,13 @@ impl Protocol for Chubby {
             "timeout": between("1s", "1min"),
         });
         let separate = json!({ "chubby": 3, "node": between(2, 3), STORE: between(0, 1) });
+        // Without `noop`, Raft's reads may wait for ever.
+        let raft = json!({ "noop": true });
         Declaration::new()
-            // Without `noop`, Raft's reads may wait for ever.
             .params(one_of([
-                json!({ "raft": { "noop": true } }),
+                json!({ "raft": raft }),
                 // Few faults outlast a session with the default lease.
-                json!({ "raft": { "noop": true }, "lease": between("1s", "2s"), "lock_delay": "0s" }),
+                json!({ "raft": raft, "lease": between("1s", "2s"), "lock_delay": "0s" }),
             ]))
             .nodes(one_of([between(3, 5), separate.clone(), separate]))
             .workloads(json!([{ "locks": options }]))

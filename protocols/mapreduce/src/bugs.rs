@@ -54,7 +54,7 @@ bugs! {
         source: "apache/spark#22112 (SPARK-23243), the deterministic half",
     }
     CountersLost = "counters-lost" breaks "counters-exact" {
-        about: "A restarted coordinator finishes a job before it has the counters of all map tasks.",
+        about: "A restarted coordinator finishes a job without the counters of some map tasks.",
         source: "the paper, section 4.9; an earlier version of this implementation",
     }
     NoTimeToConfirm = "no-time-to-confirm" breaks "attempts-justified" {

@@ -121,6 +121,7 @@ impl JobState {
             while len - start > size.0 {
                 self.add_split(file, start, start + size.0);
                 start += size.0;
+                assert!(start < len, "a split must start inside its file");
             }
             assert!(len - start <= size.0, "the last split must not exceed `split`");
         }
