@@ -38,7 +38,7 @@
 //!
 //! | name | demands |
 //! |---|---|
-//! | `jobs-over` | Every job is reported to its client as finished, unless another job has its folder. |
+//! | `jobs-over` | Every job is reported as finished, unless another job has its folder. |
 //!
 //! The check does not look at the output. A protocol checks that with an invariant of its own.
 //!
