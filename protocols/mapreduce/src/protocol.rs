@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, between, json};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
@@ -156,8 +156,15 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     fn generated_fields(_: &Self::Params) -> Declaration {
         // These rates spread a small job over the time of the faults.
         let rate = between("1kB/s", "20kB/s");
+        // A backup task hides an attempt that hangs. Early reduce tasks fetch for longer.
+        let scheduling = one_of([
+            json!({}),
+            json!({ "backup_after": null }),
+            json!({ "backup_after": null, "reduce_after": between("0%", "50%") }),
+        ]);
         let cluster = Declaration::new()
             .params(json!({ "map_rate": rate, "reduce_rate": rate }))
+            .params(scheduling)
             .nodes(json!({ COORDINATOR: 1, WORKER: between(3, 5) }))
             .checks(["promised"]);
         generated::with_jobs(&cluster)
