@@ -29,6 +29,9 @@ struct CountMonitor {
     own_count: Option<u64>,
     /// The highest count under which peers have listed the host.
     listed_count: u64,
+    /// The time of the host's last step before it rejoined, if it has left since its boot.
+    left_at: Option<Duration>,
+    handled_at: Duration,
 }
 
 /// The conclusion that the received beats allow about a watched member.
@@ -36,6 +39,8 @@ struct CountMonitor {
 struct Evidence {
     count: u64,
     has_grown: bool,
+    /// Whether this is the first count after a restart or a rejoin. The member may be long dead.
+    is_doubtful: bool,
     status: MemberStatus,
     status_since: Duration,
     arrivals: ArrivalWindow,
@@ -50,14 +55,24 @@ impl CountMonitor {
         let status = if beat.has_left { MemberStatus::Left } else { MemberStatus::Alive };
         let earlier = self.evidence.remove(&beat.member);
         let has_grown = earlier.is_some();
+        let after_rejoin = self.left_at.map(|at| at + step.node.params.forget_after.duration());
+        let doubts_until = after_rejoin.unwrap_or_default().max(step.node.doubts_until);
+        let is_doubtful = !has_grown && now < doubts_until;
         let evidence = match earlier {
             Some(mut earlier) if earlier.status == status => {
                 earlier.arrivals.on_heartbeat(now);
-                Evidence { count: beat.count, has_grown, ..earlier }
+                Evidence { count: beat.count, has_grown, is_doubtful, ..earlier }
             }
             Some(_) | None => {
                 let arrivals = ArrivalWindow::new(now, 2 * step.node.params.period.duration());
-                Evidence { count: beat.count, has_grown, status, status_since: now, arrivals }
+                Evidence {
+                    count: beat.count,
+                    has_grown,
+                    is_doubtful,
+                    status,
+                    status_since: now,
+                    arrivals,
+                }
             }
         };
         self.evidence.insert(beat.member, evidence);
@@ -99,9 +114,10 @@ impl HostMonitor<Heartbeat> for CountMonitor {
 
     fn on_handled(&mut self, step: &mut Step<'_, Heartbeat>) -> InvariantResult {
         let node = step.node;
+        self.handled_at = step.now();
         if node.has_left() {
             let is_news = self.own_count < Some(node.count);
-            *self = CountMonitor::default();
+            *self = CountMonitor { left_at: Some(step.now()), ..CountMonitor::default() };
             return step.ensure(is_news, || "left without a new count".to_owned());
         }
         step.ensure(node.count >= self.listed_count, || {
@@ -131,13 +147,18 @@ impl HostMonitor<Heartbeat> for CountMonitor {
     ) -> InvariantResult {
         for (&member, peer) in &self.evidence {
             let has_left = peer.status == MemberStatus::Left;
+            let leave_gossip_end = peer.status_since + step.node.params.forget_after.duration() / 2;
+            let is_withheld = match peer.status {
+                MemberStatus::Dead => true,
+                MemberStatus::Left => self.handled_at >= leave_gossip_end,
+                _ => peer.is_doubtful,
+            };
             let is_right = match message.beats().iter().find(|beat| beat.member == member) {
-                Some(_) if peer.status == MemberStatus::Dead => member == to,
+                Some(_) if is_withheld && member != to => false,
+                Some(_) if peer.status == MemberStatus::Dead => true,
                 Some(beat) => beat.count == peer.count && beat.has_left == has_left,
                 None if member == to => false,
-                None if has_left => {
-                    step.now() >= peer.status_since + step.node.params.forget_after.duration() / 2
-                }
+                None if has_left => step.now() >= leave_gossip_end,
                 None => !(peer.status.is_live() && peer.has_grown),
             };
             step.ensure(is_right, || format!("sent {to} a list that is wrong about {member}"))?;

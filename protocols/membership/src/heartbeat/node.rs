@@ -30,7 +30,7 @@ pub struct Heartbeat {
     has_left: bool,
     /// Until this time, a newly listed peer may be a dead one that this host forgot in a restart.
     #[serde(skip)]
-    doubts_until: Duration,
+    pub(super) doubts_until: Duration,
 }
 
 #[derive(Debug, Serialize)]

@@ -41,7 +41,7 @@ mod session;
 
 use std::time::Duration;
 
-use seedbed_common::generate::Declaration;
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector,
@@ -127,7 +127,7 @@ impl Protocol for Outbox {
     }
 
     fn guarantees(_: &OutboxParams) -> Vec<&'static str> {
-        vec!["cursor-stability", OPERATIONS_RESUME]
+        vec!["cursor-stability"]
     }
 
     fn tolerance(params: &OutboxParams, hosts: usize) -> Tolerance {
@@ -147,6 +147,16 @@ impl Protocol for Outbox {
     }
 
     fn generated_fields(params: &OutboxParams) -> Declaration {
-        params.groups.generated_fields().checks(["promised", "all-settled"])
+        let fields = params.groups.generated_fields().checks(["promised", "all-settled"]);
+        // Short transactions can starve long ones, so only equal ones are certain to resume.
+        let transfers = json!({ "shape": "bank", "keys": between(2, 10) });
+        let writes = json!({ "shape": "spread", "interactive": false, "length": between(1, 5) });
+        let resuming = fields
+            .clone()
+            .workloads(json!([{ "transactions": one_of([transfers, writes]) }]))
+            .checks(["promised", "all-settled", OPERATIONS_RESUME]);
+        let mut alternatives = vec![fields; 4];
+        alternatives.push(resuming);
+        Declaration::one_of(alternatives)
     }
 }

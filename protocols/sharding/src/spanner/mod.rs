@@ -232,7 +232,12 @@ impl Protocol for Spanner {
 
     fn guarantees(params: &SpannerParams) -> Vec<&'static str> {
         let is_stale = params.staleness > Nanos::ZERO;
-        vec![if is_stale { "serializable" } else { "strict-serializable" }, OPERATIONS_RESUME]
+        let mut all = vec![if is_stale { "serializable" } else { "strict-serializable" }];
+        // With the other rules, conflicting transactions can abort each other for ever.
+        if params.conflicts == ConflictRule::WoundWait {
+            all.push(OPERATIONS_RESUME);
+        }
+        all
     }
 
     fn tolerance(params: &SpannerParams, hosts: usize) -> Tolerance {
