@@ -167,7 +167,7 @@ fn a_liveness_failure_shows_who_waits_for_whom() {
 
 #[test]
 fn a_missed_bound_on_a_measure_has_no_waits() {
-    let explanation = explain_seed("swim/bugs/no-self-doubt", 2).explanation;
+    let explanation = explain_seed("dynamo/bugs/one-clock-for-all-siblings", 0).explanation;
     assert!(explanation.violation.is_none() && explanation.waits.is_empty());
 }
 

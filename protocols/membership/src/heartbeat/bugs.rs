@@ -3,7 +3,7 @@
 use seedbed_common::bugs;
 
 bugs! {
-    CountsFromZero = "counts-from-zero" breaks "membership-agrees" {
+    CountsFromZero = "counts-from-zero" breaks "counts-decide" {
         about: "A restarted member counts its heartbeats from 0. The others ignore it because \
              they have seen a higher count.",
         source: "edwardcapriolo/gossip#15",

@@ -14,7 +14,7 @@ bugs! {
         about: "A member does not refute a claim that it is suspect or dead.",
         source: "SWIM, section 4.2, left out; f-rustrated/EastGuard#189",
     }
-    AccusationsNotTold = "accusations-not-told" breaks "membership-agrees" {
+    AccusationsNotTold = "accusations-not-told" breaks "news-spreads" {
         about: "A member is not told that it was declared dead. After a restart, the others \
              ignore it because its incarnation is too old.",
         source: "hashicorp/memberlist#311, #345",
@@ -41,7 +41,7 @@ bugs! {
         about: "Each repeated report of a suspicion restarts the suspicion timer.",
         source: "a common mistake: resetting a running timer",
     }
-    WordNotSpread = "word-not-spread" breaks "rolls-agree" {
+    WordNotSpread = "word-not-spread" breaks "news-spreads" {
         about: "Refutations are not gossiped, so only the member's direct contacts learn of them.",
         source: "apple/swift-distributed-actors#587",
     }
@@ -62,7 +62,7 @@ bugs! {
              as having left.",
         source: "hashicorp/serf#662, #663",
     }
-    NoSelfDoubt = "no-self-doubt" breaks "false_deaths" {
+    NoSelfDoubt = "no-self-doubt" breaks "probes-decide" {
         about: "With Lifeguard, a member does not extend its timeouts after failed probes.",
         source: "Lifeguard, section IV-A; apple/swift-distributed-actors#447",
     }
