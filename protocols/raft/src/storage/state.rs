@@ -97,5 +97,8 @@ fn checksum_of(sequence: u64, term: Term, vote: u64) -> u64 {
     let mut digest = Digest::from_value(SEED);
     digest.fold2(sequence, term);
     digest.fold(vote);
-    digest.value()
+    // A failed write may store only its first bytes. If the rest differed from the old slot in one
+    // bit, recovery would take it for bit rot. So the last byte alternates with each use of a slot.
+    let last_byte: u64 = if (sequence / 2).is_multiple_of(2) { 0x0f } else { 0xf0 };
+    (last_byte << 56) | (digest.value() >> 8)
 }
