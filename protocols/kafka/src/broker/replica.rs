@@ -141,6 +141,7 @@ impl Replica {
         if ctx.monotonic_clock() >= self.fetch_deadline {
             self.send_fetch(ctx, params);
         }
+        assert!(self.fetch_deadline > ctx.monotonic_clock(), "a tick repeats an overdue fetch");
     }
 
     /// The leader has answered a fetch.

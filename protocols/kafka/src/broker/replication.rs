@@ -80,7 +80,10 @@ impl Leader<'_> {
         if follower.last_fetch.is_some_and(|last| fetch.id <= last.id) {
             return;
         }
-        follower.record_fetch(fetch, self.log.end(), ctx.monotonic_clock());
+        let now = ctx.monotonic_clock();
+        follower.record_fetch(fetch, self.log.end(), now);
+        let is_behind = fetch.offset < self.log.end();
+        assert!(is_behind || follower.caught_up_time == now, "a fetch at the end has caught up");
         self.advance_high_watermark(ctx);
         self.answer_waiting_fetches(ctx);
     }
@@ -128,6 +131,8 @@ impl Leader<'_> {
             }
             follower.is_waiting = false;
             let batches = self.log.batches_from(fetch.offset);
+            let waited = ctx.monotonic_clock() - follower.last_fetch_time;
+            assert!(!batches.is_empty() || waited >= wait_max, "an idle fetch must wait");
             let result = FetchResult::Batches {
                 batches: batches[..batches.len().min(FETCH_BATCHES_MAX)].to_vec(),
                 high_watermark: self.log.high_watermark,
@@ -186,6 +191,9 @@ impl Leader<'_> {
         self.answer_waiting_fetches(ctx);
         self.send_proposal_if_due(ctx, controllers);
         self.shrink_isr(ctx, controllers);
+        if let Some(proposal) = &self.leadership.proposal {
+            assert!(proposal.next_send_time > ctx.monotonic_clock(), "a tick repeats a proposal");
+        }
     }
 
     /// A single slow member of the ISR holds up all commits, so the leader proposes to remove it.
@@ -195,8 +203,20 @@ impl Leader<'_> {
         if self.leadership.proposal.is_none() && has_lagging_member {
             let mut members = self.state.isr.to_vec();
             members.retain(|host| !self.is_lagging(*host, now));
+            self.assert_only_slow_followers_leave(&members, now);
             ctx.reached("isr-shrunk");
             self.propose_isr(ctx, &members, controllers);
+        }
+    }
+
+    /// Each needless removal leaves the next records with fewer copies.
+    fn assert_only_slow_followers_leave(&self, members: &[NodeId], now: Duration) {
+        let lag_max = self.params.replica_lag_time_max.duration();
+        assert!(members.len() < self.state.isr.len(), "a shrinking ISR must lose a member");
+        for host in self.state.isr.iter().filter(|host| !members.contains(host)) {
+            let follower = &self.leadership.followers[host];
+            assert!(follower.log_end() < self.log.end(), "a follower with all records stays");
+            assert!(follower.caught_up_time + lag_max < now, "a follower gets time to catch up");
         }
     }
 

@@ -204,6 +204,12 @@ impl Leader<'_> {
         producer: NodeId,
         state: TransactionState,
     ) -> DiskResult {
+        let previous = self.transaction_of(producer);
+        let ends_epoch =
+            self.params.has_epoch_per_transaction() && matches!(state.phase, Prepare { .. });
+        if state.phase == Empty || ends_epoch {
+            assert!(state.epoch > previous.epoch, "late requests must not match the new epoch");
+        }
         self.leadership.transactions.start_times.remove(&producer);
         let payload = Payload::Transaction { producer, state };
         ctx.note(|| format!("logs that the {payload}"));

@@ -170,15 +170,19 @@ impl Kafka {
         let is_due = now >= consumer.next_commit_time || now >= consumer.next_heartbeat_time;
         let is_busy = self.client.calls.values().any(|call| call.purpose == Purpose::Membership);
         if !is_due || is_busy {
+            let next_time = consumer.next_commit_time.min(consumer.next_heartbeat_time);
+            assert!(is_busy || next_time > now, "an idle member must not miss a request");
             return;
         }
         // The request that has been due for longer goes first, so that neither starves.
         let params = &self.cluster.params;
         let request = if consumer.next_commit_time <= consumer.next_heartbeat_time {
+            assert!(consumer.next_commit_time <= now, "a commit must wait for its interval");
             consumer.next_commit_time = now + params.auto_commit_interval.duration();
             let offsets = consumer.offsets();
             Request::OffsetCommit { generation: Some(generation), offsets }
         } else {
+            assert!(consumer.next_heartbeat_time <= now, "a heartbeat must wait for its interval");
             consumer.next_heartbeat_time = now + params.heartbeat_interval.duration();
             Request::Heartbeat { generation }
         };

@@ -272,6 +272,9 @@ impl Kafka {
                 self.send_attempt(ctx, call);
             }
         }
+        for call in self.client.calls.values() {
+            assert!(call.next_attempt_time > now, "a tick repeats or ends each overdue call");
+        }
         self.refresh_leaders_if_needed(ctx);
         self.tick_consumer(ctx);
         Ok(())

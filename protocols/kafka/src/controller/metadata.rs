@@ -302,6 +302,7 @@ impl Metadata {
         if self.is_current(broker, report)
             && let Some(state) = self.partitions.get_mut(&report.partition)
         {
+            assert!(state.needs_recovery(), "a recovery must not replace a safe candidate");
             state.set_leader(Some(broker), params);
             state.partition_epoch = self.offset;
         }
