@@ -72,7 +72,7 @@ bugs! {
         about: "A leader relies on its lease while the grant of any one follower lasts.",
         source: "the latest grant in place of the grants of a majority",
     }
-    ReadsBeforeReplay = "reads-before-replay" breaks "linearizable" {
+    ReadsBeforeReplay = "reads-before-replay" breaks "local-reads-current" {
         about: "A new leader reads under its lease before it has applied the inherited slots.",
         source: "RedisLabs/redisraft#18",
     }

@@ -81,7 +81,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         let machine = &self.replica.machine;
         if op.kind() == OpKind::Read {
             planted!(self, ReadsOwnState if self.is_leader() => return machine.result(id, op));
-            if self.may_read_locally(ctx) {
+            // Without leases, the host does not read its clock (see `lease_start`).
+            if self.may_read_locally(ctx.me(), self.lease_start(ctx)) {
                 return machine.result(id, op);
             }
         }

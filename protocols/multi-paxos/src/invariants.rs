@@ -1,4 +1,4 @@
-//! The invariants of Multi-Paxos: those of Paxos in every slot, and four of its own.
+//! The invariants of Multi-Paxos: those of Paxos in every slot, and five of its own.
 
 use std::time::Duration;
 
@@ -25,6 +25,7 @@ pub(crate) fn all<M: StateMachine>(params: &Params) -> Vec<BoxedInvariant<M>> {
     all.extend(safety::invariants());
     all.push(lease_quorum());
     all.push(lease_kept());
+    all.push(local_reads_current());
     all.push(state_from_log(params.window.into()));
     all
 }
@@ -176,6 +177,22 @@ fn lease_kept<M: StateMachine>() -> BoxedInvariant<M> {
         ensure(!relies_on_lease || end <= world.monotonic_clock(leader), || {
             let text = format!("{from} joins ballot {ballot} while {leader} still has its lease");
             InvariantError::new(text).hosts(&[from, leader])
+        })
+    })
+}
+
+/// Checks every state in which a leader would answer a read, even if no client asks just then.
+fn local_reads_current<M: StateMachine>() -> BoxedInvariant<M> {
+    let mut last_applied: Slot = 0;
+    let about = "a leader that may read its own state has every slot that any host has applied";
+    invariant::<MultiPaxos<M>>("local-reads-current", about, Watch::HANDLED, move |seen, world| {
+        let Handled { host, node } = *seen else { return Ok(()) };
+        let applied = node.replica.applied;
+        last_applied = last_applied.max(applied);
+        let is_current = applied == last_applied;
+        ensure(is_current || !node.may_read_locally(host, world.monotonic_clock(host)), || {
+            let text = format!("{host} may answer reads without the applied slot {last_applied}");
+            InvariantError::new(text).hosts(&[host])
         })
     })
 }

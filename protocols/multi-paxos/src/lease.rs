@@ -53,12 +53,12 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// Whether this host's state includes every write that any host has acknowledged.
-    pub(crate) fn may_read_locally(&self, ctx: &Ctx<'_, M>) -> bool {
+    pub(crate) fn may_read_locally(&self, me: NodeId, now: Duration) -> bool {
         let Some(leadership) = &self.leadership else { return false };
         if self.params.reads != ReadPath::Lease || !leadership.is_elected {
             return false;
         }
-        let holds_lease = self.holds_lease(ctx.me(), ctx.monotonic_clock());
+        let holds_lease = self.holds_lease(me, now);
         // A lease excludes new writes of other leaders, but not their past ones. The leader must
         // first apply every slot that an earlier ballot may have chosen. It knows those slots only
         // if the current acceptors have promised.
