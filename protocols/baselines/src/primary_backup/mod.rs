@@ -29,7 +29,7 @@ use seedbed_common::{
     Tolerance, options,
 };
 use seedbed_services::kv::{generated_load, with_all_operations};
-use seedbed_sim::{Milestone, View};
+use seedbed_sim::{Milestone, NodeId, Rng, View};
 
 pub use node::PrimaryBackup;
 
@@ -150,6 +150,19 @@ impl Protocol for PrimaryBackup {
         false
     }
 
+    /// All hosts but one.
+    fn liveness_core(
+        _: &PrimaryBackupParams,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
+        if core.len() > 1 {
+            core.remove(rng.below(core.len() as u64) as usize);
+        }
+        Some(core)
+    }
+
     fn liveness_bound(params: &PrimaryBackupParams, _: usize) -> Duration {
         params.timeout.duration() * 10
     }
@@ -161,9 +174,18 @@ impl Protocol for PrimaryBackup {
 
     /// If the only host with the state crashes while the others recover, they all wait for ever.
     fn generated_fields(params: &PrimaryBackupParams) -> Declaration {
-        let usual = with_all_operations(Declaration::new())
+        let all_healed = with_all_operations(Declaration::new())
             .checks(["backups-agree"])
             .without_faults([RandomKind::Crash]);
+        // Only a primary that never returns shows whether a backup takes over.
+        let mut others = CAUSES_OF_SUSPICION.to_vec();
+        others.retain(|kind| *kind != RandomKind::Pause);
+        let one_paused = Declaration::new()
+            .workloads([generated_load(&["get", "append"])])
+            .checks(json!([]))
+            .without_faults(others)
+            .core_only();
+        let usual = Declaration::one_of([all_healed, one_paused]);
         let has_margin = params.timeout.0 >= HEARTBEATS_WITH_MARGIN * params.heartbeat.0;
         if !params.sessions || !has_margin {
             return usual;

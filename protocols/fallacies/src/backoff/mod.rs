@@ -124,6 +124,7 @@ impl Server {
         if is_current {
             self.version += 1;
         }
+        assert!(self.version <= self.calls, "each successful write is a call");
         is_current
     }
 }

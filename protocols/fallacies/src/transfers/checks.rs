@@ -45,8 +45,9 @@ impl Protocol for Transfers {
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
-        let is_done =
-            |_: &View<'_, Self>, _, node: &Self| node.payer.current() == node.params.transfers;
+        let is_done = |world: &View<'_, Self>, host, node: &Self| {
+            world.role_of(host) == "payer" && node.payer.current() == node.params.transfers
+        };
         vec![
             Milestone::anywhere("all-finished", "the payer has finished all transfers", is_done)
                 .marks_convergence(),

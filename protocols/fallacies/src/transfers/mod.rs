@@ -172,6 +172,9 @@ impl Transfers {
         assert!(self.payer.attempts > 0, "a transfer must be sent before it finishes");
         self.payer.finished.push(self.payer.attempts);
         self.payer.attempts = 0;
+        if self.params.retry {
+            assert_eq!(self.payer.confirmed, self.payer.current(), "only a receipt ends retries");
+        }
         if self.payer.current() < self.params.transfers {
             self.send_transfer(ctx);
         } else {
