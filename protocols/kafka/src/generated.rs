@@ -46,6 +46,7 @@ pub(crate) fn declaration(params: &KafkaParams) -> Declaration {
         .nodes(json!({ "broker": replicas }))
         .checks(["promised"])
         .without_faults(PARTIAL_FAILURES)
+        .network(json!({ "priorities": null }))
         .warm_up(start)
         .core_only();
     Declaration::one_of([usual, one_broker_lost.clone(), one_broker_lost])

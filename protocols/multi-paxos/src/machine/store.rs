@@ -1,6 +1,6 @@
 //! The key/value store, which executes each request at most once.
 
-use seedbed_common::generate::{Declaration, RandomKind};
+use seedbed_common::generate::{Declaration, RandomKind, json};
 use seedbed_common::{BugInfo, Exemption, planted};
 use seedbed_services::kv::{
     Applied, Keys, Kv, KvOp, KvRet, Sessions, generated_load, with_all_operations,
@@ -60,7 +60,11 @@ impl StateMachine for Store {
         let converging = Declaration::new()
             .workloads([generated_load(&["get", "append"])])
             .checks(["promised", "logs-agree"]);
-        let core_only = usual.clone().without_faults(FAULTS_OF_LINKS).core_only();
+        let core_only = usual
+            .clone()
+            .without_faults(FAULTS_OF_LINKS)
+            .network(json!({ "priorities": null }))
+            .core_only();
         Declaration::one_of([usual.clone(), usual, converging, core_only])
     }
 
