@@ -186,11 +186,40 @@ fn name_changes(history: &FileHistory, listing: OperationId) -> BTreeMap<&str, N
     changes
 }
 
+/// A rename or a snapshot that has not found its source, and the operation that created that file.
+fn overlooked_source(history: &FileHistory) -> Option<[OperationId; 2]> {
+    let mut creations: BTreeMap<&str, OperationId> = BTreeMap::new();
+    for (id, operation) in history.iter() {
+        let op = &operation.op.op;
+        if let FileOp::Rename(source, _) | FileOp::Snapshot(source, _) = op
+            && let Outcome::Ok(FileRet::NoFile) = operation.outcome
+            && let Some(&creation) = creations.get(source.as_str())
+            && is_before(history, creation, id)
+        {
+            return Some([creation, id]);
+        }
+        if let FileOp::Remove(name) | FileOp::Rename(name, _) = op {
+            creations.remove(name.as_str());
+        }
+        if let FileOp::Create(name) | FileOp::Snapshot(_, name) | FileOp::Rename(_, name) = op
+            && let Outcome::Ok(FileRet::Done) = operation.outcome
+            && name.starts_with(NAMES)
+        {
+            creations.insert(name, id);
+        }
+    }
+    None
+}
+
 /// The final listing has exactly the files that were created and not removed. Assumes that names
 /// are never reused or shared between clients.
 pub(super) fn names_kept(records: &[HistoryRecord<Files>]) -> Verdict {
     const CHECK: &str = "names-kept";
     let history = file_history(records);
+    if let Some(operations) = overlooked_source(&history) {
+        let summary = "a rename or a snapshot did not find an existing file".to_owned();
+        return Verdict::Fail(Explanation::new(CHECK, summary, &history, operations));
+    }
     let mut checked = false;
     for (read, operation) in history.iter() {
         let FileOp::List(prefix) = &operation.op.op else { continue };
