@@ -181,6 +181,10 @@ impl Leader<'_> {
         if !changed.is_empty() {
             self.append(ctx, None, changed)?;
         }
+        for (&partition, &offset) in offsets {
+            let key = RecordKey::ConsumerOffset { in_group: generation.is_some(), partition };
+            assert_eq!(self.stored_offset(key), Some(offset), "a commit must store its offsets");
+        }
         Ok(Reply::Done)
     }
 

@@ -28,7 +28,7 @@ pub(super) fn all() -> Vec<CheckKind<Messages>> {
         ),
         CheckKind::from_calls(
             "committed-offsets",
-            "a stored offset is one that a client has committed, and is never lost",
+            "a stored offset is one that a client has committed for that partition",
             committed_offsets,
         ),
         needing_final_read(
@@ -128,26 +128,17 @@ fn producer_order(calls: &Calls) -> InvariantResult {
     Ok(())
 }
 
-/// Commits have no sequence numbers, so a late copy of one may restore any earlier offset.
+/// The offset may be stale or missing: a late copy of a commit restores an earlier offset, and a
+/// deposed coordinator answers from its own log.
 fn committed_offsets(calls: &Calls) -> InvariantResult {
     for read in calls {
         let MessagesOp::CommittedOffset(partition) = read.op else { continue };
-        let Some(&MessagesRet::Committed(stored)) = read.ret() else { continue };
-        let mut commits = calls.iter().filter_map(|call| match call.op {
-            MessagesOp::CommitOffset(other, offset) if other == partition => Some((call, offset)),
-            _ => None,
-        });
-        let partition = Partition::Topic(partition);
-        if let Some(stored) = stored {
-            if !commits.any(|(call, offset)| offset == stored && call.invoked <= read.ended) {
-                let text = format!("{partition} has offset {stored}, which no client committed");
-                return violation(InvariantError::new(text).item(read.id));
-            }
-        } else if let Some((commit, offset)) =
-            commits.find(|(call, _)| call.ret().is_some() && call.precedes(read))
-        {
-            let text = format!("{partition} has lost its committed offset {offset}");
-            return violation(InvariantError::new(text).item(commit.id).item(read.id));
+        let Some(&MessagesRet::Committed(Some(offset))) = read.ret() else { continue };
+        let commit = MessagesOp::CommitOffset(partition, offset);
+        if !calls.iter().any(|call| call.op == commit && call.invoked <= read.ended) {
+            let partition = Partition::Topic(partition);
+            let text = format!("{partition} has offset {offset}, which no client committed");
+            return violation(InvariantError::new(text).item(read.id));
         }
     }
     Ok(())
