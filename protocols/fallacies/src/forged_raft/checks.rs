@@ -1,11 +1,11 @@
 //! The invariant that a forged heartbeat violates.
 
-use seedbed_common::generate::{Declaration, json};
+use seedbed_common::generate::{Declaration, json, maybe, one_of};
 use seedbed_common::parts::leader;
 use seedbed_common::{Exemption, Picture, Status};
 use seedbed_raft::Message::AppendReply;
 use seedbed_raft::{AppendOutcome, Raft, RaftParams};
-use seedbed_services::log::generated_with_operator;
+use seedbed_services::log::{generated_clients, generated_operator};
 use seedbed_sim::{Milestone, Observation, Watch, invariant, lift};
 
 use super::{ForgedRaft, ForgedRaftParams, RAFT};
@@ -89,6 +89,11 @@ impl Protocol for ForgedRaft {
 
     /// A forger shows what happens without authentication.
     fn generated_fields(_: &ForgedRaftParams) -> Declaration {
-        generated_with_operator().params(json!({ "forge_after": null }))
+        let mut clients = generated_clients();
+        clients["log"]["barriers"] = one_of(["0%", "0%", "20%"]);
+        Declaration::new()
+            .params(json!({ "forge_after": null }))
+            .workloads([clients, maybe(generated_operator())])
+            .checks(["promised"])
     }
 }

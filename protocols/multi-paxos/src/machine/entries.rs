@@ -1,6 +1,6 @@
 //! The plain log, which offers the same service as Raft's log.
 
-use seedbed_common::generate::{Declaration, json, maybe};
+use seedbed_common::generate::{Declaration, json, maybe, one_of};
 use seedbed_common::{BugInfo, Exemption};
 use seedbed_services::log::{self, Committed, Log, LogOp, LogRet};
 use seedbed_services::log::{generated_clients, generated_operator};
@@ -48,11 +48,11 @@ impl StateMachine for Entries {
     const BUGS: &'static [BugInfo] = bugs::OF_LOG;
 
     fn generated_fields() -> Declaration {
+        let mut clients = generated_clients();
+        clients["log"]["barriers"] = one_of(["0%", "0%", "20%"]);
         let mut operator = generated_operator();
         operator["operator"]["lead"] = json!("0%");
-        Declaration::new()
-            .workloads([generated_clients(), maybe(operator)])
-            .checks(["promised", "logs-agree"])
+        Declaration::new().workloads([clients, maybe(operator)]).checks(["promised", "logs-agree"])
     }
 
     fn exemptions() -> Vec<Exemption> {
