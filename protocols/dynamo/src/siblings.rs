@@ -97,7 +97,6 @@ impl Siblings {
     fn keep_only_latest(&mut self) {
         let latest = self.versions.iter().map(|(dot, version)| (version.time_ns, *dot)).max();
         self.versions.retain(|dot, version| Some((version.time_ns, *dot)) == latest);
-        assert!(latest.is_none_or(|(_, dot)| self.versions.contains_key(&dot)), "the latest stays");
     }
 
     /// The values, latest timestamp first.

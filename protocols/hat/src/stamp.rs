@@ -52,7 +52,6 @@ impl StampClock {
     pub(crate) fn next<N: Node>(&mut self, ctx: &Context<'_, N>) -> Stamp {
         let wall_clock_us = ctx.wall_clock().nanos() / 1000;
         let time_us = wall_clock_us.max(self.last_us + 1);
-        assert!(time_us > self.last_us, "a new stamp is above all that this host has seen");
         self.last_us = time_us;
         Stamp { time_us, host: ctx.me(), incarnation: ctx.incarnation() }
     }

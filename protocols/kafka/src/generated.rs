@@ -56,13 +56,20 @@ pub(crate) fn declaration(params: &KafkaParams) -> Declaration {
 fn settings() -> Declaration {
     let any = Declaration::new().params(sizes());
     let safe = any.clone().params(safe_settings());
-    let brisk = any.clone().params(short_times());
+    let short_timeouts = any.clone().params(short_times());
     let usual = safe.clone().params(short_times());
     let durable = usual.clone().params(json!({
         "replication_factor": 3, "min_insync_replicas": 2, "log_flush_interval_messages": 1,
     }));
     let mut alternatives = vec![usual; 6];
-    alternatives.extend([durable.clone(), durable, brisk.clone(), brisk, safe, any]);
+    alternatives.extend([
+        durable.clone(),
+        durable,
+        short_timeouts.clone(),
+        short_timeouts,
+        safe,
+        any,
+    ]);
     Declaration::one_of(alternatives)
 }
 

@@ -36,7 +36,7 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     const TAKES_INPUTS: bool = true;
 
     fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all(params);
+        let mut all = invariants::all();
         for invariant in F::invariants(&params.files) {
             all.push(lift(invariant, FILES, MapReduce::files));
         }

@@ -95,7 +95,6 @@ impl Memcache {
             entry.last_used = now;
             let has_expired = entry.expires.is_some_and(|expires| now >= expires);
             if !entry.is_stale && !has_expired {
-                assert!(entry.expires.is_none_or(|expires| now < expires), "a hit has not expired");
                 return MemcacheMessage::Hit { tag, key, row: entry.row.clone() };
             }
             if self.params.stale_values {

@@ -224,7 +224,7 @@ impl Protocol for Memcache {
             .nodes(json!({ DATABASE: ["n1"], WEB: ["n2", "n4"], MEMCACHED: ["n3", "n5"] }))
             .zones(json!({ "warm": "n1..n3", "cold": "n4..n5" }))
             .hosts(json!([{ "select": "cold", "params": { "cold": true } }]))
-            .checks([""; 0]);
+            .checks(json!([]));
         let warm = Declaration::one_of([one_region, two_regions]);
 
         // Without `get`, all operations run at the master, which is a single copy.

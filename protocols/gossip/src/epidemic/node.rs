@@ -250,7 +250,6 @@ impl Epidemic {
             let now_ns = wall_clock_ns(ctx);
             let period_ns = period.as_nanos() as u64;
             let delay_ns = period_ns - now_ns % period_ns;
-            assert_eq!((now_ns + delay_ns) % period_ns, 0, "all hosts act at the same times");
             Duration::from_nanos(delay_ns)
         } else {
             period

@@ -170,8 +170,6 @@ impl Kafka {
         let is_due = now >= consumer.next_commit_time || now >= consumer.next_heartbeat_time;
         let is_busy = self.client.calls.values().any(|call| call.purpose == Purpose::Membership);
         if !is_due || is_busy {
-            let next_time = consumer.next_commit_time.min(consumer.next_heartbeat_time);
-            assert!(is_busy || next_time > now, "an idle member must not miss a request");
             return;
         }
         // The request that has been due for longer goes first, so that neither starves.

@@ -246,7 +246,6 @@ impl Metadata {
         if state.epoch != current.epoch || current.is_shutting_down {
             return;
         }
-        assert_eq!(state.epoch, current.epoch, "only a registration changes a broker's epoch");
         self.brokers.insert(broker, state);
         if state.is_fenced {
             self.demote(broker, Demotion::Fenced, params);

@@ -250,10 +250,6 @@ impl PartitionLog {
 
     /// Adds a batch to the log and its *indexes* in memory: `producers`, `transactions`, `latest`.
     fn push(&mut self, batch: Batch) {
-        if self.bug.is_none() {
-            assert!(batch.offset >= self.end(), "offsets must rise");
-            assert!(batch.leader_epoch >= self.last_epoch(), "leader epochs must not fall");
-        }
         if let Some(stamp) = batch.producer {
             self.index_sequence(stamp, &batch);
             self.index_transaction(stamp.id, &batch);

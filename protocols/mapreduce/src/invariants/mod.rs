@@ -18,20 +18,17 @@ use crate::compute::Computation;
 use crate::jobs::{Job, JobSet};
 use crate::message::{Counters, FILES};
 use crate::node::MapReduce;
-use crate::params::MapReduceParams;
 use crate::paths::final_name;
 
 type JobInvariant<F, J> = Box<dyn Invariant<MapReduce<F, J>>>;
 
-pub(crate) fn all<F: FileSystem, J: JobSet>(
-    params: &MapReduceParams<F::Params>,
-) -> Vec<JobInvariant<F, J>> {
+pub(crate) fn all<F: FileSystem, J: JobSet>() -> Vec<JobInvariant<F, J>> {
     vec![
         commit_once(),
         outputs_whole(),
         outputs_complete(),
         counters_exact(),
-        scheduling::attempts_justified(params),
+        scheduling::attempts_justified(),
         orders::orders_obeyed(),
     ]
 }

@@ -18,10 +18,7 @@ use crate::message::{Assignment, Heartbeat, JobMessage, TaskInput};
 use crate::node::MapReduce;
 use crate::params::MapReduceParams;
 
-pub(super) fn attempts_justified<F: FileSystem, J: JobSet>(
-    params: &MapReduceParams<F::Params>,
-) -> JobInvariant<F, J> {
-    let params = params.clone();
+pub(super) fn attempts_justified<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
     let mut monitor = SchedulerMonitor::default();
     let mut sent: BTreeSet<AttemptId> = BTreeSet::new();
     let about = "a task starts only in a free slot, and again only after a failure or as a backup";
@@ -32,19 +29,18 @@ pub(super) fn attempts_justified<F: FileSystem, J: JobSet>(
                 monitor = SchedulerMonitor::default();
             }
             Observation::Received { from, to, message } => {
-                if let Some(coordinator) = world.node(to).and_then(MapReduce::coordinator) {
+                if let Some(node) = world.node(to)
+                    && let Some(coordinator) = node.coordinator()
+                {
                     let now = world.monotonic_clock(to);
-                    monitor.on_received(
-                        &Moment { coordinator, params: &params, now },
-                        from,
-                        message,
-                    );
+                    let moment = Moment { coordinator, params: &node.params, now };
+                    monitor.on_received(&moment, from, message);
                 }
             }
             Observation::Handled { host, node } => {
                 if let Some(coordinator) = node.coordinator() {
                     let now = world.monotonic_clock(host);
-                    monitor.on_handled(&Moment { coordinator, params: &params, now })?;
+                    monitor.on_handled(&Moment { coordinator, params: &node.params, now })?;
                 }
             }
             Observation::Sent { message: JobMessage::Run(assignment), .. } => {
@@ -61,6 +57,7 @@ pub(super) fn attempts_justified<F: FileSystem, J: JobSet>(
 /// The coordinator, just before or after one of its steps.
 struct Moment<'a, F> {
     coordinator: &'a Coordinator,
+    /// The options of its own host, which may differ from those of the scenario.
     params: &'a MapReduceParams<F>,
     now: Duration,
 }

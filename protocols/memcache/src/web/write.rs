@@ -29,9 +29,6 @@ impl Memcache {
         if self.params.remote_markers && !self.is_in_master_region() {
             self.set_next_marker(ctx, call, 0);
         } else {
-            let needs_no_marker =
-                !self.params.remote_markers || self.cluster.database == self.master;
-            assert!(needs_no_marker, "a writer in a replica region sets its markers first");
             self.execute_at_master(ctx, call);
         }
     }
