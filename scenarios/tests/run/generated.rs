@@ -186,3 +186,9 @@ fn a_forgotten_member_may_return_in_a_new_incarnation() {
 fn an_sstable_that_was_created_again_counts_as_missing() {
     passing_saved("colossus", 5404);
 }
+
+/// A short write of Raft's term and vote once looked like bit rot, so the host never booted again.
+#[test]
+fn a_failed_write_is_not_mistaken_for_bit_rot() {
+    passing_saved("spanner", 1433);
+}
