@@ -194,17 +194,25 @@ impl Protocol for Dynamo {
     }
 
     fn generated_fields(params: &DynamoParams) -> Declaration {
+        let load_of = |operations: &[&str]| {
+            let mut load = generated_load(operations);
+            // Even after the heal, one lost message sends a sloppy read to a host without the key.
+            if !params.strict {
+                load["kv"]["final_gets"] = json!(0);
+            }
+            load
+        };
         let mut fields = params
             .ring
             .generated_fields()
-            .workloads([generated_load(&["get", "delete", "put_empty"])])
+            .workloads([load_of(&["get", "delete", "put_empty"])])
             .checks(["promised", "nothing-to-repair"]);
         // While a host joins, the quorums of the old and the new ring need not overlap.
         if Dynamo::guarantees(params).contains(&"no-stale-reads") {
             fields = fields.spare(0);
         }
         // `no-stale-reads` cannot judge these operations.
-        let mut load = generated_load(&["get", "delete", "append", "siblings"]);
+        let mut load = load_of(&["get", "delete", "append", "siblings"]);
         for level in ["read_level", "write_level"] {
             load["kv"][level] = one_of([None, None, Some("quorum")]);
         }
@@ -219,7 +227,7 @@ impl Protocol for Dynamo {
         if params.reconcile == Reconcile::Siblings && params.clock_limit.is_none() {
             let by = one_of(["rewrite", "rewrite", "append"]);
             let cart = fields
-                .workloads(json!([generated_load(&["get"]), { "cart": { "by": by } }]))
+                .workloads(json!([load_of(&["get"]), { "cart": { "by": by } }]))
                 .checks(["eventual-convergence", "nothing-lost", "reads-sound"]);
             alternatives.extend([params.ring.generated_leave(cart.clone()), cart]);
         }

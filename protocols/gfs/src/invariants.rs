@@ -9,7 +9,7 @@ use seedbed_directory::extents::{Extents, Integrity};
 use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{
     Cursor, DiskView, Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap,
-    View, Watch, ensure, invariant,
+    VecSet, View, Watch, ensure, invariant,
 };
 
 use crate::chunkserver::{Replica, path_of};
@@ -45,7 +45,7 @@ fn appends_everywhere() -> Box<dyn Invariant<Gfs>> {
         for &host in [primary].iter().chain(secondaries) {
             let is_correct = match find_record(world, host, &record) {
                 RecordPresence::Present | RecordPresence::DiskFault => true,
-                RecordPresence::Absent => false,
+                RecordPresence::Absent | RecordPresence::UnfinishedClone => false,
                 // After a fault, the host may have found the replica corrupt and deleted it.
                 RecordPresence::NoReplica => world.was_disturbed(host),
             };
@@ -65,17 +65,25 @@ fn appends_everywhere() -> Box<dyn Invariant<Gfs>> {
 fn stale_not_named() -> Box<dyn Invariant<Gfs>> {
     let mut tracker = AppendTracker::default();
     let mut last_records: VecMap<ChunkId, AppendedRecord> = VecMap::new();
+    // The chunks whose records a write may have replaced, such as those of a snapshot's copy.
+    let mut overwritten: VecSet<ChunkId> = VecSet::new();
     let about = "every replica that the master lists has the chunk's last acknowledged record";
     invariant::<Gfs>("stale-not-named", about, Watch::SENT, move |seen, world| {
         let Observation::Sent { from, message, .. } = *seen else { return Ok(()) };
         if let Some(record) = tracker.observe(from, message) {
             last_records.insert(record.chunk, record);
         }
+        if let GfsMessage::Change { chunk, offset: Some(_), .. } = message {
+            overwritten.insert(*chunk);
+        }
         let GfsMessage::Told { reply: Reply::Location(location), .. } = message else {
             return Ok(());
         };
         let ChunkLocation { chunk, version, replicas, .. } = location;
         let Some(record) = last_records.get(chunk) else { return Ok(()) };
+        if overwritten.contains(chunk) {
+            return Ok(());
+        }
         // Section 5.1.3: a shadow may lag. It cannot know who has missed a lease before its log has
         // that lease's version.
         let is_shadow = world.node(from).and_then(Gfs::master).is_none();
@@ -163,6 +171,8 @@ enum RecordPresence {
     Present,
     /// The replica exists, but lacks the record.
     Absent,
+    /// The file lacks the record, but has no version yet, so it is not a replica.
+    UnfinishedClone,
     NoReplica,
     /// The disk lost acknowledged writes, or the replica is detectably corrupt. Neither is a bug of
     /// the protocol.
@@ -183,6 +193,7 @@ fn find_record(world: &View<'_, Gfs>, host: NodeId, record: &AppendedRecord) -> 
     }
     match file.peek(&disk, &path, record.offset..record.offset + record.content.len()) {
         Ok(content) if content == record.content => RecordPresence::Present,
+        _ if file.version() == NO_VERSION => RecordPresence::UnfinishedClone,
         _ => RecordPresence::Absent,
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use seedbed_scenarios::format::{Catalog, Entry, Fault, Nanos};
+use seedbed_scenarios::format::{Catalog, Entry, Fault};
 use serde_json::Value;
 
 /// The names that are valid in scenarios of one protocol.
@@ -67,10 +67,7 @@ impl Names {
             found.learn(&serde_json::from_str(&text).expect("the library is JSON"));
         }
         // The writer chooses each option on its own, so a heartbeat must suit the default timeout.
-        if let Some(heartbeats) = found.params.get_mut("heartbeat") {
-            let parse = |value: &Value| Nanos::parse(value.as_str()?).ok();
-            heartbeats.retain(|value| parse(value) < Some(Nanos::from_millis(150)));
-        }
+        found.params.insert("heartbeat".to_owned(), ["20ms", "100ms"].map(Value::from).to_vec());
         for (name, manual) in Fault::MANUALS {
             let faults: Vec<Value> =
                 serde_json::from_str(&format!("[{}]", manual.example)).expect("an example");

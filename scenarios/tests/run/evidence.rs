@@ -56,7 +56,7 @@ fn a_scenario_without_checks_gets_the_promised_ones() {
 #[test]
 fn an_empty_list_passes_on_the_invariants_and_says_so() {
     let report = report_of_pass(stale_store(json!({ "checks": [] })));
-    assert_eq!(report.describe_skipped(), ["linearizable: not named in `checks`"]);
+    assert_eq!(report.skipped["linearizable"], "not named in `checks`");
     assert!(!report.describe_checked().contains("linearizable"));
 }
 

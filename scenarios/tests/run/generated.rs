@@ -192,3 +192,16 @@ fn an_sstable_that_was_created_again_counts_as_missing() {
 fn a_failed_write_is_not_mistaken_for_bit_rot() {
     passing_saved("spanner", 1433);
 }
+
+/// A crash once undid the deletion of only the later segments, and recovery refused the gap.
+#[test]
+fn raft_boots_with_the_remains_of_a_discarded_log() {
+    passing_saved("raft", 20817000308);
+}
+
+/// `stale-not-named` once blamed a replica for an overwritten record, and an unfinished clone.
+#[test]
+fn only_a_stale_replica_counts_as_stale() {
+    passing_saved("gfs", 20817000450);
+    passing_saved("gfs", 20817000746);
+}

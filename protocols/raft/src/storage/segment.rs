@@ -143,13 +143,11 @@ pub(super) fn recover(
     firsts.sort_unstable();
 
     // The log starts with the last segment that leaves no gap after the snapshot. A crash may have
-    // undone the deletion of earlier segments.
-    let started = firsts.partition_point(|first| *first <= snapshot.index + 1);
-    if started == 0 && !firsts.is_empty() {
-        return Err(RecoveryError::Corrupt(segment_name(firsts[0])));
-    }
+    // undone the deletion of earlier segments. If all segments leave a gap, the node has discarded
+    // its log, and a crash has undone only some of those deletions.
+    let start = firsts.iter().rposition(|first| *first <= snapshot.index + 1);
     let mut log = RecoveredLog::empty(snapshot);
-    for position in started.saturating_sub(1)..firsts.len() {
+    for position in start.unwrap_or(firsts.len())..firsts.len() {
         let following = firsts.get(position + 1).copied();
         let is_continued = log.read_segment(disk, firsts[position], following, bug)?;
         if !is_continued {

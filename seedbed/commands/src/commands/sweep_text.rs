@@ -183,7 +183,7 @@ pub fn report_unreached(console: &Console, findings: &[Finding]) -> Exit {
         console.print_stderr(&format!("error: {}\n", finding.text));
     }
     console.print_stderr(
-        "help: add seeds, faults or scenarios, or list the names under `unreachable` in each \
+        "help: add seeds, faults or options, or list the names under `unreachable` in each \
          scenario, or in `Protocol::exemptions`\n",
     );
     Exit::Unproven

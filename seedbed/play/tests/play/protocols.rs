@@ -29,9 +29,9 @@ fn assert_no_alarm(page: &Page) {
 fn a_second_job_cannot_spoil_the_output_of_the_first() {
     let page = Page::of_protocol("mapreduce").request(1000 * MS, "n1", "run wc");
     assert_no_alarm(&page);
-    // The coordinator refuses the job, so `jobs-over` cannot pass.
-    let message = page.record().message.as_deref().unwrap();
-    assert!(message.starts_with("jobs-over: job `wc` was never"), "{message}");
+    // The coordinator refuses the job. `jobs-over` accepts that, because the folder is taken.
+    assert_eq!(page.record().verdict, Verdict::Pass);
+    assert_eq!(page.record().operations.fail, 1);
 }
 
 #[test]
