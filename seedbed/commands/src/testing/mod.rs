@@ -88,7 +88,7 @@ pub struct TestSweep {
     pub known: Vec<Value>,
     /// The number of seeds, if it differs from the scenario's.
     pub seeds: Option<u64>,
-    /// Whether the test fails if a milestone or message kind is never reached.
+    /// Whether the test fails if a milestone, message kind or operation is never reached.
     pub require_reached: bool,
 }
 
