@@ -134,6 +134,9 @@ impl<'s> Writer<'s> {
                 wanted.push("in");
             }
         }
+        if place.owner == "RandomFaults" {
+            self.needs_crashes = wanted.contains(&"in") || wanted.contains(&"lose");
+        }
         // Expect only one property of a reply, because several could contradict each other.
         if place.owner == "ExpectReply" {
             self.keep_one(wanted, &["accepted", "index", "ret"], place);
@@ -314,6 +317,7 @@ impl<'s> Writer<'s> {
             (_, "files") => json!(self.draw.one(&["log", "state"])),
             // `random` entries are rare. Give each several kinds, so that the scenarios cover all
             // kinds.
+            ("RandomFaults", "kinds") if self.needs_crashes => json!(["crash"]),
             ("RandomFaults", "kinds") if schema["type"] == "array" => {
                 let count = self.draw.between(2, 5);
                 let kinds = (0..count).map(|_| self.value(&schema["items"], place)).collect();

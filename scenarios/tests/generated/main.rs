@@ -32,7 +32,7 @@ use crate::text::Text;
 /// The number of scenarios to generate.
 const SCENARIOS: u64 = 300;
 /// The maximum number of extra scenarios, generated to fill gaps in coverage.
-const EXTRA_SCENARIOS: u64 = 200;
+const EXTRA_SCENARIOS: u64 = 600;
 
 fn load(scenario: &Value, catalog: &Catalog) -> Result<LoadedScenario, Errors> {
     load_text(Path::new("generated.json"), &format!("{scenario:#}"), &[], catalog)

@@ -70,6 +70,7 @@ pub fn write(schema: &Value, names: &Names, number: u64, missing: &Forms) -> Val
         spare: 0,
         is_stream: draw.once_in(4) && required(kind)[0] != "duplicate",
         crash_of_kind: false,
+        needs_crashes: false,
         clients: 0,
         bound: Vec::new(),
         submissions: Vec::new(),

@@ -52,6 +52,8 @@ pub struct Writer<'s> {
     pub is_stream: bool,
     /// Whether the current crash fault has a `kind` key.
     pub crash_of_kind: bool,
+    /// Whether the current `random` has an option that applies only to crashes.
+    pub needs_crashes: bool,
     pub clients: u64,
     /// Whether the scenario has a `heal_at`.
     pub heals: bool,

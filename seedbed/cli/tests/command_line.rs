@@ -75,6 +75,9 @@ fn a_run_fits_half_a_screen() {
         let long = run(&format!("run {name} -v"), code);
         assert!(long.contains("\n  measures  "), "{long}");
         let is_abridged = |line: &str| line.contains("-v adds") || line.contains("skipped");
+        // A long list continues on indented lines.
+        let unwrap = |text: &str| text.replace(&format!("\n{:13}", ""), " ");
+        let (short, long) = (unwrap(&short), unwrap(&long));
         assert!(short.lines().all(|line| long.contains(line) || is_abridged(line)));
     }
 }

@@ -56,6 +56,7 @@ pub enum Outcome {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Survival {
     pub runs: u64,
+    /// The runs that are unknown or vacuous.
     pub unknown: u64,
     /// The runs whose digests differ from those of the healthy protocol.
     pub changed: u64,
