@@ -14,6 +14,8 @@ pub(crate) struct InvariantDispatcher<N: Node> {
     /// For each observation kind, the indices of its watchers in `list`. Violated invariants are
     /// removed.
     watching: [Vec<u16>; Watch::COUNT],
+    /// The errors of the latest observation, with their indices in `list`.
+    errors: Vec<(u16, InvariantError)>,
     /// Each node's [`Node::state_fingerprint`] at its last checked step. Only the top-level
     /// protocol has fingerprints. An unchanged fingerprint also skips the invariants of embedded
     /// protocols.
@@ -26,6 +28,7 @@ impl<N: Node> InvariantDispatcher<N> {
             list: Vec::with_capacity(list.len()),
             names: Vec::with_capacity(list.len()),
             watching: Default::default(),
+            errors: Vec::new(),
             fingerprints: Vec::new(),
         };
         for invariant in list {
@@ -96,34 +99,32 @@ impl<N: Node> InvariantDispatcher<N> {
         Watch::all().iter().filter(|kind| self.watched(*kind)).collect()
     }
 
-    /// Passes an observation to its watchers. Returns the violations in declared order.
-    #[inline]
-    pub(crate) fn show(
-        &mut self,
-        watch: Watch,
-        seen: &Observation<'_, N>,
-        world: &View<'_, N>,
-    ) -> Option<Vec<NamedViolation>> {
-        // Dropping an empty vector would cost 3 % of an event.
-        let mut errors: Option<Vec<_>> = None;
-        for &index in &self.watching[watch.index()] {
-            if let Err(error) = self.list[usize::from(index)].observe(seen, world) {
-                errors.get_or_insert_default().push((index, error));
+    /// Passes an observation to its watchers. Check [`Self::has_violations`] afterwards.
+    #[inline(always)]
+    pub(crate) fn show(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) {
+        let list = self.list.as_mut_slice();
+        for &index in &self.watching[seen.watch().index()] {
+            if let Err(error) = list[usize::from(index)].observe(seen, world) {
+                keep_error(&mut self.errors, index, error);
             }
         }
-        errors.map(|errors| self.retire_violated(errors))
     }
 
-    /// Names the violations, and stops checking the invariants that reported them.
+    #[inline(always)]
+    pub(crate) fn has_violations(&self) -> bool {
+        !self.errors.is_empty()
+    }
+
+    /// Returns the violations in declared order, and stops checking their invariants.
     #[cold]
-    fn retire_violated(&mut self, errors: Vec<(u16, Box<InvariantError>)>) -> Vec<NamedViolation> {
+    pub(crate) fn take_violations(&mut self) -> Vec<NamedViolation> {
         let mut found = Vec::new();
-        for (index, error) in errors {
+        for (index, error) in self.errors.drain(..) {
             if error.lifted.is_empty() {
                 for watchers in &mut self.watching {
                     watchers.retain(|watcher| *watcher != index);
                 }
-                found.push((self.list[usize::from(index)].name(), *error));
+                found.push((self.list[usize::from(index)].name(), error));
             } else {
                 // This entry is a group of merged invariants. The group removes the violated ones
                 // itself.
@@ -132,4 +133,10 @@ impl<N: Node> InvariantDispatcher<N> {
         }
         found
     }
+}
+
+#[cold]
+#[expect(clippy::boxed_local, reason = "the caller's loop stays small if the box is opened here")]
+fn keep_error(errors: &mut Vec<(u16, InvariantError)>, index: u16, error: Box<InvariantError>) {
+    errors.push((index, *error));
 }

@@ -315,6 +315,7 @@ pub enum InnerRef<'a> {
 }
 
 impl<N: Node> Observation<'_, N> {
+    #[inline(always)]
     pub(crate) fn watch(&self) -> Watch {
         match self {
             Observation::Handled { .. } => Watch::HANDLED,

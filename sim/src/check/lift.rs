@@ -72,21 +72,17 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
             return Ok(());
         };
         // `Watch::INNER` covers both replies and deliveries, so filter again.
-        let watch = seen.watch();
-        if !self.invariants.watched(watch) {
+        if !self.invariants.watched(seen.watch()) {
             return Ok(());
         }
         let projected = Projected { nodes: world.nodes, project: self.project };
-        let found = world.of_embedded(&projected, &self.directory, |view| {
-            self.invariants.show(watch, &seen, view)
-        });
-        match found {
-            None => Ok(()),
-            Some(lifted) => {
-                let first = lifted[0].1.clone();
-                Err(Box::new(InvariantError { lifted, ..first }))
-            }
+        world.of_embedded(&projected, &self.directory, |view| self.invariants.show(&seen, view));
+        if !self.invariants.has_violations() {
+            return Ok(());
         }
+        let lifted = self.invariants.take_violations();
+        let first = lifted[0].1.clone();
+        Err(Box::new(InvariantError { lifted, ..first }))
     }
 
     fn join(&mut self, next: &mut dyn Invariant<N>) -> bool {

@@ -493,7 +493,7 @@ impl Core {
         self.digest.fold2(moment, payload);
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn count_sent(&mut self, kind: u16, size: u64) {
         self.counts.sent += 1;
         self.counts.bytes += size;

@@ -65,7 +65,7 @@ impl Kernel {
         }
         let operation = operation.into_iter().chain(self.first_blocked_operation(id)).min();
         let host = &mut self.core.hosts[id.index()];
-        let loss = host.machine.crash_disk(&self.core.shared.streams, id, model, operation);
+        let loss = host.machine.crash_disk(model, operation);
         if is_power_failure {
             host.has_power = false;
             host.cold().disk_notices.clear();

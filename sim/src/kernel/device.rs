@@ -54,7 +54,7 @@ impl Kernel {
         if let Some(cold) = &host.cold {
             if cold.disk.read.max_ns() != Some(0) {
                 for _ in 0..reads.count {
-                    let word = host.machine.device_word(&self.core.shared.streams, id);
+                    let word = host.machine.streams.device.next();
                     usual_ns = usual_ns.saturating_add(cold.disk.read.sample(word));
                 }
             }
@@ -89,7 +89,7 @@ impl Kernel {
         let Host { machine, cold: Some(cold), .. } = host else {
             unreachable!("allocated above");
         };
-        let word = machine.device_word(&self.core.shared.streams, id);
+        let word = machine.streams.device.next();
         let incarnation = machine.incarnation;
         let disk = &cold.disk;
         let mut usual_ns = disk.sync.sample(word);

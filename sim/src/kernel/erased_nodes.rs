@@ -78,6 +78,10 @@ pub(crate) trait Nodes {
 
     /// Passes an event to the invariants. The handler methods report the end of a step themselves.
     fn observe(&mut self, event: Event<'_>, core: &mut Core);
+    /// Like [`Nodes::observe`], for a message that leaves. Such events are the most frequent.
+    fn observe_sent(&mut self, from: NodeId, to: NodeId, payload: u32, core: &mut Core);
+    /// The same for a message that is about to be handled.
+    fn observe_received(&mut self, from: NodeId, to: NodeId, payload: u32, core: &mut Core);
     /// Evaluates all milestones again at the heal.
     fn heal(&mut self, core: &mut Core);
 
@@ -96,8 +100,6 @@ pub(crate) trait Nodes {
 /// A type-erased [`crate::Observation`].
 #[derive(Debug)]
 pub(crate) enum Event<'a> {
-    Sent { from: NodeId, to: NodeId, payload: u32 },
-    Received { from: NodeId, to: NodeId, payload: u32 },
     Replied { host: NodeId, op: OpId, answer: &'a Answer<Value> },
     Delivered { host: NodeId, item: &'a dyn Any },
     Inner { host: NodeId, inner: &'a Inner },

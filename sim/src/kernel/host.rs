@@ -169,7 +169,7 @@ impl MachineTable for Vec<Host> {
 
 impl Host {
     pub(crate) fn new(id: NodeId, config: &HostConfig, streams: &Streams) -> Self {
-        let mut machine = Machine::default();
+        let mut machine = Machine::new(streams, id);
         if config.clock_offset_ns != 0 {
             machine.clocks.set_offset_ns(SimTime::ZERO, config.clock_offset_ns);
         }

@@ -195,8 +195,7 @@ impl Kernel {
         // The final sync failed, and a retry could fail too. Treat unsynced writes as in a
         // power failure.
         if cold.fault_state.as_ref().is_some_and(|fault_state| fault_state.last_sync_failed) {
-            let (streams, model) = (&self.core.shared.streams, self.core.crash_model);
-            host.machine.crash_disk(streams, id, model, None);
+            host.machine.crash_disk(self.core.crash_model, None);
             host.cold().disk_notices.clear();
             return self.finish_stopping(id);
         }

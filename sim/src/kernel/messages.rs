@@ -151,8 +151,7 @@ impl Kernel {
     ) {
         let mut word = 0;
         if to != from {
-            let machine = &mut self.core.hosts[from.index()].machine;
-            word = machine.network_word(&self.core.shared.streams, from);
+            word = self.core.hosts[from.index()].machine.streams.network.next();
         }
         let MessageInfo { payload, kind, size, digest } = info;
         let on_network = gate.is_none() && to != from;
@@ -182,8 +181,7 @@ impl Kernel {
         );
         let mut word = 0;
         if !client.is_operator() {
-            let machine = &mut self.core.hosts[host.index()].machine;
-            word = machine.network_word(&self.core.shared.streams, host);
+            word = self.core.hosts[host.index()].machine.streams.network.next();
         }
         let slot = self.core.insert_client_message((host, client), word, payload);
         match gate {
@@ -261,7 +259,7 @@ impl Kernel {
     #[inline]
     fn observe_left(&mut self, from: NodeId, to: NodeId, payload: u32) {
         if self.core.observed.contains(Watch::SENT) {
-            self.nodes.observe(Event::Sent { from, to, payload }, &mut self.core);
+            self.nodes.observe_sent(from, to, payload, &mut self.core);
         }
     }
 

@@ -339,6 +339,7 @@ impl Kernel {
         }
     }
 
+    #[inline(never)]
     fn run_loop(&mut self, until: SimTime) -> Stop {
         loop {
             if !self.core.pending_stops.is_empty() {

@@ -73,7 +73,7 @@ impl Kernel {
             self.trace_handled(slot);
         }
         if self.core.observed.contains(Watch::RECEIVED) {
-            self.nodes.observe(Event::Received { from, to, payload }, &mut self.core);
+            self.nodes.observe_received(from, to, payload, &mut self.core);
         }
         self.core.messages.remove(slot);
         let link = u64::from(from.number()) << 32 | u64::from(to.number());

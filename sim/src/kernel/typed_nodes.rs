@@ -91,6 +91,7 @@ impl<N: Node> TypedNodes<N> {
         self.step_over(host, core);
     }
 
+    #[inline(always)]
     fn show_handled(&mut self, host: NodeId, core: &mut Core) {
         let node = self.hosts[host.index()].node.as_ref();
         if let Some(node) =
@@ -101,6 +102,7 @@ impl<N: Node> TypedNodes<N> {
         }
     }
 
+    #[inline(never)]
     fn step_over(&mut self, host: NodeId, core: &mut Core) {
         // A step that blocks is shown when its last sync has completed.
         if self.invariants.watched(Watch::HANDLED)
@@ -177,16 +179,18 @@ impl<N: Node> TypedNodes<N> {
         tags.clear();
     }
 
-    /// Takes the message that `host` is about to handle.
+    /// Records the status in which `host` is about to handle a message.
     #[inline(always)]
-    fn receive(&mut self, host: NodeId, payload: u32, core: &mut Core) -> N::Message {
-        let message = self.effects.payloads.take(payload);
-        if let (Some(status_of), Some(node)) = (self.status_of, &self.hosts[host.index()].node) {
-            core.receipts.record(message.kind(), core.shared.roles[host.index()], status_of(node));
+    fn record_receipt(&mut self, host: NodeId, payload: u32, core: &mut Core) {
+        if let Some(status_of) = self.status_of
+            && let Some(node) = &self.hosts[host.index()].node
+        {
+            let kind = self.effects.payloads.get(payload).kind();
+            core.receipts.record(kind, core.shared.roles[host.index()], status_of(node));
         }
-        message
     }
 
+    #[inline(never)]
     fn show(&mut self, seen: &Observation<'_, N>, core: &mut Core) {
         show(&mut self.invariants, seen, &self.hosts, core);
     }
@@ -210,19 +214,16 @@ fn context<'a, N: Node>(
 }
 
 /// Passes an observation to the invariants that watch its kind.
+#[inline(always)]
 fn show<N: Node>(
     invariants: &mut InvariantDispatcher<N>,
     seen: &Observation<'_, N>,
     nodes: &Vec<TypedHost<N>>,
     core: &mut Core,
 ) {
-    let watch = seen.watch();
-    if !invariants.watched(watch) {
-        return;
-    }
-    let world = core.view(nodes);
-    if let Some(found) = invariants.show(watch, seen, &world) {
-        core.violated(found);
+    invariants.show(seen, &core.view(nodes));
+    if invariants.has_violations() {
+        core.violated(invariants.take_violations());
     }
 }
 
@@ -270,8 +271,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
         core.booted(host);
         self.invariants.forget_fingerprint(host);
         if let Some(node) = &self.hosts[host.index()].node {
-            let seen = Observation::Booted { host, node };
-            show(&mut self.invariants, &seen, &self.hosts, core);
+            show(&mut self.invariants, &Observation::Booted { host, node }, &self.hosts, core);
         }
         self.milestones.evaluate(host, &self.hosts, core);
     }
@@ -281,8 +281,11 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn message(&mut self, host: NodeId, from: NodeId, payload: u32, core: &mut Core) {
-        let message = self.receive(host, payload, core);
-        self.step(host, core, |node, ctx| node.on_message(ctx, from, message));
+        self.record_receipt(host, payload, core);
+        self.step(host, core, |node, ctx| {
+            let message = ctx.effects.payloads.take(payload);
+            node.on_message(ctx, from, message);
+        });
     }
 
     fn timer(&mut self, host: NodeId, timer: u32, core: &mut Core) {
@@ -321,7 +324,10 @@ impl<N: Node> Nodes for TypedNodes<N> {
         event: ConnectionEvent<u32>,
         core: &mut Core,
     ) {
-        let event = event.map(|payload| self.receive(host, payload, core));
+        let event = event.map(|payload| {
+            self.record_receipt(host, payload, core);
+            self.effects.payloads.take(payload)
+        });
         self.step(host, core, |node, ctx| node.on_connection(ctx, id, event));
     }
 
@@ -369,8 +375,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
         if message.kind() >= N::Message::kinds().len() {
             return None;
         }
-        let payload = self.effects.payloads.insert(message);
-        let mut info = MessageInfo { payload, kind: 0, size: 0, digest: 0 };
+        let mut info = self.effects.keep(message);
         measure(&self.effects.payloads, &mut info);
         Some(info)
     }
@@ -406,18 +411,18 @@ impl<N: Node> Nodes for TypedNodes<N> {
         format_truncated(format_args!("{}", N::Service::describe_ret(ret.get())))
     }
 
+    fn observe_sent(&mut self, from: NodeId, to: NodeId, payload: u32, core: &mut Core) {
+        let seen = Observation::Sent { from, to, message: self.effects.payloads.get(payload) };
+        show(&mut self.invariants, &seen, &self.hosts, core);
+    }
+
+    fn observe_received(&mut self, from: NodeId, to: NodeId, payload: u32, core: &mut Core) {
+        let seen = Observation::Received { from, to, message: self.effects.payloads.get(payload) };
+        show(&mut self.invariants, &seen, &self.hosts, core);
+    }
+
     fn observe(&mut self, event: Event<'_>, core: &mut Core) {
         match event {
-            Event::Sent { from, to, payload } => {
-                let message = self.effects.payloads.get(payload);
-                let seen = Observation::Sent { from, to, message };
-                show(&mut self.invariants, &seen, &self.hosts, core);
-            }
-            Event::Received { from, to, payload } => {
-                let message = self.effects.payloads.get(payload);
-                let seen = Observation::Received { from, to, message };
-                show(&mut self.invariants, &seen, &self.hosts, core);
-            }
             Event::Replied { host, op, answer } => {
                 let answer: &Answer<Ret<N>> =
                     &answer.clone().map(|ret| ret.get::<Ret<N>>().clone());

@@ -202,8 +202,8 @@ pub(crate) struct Network {
     classes: Vec<LinkConfig>,
     /// True while every link behaves like `classes[0]`, so routing needs no lookup.
     plain: bool,
-    /// True if `plain` is true and the links only add latency.
-    quiet: bool,
+    /// The latency of all links, if `plain` is true and they have no other effect.
+    quiet_latency: Option<Distribution>,
     /// The number of hosts and clients.
     nodes: usize,
     /// Per-link overrides, as indices into `classes`. The highest index wins.
@@ -262,7 +262,8 @@ impl Network {
     /// Fast path: the arrival time of a message sent now, if the network only adds latency.
     #[inline(always)]
     pub(crate) fn quiet_arrival(&self, word: u64, now: SimTime) -> Option<SimTime> {
-        self.quiet.then(|| now.saturating_add_nanos(self.classes[0].latency.sample(word)))
+        let latency = self.quiet_latency.as_ref()?;
+        Some(now.saturating_add_nanos(latency.sample(word)))
     }
 
     /// Routes a message of `kind` that is sent now.
@@ -532,7 +533,8 @@ impl Network {
             && self.ports.is_none()
             && !self.has_streams()
             && self.classes[0].is_simple();
-        self.quiet = self.plain && self.classes[0].is_quiet();
+        let is_quiet = self.plain && self.classes[0].is_quiet();
+        self.quiet_latency = is_quiet.then(|| self.classes[0].latency.clone());
     }
 }
 

@@ -188,15 +188,22 @@ impl<N: Node> Context<'_, N> {
     /// ```
     #[inline]
     pub fn send(&mut self, to: NodeId, message: N::Message) {
+        let payload = self.effects.payloads.insert(message);
+        self.send_payload(to, payload);
+    }
+
+    #[inline(never)]
+    fn send_payload(&mut self, to: NodeId, payload: u32) {
         // This also rejects clients, whose numbers exceed any host count.
         if to.number() as usize >= self.shared.roles.len() {
-            return self.send_to_unknown_host(to);
+            return self.send_to_unknown_host(to, payload);
         }
-        self.effects().send(to, message);
+        self.effects().send_payload(to, payload);
     }
 
     #[cold]
-    fn send_to_unknown_host(&mut self, to: NodeId) {
+    fn send_to_unknown_host(&mut self, to: NodeId, payload: u32) {
+        self.effects.payloads.discard(payload);
         let from = self.me;
         assert!(
             self.shared.may_have_invalid_ids,

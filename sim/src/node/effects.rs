@@ -127,6 +127,12 @@ pub(crate) struct MessageInfo {
     pub(crate) digest: u64,
 }
 
+impl MessageInfo {
+    fn unmeasured(payload: u32) -> MessageInfo {
+        MessageInfo { payload, kind: 0, size: 0, digest: 0 }
+    }
+}
+
 /// A type-erased output of an embedded protocol. The `u64` is the hash of the protocol's directory.
 /// It distinguishes embedded protocols that use the same types.
 #[derive(Debug)]
@@ -160,8 +166,15 @@ impl<N: Node> Default for Effects<N> {
 impl<N: Node> Effects<N> {
     #[inline]
     pub(crate) fn send(&mut self, to: NodeId, message: N::Message) {
-        let message = self.keep(message);
-        self.list.push(RawEffect::Send { to, message });
+        let payload = self.payloads.insert(message);
+        self.send_payload(to, payload);
+    }
+
+    #[inline(always)]
+    pub(crate) fn send_payload(&mut self, to: NodeId, payload: u32) {
+        let message = MessageInfo::unmeasured(payload);
+        // `push` would build the effect on the stack, and the copy would stall the processor.
+        self.list.extend(std::iter::once_with(|| RawEffect::Send { to, message }));
     }
 
     pub(crate) fn broadcast(&mut self, message: N::Message) {
@@ -173,7 +186,7 @@ impl<N: Node> Effects<N> {
     /// may still wrap the message.
     #[inline]
     pub(crate) fn keep(&mut self, message: N::Message) -> MessageInfo {
-        MessageInfo { payload: self.payloads.insert(message), kind: 0, size: 0, digest: 0 }
+        MessageInfo::unmeasured(self.payloads.insert(message))
     }
 
     /// Stores a timer tag and returns its index.

@@ -21,7 +21,7 @@ use crate::util::time::SimTime;
 
 /// A host's disk, clocks and random streams. They live outside the node, so that a handler can
 /// borrow the machine and the node mutably at once.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Machine {
     /// Empty while a handler runs on a host with a mount; see [`Machine::with_disk`].
     pub(crate) disk: Disk,
@@ -46,13 +46,29 @@ pub(crate) struct Machine {
     pub(crate) has_read_clock: Cell<bool>,
     /// Replaces the random streams of all nodes during one input of a schedule.
     pub(crate) scheduled: Option<Box<Rng>>,
-    /// The top-level node's random stream. It is allocated on first use, because it takes 300 bytes
-    /// and most hosts of a large run never need it.
-    own: Option<Box<Rng>>,
-    network: Option<Box<Rng>>,
-    device: Option<Box<Rng>>,
+    pub(crate) streams: HostStreams,
     buggify: Option<Box<BuggifySites>>,
     rare: Option<Box<RareState>>,
+}
+
+/// The random streams that every host has.
+#[derive(Debug)]
+pub(crate) struct HostStreams {
+    /// The stream of the top-level node.
+    node: Rng,
+    pub(crate) network: Rng,
+    pub(crate) device: Rng,
+}
+
+impl HostStreams {
+    fn open(streams: &Streams, me: NodeId) -> HostStreams {
+        let open = |purpose| streams.open(purpose, u64::from(me.number()));
+        HostStreams {
+            node: open(Purpose::Host),
+            network: open(Purpose::Network),
+            device: open(Purpose::Disk),
+        }
+    }
 }
 
 /// State that most protocols never need.
@@ -183,23 +199,44 @@ impl Machine {
 }
 
 impl Machine {
+    /// A machine that has never booted.
+    pub(crate) fn new(streams: &Streams, me: NodeId) -> Machine {
+        Machine {
+            disk: Disk::default(),
+            side_channels: None,
+            is_rebooting: false,
+            is_recovering: false,
+            disk_folded: 0,
+            clocks: Clocks::default(),
+            incarnation: 0,
+            is_slow: false,
+            busy: Duration::ZERO,
+            reads: Reads::default(),
+            has_read_clock: Cell::new(false),
+            scheduled: None,
+            streams: HostStreams::open(streams, me),
+            buggify: None,
+            rare: None,
+        }
+    }
+
     /// The random stream of the embedded protocol `nest`, or of the top-level node if `nest` is 0.
+    #[inline]
     pub(crate) fn rng(&mut self, streams: &Streams, me: NodeId, nest: u64) -> &mut Rng {
+        if nest == 0 && self.scheduled.is_none() {
+            return &mut self.streams.node;
+        }
+        self.other_rng(streams, me, nest)
+    }
+
+    fn other_rng(&mut self, streams: &Streams, me: NodeId, nest: u64) -> &mut Rng {
         if let Some(scheduled) = &mut self.scheduled {
             return scheduled;
-        }
-        if nest == 0 {
-            return lazily(&mut self.own, streams, Purpose::Host, me);
         }
         self.rare.get_or_insert_default().nested.entry(nest).or_insert_with(|| {
             let index = crate::util::rng::mix(nest, u64::from(me.number())) >> 8;
             streams.open(Purpose::Nested, index)
         })
-    }
-
-    #[inline]
-    pub(crate) fn network_word(&mut self, streams: &Streams, me: NodeId) -> u64 {
-        lazily(&mut self.network, streams, Purpose::Network, me).next()
     }
 
     /// The process's listeners and connections. `None` means that it has none.
@@ -251,7 +288,7 @@ impl Machine {
 
     /// Switches all random streams to `streams`.
     pub(crate) fn reseed(&mut self, streams: &Streams, me: NodeId) {
-        (self.own, self.network, self.device) = (None, None, None);
+        self.streams = HostStreams::open(streams, me);
         if let Some(rare) = &mut self.rare {
             rare.nested.clear();
         }
@@ -260,20 +297,9 @@ impl Machine {
         }
     }
 
-    pub(crate) fn device_word(&mut self, streams: &Streams, me: NodeId) -> u64 {
-        lazily(&mut self.device, streams, Purpose::Disk, me).next()
-    }
-
     /// Applies the crash model to unsynced writes. For `operation`, see [`Disk::crash`].
-    pub(crate) fn crash_disk(
-        &mut self,
-        streams: &Streams,
-        me: NodeId,
-        model: CrashModel,
-        operation: Option<u64>,
-    ) -> CrashLoss {
-        let rng = lazily(&mut self.device, streams, Purpose::Disk, me);
-        self.disk.crash(operation, model, &mut |bound| rng.below(bound))
+    pub(crate) fn crash_disk(&mut self, model: CrashModel, operation: Option<u64>) -> CrashLoss {
+        self.disk.crash(operation, model, &mut |bound| self.streams.device.below(bound))
     }
 
     /// Decides whether the buggify site `name` fires.
@@ -316,14 +342,4 @@ struct BuggifySites {
 struct BuggifySite {
     on: bool,
     fired: u64,
-}
-
-#[inline]
-fn lazily<'a>(
-    stream: &'a mut Option<Box<Rng>>,
-    streams: &Streams,
-    purpose: Purpose,
-    me: NodeId,
-) -> &'a mut Rng {
-    stream.get_or_insert_with(|| Box::new(streams.open(purpose, u64::from(me.number()))))
 }

@@ -20,7 +20,7 @@ impl<M> Default for Payloads<M> {
 }
 
 impl<M: Clone> Payloads<M> {
-    #[inline]
+    #[inline(always)]
     pub(crate) fn insert(&mut self, payload: M) -> u32 {
         self.entries.insert(payload)
     }
@@ -45,13 +45,14 @@ impl<M: Clone> Payloads<M> {
     }
 
     /// Drops one reference and returns the payload, cloned if references remain.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn take(&mut self, slot: u32) -> M {
-        if self.is_last(slot) {
-            self.entries.remove(slot & !SHARED)
-        } else {
-            self.get(slot).clone()
-        }
+        if self.is_last(slot) { self.entries.remove(slot & !SHARED) } else { self.copy(slot) }
+    }
+
+    #[inline(never)]
+    fn copy(&self, slot: u32) -> M {
+        self.get(slot).clone()
     }
 
     /// Drops one reference.
@@ -62,7 +63,7 @@ impl<M: Clone> Payloads<M> {
     }
 
     /// Decrements the reference count and returns whether this was the last reference.
-    #[inline]
+    #[inline(always)]
     fn is_last(&mut self, slot: u32) -> bool {
         if slot & SHARED == 0 {
             return true;

@@ -195,7 +195,7 @@ impl<N: Node> NodeHarness<N> {
         );
         let mut shared = Shared::new(seed, Buggify::OFF);
         shared.set_tracing(true);
-        let mut machine = Machine::default();
+        let mut machine = Machine::new(&shared.streams, me);
         machine.side_channels = Some(Box::default());
         for (host, role) in (0..).map(NodeId::host).zip(roles) {
             shared.add_host(host, role, Duration::ZERO, true);
@@ -285,7 +285,7 @@ impl<N: Node> NodeHarness<N> {
         self.node = None;
         self.machine.clear_connections(model == CrashModel::Process, self.now);
         self.sync = None;
-        let loss = self.machine.crash_disk(&self.shared.streams, self.me, model, None);
+        let loss = self.machine.crash_disk(model, None);
         self.machine.end_process();
         loss
     }

@@ -1,53 +1,102 @@
 //! Storage for the contents of queued events, which refer to it by slot.
 
-use slab::Slab;
-
-/// A [`Slab`] whose keys are `u32`, as in the event queue, and which remembers its peak size.
+/// Values in numbered slots.
 ///
 /// Slots are reused last in, first out, so that a busy simulation stays in a few cache lines.
 /// Traces show slots as message ids.
 #[derive(Clone, Debug)]
 pub(crate) struct Slots<T> {
-    slab: Slab<T>,
-    /// The capacity of the slab cannot replace this: it depends on the standard library.
-    peak: usize,
+    entries: Vec<Entry<T>>,
+    /// The head of the list of free slots. That list ends with `entries.len()`.
+    first_free: u32,
+}
+
+/// With a tag of its own, a value moves in one piece. Reading one that has moved in several pieces
+/// stalls the processor.
+#[derive(Clone, Debug)]
+#[repr(u32)]
+enum Entry<T> {
+    Used(T),
+    Free { next: u32 },
 }
 
 impl<T> Default for Slots<T> {
     fn default() -> Self {
-        Slots { slab: Slab::new(), peak: 0 }
+        Slots { entries: Vec::new(), first_free: 0 }
     }
 }
 
 impl<T> Slots<T> {
     #[inline(always)]
     pub(crate) fn insert(&mut self, value: T) -> u32 {
-        let slot = self.slab.insert(value);
-        self.peak = self.peak.max(self.slab.len());
-        slot as u32
+        let slot = self.first_free;
+        if slot as usize == self.entries.len() {
+            self.grow();
+        }
+        let entry = &mut self.entries[slot as usize];
+        let Entry::Free { next } = *entry else { wrong_slot(slot) };
+        self.first_free = next;
+        *entry = Entry::Used(value);
+        slot
     }
 
-    #[inline]
+    #[cold]
+    fn grow(&mut self) {
+        self.entries.push(Entry::Free { next: self.first_free + 1 });
+    }
+
+    #[inline(always)]
     pub(crate) fn remove(&mut self, slot: u32) -> T {
-        self.slab.remove(slot as usize)
+        let free = Entry::Free { next: self.first_free };
+        self.first_free = slot;
+        match std::mem::replace(&mut self.entries[slot as usize], free) {
+            Entry::Used(value) => value,
+            Entry::Free { .. } => wrong_slot(slot),
+        }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get(&self, slot: u32) -> &T {
-        &self.slab[slot as usize]
+        let Some(Entry::Used(value)) = self.entries.get(slot as usize) else { wrong_slot(slot) };
+        value
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get_mut(&mut self, slot: u32) -> &mut T {
-        &mut self.slab[slot as usize]
+        let entry = self.entries.get_mut(slot as usize);
+        let Some(Entry::Used(value)) = entry else { wrong_slot(slot) };
+        value
     }
 
-    /// The greatest number of entries so far.
+    /// The greatest number of values so far.
     pub(crate) fn peak(&self) -> u64 {
-        self.peak as u64
+        self.entries.len() as u64
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
-        self.slab.iter().map(|(_, value)| value)
+        self.entries.iter().filter_map(|entry| match entry {
+            Entry::Used(value) => Some(value),
+            Entry::Free { .. } => None,
+        })
+    }
+}
+
+#[cold]
+fn wrong_slot(slot: u32) -> ! {
+    unreachable!("the kernel has lost track of slot {slot}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_slot_that_was_freed_last_is_used_first() {
+        let mut slots = Slots::default();
+        assert_eq!(["a", "b", "c"].map(|value| slots.insert(value)), [0, 1, 2]);
+        assert_eq!([slots.remove(0), slots.remove(2)], ["a", "c"]);
+        assert_eq!((Vec::from_iter(slots.iter()), slots.peak()), (vec![&"b"], 3));
+        assert_eq!(["d", "e", "f"].map(|value| slots.insert(value)), [2, 0, 3]);
+        assert_eq!((*slots.get(0), slots.peak()), ("e", 4));
     }
 }

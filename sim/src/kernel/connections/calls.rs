@@ -136,7 +136,7 @@ impl Kernel {
         if from == to {
             return 0;
         }
-        self.core.hosts[from.index()].machine.network_word(&self.core.shared.streams, from)
+        self.core.hosts[from.index()].machine.streams.network.next()
     }
 
     /// Stores a message that has not left its host, and returns its slot.

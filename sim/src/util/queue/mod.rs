@@ -7,6 +7,9 @@
 //! A key is in bucket `b` if `b` is the highest bit in which it differs from `bound`. Lower buckets
 //! have smaller keys, so the lowest bucket refills an empty heap. A key moves at most once per bit,
 //! and in practice only a few times.
+//!
+//! Most events cause another one. So a popped key stays on top of the heap until the next push
+//! replaces it, which takes one pass through the heap instead of three.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -64,6 +67,8 @@ impl Key {
 pub struct Queue {
     /// The keys up to `bound`. Invariant: this heap is empty only if the whole queue is empty.
     near: BinaryHeap<Reverse<u128>>,
+    /// Whether the smallest key in `near` has been popped, and no longer counts.
+    is_top_popped: bool,
     /// The largest key that belongs in `near`.
     bound: u128,
     /// The buckets for keys above `bound`. The first spill allocates them.
@@ -78,6 +83,7 @@ impl Default for Queue {
     fn default() -> Queue {
         Queue {
             near: BinaryHeap::new(),
+            is_top_popped: false,
             bound: u128::MAX,
             far: Vec::new(),
             occupied: 0,
@@ -89,32 +95,55 @@ impl Default for Queue {
 
 impl Queue {
     /// Adds an event, which may be earlier than all others. Keys must be unique.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, key: Key) {
-        if key.0 <= self.bound {
-            self.near.push(Reverse(key.0));
-            if self.near.len() > NEAR_MAX {
-                self.spill();
-            }
-        } else {
+        if key.0 > self.bound {
             self.push_far(key.0);
+        } else if self.is_top_popped {
+            self.is_top_popped = false;
+            self.replace_top(key.0);
+        } else {
+            self.push_near(key.0);
+        }
+    }
+
+    #[inline(never)]
+    fn replace_top(&mut self, key: u128) {
+        *self.near.peek_mut().expect("the popped key") = Reverse(key);
+    }
+
+    #[inline(never)]
+    fn push_near(&mut self, key: u128) {
+        self.near.push(Reverse(key));
+        if self.near.len() > NEAR_MAX {
+            self.spill();
         }
     }
 
     /// The next event.
-    #[inline]
-    pub fn peek(&self) -> Option<Key> {
+    #[inline(always)]
+    pub fn peek(&mut self) -> Option<Key> {
+        if self.is_top_popped {
+            self.remove_top();
+        }
         self.near.peek().map(|Reverse(key)| Key(*key))
     }
 
     /// Removes and returns the next event.
-    #[inline]
+    #[inline(always)]
     pub fn pop(&mut self) -> Option<Key> {
-        let Reverse(key) = self.near.pop()?;
+        let key = self.peek()?;
+        self.is_top_popped = true;
+        Some(key)
+    }
+
+    #[inline(never)]
+    fn remove_top(&mut self) {
+        self.is_top_popped = false;
+        self.near.pop();
         if self.near.is_empty() && self.far_count > 0 {
             self.refill();
         }
-        Some(Key(key))
     }
 
     /// Whether the heap was refilled since the last call.
@@ -128,7 +157,8 @@ impl Queue {
     /// The keys in the heap, in arbitrary order.
     #[inline]
     pub fn near_keys(&self) -> impl Iterator<Item = Key> + '_ {
-        self.near.iter().map(|Reverse(key)| Key(*key))
+        let popped = self.near.peek().filter(|_| self.is_top_popped);
+        self.near.iter().filter(move |key| Some(*key) != popped).map(|Reverse(key)| Key(*key))
     }
 
     /// All keys, in arbitrary order.
@@ -149,6 +179,7 @@ impl Queue {
     /// Removes all events and keeps the allocations.
     pub fn clear(&mut self) {
         self.near.clear();
+        self.is_top_popped = false;
         self.far.iter_mut().for_each(Vec::clear);
         self.occupied = 0;
         self.far_count = 0;
@@ -157,7 +188,6 @@ impl Queue {
     }
 
     /// Puts a key above the bound into its bucket.
-    #[inline]
     fn push_far(&mut self, key: u128) {
         let bucket = highest_bit(key ^ self.bound);
         self.far[bucket].push(key);

@@ -30,16 +30,21 @@ impl CheckedQueue {
         self.now = expected.map_or(self.now, |key| key.time().nanos());
         if self.queue.take_refilled() {
             self.refills += 1;
-            assert_eq!(self.queue.near_keys().count(), self.queue.near.len());
+            assert_eq!(self.queue.keys().count(), self.plain.len());
         }
         self.check();
     }
 
     fn check(&mut self) {
-        assert_eq!(self.queue.near.len() + self.queue.far_count, self.plain.len());
-        assert_eq!(self.queue.near.is_empty(), self.plain.is_empty());
-        assert_eq!(self.queue.peek(), self.plain.peek().map(|Reverse(key)| *key));
-        self.near_max = self.near_max.max(self.queue.near.len());
+        let queue = &mut self.queue;
+        let near_count = queue.near.len() - usize::from(queue.is_top_popped);
+        assert_eq!(near_count + queue.far_count, self.plain.len());
+        // A peek removes the popped key, so most pushes must come without one.
+        if self.sequence.is_multiple_of(3) {
+            assert_eq!(queue.peek(), self.plain.peek().map(|Reverse(key)| *key));
+            assert_eq!(queue.near.is_empty(), self.plain.is_empty());
+        }
+        self.near_max = self.near_max.max(queue.near.len());
     }
 
     /// Checks the structural invariants. Too slow to run after every operation.
@@ -56,7 +61,7 @@ impl CheckedQueue {
     }
 
     fn drain(&mut self) {
-        while !self.queue.near.is_empty() {
+        while !self.plain.is_empty() {
             self.pop();
         }
         self.pop();
