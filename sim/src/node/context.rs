@@ -166,7 +166,7 @@ impl<N: Node> Context<'_, N> {
     fn sync_scope(&mut self, scope: SyncScope<'_>) {
         self.machine.is_slow = true;
         let request = self.machine.with_disk(|disk| disk.request_sync(scope));
-        self.effects().list.push(RawEffect::Sync(request));
+        self.effects().add(|| RawEffect::Sync(request));
     }
 
     /// Sends a message. The sender is not told if a datagram is lost. A message to this host
@@ -236,7 +236,7 @@ impl<N: Node> Context<'_, N> {
     /// ```
     pub fn set_timer(&mut self, timer: N::Timer, after: Duration) {
         let timer = self.effects().keep_timer(timer);
-        self.effects().list.push(RawEffect::SetTimer { timer, digest: 0, after, is_added: false });
+        self.effects().add(|| RawEffect::SetTimer { timer, digest: 0, after, is_added: false });
     }
 
     /// Adds a timer that fires once, whatever other timers have the same tag. It cannot be replaced

@@ -173,13 +173,19 @@ impl<N: Node> Effects<N> {
     #[inline(always)]
     pub(crate) fn send_payload(&mut self, to: NodeId, payload: u32) {
         let message = MessageInfo::unmeasured(payload);
-        // `push` would build the effect on the stack, and the copy would stall the processor.
-        self.list.extend(std::iter::once_with(|| RawEffect::Send { to, message }));
+        self.add(|| RawEffect::Send { to, message });
+    }
+
+    /// Builds an effect at the end of the list. `push` would build it on the stack, and the copy
+    /// would stall the processor.
+    #[inline(always)]
+    pub(crate) fn add(&mut self, effect: impl FnOnce() -> RawEffect) {
+        self.list.extend(std::iter::once_with(effect));
     }
 
     pub(crate) fn broadcast(&mut self, message: N::Message) {
         let message = self.keep(message);
-        self.list.push(RawEffect::Broadcast { message });
+        self.add(|| RawEffect::Broadcast { message });
     }
 
     /// Stores a message. Its size and digest are computed after the step, because an enclosing node
