@@ -157,16 +157,16 @@ impl Raft {
         let known = self.count_known(prev_index, &entries);
         planted!(self, MatchingSuffixErased =>
             let known = bugs::compacted(self, prev_index, known));
-        let new = entries.split_off(known);
-        if new.is_empty() {
+        if known == entries.len() {
             return;
         }
+        entries.drain(..known);
 
         // Rule 3: an entry with the same index but another term is a conflict. The leader has every
         // committed entry, so that entry and all later ones are uncommitted, and can be removed.
         let first = prev_index + 1 + known as u64;
         if first <= self.log.last_index() {
-            planted!(self, ConflictKeepsTail => return bugs::overwrite(self, ctx, first, new));
+            planted!(self, ConflictKeepsTail => return bugs::overwrite(self, ctx, first, entries));
             ctx.reached(metrics::UNCOMMITTED_ENTRY_TRUNCATED);
             self.note(ctx, || format!("truncates its log from index {first}"));
             self.truncate_log(ctx, first);
@@ -174,7 +174,7 @@ impl Raft {
 
         // Rule 4: append the entries that are not in the log yet.
         assert_eq!(first, self.log.last_index() + 1, "new entries must directly follow the log");
-        self.append_entries(ctx, new);
+        self.append_entries(ctx, entries);
         planted!(self, AppliesUncommitted => self.deliver_up_to(ctx, self.log.last_index()));
     }
 

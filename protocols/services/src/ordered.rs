@@ -1,12 +1,10 @@
 //! Invariants of services whose hosts deliver operations in one total order. The services `log` and
 //! `kv` have them, and a service of your own can add [`applied_in_order`].
 
-use std::collections::BTreeSet;
-
 use seedbed_common::parts::host_map::HostMap;
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, Item, Node, NodeId, Observation, VecMap, Watch,
-    ensure, invariant, violation,
+    Invariant, InvariantError, InvariantResult, Item, Node, NodeId, Observation, VecMap, VecSet,
+    Watch, ensure, invariant, violation,
 };
 
 /// The place of a delivered item in the order. See [`applied_in_order`] for an example.
@@ -102,7 +100,7 @@ fn in_order<N: Node>(
 #[derive(Default)]
 struct DeliveryOrder {
     /// The indices at which a host has applied an operation.
-    applied: BTreeSet<u64>,
+    applied: VecSet<u64>,
     hosts: HostMap<ApplyProgress>,
     /// The gaps that hosts have left: the skipped indices must not have operations.
     gaps: Vec<Gap>,

@@ -12,11 +12,12 @@ use crate::util::id::NodeId;
 /// reached each one.
 pub(crate) struct MilestoneTracker<N: Node> {
     entries: Vec<MilestoneState<N>>,
-    /// The indices to evaluate after each step. The value `entries.len() + i` refers to
-    /// `by_host[i]`.
-    pending: Vec<u16>,
+    /// The indices to evaluate after each step.
+    pending: Vec<usize>,
     /// The milestones that record a time per host, in the order of [`Core::host_times`].
     by_host: Vec<usize>,
+    /// The positions in `by_host` that some host has yet to reach.
+    pending_by_host: Vec<usize>,
 }
 
 struct MilestoneState<N: Node> {
@@ -87,7 +88,12 @@ impl<N: Node> MilestoneTracker<N> {
             }
         };
         let entries = list.into_iter().map(entry).collect();
-        let mut milestones = MilestoneTracker { entries, pending: Vec::new(), by_host: Vec::new() };
+        let mut milestones = MilestoneTracker {
+            entries,
+            pending: Vec::new(),
+            by_host: Vec::new(),
+            pending_by_host: Vec::new(),
+        };
         milestones.reset_pending(&[]);
         milestones
     }
@@ -100,12 +106,11 @@ impl<N: Node> MilestoneTracker<N> {
         let is_asked = |entry: &MilestoneState<N>| {
             !matches!(entry.milestone.rule, Rule::Reported | Rule::EachHost(_))
         };
-        let count = self.entries.len();
-        let of_the_run = (0..count).filter(|index| is_asked(&self.entries[*index]));
+        let indices = 0..self.entries.len();
+        self.pending = indices.filter(|index| is_asked(&self.entries[*index])).collect();
         let is_complete = |index: &usize| complete.get(*index).copied().unwrap_or_default();
-        let of_hosts = (0..self.by_host.len()).filter(|index| !is_complete(index));
-        let pending = of_the_run.chain(of_hosts.map(|index| count + index));
-        self.pending = pending.map(|index| index as u16).collect();
+        let positions = 0..self.by_host.len();
+        self.pending_by_host = positions.filter(|index| !is_complete(index)).collect();
     }
 
     /// Starts recording per-host times. Returns the names of the milestones that support them.
@@ -130,45 +135,57 @@ impl<N: Node> MilestoneTracker<N> {
     }
 
     /// Evaluates the pending milestones after a step or crash of `host`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn evaluate(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
-        if !self.pending.is_empty() {
-            self.evaluate_pending(host, nodes, core);
+        let mut position = 0;
+        while position < self.pending.len() {
+            position = self.find_reached(position, host, &core.view(nodes), core.up);
+            if position < self.pending.len() {
+                self.reach(position, core);
+            }
+        }
+        if !self.pending_by_host.is_empty() {
+            self.evaluate_by_host(host, nodes, core);
         }
     }
 
-    fn evaluate_pending(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
-        let mut position = 0;
-        let node = nodes.node(host);
-        while let Some(&index) = self.pending.get(position) {
-            let index = usize::from(index);
-            let is_done = match self.entries.get_mut(index) {
-                Some(entry) => {
-                    let world = core.view(nodes);
-                    entry.holds_after(&world, (host, node), core.up)
-                }
-                None => self.evaluate_for_host(index - self.entries.len(), host, nodes, core),
-            };
-            if !is_done {
-                position += 1;
-                continue;
-            }
-            // A reached milestone is not evaluated again.
-            self.pending.remove(position);
-            if let Some(entry) = self.entries.get(index) {
-                core.reach(index);
-                core.note_step_milestone(entry.milestone.name);
-                // A milestone that already holds at the heal took no further work.
-                if entry.milestone.is_convergence() && core.healed_at != Some(core.now) {
-                    core.record_activity();
-                }
-            }
+    /// The first position in `pending`, from `start` on, whose milestone holds. Returns the length
+    /// of `pending` if there is none.
+    #[inline(always)]
+    fn find_reached(
+        &mut self,
+        start: usize,
+        host: NodeId,
+        world: &View<'_, N>,
+        up: usize,
+    ) -> usize {
+        let node = world.node(host);
+        let holds = |index: &usize| self.entries[*index].holds_after(world, (host, node), up);
+        let found = self.pending[start..].iter().position(holds);
+        found.map_or(self.pending.len(), |offset| start + offset)
+    }
+
+    /// A reached milestone is not evaluated again.
+    #[cold]
+    fn reach(&mut self, position: usize, core: &mut Core) {
+        let index = self.pending.remove(position);
+        let milestone = &self.entries[index].milestone;
+        core.reach(index);
+        core.note_step_milestone(milestone.name);
+        // A milestone that already holds at the heal took no further work.
+        if milestone.is_convergence() && core.healed_at != Some(core.now) {
+            core.record_activity();
         }
+    }
+
+    #[cold]
+    fn evaluate_by_host(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
+        let mut pending = std::mem::take(&mut self.pending_by_host);
+        pending.retain(|index| !self.evaluate_for_host(*index, host, nodes, core));
+        self.pending_by_host = pending;
     }
 
     /// Evaluates a per-host milestone for one host. Returns true once all hosts have reached it.
-    #[cold]
-    #[inline(never)]
     fn evaluate_for_host(
         &self,
         index: usize,
@@ -197,7 +214,7 @@ impl<N: Node> MilestoneTracker<N> {
 impl<N: Node> MilestoneState<N> {
     /// Whether the milestone holds, now that the state of `host` may have changed. `up` counts the
     /// members that are up.
-    #[inline]
+    #[inline(always)]
     fn holds_after(
         &mut self,
         world: &View<'_, N>,
@@ -205,8 +222,21 @@ impl<N: Node> MilestoneState<N> {
         up: usize,
     ) -> bool {
         match &self.milestone.rule {
-            Rule::Reported | Rule::EachHost(_) => false,
             Rule::Anywhere(holds) => node.is_some_and(|node| holds(world, host, node)),
+            _ => self.holds_for_all(world, (host, node), up),
+        }
+    }
+
+    /// The same for the rules that concern all members.
+    #[inline(never)]
+    fn holds_for_all(
+        &mut self,
+        world: &View<'_, N>,
+        (host, node): (NodeId, Option<&N>),
+        up: usize,
+    ) -> bool {
+        match &self.milestone.rule {
+            Rule::Reported | Rule::EachHost(_) | Rule::Anywhere(_) => false,
             Rule::Everywhere(holds) => {
                 let now = node.is_some_and(|node| holds(world, host, node));
                 self.digests.set(host, if now { HostValue::Digest(0) } else { HostValue::Nothing });

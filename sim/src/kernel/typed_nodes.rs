@@ -190,6 +190,12 @@ impl<N: Node> TypedNodes<N> {
         }
     }
 
+    /// Evaluates the milestones outside of an ordinary step.
+    #[cold]
+    fn evaluate_milestones(&mut self, host: NodeId, core: &mut Core) {
+        self.milestones.evaluate(host, &self.hosts, core);
+    }
+
     #[inline(never)]
     fn show(&mut self, seen: &Observation<'_, N>, core: &mut Core) {
         show(&mut self.invariants, seen, &self.hosts, core);
@@ -273,7 +279,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
         if let Some(node) = &self.hosts[host.index()].node {
             show(&mut self.invariants, &Observation::Booted { host, node }, &self.hosts, core);
         }
-        self.milestones.evaluate(host, &self.hosts, core);
+        self.evaluate_milestones(host, core);
     }
 
     fn booted(&mut self, host: NodeId, core: &mut Core) {
@@ -449,7 +455,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
             Event::Crashed { host } => {
                 self.invariants.forget_fingerprint(host);
                 self.show(&Observation::Crashed { host }, core);
-                self.milestones.evaluate(host, &self.hosts, core);
+                self.evaluate_milestones(host, core);
             }
         }
     }
@@ -458,7 +464,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
         let complete: Vec<bool> = core.host_times.iter().map(|times| times.is_complete()).collect();
         self.milestones.restart(&complete);
         for host in core.shared.members.clone() {
-            self.milestones.evaluate(host, &self.hosts, core);
+            self.evaluate_milestones(host, core);
         }
     }
 

@@ -267,6 +267,7 @@ impl Network {
     }
 
     /// Routes a message of `kind` that is sent now.
+    #[inline(always)]
     pub(crate) fn route(
         &mut self,
         from: NodeId,
@@ -279,6 +280,11 @@ impl Network {
             let class = &self.classes[0];
             return base_route(class, class.loss.hits(word as u32), word, now);
         }
+        self.route_by_link((from, to), kind, word, now)
+    }
+
+    #[inline(never)]
+    fn route_by_link(&mut self, (from, to): LinkId, kind: u16, word: u64, now: SimTime) -> Route {
         if self.is_stream(from, to) || self.is_limited(from, to) || self.filters_ports {
             return Route::of(Delivery::SlowPath);
         }
@@ -563,15 +569,18 @@ fn base_route(class: &LinkConfig, lost: bool, word: u64, now: SimTime) -> Route 
 
 /// The reordering delay, or 0 if the message is not reordered. If `held_by` is `None`, the delay is
 /// up to eight times the mean latency.
+#[inline(always)]
 fn reorder_delay_ns(
     chance: Probability,
     held_by: Option<&Distribution>,
     word: u64,
     class: &LinkConfig,
 ) -> u64 {
-    if !chance.hits(word as u32) {
-        return 0;
-    }
+    if chance.hits(word as u32) { held_back_ns(held_by, word, class) } else { 0 }
+}
+
+#[cold]
+fn held_back_ns(held_by: Option<&Distribution>, word: u64, class: &LinkConfig) -> u64 {
     match held_by {
         Some(distribution) => distribution.sample(mix(word, lane::HELD_BACK)),
         None => scale(word, class.latency.mean_ns().saturating_mul(8).saturating_add(1)),

@@ -35,8 +35,13 @@ impl<T> HostMap<T> {
     fn index_of(&self, host: NodeId) -> Result<usize, usize> {
         match self.0.get(host.index()) {
             Some((listed, _)) if *listed == host => Ok(host.index()),
-            _ => self.0.binary_search_by_key(&host, |(listed, _)| *listed),
+            _ => self.search(host),
         }
+    }
+
+    #[inline(never)]
+    fn search(&self, host: NodeId) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&host, |(listed, _)| *listed)
     }
 
     /// The number of entries.
@@ -50,11 +55,13 @@ impl<T> HostMap<T> {
     }
 
     /// The entry of a host, mutable.
+    #[inline]
     pub fn get_mut(&mut self, host: NodeId) -> Option<&mut T> {
         self.index_of(host).ok().map(|index| &mut self.0[index].1)
     }
 
     /// Returns the entry of a host, inserting `new()` if it is missing.
+    #[inline]
     pub fn get_or_insert_with(&mut self, host: NodeId, new: impl FnOnce() -> T) -> &mut T {
         let index = self.index_of(host).unwrap_or_else(|index| {
             self.0.insert(index, (host, new()));

@@ -119,14 +119,19 @@ impl<N: Node> Step<'_, N> {
     }
 
     /// A host begins a step only after all messages of its previous step have left.
+    #[inline]
     fn close_previous(&mut self) -> InvariantResult {
-        while let Some(Expectation { class, to, is_due }) = self.expectations.pop() {
-            self.ensure(!is_due, || {
-                let receiver = to.map(|host| format!(" to {host}")).unwrap_or_default();
-                format!("did not send {}{receiver} in its previous step", class.name)
-            })?;
+        if let Some(missed) = self.expectations.iter().rfind(|expectation| expectation.is_due) {
+            return self.fail_to_send(missed);
         }
+        self.expectations.clear();
         Ok(())
+    }
+
+    #[cold]
+    fn fail_to_send(&self, missed: &Expectation<N::Message>) -> InvariantResult {
+        let receiver = missed.to.map(|host| format!(" to {host}")).unwrap_or_default();
+        self.fail(format!("did not send {}{receiver} in its previous step", missed.class.name))
     }
 }
 
@@ -156,49 +161,72 @@ pub fn monitor_hosts<N: Node, M: HostMonitor<N>>(
             hosts.insert(host, monitored);
             Ok(())
         }
-        Observation::Received { to: host, .. }
-        | Observation::Handled { host, .. }
-        | Observation::Delivered { host, .. }
-        | Observation::Sent { from: host, .. } => {
-            hosts.get_mut(host).map_or(Ok(()), |monitored| monitored.observe(host, seen, world))
+        Observation::Received { from, to, message } => match (hosts.get_mut(to), world.node(to)) {
+            (Some(monitored), Some(node)) => monitored.on_received(to, node, world, from, message),
+            _ => Ok(()),
+        },
+        Observation::Handled { host, node } => {
+            hosts.get_mut(host).map_or(Ok(()), |monitored| monitored.on_handled(host, node, world))
         }
+        Observation::Delivered { host, item } => match (hosts.get_mut(host), world.node(host)) {
+            (Some(monitored), Some(node)) => {
+                let (monitor, mut step) = monitored.step(host, node, world);
+                monitor.on_delivered(&mut step, item)
+            }
+            _ => Ok(()),
+        },
+        Observation::Sent { from, to, message } => match (hosts.get_mut(from), world.node(from)) {
+            (Some(monitored), Some(node)) => {
+                let (monitor, mut step) = monitored.step(from, node, world);
+                step.ensure(to != from, || "sent a message to itself".to_owned())?;
+                step.count_sent(to, message)?;
+                monitor.on_sent(&step, to, message)
+            }
+            _ => Ok(()),
+        },
         _ => Ok(()),
     })
 }
 
 impl<N: Node, M: HostMonitor<N>> MonitoredHost<N, M> {
-    fn observe(
+    #[inline(always)]
+    fn step<'a>(
+        &'a mut self,
+        host: NodeId,
+        node: &'a N,
+        world: &'a View<'a, N>,
+    ) -> (&'a mut M, Step<'a, N>) {
+        let expectations = &mut self.expectations;
+        (&mut self.monitor, Step { host, node, world, sender: self.sender, expectations })
+    }
+
+    #[inline(always)]
+    fn on_received(
         &mut self,
         host: NodeId,
-        seen: &Observation<'_, N>,
+        node: &N,
         world: &View<'_, N>,
+        from: NodeId,
+        message: &N::Message,
     ) -> InvariantResult {
-        let Some(node) = world.node(host) else { return Ok(()) };
-        let expectations = &mut self.expectations;
-        let mut step = Step { host, node, world, sender: self.sender, expectations };
-        match *seen {
-            Observation::Received { from, message, .. } => {
-                step.close_previous()?;
-                step.sender = Some(from);
-                self.is_receiving = true;
-                self.monitor.on_received(&mut step, from, message);
-            }
-            Observation::Handled { .. } => {
-                if !std::mem::take(&mut self.is_receiving) {
-                    step.close_previous()?;
-                    step.sender = None;
-                }
-                self.monitor.on_handled(&mut step)?;
-            }
-            Observation::Delivered { item, .. } => self.monitor.on_delivered(&mut step, item)?,
-            Observation::Sent { to, message, .. } => {
-                step.ensure(to != host, || "sent a message to itself".to_owned())?;
-                step.count_sent(to, message)?;
-                self.monitor.on_sent(&step, to, message)?;
-            }
-            _ => {}
-        }
-        self.sender = step.sender;
+        self.sender = Some(from);
+        self.is_receiving = true;
+        let (monitor, mut step) = self.step(host, node, world);
+        step.close_previous()?;
+        monitor.on_received(&mut step, from, message);
         Ok(())
+    }
+
+    #[inline(always)]
+    fn on_handled(&mut self, host: NodeId, node: &N, world: &View<'_, N>) -> InvariantResult {
+        let has_received = std::mem::take(&mut self.is_receiving);
+        if !has_received {
+            self.sender = None;
+        }
+        let (monitor, mut step) = self.step(host, node, world);
+        if !has_received {
+            step.close_previous()?;
+        }
+        monitor.on_handled(&mut step)
     }
 }

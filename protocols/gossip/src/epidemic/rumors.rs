@@ -126,7 +126,7 @@ impl Epidemic {
     /// Sends the hot rumors, and returns whether there were any.
     fn send_rumors(&mut self, ctx: &mut EpidemicCtx<'_>, to: NodeId, wants_reply: bool) -> bool {
         let is_blind = !self.rumor_options().feedback;
-        let mut updates = Vec::new();
+        let mut updates = Vec::with_capacity(self.hot_rumors.len());
         for index in 0..self.hot_rumors.len() {
             // In lockstep, a rumor spreads only from the cycle after its arrival.
             let update = self.update_about(ctx, self.hot_rumors[index].value);

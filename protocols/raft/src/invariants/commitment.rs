@@ -129,6 +129,7 @@ struct RestartedVoter {
 /// documentation of `invariants` explains why comparing pairs of logs would be wrong.
 pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut checked_commit: Index = 0;
+    let mut voters: Vec<RestartedVoter> = Vec::new();
     let mut config_indices = ConfigIndices::default();
     let about = "every host that could be elected has every committed entry";
     state_invariant::<Raft>("electable", about, move |host, node, world| {
@@ -143,8 +144,9 @@ pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
         let Some(committed) = history.ledger(index) else { return Ok(()) };
 
         let members = node.configs().at(config_index);
-        let mut voters = Vec::new();
-        for voter in members.hosts().into_iter().filter(|host| members.is_voter(*host)) {
+        voters.clear();
+        let outgoing = members.outgoing.iter().filter(|host| !members.voters.contains(host));
+        for &voter in members.voters.iter().chain(outgoing) {
             let log = history.durable_log(voter, world);
             let lacks_committed_entry =
                 log.get(index) != Some(committed.entry) && !world.disk_has_lost_writes(voter);
@@ -156,7 +158,8 @@ pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
             let would_grant = |voter: &RestartedVoter| {
                 (voter.last.term, voter.last.index) <= (candidate.last.term, candidate.last.index)
             };
-            let grants = |host| voters.iter().any(|voter| voter.host == host && would_grant(voter));
+            let voter_at = |host| voters.iter().find(|voter| voter.host == host);
+            let grants = |host| voter_at(host).is_some_and(would_grant);
             ensure(!members.is_quorum(grants), || {
                 let message = format!(
                     "{host} commits up to index {index}, but {} lacks that entry and could be \

@@ -4,7 +4,7 @@ use std::mem::replace;
 
 use seedbed_common::words;
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, Observation, View, Watch, ensure,
+    Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, View, Watch, ensure,
     invariant, violation,
 };
 
@@ -176,7 +176,7 @@ pub(super) fn quorum_log(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
                 let config_index = config_indices.observe(host, node);
                 if node.commit() > copies.counted {
                     history.record_commits(host, node);
-                    copies.members = node.configs().at(config_index).clone();
+                    copies.set_members(node.configs().at(config_index));
                     copies.recount(&mut history, world);
                     // A follower learns of a commit late, so its configuration may be another one.
                     if node.is_leader() {
@@ -208,12 +208,21 @@ struct DurableCopies {
     counted: Index,
     /// The configuration that defines the quorum.
     members: Members,
+    /// The hosts of `members`.
+    hosts: Vec<NodeId>,
 }
 
 impl DurableCopies {
+    fn set_members(&mut self, members: &Members) {
+        if self.members != *members {
+            self.members = members.clone();
+            self.hosts = members.hosts();
+        }
+    }
+
     fn recount(&mut self, history: &mut History, world: &View<'_, Raft>) {
         self.counted = history.committed();
-        for host in self.members.hosts() {
+        for &host in &self.hosts {
             *slot_for(&mut self.holders, host) = holds_all(history, host, world);
         }
     }
@@ -232,7 +241,7 @@ impl DurableCopies {
 
     fn too_few_copies(&self) -> InvariantError {
         let index = self.counted;
-        let holders = self.members.hosts().into_iter().filter(|host| self.holds(*host));
+        let holders = self.hosts.iter().filter(|host| self.holds(**host));
         let message = format!(
             "index {index} is committed, but is durable only on {}, which is not a quorum of {}",
             words::bracketed(holders),
@@ -290,8 +299,8 @@ struct LastSeen {
     commit: Index,
     /// The last term in which the host was leader.
     led: Term,
-    /// Its match indices in that term, by follower.
-    matched: Vec<Index>,
+    /// Its followers in that term, with their match indices.
+    matched: Vec<(NodeId, Index)>,
 }
 
 impl LastSeen {
@@ -299,16 +308,16 @@ impl LastSeen {
         if replace(&mut self.led, term) != term {
             self.matched.clear();
         }
-        // If a member is removed and added again, its match index restarts at 0.
-        for (follower, known) in self.matched.iter_mut().enumerate() {
-            if *known > 0
-                && leader.progress.iter().all(|progress| progress.host.index() != follower)
-            {
-                *known = 0;
-            }
+        let followers = leader.progress.iter().map(|progress| progress.host);
+        if !followers.clone().eq(self.matched.iter().map(|(follower, _)| *follower)) {
+            // If a member is removed and added again, its match index restarts at 0.
+            let known: VecMap<NodeId, Index> = self.matched.drain(..).collect();
+            let match_of = |follower| (follower, known.get(&follower).copied().unwrap_or(0));
+            self.matched.extend(followers.map(match_of));
         }
-        for &Progress { host: follower, matched, .. } in &leader.progress {
-            let before = replace(slot_for(&mut self.matched, follower), matched);
+        for ((follower, known), progress) in self.matched.iter_mut().zip(&leader.progress) {
+            let matched = progress.matched;
+            let before = replace(known, matched);
             if matched < before {
                 return violation(format!(
                     "{host} leads term {term}, and its match index for {follower} fell from \

@@ -2,15 +2,39 @@
 
 use seedbed_sim::{Invariant, InvariantError, NodeId, VecMap, ensure, state_invariant};
 
+use super::history::HashedEntry;
 use super::{Leadership, LeadingTerms, SharedHistory, slot_for};
 use crate::log::{Index, LogCursor, Term};
 use crate::node::Raft;
 
-/// The hash of an entry, and the first host on which an invariant saw the entry.
+/// An entry, and the first host on which an invariant saw the entry.
 #[derive(Clone, Copy)]
 struct FirstSeen {
-    hash: u64,
+    entry: HashedEntry,
     host: NodeId,
+}
+
+/// The first entry that was seen for each pair of index and term.
+#[derive(Default)]
+struct SeenPrefixes {
+    /// The first entry at each index, from 1 on. Most indices never have another.
+    by_index: Vec<FirstSeen>,
+    others: VecMap<(Index, Term), FirstSeen>,
+}
+
+impl SeenPrefixes {
+    fn first_seen(&mut self, index: Index, seen: FirstSeen) -> FirstSeen {
+        let offset = index as usize - 1;
+        if offset == self.by_index.len() {
+            self.by_index.push(seen);
+        }
+        // Each log is read from index 1 on, so `by_index` has no gaps.
+        let first = self.by_index[offset];
+        if first.entry.term == seen.entry.term {
+            return first;
+        }
+        *self.others.entry((index, seen.entry.term)).or_insert(seen)
+    }
 }
 
 /// Leader Append-Only (figure 3): a leader never overwrites or deletes entries in its log; it only
@@ -48,7 +72,7 @@ pub(super) fn leader_append_only() -> Box<dyn Invariant<Raft>> {
 /// Checks every change of an in-memory log against all logs seen so far. It stores one prefix hash
 /// for each pair of index and term.
 pub(super) fn log_matching(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    let mut prefixes: VecMap<(Index, Term), FirstSeen> = VecMap::new();
+    let mut prefixes = SeenPrefixes::default();
     let mut cursors: Vec<LogCursor> = Vec::new();
     let about = "logs that have an entry with the same index and term are identical up to it";
     state_invariant::<Raft>("log-matching", about, move |host, node, _| {
@@ -62,9 +86,8 @@ pub(super) fn log_matching(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
         for index in from..=log.len() {
             let Some(entry) = log.get(index) else { break };
             let term = entry.term;
-            let first =
-                *prefixes.entry((index, term)).or_insert(FirstSeen { hash: entry.hash, host });
-            ensure(first.hash == entry.hash, || {
+            let first = prefixes.first_seen(index, FirstSeen { entry, host });
+            ensure(first.entry == entry, || {
                 let other = if first.host == host {
                     "its earlier log".to_owned()
                 } else {

@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use seedbed_common::parts::host_map::HostMap;
 use seedbed_services::kv::{KvRet, Text};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, OpId, Watch, codec,
@@ -168,13 +169,13 @@ fn describe_reply(machine: &Machine, id: OpId) -> String {
 /// Checks a host's state machine whenever its applied index changes.
 fn state_from_log(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
     // How far each host had applied the log at its last step.
-    let mut applied: BTreeMap<NodeId, Index> = BTreeMap::new();
+    let mut applied: HostMap<Index> = HostMap::default();
     let about = "every host's state equals the result of the committed log, without duplicates";
     invariant::<Kv>("state-from-log", about, Watch::HANDLED | Watch::CRASHED, move |seen, _| {
         let (host, node) = match *seen {
             Observation::Handled { host, node } => (host, node),
             Observation::Crashed { host } => {
-                applied.remove(&host);
+                applied.remove(host);
                 return Ok(());
             }
             _ => return Ok(()),

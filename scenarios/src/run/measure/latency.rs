@@ -6,7 +6,7 @@ use seedbed_interface::timing::{Ending, Latency, Timing, latencies, timings};
 use seedbed_sim::{Kernel, SimTime};
 
 use crate::format::{MeasurePart, Nanos};
-use crate::util::quantile::percentile;
+use crate::util::quantile::select_percentile;
 use crate::util::text::count_of;
 
 pub(crate) const AVAILABILITY: &str = "availability";
@@ -88,8 +88,7 @@ impl Demand {
     pub(crate) fn measure(&self, name: &str) -> Option<f64> {
         let at = |percent: u64, timings: &[Timing], meaning: fn(&Latency) -> Duration| {
             let mut times: Vec<Duration> = latencies(timings).iter().map(meaning).collect();
-            times.sort_unstable();
-            percentile(&times, percent).map(|time| time.as_nanos() as f64)
+            select_percentile(&mut times, percent).map(|time| time.as_nanos() as f64)
         };
         match name {
             LATENCY_P50 => at(50, &self.timings, |latency| latency.total),

@@ -9,7 +9,6 @@ use seedbed_sim::{
     CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, NodeId, SimTime, VecMap, VecSet,
 };
 
-use super::latency::Demand;
 use super::series::{LatencyByBin, Series, SeriesOptions, bins_together};
 use crate::format::{EndShape, Scenario};
 use crate::run::faults::Span;
@@ -31,7 +30,8 @@ pub(crate) struct Meter {
     pub(crate) bins: Bins,
     bins_max: usize,
     recorded_max: usize,
-    before: MessageCounts,
+    /// The counter of each row at the previous reading.
+    before: Vec<u64>,
     /// One row per message kind, followed by client requests, client replies and bytes.
     rows: Vec<Vec<u64>>,
     flows: Vec<FlowRow>,
@@ -123,7 +123,7 @@ impl Meter {
         let flow = |(name, _)| FlowRow { name, ..FlowRow::default() };
         let flows = run.flows().into_iter().map(flow).collect();
         let recorded_max = options.recorded_max();
-        Meter { bins, bins_max, recorded_max, before: counts.clone(), rows, flows }
+        Meter { bins, bins_max, recorded_max, before: numbers_of(counts).collect(), rows, flows }
     }
 
     pub(crate) fn close_bin(&mut self, run: &dyn AnyRun) {
@@ -160,11 +160,10 @@ impl Meter {
 
     fn read(&mut self, run: &dyn AnyRun) {
         let counts = run.kernel().counts();
-        let (now, before) = (numbers_of(counts), numbers_of(&self.before));
-        for ((row, now), before) in self.rows.iter_mut().zip(now).zip(before) {
-            row.push(now - before);
+        for (index, now) in numbers_of(counts).enumerate() {
+            self.rows[index].push(now - self.before[index]);
+            self.before[index] = now;
         }
-        self.before = counts.clone();
         for (row, (_, moved)) in self.flows.iter_mut().zip(run.flows()) {
             row.read(moved);
         }
@@ -174,6 +173,7 @@ impl Meter {
     pub(crate) fn finish(
         mut self,
         run: &dyn AnyRun,
+        took: &[Latency],
         spans: &[Span],
         end: Option<SimTime>,
     ) -> Series {
@@ -203,7 +203,6 @@ impl Meter {
             times.sort_unstable();
             ((*name).to_owned(), times.into_iter().collect())
         });
-        let took = Demand::of(sim).latencies();
         Series {
             bin_ns: width_ns,
             until_ns: (until_ns <= sim.now().nanos()).then_some(until_ns),
@@ -212,7 +211,7 @@ impl Meter {
             flows: self.flows.into_iter().map(|row| (row.name.to_owned(), row.bins)).collect(),
             operations,
             latency: took.iter().map(|latency| latency.total.as_nanos() as u64).collect(),
-            latency_by_bin: latency_by_bin(&took, width_ns),
+            latency_by_bin: latency_by_bin(took, width_ns),
             faults: spans.iter().map(|span| span.interval(sim.now())).collect(),
             host_milestones: host_milestones.collect(),
             hosts: hosts.len() as u64,
@@ -239,9 +238,9 @@ fn bin_of(time: SimTime, width_ns: u64) -> usize {
 /// Counts operations by outcome and bin. As in the record, incomplete operations count as `info` at
 /// the end of the run.
 fn ended(records: &ClientHistory, width_ns: u64, end: SimTime) -> VecMap<String, Vec<u64>> {
-    let mut rows: VecMap<String, Vec<u64>> = VecMap::new();
-    let mut count = |outcome: &str, at: SimTime, times: u64| {
-        let row = rows.entry(outcome.to_owned()).or_default();
+    let mut rows: VecMap<&str, Vec<u64>> = VecMap::new();
+    let mut count = |outcome: &'static str, at: SimTime, times: u64| {
+        let row = rows.entry(outcome).or_default();
         let bin = bin_of(at, width_ns);
         row.resize(row.len().max(bin + 1), 0);
         row[bin] += times;
@@ -258,7 +257,7 @@ fn ended(records: &ClientHistory, width_ns: u64, end: SimTime) -> VecMap<String,
     if open > 0 {
         count("info", end, open);
     }
-    rows
+    rows.into_iter().map(|(outcome, row)| (outcome.to_owned(), row)).collect()
 }
 
 /// Computes latency quantiles per bin. An operation belongs to the bin in which it ended.

@@ -24,10 +24,12 @@ pub(super) fn output_of(
     conclusion: Conclusion,
 ) -> RunOutput {
     let backlog = measured.demand.describe_backlog();
+    let latencies = measured.demand.latencies();
     let first = conclusion.violations.first().cloned();
     let mut record = record_of(&run, measured, conclusion);
     if let Some(meter) = run.world.meter.take() {
-        record.series = Some(meter.finish(&*run.world.run, &run.injector.spans, series_end(&run)));
+        let (spans, end) = (&run.injector.spans, series_end(&run));
+        record.series = Some(meter.finish(&*run.world.run, &latencies, spans, end));
     }
 
     let (world, options) = (&run.world, run.request.options);
