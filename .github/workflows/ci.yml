@@ -15,7 +15,8 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-        with: { persist-credentials: false }
+        # With a new compiler, the count of instructions needs an earlier commit.
+        with: { persist-credentials: false, fetch-depth: 0 }
       - run: rustup component add clippy rustfmt
       - run: .ci/run
 

@@ -19,17 +19,19 @@ jobs:
           - { os: windows-latest }
     runs-on: ${{ matrix.os }}
     container: ${{ matrix.container }}
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       # The program embeds scenarios and templates, so their line ends must not change.
       - run: git config --global core.autocrlf false
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # The profile-guided build needs llvm-profdata.
+      - run: rustup component add llvm-tools
       - run: >-
           cargo --locked xtask dist
           --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --tag "$GITHUB_REF_NAME"
-      - run: target/release/seedbed sweep raft/quickstart
+      - run: target/pgo/*/release/seedbed sweep raft/quickstart
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.os }}

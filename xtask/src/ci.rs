@@ -4,8 +4,8 @@ use anyhow::{Context, Result};
 use xshell::{Shell, cmd};
 
 use crate::clock::Stopwatch;
-use crate::tools::{self, CHROMIUM, ETCD, PYTHON, REDIS, Tool};
-use crate::{cargo, links, steps};
+use crate::tools::{self, CHROMIUM, ETCD, PYTHON, REDIS, Tool, VALGRIND};
+use crate::{cargo, links, speed, steps};
 
 struct Check {
     title: &'static str,
@@ -18,6 +18,7 @@ const CHECKS: &[Check] = &[
     Check { title: "clippy", tools: &[], run: run_clippy },
     Check { title: "API documentation", tools: &[], run: check_documentation },
     Check { title: "the README's first command", tools: &[], run: run_first_command },
+    Check { title: "instructions per event", tools: &[VALGRIND], run: check_instructions },
     Check { title: "building the tests", tools: &[], run: build_tests },
     Check { title: "the recorded digests", tools: &[], run: check_digests },
     Check { title: "etcd and Redis", tools: &[ETCD, REDIS], run: test_servers },
@@ -82,6 +83,10 @@ fn run_first_command(shell: &Shell) -> Result<()> {
     let scratch = tempfile::tempdir()?;
     let out = scratch.path().join("results");
     Ok(cmd!(shell, "cargo run --quiet -- sweep raft/quickstart --out {out}").run()?)
+}
+
+fn check_instructions(_: &Shell) -> Result<()> {
+    speed::instructions::CheckArgs::default().run()
 }
 
 /// One build of all targets keeps the cores busier than a build for each of the later checks.

@@ -46,7 +46,7 @@ pub fn build(repository: &str) -> Result<Archive> {
     let commit = cmd!(shell, "git rev-parse HEAD").read()?;
     shell.set_var("SEEDBED_REPOSITORY", repository);
     shell.set_var("SEEDBED_COMMIT", &commit);
-    let program = crate::cargo::build_release(&shell)?;
+    let program = crate::pgo::build(&shell, "seedbed")?;
 
     let target = cmd!(shell, "rustc --print host-tuple").read()?;
     let folder = format!("seedbed-cli-{target}-{TAG}");

@@ -10,9 +10,11 @@ mod dist;
 mod large_clusters;
 mod links;
 mod mutants;
+mod pgo;
 mod pictures;
 mod results;
 mod site;
+mod speed;
 mod steps;
 mod template;
 mod tools;
@@ -64,12 +66,17 @@ enum Task {
     Site,
     /// Checks the links of the API documentation that `cargo doc` wrote to target/doc/seedbed.
     ApiLinks,
+    /// Measures the speed of runs, against another commit, a recorded count or other tools.
+    #[command(subcommand)]
+    Speed(speed::SpeedTask),
     /// Measures time and memory in large clusters, and fails on superlinear growth.
     LargeClusters(large_clusters::LargeClustersArgs),
     /// Measures the CPU time of traces and failure pages, against that of the plain run.
     Traces(traces::TracesArgs),
     /// Measures the CPU time and wall time of builds from nothing.
     Builds(builds::BuildsArgs),
+    /// Builds the program with link-time and profile-guided optimisation, as `dist` does.
+    Pgo(pgo::PgoArgs),
     /// Builds the release archive for this machine in target/dist. Publishes nothing.
     Dist(dist::DistArgs),
 }
@@ -92,9 +99,11 @@ impl Task {
             Task::Mutants(args) => args.run(),
             Task::Site => site::build(),
             Task::ApiLinks => links::check_api(),
+            Task::Speed(task) => task.run(),
             Task::LargeClusters(args) => args.run(),
             Task::Traces(args) => args.run(),
             Task::Builds(args) => args.run(),
+            Task::Pgo(args) => args.run(),
             Task::Dist(args) => args.run(),
         }
     }

@@ -37,6 +37,10 @@ pub struct RunRecord {
     pub verdict: Verdict,
     pub property: Option<String>,
     pub digest: String,
+    #[serde(default)]
+    pub events: u64,
+    #[serde(default)]
+    pub virtual_time_ns: u64,
 }
 
 /// The result of a sweep.
@@ -65,7 +69,8 @@ pub fn expect_exit(command: Cmd<'_>, exit: Exit) -> Result<String> {
     capture(command.into(), exit)
 }
 
-fn capture(mut command: Command, exit: Exit) -> Result<String> {
+/// Like [`expect_exit`], without showing the command.
+pub fn capture(mut command: Command, exit: Exit) -> Result<String> {
     let program = command.get_program().display().to_string();
     let output = command.output().with_context(|| format!("cannot start {program}"))?;
     let stdout = String::from_utf8_lossy(&output.stdout);

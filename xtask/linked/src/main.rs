@@ -3,6 +3,7 @@
 mod bugs;
 mod digests;
 mod parallel;
+mod speed_plots;
 
 use std::path::Path;
 
@@ -20,6 +21,7 @@ enum Command {
     Shrinking(bugs::shrinking::ShrinkingArgs),
     PlantedBugs(bugs::planted::PlantedBugsArgs),
     BugTable(bugs::table::TableArgs),
+    SpeedPlots(speed_plots::SpeedPlotsArgs),
 }
 
 fn main() -> Result<()> {
@@ -29,6 +31,7 @@ fn main() -> Result<()> {
         Command::Shrinking(args) => args.run(),
         Command::PlantedBugs(args) => args.run(),
         Command::BugTable(args) => args.run(),
+        Command::SpeedPlots(args) => args.run(),
     }
 }
 

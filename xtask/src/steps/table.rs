@@ -87,9 +87,15 @@ fn packaging_rows() -> Vec<Row> {
         ),
         row(
             "archive",
-            15,
-            &[PROGRAM, TOKIO, Files("xtask/src/dist.rs"), Files("docs/word-count.json")],
-            &[PYTHON],
+            40,
+            &[
+                PROGRAM,
+                TOKIO,
+                Files("xtask/src/dist.rs"),
+                Files("xtask/src/pgo.rs"),
+                Files("docs/word-count.json"),
+            ],
+            &[PYTHON, LLVM_PROFDATA],
         ),
         row("release-digests", 15, &[LINKED, Files(DIGESTS)], &[]),
         row("aarch64-build", 20, &[LINKED, TOKIO], &cross),
