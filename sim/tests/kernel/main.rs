@@ -1,5 +1,6 @@
 //! Tests of the kernel's semantics, one rule per test.
 
+mod allocations;
 mod asker;
 mod blocking;
 mod clients;
