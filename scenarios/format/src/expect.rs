@@ -26,7 +26,7 @@ pub enum Check {
     Checker(Named),
     /// A milestone must be reached in time.
     Milestone(MilestoneCheck),
-    /// Disables the named invariants.
+    /// Disables the named invariants, or `clients-finished`.
     Without(Vec<String>),
 }
 
@@ -103,7 +103,7 @@ impl JsonSchema for Check {
                     "additionalProperties": false,
                 },
                 {
-                    "description": "Disables the named invariants.",
+                    "description": "Disables the named invariants, or `clients-finished`.",
                     "type": "object",
                     "properties": { "without": generator.subschema_for::<Vec<String>>() },
                     "required": ["without"],

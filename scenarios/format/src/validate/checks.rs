@@ -1,5 +1,7 @@
 //! Validates `checks`, `sometimes`, `unreachable`, `measures` and `expect`.
 
+use seedbed_interface::CLIENTS_FINISHED;
+
 use crate::end::EndShape;
 use crate::expect::{Band, Check, Expect, Measure, MeasurePart, Since};
 use crate::known::{KnownBug, property_of};
@@ -83,7 +85,7 @@ fn check_one(check: &Check, at: &Cursor<'_>) {
         Check::Without(names) => {
             let at = at.key("without");
             at.error_if(names.is_empty(), "`without` must name at least one invariant");
-            for (name, at) in at.each(names) {
+            for (name, at) in at.each(names).filter(|(name, _)| *name != CLIENTS_FINISHED) {
                 at.require(NameKind::Invariant, name);
             }
         }
