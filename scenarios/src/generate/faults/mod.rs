@@ -60,7 +60,7 @@ const KINDS: [(RandomKind, u64); RandomKind::COUNT - RandomKind::FOR_SOCKETS.len
 /// A pattern of faults: its name, its chances in 12, and the function that generates it.
 type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<Value>);
 
-const PATTERNS: [FaultPattern; 18] = [
+const PATTERNS: [FaultPattern; 19] = [
     ("storm", 11, storm),
     ("aimed storm", 4, aimed_storm),
     ("quick restarts", 4, quick_restarts),
@@ -72,6 +72,7 @@ const PATTERNS: [FaultPattern; 18] = [
     ("late copies", 4, late_copies),
     ("some messages", 4, some_messages),
     ("slow disks", 3, slow_disks),
+    ("hung disk", 1, hung_disk),
     ("frozen host", 3, frozen_host),
     ("triggered restarts", 5, triggered::restarts),
     ("triggered failovers", 4, triggered::failovers),
@@ -489,6 +490,11 @@ fn some_messages(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
     let mut traffic = limits.period(rng);
     let kind = rng.pick(&limits.draft.generator.words.kinds).filter(|_| chance(rng, 2, 3));
     if let Some(kind) = kind {
+        // A leader outside the core would go on losing this kind, and still look healthy.
+        if limits.is_core_only {
+            let Pace { faults_from, heal_at, .. } = limits.pace;
+            traffic = json!({ "at": Nanos(faults_from), "for": Nanos(heal_at - faults_from) });
+        }
         traffic["kinds"] = json!([kind]);
     }
     if kind.is_none() || chance(rng, 1, 3) {
@@ -507,6 +513,18 @@ fn slow_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
     let select = pick(rng, &["all", "random"]);
     let slow = json!({ "disk_slow": { "select": select, "by": Nanos(by) } });
     vec![with_fields(slow, limits.period(rng))]
+}
+
+/// The leader's disk hangs for a large part of the run. A leader waits several timeouts for its
+/// disk, and the faults of a storm seldom last that long.
+fn hung_disk(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
+    if !limits.allows(RandomKind::DiskStuck) || !limits.draft.has_selector("leader") {
+        return Vec::new();
+    }
+    let at = limits.any_time(rng).min(limits.any_time(rng));
+    let remaining = limits.pace.heal_at - at.0;
+    let length = Nanos(draw_between(rng, remaining / 2, remaining).max(1));
+    vec![json!({ "disk_stuck": { "at": at, "select": "leader", "for": length } })]
 }
 
 /// A host sleeps while the others move on, and is still cut off when it wakes up. It then acts on
