@@ -5,7 +5,7 @@ use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 /// The operations of the workload `kv` that every linearizable store gets, besides `put`.
 const OPERATIONS: [&str; 6] = ["get", "append", "delete", "compare_and_set", "versioned", "scan"];
 /// The operations that a store gets only if it asks for them.
-const OPTIONAL_OPERATIONS: [&str; 3] = ["put_empty", "put_many", "siblings"];
+const OPTIONAL_OPERATIONS: [&str; 4] = ["put_empty", "put_many", "put_versioned", "siblings"];
 
 /// The workload `kv` for
 /// [`Protocol::generated_fields`](seedbed_common::Protocol::generated_fields). The seed draws the

@@ -100,6 +100,9 @@ options! {
         /// separate keys: `versioned-k1`, and so on.
         #[range("0..1000000", usual = "0..100")]
         pub versioned: u32 = 0,
+        /// Versioned puts without a read. Each guesses a version from 0 to 2.
+        #[range("0..1000000", usual = "0..100")]
+        pub put_versioned: u32 = 0,
         /// Scans between two keys.
         #[range("0..1000000", usual = "0..100")]
         pub scan: u32 = 0,
@@ -206,6 +209,7 @@ enum DrawnKind {
     Append,
     Delete,
     GetVersioned,
+    PutVersioned,
     Scan,
     ScanToEnd,
     PutEmpty,
@@ -215,7 +219,7 @@ enum DrawnKind {
 }
 
 impl Mix {
-    fn weights(self) -> [(DrawnKind, u32); 12] {
+    fn weights(self) -> [(DrawnKind, u32); 13] {
         [
             (DrawnKind::Get, self.get),
             (DrawnKind::Put, self.put),
@@ -224,6 +228,7 @@ impl Mix {
             // These two start with a read. `follow_up` adds the write.
             (DrawnKind::Get, self.compare_and_set),
             (DrawnKind::GetVersioned, self.versioned),
+            (DrawnKind::PutVersioned, self.put_versioned),
             (DrawnKind::Scan, self.scan),
             (DrawnKind::ScanToEnd, self.scan_to_end),
             (DrawnKind::PutEmpty, self.put_empty),
@@ -271,7 +276,10 @@ impl Mix {
             DrawnKind::Put => KvOp::Put(key, unique_value(client)),
             DrawnKind::Append => KvOp::Append(key, unique_value(client)),
             DrawnKind::Delete => KvOp::Delete(key),
-            DrawnKind::GetVersioned => KvOp::GetVersioned(format!("versioned-{key}").into()),
+            DrawnKind::GetVersioned => KvOp::GetVersioned(versioned(&key)),
+            DrawnKind::PutVersioned => {
+                KvOp::PutVersioned(versioned(&key), unique_value(client), client.rng.below(3))
+            }
             DrawnKind::ReadSiblings => KvOp::Read(key),
             DrawnKind::PutEmpty => KvOp::Put(key, Text::default()),
             DrawnKind::PutLarge => {
@@ -302,6 +310,11 @@ impl Mix {
         }
         unreachable!("the drawn number is below the total weight")
     }
+}
+
+/// The key that versioned operations use in place of `key`.
+fn versioned(key: &str) -> Text {
+    format!("versioned-{key}").into()
 }
 
 /// A value that no other operation writes.
