@@ -1,11 +1,14 @@
 //! The invariant of the contacts in rumor mongering (section 1.4).
 
+use std::time::Duration;
+
 use seedbed_common::message_classes;
 use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_sim::{Invariant, InvariantResult, NodeId};
 
 use super::{
     Epidemic, EpidemicMessage, EpidemicStep, Exchange, cycle_of, lacks, starts_contact, updates_in,
+    wall_clock_ns,
 };
 
 message_classes!(EpidemicMessage {
@@ -25,6 +28,8 @@ pub(super) fn contacts_follow_options() -> Box<dyn Invariant<Epidemic>> {
 #[derive(Clone, Default)]
 struct ContactMonitor {
     cycles_begun: u64,
+    /// The start of a synchronous cycle that has sent nothing yet, on the monotonic clock.
+    began_at: Option<Duration>,
     /// The refusals that the host has received since it began its last cycle.
     refusals: u32,
     /// The cycle of the last incoming contact.
@@ -70,6 +75,22 @@ fn awaits_next_cycle(step: &EpidemicStep<'_>, value: u64) -> bool {
     step.node.params.synchronous && step.node.known.get(&value) == Some(&cycle_of(step))
 }
 
+/// In lockstep, all hosts begin their cycles at the multiples of `cycle` on their wall clocks.
+fn check_lockstep(step: &EpidemicStep<'_>, began_at: Duration) -> InvariantResult {
+    // Faults delay timers, and so does a host whose steps take time. A wall clock may also start
+    // below 0, and then has no cycles at first.
+    if step.now() != began_at || step.world.was_disturbed(step.host) || cycle_of(step) < 2 {
+        return Ok(());
+    }
+    let cycle_ns = step.node.params.cycle.0;
+    let phase_ns = wall_clock_ns(step) % cycle_ns;
+    // A drifting clock rounds a deadline in either direction.
+    let error_ns = phase_ns.min(cycle_ns - phase_ns);
+    step.ensure(error_ns <= cycle_ns.div_ceil(100), || {
+        "began a cycle out of step with the other hosts".to_owned()
+    })
+}
+
 impl HostMonitor<Epidemic> for ContactMonitor {
     fn on_received(
         &mut self,
@@ -104,6 +125,7 @@ impl HostMonitor<Epidemic> for ContactMonitor {
         let node = step.node;
         if node.cycles_begun != self.cycles_begun {
             self.cycles_begun = node.cycles_begun;
+            self.began_at = node.params.synchronous.then(|| step.now());
             self.refusals = 0;
             self.expect_contact(step, true);
         }
@@ -118,6 +140,9 @@ impl HostMonitor<Epidemic> for ContactMonitor {
         to: NodeId,
         message: &EpidemicMessage,
     ) -> InvariantResult {
+        if let Some(began_at) = self.began_at.take() {
+            check_lockstep(step, began_at)?;
+        }
         match message {
             EpidemicMessage::Rumors { updates, .. } => step
                 .ensure(updates.len() == self.ready_rumors, || {

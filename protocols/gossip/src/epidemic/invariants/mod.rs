@@ -48,8 +48,12 @@ fn updates_in(message: &EpidemicMessage) -> &[Update] {
 
 /// The number of the cycle on the host's wall clock.
 fn cycle_of(step: &EpidemicStep<'_>) -> u64 {
+    wall_clock_ns(step) / step.node.params.cycle.0
+}
+
+fn wall_clock_ns(step: &EpidemicStep<'_>) -> u64 {
     let (earliest, latest) = step.world.wall_clock_interval(step.host);
-    earliest.nanos().midpoint(latest.nanos()).max(0) as u64 / step.node.params.cycle.0
+    earliest.nanos().midpoint(latest.nanos()).max(0) as u64
 }
 
 /// The updates of a message that is about to be handled, unless the host may refuse it.

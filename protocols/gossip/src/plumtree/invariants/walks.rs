@@ -44,6 +44,16 @@ impl WalkMonitor {
     }
 }
 
+/// If each host first joins an earlier one, all joins lead to one overlay.
+fn check_first_join(step: &PlumtreeStep<'_>, views: &Views, contact: NodeId) -> InvariantResult {
+    let is_founder = step.world.members().first() == Some(&step.host);
+    step.ensure(is_founder || contact < step.host, || {
+        format!("first joins the later host {contact}, and may form a separate overlay")
+    })?;
+    let turn = views.params.join_every.unwrap_or_default().duration() * step.host.number();
+    step.ensure(step.now() >= turn, || "joins before its turn".to_owned())
+}
+
 impl HostMonitor<Plumtree> for WalkMonitor {
     fn on_received(
         &mut self,
@@ -116,7 +126,10 @@ impl HostMonitor<Plumtree> for WalkMonitor {
         }
         match *message {
             ViewMessage::Join => {
-                self.contact = Some(to);
+                // An undisturbed host has never restarted.
+                if self.contact.replace(to).is_none() && !step.world.was_disturbed(step.host) {
+                    check_first_join(step, views, to)?;
+                }
                 step.ensure(!self.was_accepted || views.active.is_empty(), || {
                     "joins again although it is in the overlay".to_owned()
                 })
