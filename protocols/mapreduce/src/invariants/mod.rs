@@ -191,7 +191,8 @@ impl SequentialRuns {
         let coordinators = world.nodes().filter_map(|(_, node)| node.coordinator());
         for job in coordinators.flat_map(|coordinator| &coordinator.jobs) {
             if !self.runs.contains_key(&job.id)
-                && let Some(program) = J::find(&job.spec.run)
+                // The workers use `JobSet::find`. A search of its own shows a mistake there.
+                && let Some(program) = J::jobs().into_iter().find(|own| own.name() == job.spec.run)
                 && let Some(inputs) = files_under(world, &[INPUT, &job.spec.input].concat())
             {
                 self.runs.insert(job.id, expected_run(&*program, &job.spec, &inputs));
