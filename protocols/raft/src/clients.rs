@@ -73,7 +73,7 @@ pub(crate) enum ReadKind {
 /// A read that waits at the leader for a heartbeat round.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct LeaderRead {
-    reader: Reader,
+    pub(crate) reader: Reader,
     /// The commit index when the read arrived. The result must include all entries up to it.
     read_index: Index,
     /// The first heartbeat round that can confirm the leadership for this read.
@@ -83,7 +83,7 @@ pub(crate) struct LeaderRead {
 /// The origin of a read at the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-enum Reader {
+pub(crate) enum Reader {
     Client { client: OpId, kind: ReadKind },
     Follower { host: NodeId, read_id: ReadId },
 }

@@ -77,9 +77,9 @@ impl Snapshot {
 /// A snapshot that is being written.
 #[derive(Clone, Debug)]
 pub(crate) struct PendingSnapshot {
-    snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     /// The leader that sent the snapshot, or `None` if this host took the snapshot.
-    sender: Option<NodeId>,
+    pub(crate) sender: Option<NodeId>,
 }
 
 /// A snapshot that a follower has partly received.

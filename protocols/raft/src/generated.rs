@@ -1,5 +1,6 @@
 //! The declarations for the generated scenarios of Raft and of the store.
 
+use seedbed_common::CLIENTS_FINISHED;
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 use seedbed_services::log::{generated_clients, generated_operator};
 
@@ -8,6 +9,9 @@ use crate::params::{RaftParams, Reads};
 /// A snapshot of the `log` service has all commands. With smaller chunks than this, large commands
 /// would make its transfer longer than all the rest of a run.
 const CHUNK_BYTES_FOR_PAYLOADS: u64 = 1_000;
+
+/// One in this number of seeds of `raft` turns `noop` off.
+const SEEDS_PER_MISSING_NOOP: u32 = 12;
 
 /// The declaration of the protocol `raft`.
 pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
@@ -25,18 +29,28 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
     let timeout = params.election_timeout_min().as_nanos();
     operator["operator"]["rate"] =
         one_of([1, 2, 4, 10].map(|count| format!("{count}/{}ns", 2 * timeout)));
+    // Without `noop`, a new leader serves no read and no change until a client has written. The
+    // final reads may then wait for ever, so the history needs earlier ones.
+    let mut checks = vec![json!("promised")];
+    if !params.noop {
+        checks.push(json!({ "without": [CLIENTS_FINISHED] }));
+        clients["log"]["reads"] = json!("50%");
+    }
+    let noop = one_of((0..SEEDS_PER_MISSING_NOOP).map(|number| number > 0));
     let usual =
-        Declaration::new().params(options()).workloads([clients.clone()]).checks(["promised"]);
+        Declaration::new().params(options(&noop)).workloads([clients.clone()]).checks(checks);
     // Bit rot stops a host for ever, and the operator may make the cluster depend on that host.
     let with_operator =
         usual.clone().without_faults([RandomKind::BitRot]).workloads([clients, operator]);
     let mut alternatives = heals(usual, params);
-    alternatives.push(with_operator);
+    if params.noop {
+        alternatives.push(with_operator);
+    }
     with_drift(Declaration::one_of(alternatives), params)
 }
 
 /// Raft's options. Most of them take snapshots often enough for a short run.
-pub(crate) fn options() -> Json {
+pub(crate) fn options(noop: &Json) -> Json {
     let chunk = one_of([between("32B", "300B"), between("1KiB", "64KiB"), json!("1MiB")]);
     let mut alternatives = [
         json!({}),
@@ -46,8 +60,7 @@ pub(crate) fn options() -> Json {
         json!({ "snapshot_size": between("100B", "2KiB"), "snapshot_chunk": chunk }),
     ];
     for options in &mut alternatives {
-        // Without `noop`, reads and changes of membership may wait for ever.
-        options["noop"] = json!(true);
+        options["noop"] = noop.clone();
         options["check_rules"] = json!(true);
     }
     one_of(alternatives)

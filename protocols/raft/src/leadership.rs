@@ -129,7 +129,7 @@ impl Raft {
 
 /// The maximum number of unconfirmed rounds that a leader tracks. Dropping the oldest is safe,
 /// because confirming a round also confirms all earlier ones.
-const OPEN_ROUNDS_MAX: usize = 64;
+pub(crate) const OPEN_ROUNDS_MAX: usize = 64;
 
 /// The heartbeat rounds of one term. Times are on the leader's monotonic clock.
 ///
@@ -231,7 +231,7 @@ pub(crate) struct Transfer {
     /// The start time, on the monotonic clock.
     pub(crate) started_at: Duration,
     /// The operator's request, if there is one.
-    client: Option<OpId>,
+    pub(crate) client: Option<OpId>,
 }
 
 /// Leadership transfer (thesis, section 3.10).

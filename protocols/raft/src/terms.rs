@@ -17,7 +17,10 @@ impl Raft {
             (&Message::SnapshotSaved { index, .. }, _) => {
                 return self.on_snapshot_saved(ctx, index);
             }
-            (Message::Persisted { .. }, _) => self.is_disk_stalled = false,
+            (Message::Persisted { .. }, _) => {
+                planted!(self, StallNeverEnds if self.is_disk_stalled => return);
+                self.is_disk_stalled = false;
+            }
             (Message::PreVoteReply { has_leader: true, .. }, Role::Follower(follower)) => {
                 follower.hosts_with_leader.insert(from);
             }

@@ -61,6 +61,10 @@ bugs! {
         about: "A leader whose disk hangs keeps sending heartbeats, so no election starts.",
         source: "hashicorp/raft#503",
     }
+    StallNeverEnds = "stall-never-ends" breaks "campaign-rule" {
+        about: "A leader that has stepped down because of a disk stall never campaigns again.",
+        source: "a flag that is never cleared, planted blind by a reviewer",
+    }
     // Commitment.
     PriorTermCommit = "prior-term-commit" breaks "commit-rule" {
         about: "A leader commits entries of earlier terms by counting replicas.",

@@ -16,6 +16,7 @@ use seedbed_sim::{
 use super::machine::{ENTRIES_UNTIL_EXPIRY, Machine, Request};
 use super::node::{Kv, RAFT};
 use super::params::KvParams;
+use super::rules::{self, Balances};
 use crate::{Index, invariants as raft};
 
 /// All invariants. Raft's come first because they detect problems earlier.
@@ -26,7 +27,7 @@ pub(super) fn all(params: &KvParams) -> Vec<Box<dyn Invariant<Kv>>> {
     let mut all: Vec<_> = lifted.collect();
     all.extend([state_from_log(reference.clone()), answer_truth(reference.clone())]);
     if params.raft.check_rules {
-        all.push(session_rule(reference));
+        all.extend([session_rule(reference), rules::read_path(params)]);
     }
     all
 }
@@ -222,7 +223,7 @@ fn is_of_read(reply: &KvRet) -> bool {
 }
 
 /// A session has its client's latest operation. It keeps the reply for `session_timeout`, and drops
-/// it at the next scan after that (thesis, section 6.3).
+/// it at the next scan after that (thesis, section 6.3). Each new transfer takes effect once.
 ///
 /// The reference shares its code with the servers, so `state-from-log` misses a mistake that they
 /// all make. This invariant derives the sessions from the requests alone. It checks the first host
@@ -252,6 +253,7 @@ struct ExpectedSessions {
     /// The log time.
     time_ns: u64,
     clients: BTreeMap<NodeId, ExpectedSession>,
+    balances: Balances,
 }
 
 struct ExpectedSession {
@@ -265,11 +267,12 @@ struct ExpectedSession {
 impl ExpectedSessions {
     fn apply(&mut self, request: Option<&Request>, timeout_ns: u64) {
         self.applied += 1;
-        let Some(&Request { id, at_ns, .. }) = request else { return };
+        let Some(&Request { id, at_ns, ref op }) = request else { return };
         self.time_ns = self.time_ns.max(at_ns);
         if self.clients.get(&id.client).is_none_or(|session| session.id.number < id.number) {
             let until_ns = self.time_ns.saturating_add(timeout_ns);
             self.clients.insert(id.client, ExpectedSession { id, until_ns, expired_at: None });
+            self.balances.apply(op);
         }
         for session in self.clients.values_mut() {
             if session.until_ns < self.time_ns {
@@ -294,6 +297,6 @@ impl ExpectedSessions {
             };
             return violation(InvariantError::new(message).hosts(&[host]).item(id));
         }
-        Ok(())
+        self.balances.check(host, machine)
     }
 }

@@ -47,6 +47,7 @@ mod machine;
 mod message;
 mod node;
 mod params;
+mod rules;
 mod snapshots;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
@@ -173,7 +174,9 @@ impl Protocol for Kv {
     fn generated_fields(params: &KvParams) -> Declaration {
         // Replies expire within a run only if the timeout is far below its usual range.
         let timeout = one_of([json!("60s"), json!("0s"), between("50ms", "2s")]);
-        let options = json!({ "raft": generated::options(), "session_timeout": timeout });
+        // Without `noop`, reads may wait for ever.
+        let raft = generated::options(&json!(true));
+        let options = json!({ "raft": raft, "session_timeout": timeout });
         let usual = with_all_operations(Declaration::new().params(options));
         let alternatives = generated::heals(usual, &params.raft);
         generated::with_drift(Declaration::one_of(alternatives), &params.raft)

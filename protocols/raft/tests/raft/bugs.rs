@@ -42,6 +42,7 @@ const BY_SCENARIO: &[Bug] = &[
     // Their scenarios set `check_rules`.
     Bug::LogNeverCompacted,
     Bug::ReadIdsReused,
+    Bug::StallNeverEnds,
 ];
 
 /// The conditions that expose a bug fastest.

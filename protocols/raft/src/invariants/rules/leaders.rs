@@ -6,11 +6,14 @@ use seedbed_sim::Observation::{Crashed, Handled, Received, Sent};
 use seedbed_sim::{Invariant, InvariantResult, NodeId, Watch, invariant};
 
 use super::ensure_of;
+use super::transfers::{Report, TransferWatch};
 use crate::invariants::quorums::is_quorum;
 use crate::invariants::slot_for;
-use crate::leadership::{ELECTION_TIMEOUTS_UNTIL_HUNG, ELECTION_TIMEOUTS_UNTIL_STALLED};
+use crate::leadership::{
+    ELECTION_TIMEOUTS_UNTIL_HUNG, ELECTION_TIMEOUTS_UNTIL_STALLED, OPEN_ROUNDS_MAX,
+};
 use crate::log::{Index, Term};
-use crate::message::Message::{AppendEntries, AppendReply};
+use crate::message::Message::{self, AppendEntries, AppendReply, UnreachableVoter};
 use crate::node::{Leader, Raft};
 
 /// A leader notices a timeout only at a heartbeat, so each limit allows this many more.
@@ -20,6 +23,8 @@ const GRACE_HEARTBEATS: u32 = 2;
 ///
 /// - with `check_quorum`, a leader steps down if no quorum replies, or if its disk hangs;
 /// - a leader has no other reason to step down, except for a higher term or its own removal;
+/// - a leader completes a joint configuration and its own removal, even if it has inherited them;
+/// - a transfer starts only for an operator or for an unreachable voter;
 /// - a transfer sends TimeoutNow once its target has the whole log, and ends after a timeout.
 ///
 /// Deadlines count heartbeats instead of time, because a paused leader cannot meet any.
@@ -36,15 +41,18 @@ pub(super) fn step_down_rule() -> Box<dyn Invariant<Raft>> {
                 let previous = slot.take().filter(|tenure| tenure.term == node.term());
                 if let Some(leader) = node.as_leader() {
                     slot.insert(previous.unwrap_or_default()).record_step(node, leader, now);
+                    return check_change_completed(host, node);
                 } else if let Some(tenure) = previous {
                     return tenure.check_resignation(host, node, now);
                 }
             }
-            Received { from, to, message: &AppendReply { term, .. } } => {
+            Received { from, to, message } => {
                 if let Some(tenure) = slot_for(&mut tenures, to)
-                    && tenure.term == term
+                    && tenure.term == message.term()
+                    && let Some(node) = world.node(to)
                 {
-                    *slot_for(&mut tenure.last_replies, from) = tenure.heartbeats;
+                    let now = world.monotonic_clock(to);
+                    return tenure.check_message(from, to, node, message, now);
                 }
             }
             Sent { from, message: AppendEntries(append), .. } => {
@@ -61,6 +69,17 @@ pub(super) fn step_down_rule() -> Box<dyn Invariant<Raft>> {
         }
         Ok(())
     })
+}
+
+/// Section 6: the next step of a change follows as soon as the previous one is committed.
+fn check_change_completed(host: NodeId, node: &Raft) -> InvariantResult {
+    let has_own_commit = node.log().term_at(node.commit()) == Some(node.term());
+    if !has_own_commit || node.configs().latest_index() > node.commit() {
+        return Ok(());
+    }
+    let members = node.members();
+    ensure_of(host, !members.is_joint(), || format!("stays in the configuration {members}"))?;
+    ensure_of(host, members.is_voter(host), || "still leads after its removal".to_owned())
 }
 
 /// One term of a leader. Times are on its monotonic clock.
@@ -84,6 +103,16 @@ struct Tenure {
     sync: Option<Moment>,
     /// The start of the latest transfer.
     transfer: Option<Moment>,
+    transfer_watch: TransferWatch,
+    /// A round whose confirmation the invariant awaits.
+    next_round: Option<FutureRound>,
+}
+
+#[derive(Clone, Copy)]
+struct FutureRound {
+    number: u64,
+    /// A time at which the round had not started yet.
+    not_before: Duration,
 }
 
 #[derive(Clone, Copy)]
@@ -109,10 +138,62 @@ impl Tenure {
         }
     }
 
+    /// The host is about to handle a message of its own term.
+    fn check_message(
+        &mut self,
+        from: NodeId,
+        host: NodeId,
+        node: &Raft,
+        message: &Message,
+        now: Duration,
+    ) -> InvariantResult {
+        let Some(leader) = node.as_leader() else { return Ok(()) };
+        let mut report = None;
+        if let AppendReply { .. } = message {
+            *slot_for(&mut self.last_replies, from) = self.heartbeats;
+        } else if let UnreachableVoter { host: voter, .. } = *message {
+            let are_voters = node.members().is_voter(voter) && node.members().is_voter(from);
+            let is_possible = are_voters && voter != host && leader.transfer.is_none();
+            let is_justified = if is_possible { self.is_silent(node, voter) } else { Some(false) };
+            report = Some(Report { received_at: now, is_justified });
+        }
+        self.transfer_watch.check(host, node, leader, now, report)?;
+        self.check_contact(host, leader, now)
+    }
+
+    /// The leader's timeout and lease count from `confirmed_at`, so each quorum must renew it.
+    fn check_contact(&mut self, host: NodeId, leader: &Leader, now: Duration) -> InvariantResult {
+        let rounds = &leader.rounds;
+        let next = FutureRound { number: rounds.current() + 1, not_before: now };
+        let FutureRound { number, not_before } = *self.next_round.get_or_insert(next);
+        if rounds.confirmed() < number {
+            return Ok(());
+        }
+        self.next_round = Some(next);
+        let may_be_dropped = rounds.current() - number >= OPEN_ROUNDS_MAX as u64;
+        ensure_of(host, rounds.confirmed_at() >= not_before || may_be_dropped, || {
+            format!("does not count the replies to round {number} as contact with a quorum")
+        })
+    }
+
+    /// Whether a follower has not replied for an election timeout. `None` near that limit.
+    fn is_silent(&self, node: &Raft, follower: NodeId) -> Option<bool> {
+        let last_reply = self.last_replies.get(follower.index()).copied().unwrap_or(0);
+        let silence = node.params.heartbeat() * (self.heartbeats - last_reply);
+        if silence < node.params.election_timeout_max() {
+            return Some(false);
+        }
+        self.is_overdue(node, last_reply.max(self.config_heartbeats), 1).then_some(true)
+    }
+
     /// The host has stepped down within its term.
     fn check_resignation(&self, host: NodeId, node: &Raft, now: Duration) -> InvariantResult {
         let timeout = node.params.election_timeout_max();
-        let stall = timeout * (ELECTION_TIMEOUTS_UNTIL_STALLED - 1);
+        // Without enough followers for a successor, a slow leader is better than none.
+        let may_have_successor = is_quorum(node.members(), |voter| {
+            voter != host && self.is_silent(node, voter) != Some(true)
+        });
+        let stall = timeout * (stall_limit(may_have_successor) - 1);
         let is_stalled = self.sync.is_some_and(|sync| now >= sync.time + stall);
         let is_cut_off = now >= self.confirmed_at + timeout;
         let is_unfit = node.params.check_quorum && (is_stalled || is_cut_off);
@@ -136,16 +217,16 @@ impl Tenure {
         }
 
         let term = self.term;
-        let has_replied = |voter: NodeId| {
-            let last_reply = self.last_replies.get(voter.index()).copied().unwrap_or(0);
-            voter == host || !self.is_overdue(node, last_reply.max(self.config_heartbeats), 1)
-        };
+        let has_replied = |voter| voter == host || self.is_silent(node, voter) != Some(true);
         ensure_of(host, is_quorum(node.members(), has_replied), || {
             format!("still leads term {term}, after an election timeout without a quorum")
         })?;
         let Some(sync) = self.sync else { return Ok(()) };
         let since = sync.heartbeats.max(self.config_heartbeats);
-        let is_hung = self.is_overdue(node, since, ELECTION_TIMEOUTS_UNTIL_HUNG);
+        let has_successor = is_quorum(node.members(), |voter| {
+            voter != host && self.is_silent(node, voter) == Some(false)
+        });
+        let is_hung = self.is_overdue(node, since, stall_limit(has_successor));
         ensure_of(host, !is_hung || !is_quorum(node.members(), |voter| voter != host), || {
             format!("still leads term {term}, although its log does not become durable")
         })
@@ -172,4 +253,9 @@ impl Tenure {
         let count = (self.heartbeats - since).saturating_sub(GRACE_HEARTBEATS);
         node.params.heartbeat() * count > node.params.election_timeout_max() * timeouts
     }
+}
+
+/// The number of election timeouts for which a leader waits for its disk.
+fn stall_limit(has_successor: bool) -> u32 {
+    if has_successor { ELECTION_TIMEOUTS_UNTIL_STALLED } else { ELECTION_TIMEOUTS_UNTIL_HUNG }
 }

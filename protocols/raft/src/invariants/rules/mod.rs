@@ -6,20 +6,27 @@
 //! | name | source |
 //! |---|---|
 //! | `vote-rule` | figure 2: RequestVote; end of section 6 |
+//! | `campaign-rule` | section 5.2; thesis, section 4.2.2 |
 //! | `lease-quorum` | thesis, section 6.4.1 |
 //! | `read-confirmed` | thesis, section 6.4 |
 //! | `requests-answered` | section 8 |
 //! | `step-down-rule` | thesis, sections 3.10 and 6.2 |
+//! | `flow-control` | end of section 5.3; thesis, section 10.2 |
 //! | `recovery-complete` | thesis, section 3.8 |
+//! | `damage-detected` | Alagappan et al., FAST 2018 |
 //! | `log-bounded` | section 7 |
 //!
 //! A step that leaves the node's fingerprint unchanged is not observed. Several of the invariants
 //! therefore check the result of a step when the host receives its next message.
 
+mod campaigns;
+mod damage;
+mod flow;
 mod leaders;
 mod reads;
 mod requests;
 mod storage;
+mod transfers;
 mod votes;
 
 use seedbed_sim::{Invariant, InvariantError, InvariantResult, NodeId, ensure};
@@ -31,11 +38,14 @@ use crate::params::Reads;
 pub(super) fn all() -> Vec<Box<dyn Invariant<Raft>>> {
     vec![
         votes::vote_rule(),
+        campaigns::campaign_rule(),
         reads::lease_quorum(),
         reads::read_confirmed(),
         requests::requests_answered(),
         leaders::step_down_rule(),
+        flow::flow_control(),
         storage::recovery_complete(),
+        damage::damage_detected(),
         storage::log_bounded(),
     ]
 }
@@ -49,6 +59,11 @@ fn ensure_of(host: NodeId, holds: bool, predicate: impl FnOnce() -> String) -> I
 fn is_from_leader(message: &Message, node: &Raft) -> bool {
     matches!(message, Message::AppendEntries(_) | Message::InstallSnapshot(_))
         && message.term() >= node.term()
+}
+
+/// Thesis, section 4.2.2: a host campaigns until its removal is committed.
+fn is_electable(host: NodeId, node: &Raft) -> bool {
+    node.members().is_voter(host) || node.configs().at(node.commit()).is_voter(host)
 }
 
 /// This repeats `RaftParams::has_leader_stickiness`, so that a mistake in the node's copy shows.

@@ -14,7 +14,7 @@ use crate::message::{Message, ReadId};
 use crate::node::Raft;
 
 /// Conversions between drifting clocks round to whole nanoseconds.
-const ROUNDING: Duration = Duration::from_nanos(10);
+pub(super) const ROUNDING: Duration = Duration::from_nanos(10);
 
 /// Lease quorum (thesis, section 6.4.1): a quorum ignores candidates until the leader's lease ends.
 /// After TimeoutNow, no host does.

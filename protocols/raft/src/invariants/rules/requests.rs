@@ -3,26 +3,42 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use seedbed_sim::Observation::{Received, Sent};
-use seedbed_sim::{Invariant, InvariantResult, NodeId, OpId, Watch, invariant};
+use seedbed_sim::Observation::{Booted, Received, Sent};
+use seedbed_sim::{Invariant, InvariantResult, NodeId, OpId, View, Watch, invariant};
 
 use super::ensure_of;
-use crate::clients::FollowerRead;
+use super::reads::ROUNDING;
+use crate::clients::{FollowerRead, Reader};
 use crate::invariants::slot_for;
+use crate::log::Term;
 use crate::message::{Message, ReadId};
 use crate::node::{Leader, Raft, Role};
+use crate::params::Reads;
 
 /// Requests answered (section 8; thesis, section 6.4):
 ///
 /// - a leader answers a write once it is committed, and a read once its round is confirmed;
+/// - a leader answers a follower's new read, or starts a round for it;
+/// - a leader with a lease needs no round;
 /// - a follower answers a read once it has committed up to the read index;
 /// - until it has that index, it repeats its request, but at most once per heartbeat interval;
 /// - no two reads of a host share an id, because a late reply would then match the wrong one.
 pub(super) fn requests_answered() -> Box<dyn Invariant<Raft>> {
     let mut followers: Vec<ReadRecords> = Vec::new();
+    let mut leaders: Vec<LeaderReads> = Vec::new();
     let about = "a host answers each request as soon as it can, and repeats lost read requests";
-    let watches = Watch::RECEIVED | Watch::SENT;
+    let watches = Watch::BOOTED | Watch::RECEIVED | Watch::SENT;
     invariant::<Raft>("requests-answered", about, watches, move |seen, world| {
+        match *seen {
+            Booted { host, .. } => *slot_for(&mut leaders, host) = LeaderReads::default(),
+            Received { from, to, message } => {
+                slot_for(&mut leaders, to).check_received(from, to, message, world)?;
+            }
+            Sent { from, to, message } => {
+                slot_for(&mut leaders, from).check_sent(from, to, message, world)?;
+            }
+            _ => {}
+        }
         let (Received { to: host, message, .. }
         | Sent { from: host, message: message @ Message::ReadIndex { .. }, .. }) = *seen
         else {
@@ -57,6 +73,73 @@ fn check_leader(host: NodeId, node: &Raft, leader: &Leader) -> InvariantResult {
     ensure_of(host, leader.reads.first().is_none_or(|read| read.round > round), || {
         format!("has confirmed round {round}, but has not answered a read that waits for it")
     })
+}
+
+/// The messages that concern the reads at a leader.
+#[derive(Default)]
+struct LeaderReads {
+    /// The follower's read that the current step must answer or start a round for.
+    new_read: Option<Reader>,
+    /// The term and the number of the latest round that has left the host.
+    round: (Term, u64),
+}
+
+impl LeaderReads {
+    fn check_received(
+        &mut self,
+        from: NodeId,
+        host: NodeId,
+        message: &Message,
+        world: &View<'_, Raft>,
+    ) -> InvariantResult {
+        ensure_of(host, self.new_read.is_none(), || {
+            "ignores the request of a follower for a read index".to_owned()
+        })?;
+        if let Message::ReadIndex { term, read_id } = *message
+            && let Some(node) = world.node(host).filter(|node| node.term() == term)
+            && let Some(leader) = node.as_leader()
+        {
+            let reader = Reader::Follower { host: from, read_id };
+            let is_new = leader.reads.iter().all(|read| read.reader != reader);
+            self.new_read = is_new.then_some(reader);
+        }
+        Ok(())
+    }
+
+    fn check_sent(
+        &mut self,
+        host: NodeId,
+        to: NodeId,
+        message: &Message,
+        world: &View<'_, Raft>,
+    ) -> InvariantResult {
+        if let Message::ReadIndexReply { read_id, .. } = *message {
+            self.new_read.take_if(|reader| *reader == Reader::Follower { host: to, read_id });
+        }
+        let Message::AppendEntries(append) = message else { return Ok(()) };
+        if (append.term, append.round) <= self.round {
+            return Ok(());
+        }
+        self.round = (append.term, append.round);
+        let Some(node) = world.node(host) else { return Ok(()) };
+        let Some(leader) = node.as_leader() else { return Ok(()) };
+        let Some(read) = leader.reads.last().filter(|read| read.round == append.round) else {
+            return Ok(());
+        };
+        self.new_read.take_if(|reader| *reader == read.reader);
+        ensure_of(host, !has_lease(node, leader, world.monotonic_clock(host)), || {
+            format!("starts round {} for a read, although it has a lease", append.round)
+        })
+    }
+}
+
+/// This repeats `Raft::lease_until`, so that a lease that is too short shows.
+fn has_lease(node: &Raft, leader: &Leader, now: Duration) -> bool {
+    let timeout = node.params.election_timeout_min();
+    let age = now.saturating_sub(leader.rounds.confirmed_at());
+    let drift = timeout * node.params.clock_drift_ppm / 500_000;
+    let is_granted = leader.rounds.confirmed() > 0 && !leader.has_sent_timeout_now;
+    node.params.reads == Reads::Lease && is_granted && age + drift + ROUNDING < timeout
 }
 
 /// The reads of one host, in all its incarnations.

@@ -5,6 +5,7 @@ use seedbed_sim::Observation::{Booted, Received, Sent};
 use seedbed_sim::{DiskView, Invariant, InvariantResult, NodeId, Watch, invariant};
 
 use super::ensure_of;
+use crate::compaction::PendingSnapshot;
 use crate::invariants::slot_for;
 use crate::log::{Index, Term};
 use crate::message::AppendOutcome::Matched;
@@ -100,10 +101,12 @@ struct Compacted {
     last_index: Index,
 }
 
-/// Log bounded (section 7): a host takes a snapshot when its log reaches a threshold. It then
-/// discards the older snapshots and the covered segments, on disk and in memory.
+/// Log bounded (section 7): a host takes a snapshot when its log reaches a threshold, and not
+/// earlier. It then discards the older snapshots and the covered segments, on disk and in memory.
 pub(super) fn log_bounded() -> Box<dyn Invariant<Raft>> {
     let mut hosts: Vec<Option<Compacted>> = Vec::new();
+    // The last index of the snapshot that each host has started last.
+    let mut started: Vec<Index> = Vec::new();
     let about = "a host takes snapshots when they are due, and discards all that they replace";
     invariant::<Raft>("log-bounded", about, Watch::RECEIVED | Watch::BOOTED, move |seen, world| {
         if let Booted { host, .. } = *seen {
@@ -111,8 +114,16 @@ pub(super) fn log_bounded() -> Box<dyn Invariant<Raft>> {
         }
         let Received { to: host, .. } = *seen else { return Ok(()) };
         let Some(node) = world.node(host) else { return Ok(()) };
-        if node.pending_snapshot.is_some() || node.has_disk_failed {
+        if node.has_disk_failed {
             return Ok(());
+        }
+        if let Some(pending) = &node.pending_snapshot {
+            // Later messages may truncate the log, so only the first one can check its size.
+            let index = pending.snapshot.index;
+            if std::mem::replace(slot_for(&mut started, host), index) == index {
+                return Ok(());
+            }
+            return check_snapshot_due(host, node, pending, &world.disk(host));
         }
         let snapshot_index = node.snapshot().index;
         match slot_for(&mut hosts, host) {
@@ -134,6 +145,25 @@ fn check_thresholds(host: NodeId, node: &Raft, compacted: &Compacted) -> Invaria
     let is_large = node.params.snapshot_size.is_some_and(|limit| least_bytes > limit.0);
     ensure_of(host, !is_long && !is_large, || {
         format!("takes no snapshot, although its {count} applied entries exceed the threshold")
+    })
+}
+
+fn check_snapshot_due(
+    host: NodeId,
+    node: &Raft,
+    pending: &PendingSnapshot,
+    disk: &DiskView<'_>,
+) -> InvariantResult {
+    if pending.sender.is_some() {
+        return Ok(());
+    }
+    let index = pending.snapshot.index;
+    let count = index.saturating_sub(node.snapshot().index);
+    let is_long = node.params.snapshot_entries.is_some_and(|limit| count >= limit.get().into());
+    let bytes = || disk.list(LOG).filter_map(|name| disk.len(name)).sum::<u64>();
+    let is_large = node.params.snapshot_size.is_some_and(|limit| bytes() >= limit.0);
+    ensure_of(host, count > 0 && (is_long || is_large), || {
+        format!("takes a snapshot up to index {index} before its log reaches a threshold")
     })
 }
 

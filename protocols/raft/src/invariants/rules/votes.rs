@@ -5,7 +5,7 @@ use std::time::Duration;
 use seedbed_sim::Observation::{Booted, Received, Sent};
 use seedbed_sim::{Invariant, InvariantResult, NodeId, VecSet, Watch, invariant};
 
-use super::{ensure_of, is_from_leader, protects_leader};
+use super::{ensure_of, is_electable, is_from_leader, protects_leader};
 use crate::invariants::slot_for;
 use crate::log::Term;
 use crate::message::Message;
@@ -79,10 +79,7 @@ impl Voter {
 
     fn record_timeout_now(&mut self, host: NodeId, node: &Raft, term: Term) {
         let is_follower = term == node.term() && matches!(node.role(), Role::Follower(_));
-        // Thesis, section 4.2.2: a host campaigns until its removal is committed.
-        let is_voter =
-            node.members().is_voter(host) || node.configs().at(node.commit()).is_voter(host);
-        if is_voter && (is_follower || term > node.term()) {
+        if is_electable(host, node) && (is_follower || term > node.term()) {
             self.least_term = term + 1;
             self.transfers.insert(term + 1);
         }
