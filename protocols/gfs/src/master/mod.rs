@@ -28,7 +28,7 @@ use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet, codec};
 use serde::Serialize;
 
-use self::chunks::{ChunkState, RepairEntry};
+use self::chunks::{Activity, ChunkState, RepairEntry};
 use self::log::OperationLog;
 use crate::bugs::Bug;
 use crate::message::HeartbeatId;
@@ -239,9 +239,17 @@ impl Master {
 
     /// Drops the volatile state of the chunks that the namespace no longer has.
     fn forget_deleted_chunks(&mut self) {
-        let namespace = &self.namespace;
-        self.chunks.retain(|chunk, _| namespace.chunk(*chunk).is_some());
-        self.repair_queue.retain(|entry| namespace.chunk(entry.chunk).is_some());
+        let chunks = self.chunks.keys().copied();
+        let deleted: Vec<ChunkId> =
+            chunks.filter(|chunk| self.namespace.chunk(*chunk).is_none()).collect();
+        for chunk in deleted {
+            // The chunk must no longer count as load. Rebalancing would try to move it for ever.
+            self.replace_replicas(chunk, &[]);
+            if let Activity::Cloning { .. } = self.chunks[&chunk].activity {
+                self.end_clone(chunk);
+            }
+            self.chunks.remove(&chunk);
+        }
     }
 
     /// Changes the namespace. The record is not durable yet: see `send_when_durable`.

@@ -119,7 +119,7 @@ impl Master {
         self.try_start_lease(ctx, chunk)
     }
 
-    fn end_clone(&mut self, chunk: ChunkId) {
+    pub(super) fn end_clone(&mut self, chunk: ChunkId) {
         let state = self.chunks.get_mut(&chunk).expect("the chunk is being cloned");
         let Activity::Cloning { target, .. } = std::mem::take(&mut state.activity) else {
             unreachable!("chunk {chunk} has no clone to end");
