@@ -221,10 +221,16 @@ impl Master {
     /// Ends step 1, once all replicas have replied or the time is up.
     fn finish_preparing(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> DiskResult {
         let Some(state) = self.chunks.get_mut(&chunk) else { return Ok(()) };
-        let Activity::Preparing { awaited, prepared, .. } = std::mem::take(&mut state.activity)
+        let Activity::Preparing { awaited, mut prepared, .. } = std::mem::take(&mut state.activity)
         else {
             unreachable!("chunk {chunk} has no version change to finish");
         };
+        // A chunkserver that was declared dead meanwhile counts as silent. If the master listed its
+        // replica, nothing would remove that entry, and the chunk would never be repaired.
+        let replies = prepared.len();
+        prepared.retain(|replica| self.chunkservers.contains_key(&replica.host));
+        let has_silent_replica = !awaited.is_empty() || prepared.len() < replies;
+
         // The fastest replica becomes the primary.
         let Some(&primary) = prepared.first() else {
             // The background work tries again, and places a new chunk elsewhere.
@@ -236,7 +242,7 @@ impl Master {
         // A silent replica may have stored the version although its reply was lost. It would look
         // current but miss the mutations. The others therefore move to yet another version.
         planted!(self, VersionKept => return self.grant_lease(ctx, chunk, primary, hosts));
-        if !awaited.is_empty() {
+        if has_silent_replica {
             return self.offer_version(ctx, chunk, hosts, None);
         }
         self.grant_lease(ctx, chunk, primary, hosts)
