@@ -71,6 +71,30 @@ bugs! {
                 then deletes those as stale.",
         source: "an earlier version of this implementation",
     }
+    TrashPurgedAtOnce = "trash-purged-at-once" breaks "timeouts-kept" {
+        about: "The master forgets the chunks of a removed file without waiting for `trash`.",
+        source: "the paper, section 4.4.1, omitting the interval",
+    }
+    PlacementNeedsAll = "placement-needs-all" breaks "work-started" {
+        about: "The master places no chunk while fewer chunkservers than `replicas` are alive.",
+        source: "a mutant that generated sweeps once missed",
+    }
+    CloneNotReported = "clone-not-reported" breaks "replicas-known" {
+        about: "Heartbeats omit a cloned replica, so a restarted master does not find it.",
+        source: "a mutant that generated sweeps once missed",
+    }
+    SnapshotDoesNotWait = "snapshot-does-not-wait" breaks "lease-rule" {
+        about: "A snapshot does not wait for the end of the leases, so a primary changes the copy.",
+        source: "the paper, section 3.4, omitting the wait for the revocation",
+    }
+    ShadowsNotAwaited = "shadows-not-awaited" breaks "shadow-rule" {
+        about: "The master acknowledges a change as soon as it is on its own disk.",
+        source: "the paper, section 2.6.3, omitting the remote flush",
+    }
+    HoleEndsFile = "hole-ends-file" breaks "reads-exact" {
+        about: "A client takes a short chunk in the middle of a file for the end of the file.",
+        source: "a mutant that generated sweeps once missed",
+    }
 }
 
 impl Master {

@@ -17,7 +17,7 @@ pub(crate) type Ctx<'a> = Context<'a, Gfs>;
 #[derive(Debug, Serialize)]
 pub struct Gfs {
     master: NodeId,
-    client: Client,
+    pub(crate) client: Client,
     /// The hosts with the `client` role. If there are any, client requests are redirected to them.
     #[serde(skip)]
     client_hosts: Vec<NodeId>,
@@ -152,9 +152,13 @@ impl Role {
 impl Gfs {
     /// The master's state. Returns `None` on a shadow too, whose namespace may be stale.
     pub(crate) fn master(&self) -> Option<&Master> {
+        self.master_or_shadow().filter(|master| !master.is_shadow)
+    }
+
+    pub(crate) fn master_or_shadow(&self) -> Option<&Master> {
         match &self.role {
-            Role::Master(master) if !master.is_shadow => Some(master),
-            Role::Master(_) | Role::Chunkserver(_) | Role::Client => None,
+            Role::Master(master) => Some(master),
+            Role::Chunkserver(_) | Role::Client => None,
         }
     }
 

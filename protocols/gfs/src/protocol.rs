@@ -18,10 +18,12 @@ use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
 use crate::chunkserver::{CHUNK_PREFIX, chunk_at, path_of};
+use crate::client::invariants::reads_exact;
 use crate::invariants;
-use crate::master::Master;
+use crate::master::invariants::is_garbage_collected;
 use crate::master::log::CHECKPOINT_PREFIX;
 use crate::master::placement::{self, Candidate};
+use crate::master::{self, Master};
 use crate::message::GfsMessage;
 use crate::namespace::{ChunkId, LogRecord, Namespace, Version};
 use crate::node::Gfs;
@@ -40,8 +42,17 @@ impl Protocol for Gfs {
     const OPTIONS: fn() -> Schema = GfsParams::schema;
     const TAKES_INPUTS: bool = true;
 
-    fn invariants(_: &GfsParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all()
+    fn invariants(params: &GfsParams) -> Vec<Box<dyn Invariant<Self>>> {
+        let mut all = invariants::all();
+        if params.check_rules {
+            all.extend(master::invariants::all(params));
+            all.push(reads_exact(params));
+        }
+        all
+    }
+
+    fn params_with_all_invariants() -> GfsParams {
+        GfsParams { check_rules: true, ..GfsParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -52,6 +63,13 @@ impl Protocol for Gfs {
                 |_, _, node: &Gfs| node.master().is_some_and(Master::is_fully_replicated),
             )
             .marks_convergence(),
+            Milestone::anywhere(
+                "garbage-collected",
+                "the master and its shadows have the same log, and list every stored replica",
+                |world, _, node: &Gfs| {
+                    node.master().is_some_and(|master| is_garbage_collected(world, master))
+                },
+            ),
             Milestone::reported("chunkserver-lost", "the master has declared a chunkserver dead"),
             Milestone::reported("chunks-repaired", "a clone has replaced the last missing replica"),
         ]
@@ -187,7 +205,12 @@ impl Protocol for Gfs {
         // With the default size, each file has only one chunk.
         let small_chunk = between("256B", "4KiB");
         let declaration = Declaration::new()
-            .params(json!({ "chunk": one_of([small_chunk.clone(), small_chunk, json!("64MiB")]) }))
+            .params(json!({
+                "chunk": one_of([small_chunk.clone(), small_chunk, json!("64MiB")]),
+                // Most records and regions are smaller than the usual pieces.
+                "push_piece": one_of([json!(null), json!(null), between("20B", "200B")]),
+                "check_rules": true,
+            }))
             // After a crash of the master, no write succeeds for this long.
             .warm_up(params.lease)
             .nodes(json!({
@@ -199,8 +222,8 @@ impl Protocol for Gfs {
         // Priorities ignore the warm-up, and often let no write succeed. Few seeds may have them.
         let mut alternatives = vec![declaration.clone().network(json!({ "priorities": null })); 4];
         alternatives.push(declaration.clone());
-        // Clients cannot see whether lost replicas are replaced.
-        alternatives.push(declaration.checks(["fully-replicated"]));
+        // Clients cannot see whether lost replicas are replaced, and needless ones deleted.
+        alternatives.push(declaration.checks(["fully-replicated", "garbage-collected"]));
         Declaration::one_of(alternatives)
     }
 }
@@ -274,7 +297,7 @@ impl FileSystem for Gfs {
         ("mapreduce-gfs", "MapReduce over the Google File System, on the same hosts");
 
     fn embedded_params(params: &GfsParams, first: &'static str) -> GfsParams {
-        GfsParams { master: Some(first), ..params.clone() }
+        GfsParams { master: Some(first), check_rules: false, ..params.clone() }
     }
 
     fn embedded_exemptions(directory: &str) -> Vec<Exemption> {

@@ -37,7 +37,7 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
 
     fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
         let mut all = invariants::all();
-        for invariant in F::invariants(&params.files) {
+        for invariant in F::invariants(&F::embedded_params(&params.files, COORDINATOR)) {
             all.push(lift(invariant, FILES, MapReduce::files));
         }
         all

@@ -205,3 +205,15 @@ fn only_a_stale_replica_counts_as_stale() {
     passing_saved("gfs", 20817000450);
     passing_saved("gfs", 20817000746);
 }
+
+/// Purged chunks once counted as the load of their chunkservers, and blocked rebalancing.
+#[test]
+fn gfs_rebalances_after_a_purge() {
+    passing_saved("gfs", 4);
+}
+
+/// A lease once listed a chunkserver that was declared dead, so its chunk was never repaired.
+#[test]
+fn a_lease_leaves_out_a_dead_chunkserver() {
+    passing_saved("gfs", 1263);
+}

@@ -33,7 +33,7 @@ use crate::params::GfsParams;
 pub(crate) const CHUNK_PREFIX: &str = "chunks/";
 
 /// The number of replicas in a partial report.
-const REPORTS_PER_HEARTBEAT: usize = 20;
+pub(crate) const REPORTS_PER_HEARTBEAT: usize = 20;
 
 /// A chunkserver. Only the replicas' data and versions survive a restart.
 #[derive(Debug, Serialize)]
@@ -194,6 +194,7 @@ impl Chunkserver {
             }
 
             GfsMessage::Cloned { chunk, version, .. } if from == ctx.me() => {
+                planted!(self, CloneNotReported => return Ok(()));
                 self.on_clone_durable(chunk, version);
             }
 

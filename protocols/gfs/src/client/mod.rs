@@ -5,6 +5,7 @@
 //! location, then reads (`read.rs`) or writes (`write.rs`). After a failure, the step starts over
 //! at the master, with no limit on retries.
 
+pub(crate) mod invariants;
 mod read;
 mod write;
 

@@ -1,9 +1,10 @@
 //! Reading: the client fetches each chunk's data from one replica (section 2.4).
 
-use seedbed_common::Content;
+use seedbed_common::{Content, planted};
 use seedbed_services::files::{FileOp, FileRet};
 
 use super::{Client, Stage, nearest, operation_awaiting};
+use crate::bugs::Bug;
 use crate::message::{CallId, ChunkData, ChunkLocation, GfsMessage};
 use crate::node::{Ctx, GfsTimer};
 
@@ -104,6 +105,7 @@ impl Client {
         let rest_of_chunk = chunk_size - operation.offset_in_chunk(start, &self.params);
         let requested = len.saturating_sub(operation.bytes_done).min(rest_of_chunk);
         let is_last_chunk = location.index + 1 >= location.chunk_count;
+        planted!(self, HoleEndsFile => let is_last_chunk = true);
         let mut content = data.content;
         if content.len() < requested {
             // This looks like the end of the file, but the file may have grown since the location

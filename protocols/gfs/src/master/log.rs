@@ -226,6 +226,7 @@ impl OperationLog {
     /// remotely.
     pub(super) fn send_after_flush(&mut self, ctx: &mut Ctx<'_>, to: NodeId, message: GfsMessage) {
         ctx.sync();
+        planted!(in self.bug, ShadowsNotAwaited => return ctx.send(to, message));
         if self.shadows.is_empty() {
             return ctx.send(to, message);
         }

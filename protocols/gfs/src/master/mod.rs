@@ -15,6 +15,7 @@
 
 mod chunks;
 mod heartbeats;
+pub(crate) mod invariants;
 mod leases;
 pub(crate) mod log;
 pub(crate) mod placement;
@@ -64,6 +65,9 @@ pub(crate) struct Master {
     repair_queue: VecSet<RepairEntry>,
     /// The number of placements so far. It rotates the choice among equally good chunkservers.
     placements: u64,
+    /// The number of complete runs of the background work. Only invariants read it.
+    #[serde(skip)]
+    rounds: u64,
 }
 
 /// The master's view of a chunkserver.
@@ -110,6 +114,7 @@ impl Master {
             in_trash_since: VecMap::new(),
             repair_queue: VecSet::new(),
             placements: 0,
+            rounds: 0,
         })
     }
 
@@ -178,12 +183,13 @@ impl Master {
         if self.is_shadow {
             // The report also tells the master that this shadow is alive.
             ctx.send(master, GfsMessage::Followed { position: self.namespace.position() });
-            return Ok(());
+        } else {
+            self.log.update_shadows(ctx, &self.params, &self.namespace);
+            self.check_leases(ctx)?;
+            self.purge_trash(ctx)?;
+            self.repair(ctx);
         }
-        self.log.update_shadows(ctx, &self.params, &self.namespace);
-        self.check_leases(ctx)?;
-        self.purge_trash(ctx)?;
-        self.repair(ctx);
+        self.rounds += 1;
         Ok(())
     }
 
@@ -227,7 +233,9 @@ impl Master {
         let entries: Vec<u64> = self.namespace.trash_entries().collect();
         for trash_entry in entries {
             let since = *self.in_trash_since.entry(trash_entry).or_insert(now);
-            if now - since < self.params.trash.duration() {
+            let is_young = now - since < self.params.trash.duration();
+            planted!(self, TrashPurgedAtOnce => let is_young = false);
+            if is_young {
                 continue;
             }
             self.in_trash_since.remove(&trash_entry);

@@ -1,9 +1,11 @@
 //! Replica placement: spread across racks, then prefer lightly loaded chunkservers (sections 4.2
 //! and 4.3).
 
+use seedbed_common::planted;
 use seedbed_sim::{NodeId, VecSet};
 
 use super::Master;
+use crate::bugs::Bug;
 use crate::namespace::ChunkId;
 use crate::node::Ctx;
 
@@ -69,6 +71,7 @@ impl Master {
         // Right after boot, some chunkservers have not reported yet. Waiting for them is cheaper
         // than cloning the chunk later.
         let has_just_booted = ctx.monotonic_clock() < self.params.dead_after.duration();
+        planted!(self, PlacementNeedsAll => let has_just_booted = true);
         let hosts = if candidates.len() < goal && has_just_booted {
             Vec::new()
         } else {

@@ -16,10 +16,10 @@ use crate::node::Ctx;
 const CLONE_RESEND_HEARTBEATS: u32 = 2;
 
 /// After this number of heartbeat intervals, the master cancels a clone.
-const CLONE_TIMEOUT_HEARTBEATS: u32 = 200;
+pub(super) const CLONE_TIMEOUT_HEARTBEATS: u32 = 200;
 
 /// The master rebalances when the replica counts of two chunkservers differ by this amount.
-const REBALANCE_THRESHOLD: usize = 3;
+pub(super) const REBALANCE_THRESHOLD: usize = 3;
 
 /// A clone in progress.
 pub(super) struct ActiveClone {

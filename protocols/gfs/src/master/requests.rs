@@ -181,7 +181,9 @@ impl Master {
         }
         // Section 3.4: the master first revokes all leases on the file. The next writer must then
         // ask for a lease, which gives the master the chance to copy the chunk.
-        if !self.try_quiesce_file(ctx, &from) {
+        let is_idle = self.try_quiesce_file(ctx, &from);
+        planted!(self, SnapshotDoesNotWait => let is_idle = true);
+        if !is_idle {
             return Ok(());
         }
         // A waiting writer would get a lease on a shared chunk. Its retry causes a copy.

@@ -1,0 +1,224 @@
+//! `reads-exact`, which the option `check_rules` enables.
+//!
+//! Replicas may differ, and a cached location may be stale (section 2.7.1). The history therefore
+//! does not determine the result of a read. This invariant compares the result with the replies
+//! that the client has received.
+
+use std::collections::BTreeMap;
+
+use seedbed_common::Content;
+use seedbed_directory::extents::{Extents, Integrity};
+use seedbed_services::files::{FileOp, FileRet};
+use seedbed_sim::{
+    Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, OpId, VecMap, VecSet,
+    View, Watch, ensure, invariant,
+};
+
+use super::{Operation, Stage};
+use crate::chunkserver::path_of;
+use crate::message::{CallId, ChunkData, GfsMessage, Outcome, Reply};
+use crate::namespace::{ChunkId, NO_VERSION};
+use crate::node::Gfs;
+use crate::params::GfsParams;
+
+pub(crate) fn reads_exact(params: &GfsParams) -> Box<dyn Invariant<Gfs>> {
+    let mut tracker = ReadTracker { chunk_size: params.chunk.0, ..ReadTracker::default() };
+    let about = "a read or a length matches the replicas' replies, and a full chunk has its size";
+    let watches = Watch::SENT | Watch::RECEIVED | Watch::REPLIED;
+    invariant::<Gfs>("reads-exact", about, watches, move |seen, world| match *seen {
+        Observation::Sent { message: GfsMessage::Read { call, chunk, range, .. }, .. } => {
+            tracker.requests.insert(*call, ReadRequest { chunk: *chunk, offset: range.start });
+            Ok(())
+        }
+        Observation::Received { from, message, .. } => match message {
+            GfsMessage::Told { call, reply } => {
+                tracker.on_master_reply(world, *call, reply);
+                Ok(())
+            }
+            GfsMessage::Found { call, data: Some(data) } => {
+                tracker.on_data(world, *call, data);
+                Ok(())
+            }
+            GfsMessage::Changed { call, outcome: Outcome::ChunkFull } => {
+                check_padding(world, from, *call, tracker.chunk_size)
+            }
+            _ => Ok(()),
+        },
+        Observation::Replied { host, op, answer: Answer::Done(ret) } => {
+            tracker.check_result(host, op, ret)
+        }
+        _ => Ok(()),
+    })
+}
+
+fn operation_of<'w>(world: &View<'w, Gfs>, call: CallId) -> Option<&'w Operation> {
+    world.node(call.client)?.client.operations.get(&call.operation)
+}
+
+/// Section 3.3: the primary pads a chunk to exactly its size, so that offsets in the file follow
+/// from the index of the chunk.
+fn check_padding(
+    world: &View<'_, Gfs>,
+    primary: NodeId,
+    call: CallId,
+    chunk_size: u64,
+) -> InvariantResult {
+    let operation = operation_of(world, call).filter(|operation| operation.step == call.step);
+    let Some(Operation { stage: Stage::Writing { location }, .. }) = operation else {
+        return Ok(());
+    };
+    let chunk = location.chunk;
+    let Some((file, Integrity::Intact)) = Extents::inspect(&world.disk(primary), &path_of(chunk))
+    else {
+        return Ok(());
+    };
+    ensure(file.version() < location.version || file.len() == chunk_size, || {
+        let text = format!("{primary} has padded chunk {chunk} to {} bytes", file.len());
+        InvariantError::new(text).hosts(&[primary])
+    })
+}
+
+#[derive(Default)]
+struct ReadTracker {
+    chunk_size: u64,
+    /// The index of each chunk. It is the same in all files that share the chunk.
+    indices: VecMap<ChunkId, u64>,
+    /// The highest number of chunks that each host has heard of each file.
+    longest: BTreeMap<(NodeId, String), u64>,
+    requests: BTreeMap<CallId, ReadRequest>,
+    replies: BTreeMap<(NodeId, OpId), ReadReplies>,
+}
+
+struct ReadRequest {
+    chunk: ChunkId,
+    /// The offset of the first byte within the chunk.
+    offset: u64,
+}
+
+/// The replies to one `Read` or `Length`.
+struct ReadReplies {
+    op: FileOp,
+    /// The file's numbers of chunks, as masters have told them to this operation.
+    chunk_counts: VecSet<u64>,
+    parts: Vec<FilePart>,
+}
+
+/// The reply of one replica. Offsets count from the start of the file.
+struct FilePart {
+    index: u64,
+    start: u64,
+    content: Content,
+    /// The offset at which the replica ends.
+    replica_end: u64,
+}
+
+impl ReadTracker {
+    fn replies_to(&mut self, world: &View<'_, Gfs>, call: CallId) -> Option<&mut ReadReplies> {
+        let Operation { id, op, .. } = operation_of(world, call)?;
+        let (FileOp::Read(..) | FileOp::Length(_)) = op else { return None };
+        let new = || ReadReplies { op: op.clone(), chunk_counts: VecSet::new(), parts: Vec::new() };
+        Some(self.replies.entry((call.client, *id)).or_insert_with(new))
+    }
+
+    fn on_master_reply(&mut self, world: &View<'_, Gfs>, call: CallId, reply: &Reply) {
+        let chunk_size = self.chunk_size;
+        let Some(replies) = self.replies_to(world, call) else { return };
+        if let Reply::BeyondEnd { chunk_count } = reply {
+            replies.chunk_counts.insert(u64::from(*chunk_count));
+        }
+        let Reply::Location(location) = reply else { return };
+        let index = u64::from(location.index);
+        let chunk_count = u64::from(location.chunk_count);
+        replies.chunk_counts.insert(chunk_count);
+
+        // A chunk without a version is empty.
+        if location.version == NO_VERSION {
+            let replica_end = index * chunk_size;
+            let first = if let FileOp::Read(_, offset, _) = replies.op { offset } else { 0 };
+            let start = first.max(replica_end);
+            replies.parts.push(FilePart { index, start, content: Content::empty(), replica_end });
+        }
+        if let FileOp::Read(file, ..) = &replies.op {
+            let key = (call.client, file.clone());
+            let longest = self.longest.entry(key).or_default();
+            *longest = chunk_count.max(*longest);
+        }
+        self.indices.insert(location.chunk, index);
+    }
+
+    fn on_data(&mut self, world: &View<'_, Gfs>, call: CallId, data: &ChunkData) {
+        let Some(&ReadRequest { chunk, offset }) = self.requests.get(&call) else { return };
+        let Some(&index) = self.indices.get(&chunk) else { return };
+        let chunk_start = index * self.chunk_size;
+        let Some(replies) = self.replies_to(world, call) else { return };
+        replies.parts.push(FilePart {
+            index,
+            start: chunk_start + offset,
+            content: data.content.clone(),
+            replica_end: chunk_start + data.chunk_len,
+        });
+    }
+
+    fn check_result(&mut self, host: NodeId, id: OpId, ret: &FileRet) -> InvariantResult {
+        let Some(replies) = self.replies.get(&(host, id)) else { return Ok(()) };
+        let is_exact = match (&replies.op, ret) {
+            (FileOp::Read(file, start, len), FileRet::Content(content)) => {
+                // The content of a blank file is not simulated.
+                let Some(bytes) = content.bytes() else { return Ok(()) };
+                let chunk_count = self.longest.get(&(host, file.clone())).copied().unwrap_or(0);
+                let end = start + content.len();
+                let has_length = content.len() == *len
+                    || (content.len() < *len && replies.shows_no_data_at(end, self.chunk_size));
+                has_length && replies.shows_bytes(*start, bytes, chunk_count, self.chunk_size)
+            }
+            (FileOp::Length(_), FileRet::Length(len)) => {
+                let is_empty = *len == 0 && replies.chunk_counts.contains(&0);
+                is_empty || replies.last_parts().any(|part| part.replica_end == *len)
+            }
+            _ => true,
+        };
+        ensure(is_exact, || {
+            let op = &replies.op;
+            let text = format!("{host} answers `{op}` with {ret}, which contradicts its replies");
+            InvariantError::new(text).hosts(&[host]).item(id)
+        })
+    }
+}
+
+impl ReadReplies {
+    /// The replies for a chunk that a master has named as the last one.
+    fn last_parts(&self) -> impl Iterator<Item = &FilePart> {
+        self.parts.iter().filter(|part| self.chunk_counts.contains(&(part.index + 1)))
+    }
+
+    /// Whether the file ends at `offset` or before it. A cached location does not prove that.
+    fn shows_no_data_at(&self, offset: u64, chunk_size: u64) -> bool {
+        let index = offset / chunk_size;
+        self.chunk_counts.iter().any(|count| *count <= index)
+            || self.last_parts().any(|part| part.index == index && part.replica_end <= offset)
+    }
+
+    /// Whether each chunk's share of `bytes` is a replica's reply. Zeros may follow the end of that
+    /// replica, unless the chunk is the last of `chunk_count`.
+    fn shows_bytes(&self, start: u64, mut bytes: &[u8], chunk_count: u64, chunk_size: u64) -> bool {
+        let mut offset = start;
+        while !bytes.is_empty() {
+            let len = (chunk_size - offset % chunk_size).min(bytes.len() as u64);
+            let (share, later) = bytes.split_at(len as usize);
+            let is_source = |part: &FilePart| {
+                let content = part.content.bytes().unwrap_or_default();
+                let may_have_hole =
+                    part.index + 1 < chunk_count && part.replica_end <= offset + part.content.len();
+                share.strip_prefix(content).is_some_and(|hole| {
+                    hole.is_empty() || (may_have_hole && hole.iter().all(|byte| *byte == 0))
+                })
+            };
+            if !self.parts.iter().filter(|part| part.start == offset).any(is_source) {
+                return false;
+            }
+            offset += len;
+            bytes = later;
+        }
+        true
+    }
+}

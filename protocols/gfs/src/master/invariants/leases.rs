@@ -1,0 +1,161 @@
+//! `lease-rule`. Snapshots, seals and clones rely on the master's belief that a chunk has no
+//! primary (sections 3.1 and 3.4). `one-primary` notices a wrong belief only at the next grant.
+
+use std::time::Duration;
+
+use seedbed_services::files::{FileOp, FileRet};
+use seedbed_sim::{InvariantResult, NodeId, VecMap, VecSet};
+
+use super::{HostRule, RuleHost};
+use crate::master::Master;
+use crate::master::chunks::Activity;
+use crate::message::{CallId, ChunkVersion, GfsMessage, Heartbeat, Reply, Request};
+use crate::namespace::ChunkId;
+use crate::node::Gfs;
+
+#[derive(Default)]
+pub(super) struct Leases {
+    /// The file of each request to seal one.
+    seal_requests: VecMap<CallId, String>,
+    /// The files whose seal the master has acknowledged.
+    sealed: VecSet<String>,
+    /// Whether the current step begins or ends a lease.
+    is_changing: bool,
+    /// The chunks whose leases the current step must extend, with their earliest new ends.
+    extensions: VecMap<ChunkId, Duration>,
+}
+
+impl HostRule for Leases {
+    fn on_received(&mut self, host: &RuleHost<'_>, from: NodeId, message: &GfsMessage) {
+        let duration = host.params.lease.duration();
+        match message {
+            GfsMessage::Ask { call, request: Request::Namespace(FileOp::Seal(file)) } => {
+                self.seal_requests.insert(*call, file.clone());
+            }
+            GfsMessage::Granted(_) | GfsMessage::Revoked(_) => self.is_changing = true,
+            GfsMessage::Beat(heartbeat) => {
+                let Some(master) = host.node.master() else { return };
+                for lease in &heartbeat.leases_to_extend {
+                    if deserves_extension(master, from, heartbeat, *lease, host.now) {
+                        self.extensions.insert(lease.chunk, host.now + duration);
+                    }
+                }
+            }
+            GfsMessage::Extended { leases, start } => {
+                let Some(chunkserver) = host.node.chunkserver() else { return };
+                for lease in leases {
+                    if let Some(replica) = chunkserver.replicas.get(&lease.chunk)
+                        && replica.version() == lease.version
+                        && replica.lease.is_some()
+                    {
+                        self.extensions.insert(lease.chunk, *start + duration);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_handled(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+        while let Some((chunk, end)) = self.extensions.pop_first() {
+            host.ensure(lease_end(host.node, chunk) >= Some(end), || {
+                format!("has not extended the lease on chunk {chunk}, which is in use")
+            })?;
+        }
+        if std::mem::take(&mut self.is_changing) || host.has_ended_round {
+            self.check_valid_leases(host)?;
+        }
+        Ok(())
+    }
+
+    fn on_sent(&mut self, host: &RuleHost<'_>, _: NodeId, message: &GfsMessage) -> InvariantResult {
+        match message {
+            GfsMessage::Told { call, reply: Reply::Done(FileRet::Done) } => {
+                if let Some(file) = self.seal_requests.remove(call) {
+                    self.sealed.insert(file);
+                }
+                self.check_valid_leases(host)
+            }
+            GfsMessage::Extended { leases, .. } => {
+                host.ensure(!leases.is_empty(), || "announces the extension of no lease".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Leases {
+    /// The holder's clock decides whether a lease is valid.
+    fn check_valid_leases(&self, host: &RuleHost<'_>) -> InvariantResult {
+        let Some(master) = host.node.master() else { return Ok(()) };
+        for (holder, node) in host.world.nodes() {
+            let Some(chunkserver) = node.chunkserver() else { continue };
+            let now = host.world.monotonic_clock(holder);
+            for (&chunk, replica) in &chunkserver.replicas {
+                if replica.lease.as_ref().is_some_and(|lease| now < lease.expires) {
+                    self.check_valid_lease(host, master, holder, chunk)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check_valid_lease(
+        &self,
+        host: &RuleHost<'_>,
+        master: &Master,
+        holder: NodeId,
+        chunk: ChunkId,
+    ) -> InvariantResult {
+        let Some(metadata) = master.namespace.chunk(chunk) else { return Ok(()) };
+        let is_known = match master.chunks.get(&chunk).map(|state| &state.activity) {
+            Some(
+                &(Activity::Granting { primary, expires, .. }
+                | Activity::Leased { primary, expires }
+                | Activity::Revoking { primary, expires }),
+            ) => primary == holder && host.now < expires,
+            Some(Activity::Idle) => host.now < master.earlier_leases_expire,
+            Some(Activity::Preparing { .. } | Activity::Cloning { .. }) | None => false,
+        };
+        host.ensure(is_known, || format!("overlooks the lease of {holder} on chunk {chunk}"))?;
+        host.ensure(metadata.reference_count == 1, || {
+            format!("shares chunk {chunk} with a snapshot, but {holder} can still change it")
+        })?;
+        for file in &self.sealed {
+            let chunks = master.namespace.file(file).unwrap_or_default();
+            host.ensure(!chunks.contains(&chunk), || {
+                format!("has sealed `{file}`, but {holder} can still change its chunk {chunk}")
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether the heartbeat is the newest one, and comes from the holder of this valid lease.
+fn deserves_extension(
+    master: &Master,
+    from: NodeId,
+    heartbeat: &Heartbeat,
+    ChunkVersion { chunk, version }: ChunkVersion,
+    now: Duration,
+) -> bool {
+    let Some(&Activity::Leased { primary, expires }) =
+        master.chunks.get(&chunk).map(|state| &state.activity)
+    else {
+        return false;
+    };
+    let is_newest =
+        master.chunkservers.get(&from).is_none_or(|known| known.latest_id < heartbeat.id());
+    is_newest && primary == from && now < expires && version == master.namespace.version_of(chunk)
+}
+
+/// The end of a chunk's lease, as the master or the primary has it.
+fn lease_end(node: &Gfs, chunk: ChunkId) -> Option<Duration> {
+    if let Some(chunkserver) = node.chunkserver() {
+        return Some(chunkserver.replicas.get(&chunk)?.lease.as_ref()?.expires);
+    }
+    let Activity::Leased { expires, .. } = node.master()?.chunks.get(&chunk)?.activity else {
+        return None;
+    };
+    Some(expires)
+}
