@@ -200,10 +200,12 @@ impl Protocol for Bigtable {
 
     fn invariants(params: &BigtableParams) -> Vec<Box<dyn Invariant<Self>>> {
         let mut all = invariants::all();
-        for invariant in Chubby::invariants(&params.chubby) {
+        // The sweeps of Chubby and GFS check their rules. Here they would only cost time.
+        let chubby = ChubbyParams { check_rules: false, ..params.chubby.clone() };
+        for invariant in Chubby::invariants(&chubby) {
             all.push(lift(invariant, CHUBBY, Self::chubby));
         }
-        for invariant in Gfs::invariants(&params.gfs) {
+        for invariant in Gfs::invariants(&GfsParams { check_rules: false, ..params.gfs.clone() }) {
             all.push(lift(invariant, GFS, Self::gfs));
         }
         all

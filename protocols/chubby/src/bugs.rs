@@ -31,6 +31,22 @@ seedbed_common::bugs! {
         about: "The guarded store accepts every write, whatever its token.",
         source: "the paper, section 2.4; Kleppmann, How to do distributed locking, 2016",
     }
+    GraceNeverEnds = "grace-never-ends" breaks "sessions-timed" {
+        about: "A library that is cut off never gives up its session, so its calls block.",
+        source: "the paper, section 2.8, omitting the end of the grace period",
+    }
+    OldEpochConfirms = "old-epoch-confirms" breaks "caches-tracked" {
+        about: "A new master takes a keep-alive of the old epoch as proof of an empty cache.",
+        source: "the paper, section 2.9, omitting the check of the epoch in step 6",
+    }
+    EventsRepeated = "events-repeated" breaks "watchers-told" {
+        about: "A library delivers an event again whenever the master repeats its notice.",
+        source: "the paper, section 2.5, without the detection of duplicates",
+    }
+    DeleteIgnoresLock = "delete-ignores-lock" breaks "locks-kept" {
+        about: "A session deletes a file that another has locked. The holder loses its lock.",
+        source: "the paper, section 2.4, omitting the check of the holders",
+    }
 }
 
 /// `coarse-timer`: a clock that advances only when a timer fires. It stands still during a pause.

@@ -145,10 +145,16 @@ impl Cell {
         self.files.keys().filter(|name| name.starts_with(prefix)).cloned().collect()
     }
 
+    /// Each lock with each of its holders, and that holder's token.
+    pub(crate) fn holds(&self) -> impl Iterator<Item = (&String, SessionId, Token)> {
+        self.files.iter().flat_map(|(lock, file)| {
+            file.holders.iter().map(move |(session, token)| (lock, *session, *token))
+        })
+    }
+
     /// The hosts of the sessions that hold a lock.
     pub(crate) fn holders(&self) -> Vec<NodeId> {
-        let sessions = self.files.values().flat_map(|file| file.holders.keys());
-        let hosts: VecSet<NodeId> = sessions.map(|session| session.client).collect();
+        let hosts: VecSet<NodeId> = self.holds().map(|(_, session, _)| session.client).collect();
         hosts.into_iter().collect()
     }
 }
@@ -187,7 +193,7 @@ impl Cell {
                 }
                 LocksRet::Swapped(is_expected)
             }
-            LocksOp::Delete(name) => self.delete(session, name, changed),
+            LocksOp::Delete(name) => self.delete(session, name, bug, changed),
             LocksOp::Watch(prefix) => {
                 self.sessions.entry(session).or_default().watches.push(prefix.clone());
                 LocksRet::Done
@@ -253,10 +259,18 @@ impl Cell {
         changed.push(name.to_owned());
     }
 
-    fn delete(&mut self, session: SessionId, name: &str, changed: &mut Vec<String>) -> LocksRet {
+    fn delete(
+        &mut self,
+        session: SessionId,
+        name: &str,
+        bug: Option<Bug>,
+        changed: &mut Vec<String>,
+    ) -> LocksRet {
         let Some(file) = self.files.get(name) else { return LocksRet::Done };
         // The lock would disappear with its file, and the holder would not know.
-        if file.holders.keys().any(|holder| *holder != session) {
+        let is_locked = file.holders.keys().any(|holder| *holder != session);
+        planted!(in bug, DeleteIgnoresLock => let is_locked = false);
+        if is_locked {
             return LocksRet::Refused;
         }
         self.files.remove(name);

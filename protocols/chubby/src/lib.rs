@@ -116,6 +116,10 @@ options! {
         /// The options of the cell's Raft. `noop` and `reads` have no effect.
         #[nested(RaftParams::schema)]
         pub raft: RaftParams = RaftParams::default(),
+        /// Whether the protocol `chubby` also checks the rules for the times of sessions, for
+        /// caches, events and lock-delays. A bug then fails at its first wrong step, before it does
+        /// any harm. It does not change the hosts' behaviour.
+        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -149,8 +153,22 @@ impl Protocol for Chubby {
     const ABOUT: &'static str = "a lock service with sessions, sequencers and caches (Burrows)";
     const OPTIONS: fn() -> Schema = ChubbyParams::schema;
 
-    fn invariants(_: &ChubbyParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![raft_safety(), invariants::leases_respected(), invariants::caches_current()]
+    fn invariants(params: &ChubbyParams) -> Vec<Box<dyn Invariant<Self>>> {
+        let mut all =
+            vec![raft_safety(), invariants::leases_respected(), invariants::caches_current()];
+        if params.check_rules {
+            all.extend([
+                master::invariants::sessions_timed(params),
+                master::invariants::caches_tracked(),
+                master::invariants::watchers_told(),
+                locks::invariants::locks_kept(),
+            ]);
+        }
+        all
+    }
+
+    fn params_with_all_invariants() -> ChubbyParams {
+        ChubbyParams { check_rules: true, ..ChubbyParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -250,11 +268,18 @@ impl Protocol for Chubby {
         let separate = json!({ "chubby": 3, "node": between(2, 3), STORE: between(0, 1) });
         // Without `noop`, Raft's reads may wait for ever.
         let raft = json!({ "noop": true });
+        let short_lease = between("1s", "2s");
         Declaration::new()
+            .params(json!({ "raft": raft, "check_rules": true }))
             .params(one_of([
-                json!({ "raft": raft }),
-                // Few faults outlast a session with the default lease.
-                json!({ "raft": raft, "lease": between("1s", "2s"), "lock_delay": "0s" }),
+                json!({}),
+                // Few faults outlast a session with the default lease, or its grace period.
+                json!({ "lease": short_lease, "lock_delay": "0s" }),
+                json!({
+                    "lease": short_lease,
+                    "grace": between("1s", "2s"),
+                    "lock_delay": between("500ms", "3s"),
+                }),
             ]))
             .nodes(one_of([between(3, 5), separate.clone(), separate]))
             .workloads(json!([{ "locks": options }]))

@@ -10,7 +10,11 @@ pub(super) fn all() -> Vec<CheckKind<Locks>> {
     vec![
         CheckKind::from_calls("mutual-exclusion", "conflicting holds never overlap", exclusion),
         CheckKind::from_calls("fencing", "the guarded store's tokens never decrease", fencing),
-        CheckKind::new("linearizable", "each file behaves like a single copy", linearizable),
+        CheckKind::new(
+            "linearizable",
+            "each file behaves like a single copy; skips ephemeral files and refused deletes",
+            linearizable,
+        ),
     ]
 }
 
@@ -94,7 +98,8 @@ fn fencing(calls: &[Call<Locks>]) -> InvariantResult {
     Ok(())
 }
 
-/// Checks the files as the keys of a key/value store. Skips those that depend on sessions.
+/// Checks the files as the keys of a key/value store. Skips each file that was ever ephemeral, or
+/// whose lock has refused a `delete`, because those depend on sessions.
 fn linearizable(records: &[HistoryRecord<Locks>]) -> Verdict {
     let calls = calls::<Locks>(records);
     let skipped: VecSet<&String> =

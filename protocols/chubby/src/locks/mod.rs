@@ -4,6 +4,7 @@
 //! long as that session. A client must therefore stay with one host, and does not retry.
 
 mod checks;
+pub(crate) mod invariants;
 mod workload;
 
 use std::fmt;

@@ -4,6 +4,7 @@
 //! writes and the invalidation of caches.
 
 mod calls;
+pub(crate) mod invariants;
 mod sessions;
 
 use std::time::Duration;

@@ -3,41 +3,42 @@
 use std::time::Duration;
 
 use seedbed_common::parts::lease::lease_with_drift;
+use seedbed_common::planted;
 use seedbed_raft::Term;
 use seedbed_sim::VecSet;
 use serde::Serialize;
 
 use super::{MasterStep, send_to_library};
-use crate::ChubbyCtx;
 use crate::cell::{CellCommand, SessionId};
 use crate::message::{KeepAlive, LeaseGrant, Notice, NoticeId, SessionReply};
+use crate::{Bug, ChubbyCtx};
 
 /// The master's record of one session.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct SessionLease {
     /// The end of the lease. Invariant: the library's own lease does not end later.
-    until: Duration,
+    pub until: Duration,
     /// True once the lease has ended, and the master has proposed `Expire`.
-    is_expiring: bool,
+    pub is_expiring: bool,
     /// The `keep-alive` that the master has not yet answered.
-    held: Option<HeldKeepAlive>,
+    pub held: Option<HeldKeepAlive>,
     /// The files that the library may have cached, and for which it has no invalidation yet.
     pub cached: VecSet<String>,
     /// True until the library has seen this epoch. It may cache any file from the old master.
-    has_old_cache: bool,
+    pub has_old_cache: bool,
     /// The notices that the library has not confirmed, oldest first.
-    unconfirmed: Vec<Notice>,
+    pub unconfirmed: Vec<Notice>,
     /// The number of the newest notice.
     pub last_notice: u64,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
-struct HeldKeepAlive {
+pub(super) struct HeldKeepAlive {
     /// On the library's clock.
     sent: Duration,
     arrived: Duration,
     /// The time to answer, unless there is a notice before.
-    due: Duration,
+    pub due: Duration,
 }
 
 impl SessionLease {
@@ -89,6 +90,7 @@ impl MasterStep<'_> {
             self.state.leases.insert(session, SessionLease { until, ..SessionLease::default() });
         }
         let Some(lease) = self.state.leases.get_mut(&session) else { return };
+        planted!(self, OldEpochConfirms => lease.has_old_cache = false);
         lease.confirm(self.state.epoch, seen);
 
         // Section 2.8: the master holds the request until the lease is nearly over. An idle session
