@@ -38,11 +38,11 @@ pub(crate) struct QuorumRequest {
     pub(crate) access: Access,
     /// The hosts that have yet to answer. Each maps to the home host that it represents: a home
     /// host to itself, and a stand-in to the host that it replaces.
-    waiting: VecMap<NodeId, NodeId>,
+    pub(crate) waiting: VecMap<NodeId, NodeId>,
     /// The hosts that may still stand in, in the order of the preference list.
     stand_ins: Vec<NodeId>,
     /// The hosts that have answered. Stand-ins are among them.
-    replies: VecMap<NodeId, ReplicaReply>,
+    pub(crate) replies: VecMap<NodeId, ReplicaReply>,
 }
 
 #[derive(Debug, Serialize)]
@@ -54,11 +54,11 @@ pub(crate) enum Access {
 }
 
 #[derive(Debug, Serialize)]
-struct ReplicaReply {
+pub(crate) struct ReplicaReply {
     /// The home host that the sender represents.
-    home: NodeId,
+    pub(crate) home: NodeId,
     /// The sender's row. It is empty in the acknowledgement of a write.
-    row: Siblings,
+    pub(crate) row: Siblings,
 }
 
 /// Starting a request.

@@ -8,6 +8,7 @@
 //! Section numbers refer to the Dynamo paper (DeCandia et al., SOSP 2007).
 
 use seedbed_common::parts::causality::CausalContext;
+use seedbed_common::planted;
 use seedbed_services::kv::{Kv, KvOp, KvRet, Text};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
@@ -16,7 +17,7 @@ use crate::coordinator::QuorumRequest;
 use crate::replica::{
     ClientRequest, Policy, RingMessage, RingStore, Storage, StoreTimer, crash_on_error,
 };
-use crate::{DynamoParams, Reconcile, Siblings};
+use crate::{Bug, DynamoParams, Reconcile, Siblings};
 
 pub(crate) type DynamoCtx<'a> = Context<'a, Dynamo>;
 
@@ -47,6 +48,7 @@ impl Node for Dynamo {
     /// does not store the key. In the paper, such a host forwards the request.
     fn on_request(&mut self, ctx: &mut DynamoCtx<'_>, id: OpId, op: KvOp) {
         let last_write_wins = self.params().reconcile == Reconcile::LastWriteWins;
+        planted!(in self.params().bug, PutReadsFirst => let last_write_wins = false);
         let client = ClientRequest { id, op: op.plain().clone() };
         match op.plain().clone() {
             // Section 4.1: `Read` and `Write` are the paper's `get(key)` and

@@ -31,4 +31,8 @@ bugs! {
         about: "A coordinator proposes although the last commit has not reached a quorum.",
         source: "Cassandra's Paxos, omitting the repair of the most recent commit",
     }
+    NoHintAfterTimeout = "no-hint-after-timeout" breaks "hints-stored" {
+        about: "A coordinator keeps hints only for replicas that seem down, not for silent ones.",
+        source: "Cassandra's hinted handoff, omitting the hints at a timeout",
+    }
 }

@@ -1,11 +1,12 @@
 //! The coordinator of plain writes (Lakshman and Malik, section 5.2, and hinted handoff).
 
+use seedbed_common::planted;
 use seedbed_services::kv::KvRet;
 use seedbed_sim::{Answer, DiskResult, NodeId, OpId, VecSet};
 use serde::Serialize;
 
 use super::node::{CassandraCtx, Quorum};
-use super::{Cassandra, CassandraMessage, Columns};
+use super::{Bug, Cassandra, CassandraMessage, Columns};
 use crate::replica::{ClientRequest, HintKey, RingMessage, StoreTimer};
 
 /// A write that waits for replicas. It outlives the reply to the client, and ends when all
@@ -19,7 +20,7 @@ pub(super) struct PendingWrite {
     acks: usize,
     columns: Columns,
     /// The replicas that have not acknowledged the write, including those that seem down.
-    waiting: VecSet<NodeId>,
+    pub(super) waiting: VecSet<NodeId>,
 }
 
 /// The operation that ends when a write has its quorum.
@@ -122,6 +123,8 @@ impl Cassandra {
         let now = ctx.monotonic_clock();
         let hint_window = self.params().hint_window.duration();
         for &home in &write.waiting {
+            planted!(in self.params().bug,
+                NoHintAfterTimeout if self.storage.is_up(home) => continue);
             let down_since = self.storage.down.get(&home).copied().unwrap_or(now);
             if now < down_since + hint_window {
                 let hint_key = HintKey { home, key: write.quorum.key.clone() };

@@ -9,11 +9,12 @@ use std::time::Duration;
 use seedbed_common::parts::causality::VersionVector;
 use seedbed_common::parts::detector::{ArrivalWindow, Detector};
 use seedbed_common::parts::journal;
-use seedbed_common::words;
+use seedbed_common::{planted, words};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{Context, DiskResult, NodeId, VecMap, VecSet};
 
 use super::{Member, PROXY, RingMessage, RingStore, Storage, send};
+use crate::Bug;
 
 /// Each record of this journal lists all members.
 const RING_JOURNAL: &str = "ring";
@@ -166,6 +167,7 @@ impl<S: RingStore> Storage<S> {
     }
 
     pub(crate) fn mark_up(&mut self, host: NodeId) {
+        planted!(in self.policy.bug, StaysDown => return);
         self.down.remove(&host);
     }
 

@@ -1,5 +1,9 @@
 //! The invariants of both stores.
 
+use std::time::Duration;
+
+use seedbed_common::parts::detector::{Detector, Phi};
+use seedbed_common::parts::host_map::HostMap;
 use seedbed_common::words;
 use seedbed_services::kv::Text;
 use seedbed_sim::{
@@ -166,4 +170,113 @@ pub(crate) fn distinct_homes<S: RingStore>() -> Box<dyn Invariant<S>> {
             InvariantError::new(text).hosts(&[from])
         })
     })
+}
+
+/// Section 4.8.3: a wrong opinion of a peer only costs timeouts or refusals, and only during a
+/// fault. Each host must still follow the evidence that it has received.
+pub(crate) fn failures_detected<S: RingStore>() -> Box<dyn Invariant<S>> {
+    let mut hosts: HostMap<Evidence> = HostMap::default();
+    let about = "a peer counts as up again exactly at a sign of life, and as down after a silence";
+    let watches = Watch::RECEIVED | Watch::HANDLED | Watch::CRASHED;
+    invariant::<S>("failures-detected", about, watches, move |seen, world| {
+        match *seen {
+            Observation::Received { from, to, message } => {
+                let evidence = hosts.get_or_insert_with(to, Evidence::default);
+                if world.node(to).is_some_and(|node| node.storage().policy.detector.is_none()) {
+                    evidence.alive.push(from);
+                } else if let Some(RingMessage::RingGossip { heartbeats, .. }) = S::unwrap(message)
+                {
+                    for (&peer, &counter) in &heartbeats.0 {
+                        evidence.on_heartbeat(peer, counter, world.monotonic_clock(to));
+                    }
+                }
+            }
+            Observation::Handled { host, node } => {
+                let evidence = hosts.get_or_insert_with(host, Evidence::default);
+                evidence.check_opinions(host, node.storage())?;
+                evidence.check_silences(host, node.storage(), world.monotonic_clock(host))?;
+            }
+            Observation::Crashed { host } => {
+                hosts.remove(host);
+            }
+            _ => {}
+        }
+        Ok(())
+    })
+}
+
+/// The signs of life that one incarnation of a host has received.
+#[derive(Default)]
+struct Evidence {
+    /// The peers of which the current step brings a sign of life.
+    alive: Vec<NodeId>,
+    /// The host's opinions after its last step.
+    down: VecMap<NodeId, Duration>,
+    newest_heartbeats: VecMap<NodeId, NewestHeartbeat>,
+    /// The host's own counter, which rises in each gossip period.
+    own_heartbeat: Option<u64>,
+}
+
+struct NewestHeartbeat {
+    counter: u64,
+    arrived: Duration,
+}
+
+impl Evidence {
+    fn on_heartbeat(&mut self, peer: NodeId, counter: u64, now: Duration) {
+        if counter > self.newest_heartbeats.get(&peer).map_or(0, |newest| newest.counter) {
+            self.newest_heartbeats.insert(peer, NewestHeartbeat { counter, arrived: now });
+            self.alive.push(peer);
+        }
+    }
+
+    fn check_opinions<S: RingStore>(
+        &mut self,
+        host: NodeId,
+        storage: &Storage<S>,
+    ) -> InvariantResult {
+        let error = |text: String| InvariantError::new(text).hosts(&[host]);
+        for peer in self.alive.iter().chain([&host]) {
+            ensure(storage.is_up(*peer), || {
+                error(format!("{host} considers {peer} down, despite a sign of life"))
+            })?;
+        }
+        // The hint window counts from the start of the outage.
+        for (peer, since) in self.down.iter().filter(|(peer, _)| !self.alive.contains(peer)) {
+            ensure(storage.down.get(peer) == Some(since), || {
+                error(format!("{host} has ended the outage of {peer} without a sign of life"))
+            })?;
+        }
+        self.alive.clear();
+        self.down.clone_from(&storage.down);
+        Ok(())
+    }
+
+    fn check_silences<S: RingStore>(
+        &mut self,
+        host: NodeId,
+        storage: &Storage<S>,
+        now: Duration,
+    ) -> InvariantResult {
+        let Some(Detector::ExponentialPhi(Phi(phi))) = storage.policy.detector else {
+            return Ok(());
+        };
+        let previous = self.own_heartbeat.replace(storage.heartbeat);
+        let has_gossiped = previous.is_some_and(|previous| previous != storage.heartbeat);
+        if !has_gossiped {
+            return Ok(());
+        }
+        // The timeout is phi x ln 10 mean intervals, and the mean is at most two gossip periods.
+        let longest_silence = storage.options.gossip.duration() * phi * 5;
+        for &peer in storage.ring.members.keys().filter(|peer| **peer != host) {
+            let none_yet = NewestHeartbeat { counter: 0, arrived: now };
+            let silence = now - self.newest_heartbeats.entry(peer).or_insert(none_yet).arrived;
+            ensure(silence <= longest_silence || !storage.is_up(peer), || {
+                let silence = words::duration(silence);
+                let text = format!("{host} considers {peer} up after a silence of {silence}");
+                InvariantError::new(text).hosts(&[host, peer])
+            })?;
+        }
+        Ok(())
+    }
 }

@@ -43,7 +43,7 @@ pub struct Storage<S: RingStore> {
     /// The row of each key. An `LsmTree` is a map whose changes are durable after the next sync.
     pub(super) rows: LsmTree<Text, S::Row>,
     /// Section 4.6: hints are in a separate local database.
-    pub(super) hints: LsmTree<HintKey, S::Row>,
+    pub(crate) hints: LsmTree<HintKey, S::Row>,
     /// The keys in `rows` of which this host is not a home host, usually because the ring has
     /// changed. Each has the home hosts that have confirmed the current row.
     pub(super) moving: VecMap<Text, VecSet<NodeId>>,
@@ -65,7 +65,7 @@ pub struct Storage<S: RingStore> {
     #[serde(skip)]
     pub(super) repair_turn: usize,
     #[serde(skip)]
-    last_request: u64,
+    pub(crate) last_request: u64,
     /// A copy of the ring's part of `params`, whose type this shared code does not know.
     #[serde(skip)]
     pub(super) options: RingParams,
