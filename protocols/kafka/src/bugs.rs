@@ -77,4 +77,12 @@ seedbed_common::bugs! {
         about: "The cleaner removes a whole segment as soon as its oldest record has expired.",
         source: "KIP-33, using the smallest timestamp of a segment instead of the largest",
     }
+    StopsBeforeHandover = "stops-before-handover" breaks "handover" {
+        about: "A stopping broker closes its logs without waiting for the controller's answer.",
+        source: "KIP-631, omitting the wait of a controlled shutdown",
+    }
+    TransactionTimerKept = "transaction-timer-kept" breaks "transaction-timeout" {
+        about: "The timeout of a transaction counts from the start of its producer's first one.",
+        source: "KIP-98, omitting the start time of each transaction",
+    }
 }

@@ -12,6 +12,11 @@ const TIMEOUTS_UNTIL_STARTED: u64 = 3;
 
 /// Kafka detects a failed broker only by its missing heartbeats. With these faults, a broker that
 /// cannot serve may still send them, and so keep its leaderships.
+///
+/// This is inherent in Kafka, and not a bug of this model. A leader that reaches the controller but
+/// not its followers removes *them* from the ISR, and then refuses writes below the minimum. No
+/// follower can start an election, and the leader never resigns. Raft's `check_quorum` has no
+/// counterpart, so only an operator can end such an outage.
 const PARTIAL_FAILURES: [RandomKind; 10] = [
     RandomKind::Partition,
     RandomKind::PartialPartition,

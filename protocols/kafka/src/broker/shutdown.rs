@@ -9,8 +9,10 @@
 use std::time::Duration;
 
 use seedbed_common::parts::journal;
+use seedbed_common::planted;
 use seedbed_sim::DiskResult;
 
+use crate::Bug;
 use crate::node::{Ctx, Kafka};
 use crate::record::Epoch;
 use crate::wire::KafkaMessage;
@@ -47,6 +49,7 @@ impl Kafka {
         } else if params.controlled_shutdown_enable {
             // A controller that has not heard the request by then fences the broker anyway.
             let deadline = ctx.monotonic_clock() + params.broker_session_timeout.duration();
+            planted!(in params.bug, StopsBeforeHandover => let deadline = ctx.monotonic_clock());
             self.shutdown = ShutdownPhase::HandingOver { deadline };
             self.send_heartbeat(ctx);
         } else {

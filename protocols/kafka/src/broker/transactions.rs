@@ -210,9 +210,10 @@ impl Leader<'_> {
         if state.phase == Empty || ends_epoch {
             assert!(state.epoch > previous.epoch, "late requests must not match the new epoch");
         }
-        self.leadership.transactions.start_times.remove(&producer);
         let payload = Payload::Transaction { producer, state };
         ctx.note(|| format!("logs that the {payload}"));
+        planted!(self, TransactionTimerKept => return self.append(ctx, None, vec![payload]));
+        self.leadership.transactions.start_times.remove(&producer);
         self.append(ctx, None, vec![payload])
     }
 

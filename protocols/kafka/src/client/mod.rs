@@ -272,12 +272,22 @@ impl Kafka {
                 self.send_attempt(ctx, call);
             }
         }
-        for call in self.client.calls.values() {
-            assert!(call.next_attempt_time > now, "a tick repeats or ends each overdue call");
-        }
+        self.assert_no_call_waits_in_vain(now);
         self.refresh_leaders_if_needed(ctx);
         self.tick_consumer(ctx);
         Ok(())
+    }
+
+    /// A call that waits for a former or a dead leader prolongs a failover by `request_timeout`.
+    fn assert_no_call_waits_in_vain(&self, now: Duration) {
+        let leaders = &self.client.leaders;
+        for call in self.client.calls.values() {
+            assert!(call.next_attempt_time > now, "a tick repeats or ends each overdue call");
+            let host = call.leader.host;
+            assert_eq!(host, leaders.of(call.partition).host, "a call follows its leader");
+            let is_silent = call.is_awaited && call.overdue_time <= now;
+            assert!(!is_silent || leaders.doubted.contains(&host), "a silent leader is in doubt");
+        }
     }
 
     /// A deposed transaction coordinator leaves its markers to its successor.

@@ -150,6 +150,9 @@ impl Kafka {
                 winner = host;
             }
         }
+        let log_end = |host: &NodeId| (reports[host].last_epoch, reports[host].end);
+        let longest = state.replicas.iter().map(log_end).max();
+        assert_eq!(Some(log_end(&winner)), longest, "a recovery must choose the longest log");
         ctx.reached("unclean-recovery");
         ctx.note(|| format!("chooses {winner}, which has the longest log of {}", report.partition));
         let record = MetadataRecord::Recover { broker: winner, report: reports[&winner] };

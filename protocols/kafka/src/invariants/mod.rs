@@ -4,11 +4,12 @@
 //! any replica's high watermark has passed it.
 //!
 //! `replication.rs` checks that committed records survive, and `records.rs` checks their content.
-//! `quorum.rs` counts the acknowledgements of each commit.
+//! `quorum.rs` counts the acknowledgements of each commit, and `timeouts.rs` checks waits.
 
 mod quorum;
 mod records;
 mod replication;
+mod timeouts;
 
 use seedbed_raft::multi::raft_safety;
 use seedbed_sim::{
@@ -43,7 +44,7 @@ pub fn all(params: &KafkaParams) -> Vec<KafkaInvariant> {
             records::at_least_once(params.auto_offset_reset),
         ]);
     }
-    all.push(quorum::isr_quorum());
+    all.extend([quorum::isr_quorum(), timeouts::handover(), timeouts::transaction_timeout()]);
     all
 }
 
