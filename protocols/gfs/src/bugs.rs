@@ -91,6 +91,10 @@ bugs! {
         about: "The master acknowledges a change as soon as it is on its own disk.",
         source: "the paper, section 2.6.3, omitting the remote flush",
     }
+    FailedReplicaRetried = "failed-replica-retried" breaks "reads-rerouted" {
+        about: "A client repeats a failed read at the same replica, because that is the nearest.",
+        source: "the paper, section 5.2, omitting the change to another replica",
+    }
     HoleEndsFile = "hole-ends-file" breaks "reads-exact" {
         about: "A client takes a short chunk in the middle of a file for the end of the file.",
         source: "a mutant that generated sweeps once missed",

@@ -18,7 +18,7 @@ use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
 use crate::chunkserver::{CHUNK_PREFIX, chunk_at, path_of};
-use crate::client::invariants::reads_exact;
+use crate::client::invariants::{reads_exact, reads_rerouted};
 use crate::invariants;
 use crate::master::invariants::is_garbage_collected;
 use crate::master::log::CHECKPOINT_PREFIX;
@@ -46,7 +46,7 @@ impl Protocol for Gfs {
         let mut all = invariants::all();
         if params.check_rules {
             all.extend(master::invariants::all(params));
-            all.push(reads_exact(params));
+            all.extend([reads_exact(params), reads_rerouted()]);
         }
         all
     }
@@ -223,7 +223,12 @@ impl Protocol for Gfs {
         let mut alternatives = vec![declaration.clone().network(json!({ "priorities": null })); 4];
         alternatives.push(declaration.clone());
         // Clients cannot see whether lost replicas are replaced, and needless ones deleted.
-        alternatives.push(declaration.checks(["fully-replicated", "garbage-collected"]));
+        let repaired = declaration.checks(["fully-replicated", "garbage-collected"]);
+        // Regions of two sizes leave holes in their file. Only `reads-exact` can judge that file.
+        let small_regions = json!({ "writes": { "region": between("24B", "64B") } });
+        let large_regions = json!({ "writes": { "region": between("256B", "1KiB") } });
+        let sparse = repaired.clone().workloads([small_regions, large_regions]);
+        alternatives.push(Declaration::one_of([repaired.clone(), repaired, sparse]));
         Declaration::one_of(alternatives)
     }
 }

@@ -292,6 +292,11 @@ impl Chunkserver {
         }
     }
 
+    /// The mutations that some replica has not confirmed.
+    pub(crate) fn pending_calls(&self) -> impl Iterator<Item = CallId> {
+        self.pending_mutations.keys().copied()
+    }
+
     fn finish_mutation(&mut self, ctx: &mut Ctx<'_>, call: CallId, outcome: Outcome) {
         let pending = self.pending_mutations.remove(&call);
         assert!(pending.is_some(), "only a pending mutation can finish");

@@ -1,8 +1,4 @@
-//! `reads-exact`, which the option `check_rules` enables.
-//!
-//! Replicas may differ, and a cached location may be stale (section 2.7.1). The history therefore
-//! does not determine the result of a read. This invariant compares the result with the replies
-//! that the client has received.
+//! The rules of reads. The option `check_rules` enables them.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +17,60 @@ use crate::namespace::{ChunkId, NO_VERSION};
 use crate::node::Gfs;
 use crate::params::GfsParams;
 
+/// Sections 2.7.1 and 5.2: otherwise one dead or stale replica blocks a reader until the heal, or
+/// until its cached location expires.
+pub(crate) fn reads_rerouted() -> Box<dyn Invariant<Gfs>> {
+    // The last read of each client's operation, until a replica sends data.
+    let mut open: BTreeMap<(NodeId, u64), OpenRead> = BTreeMap::new();
+    let about = "after a failed read, a client asks the master again, and tries another replica";
+    let watches = Watch::SENT | Watch::RECEIVED;
+    invariant::<Gfs>("reads-rerouted", about, watches, move |seen, world| {
+        match *seen {
+            Observation::Received {
+                message: GfsMessage::Found { call, data: Some(_) }, ..
+            } => {
+                open.remove(&(call.client, call.operation));
+            }
+            Observation::Sent { message: GfsMessage::Ask { call, .. }, .. } => {
+                if let Some(read) = open.get_mut(&(call.client, call.operation)) {
+                    read.has_asked_since = true;
+                }
+            }
+            Observation::Sent { to, message: &GfsMessage::Read { call, chunk, .. }, .. } => {
+                let Some(Stage::Reading { location, .. }) = current_stage(world, call) else {
+                    return Ok(());
+                };
+                let read = OpenRead { chunk, replica: to, has_asked_since: false };
+                let failed = open.insert((call.client, call.operation), read);
+                let Some(failed) = failed.filter(|failed| failed.chunk == chunk) else {
+                    return Ok(());
+                };
+                let is_best = to != failed.replica || location.replicas.len() == 1;
+                ensure(failed.has_asked_since && is_best, || {
+                    let text = format!(
+                        "{} has failed to read chunk {chunk} from {}, and tries the same replica \
+                         or the same cached location again",
+                        call.client, failed.replica
+                    );
+                    InvariantError::new(text).hosts(&[call.client, to])
+                })?;
+            }
+            _ => {}
+        }
+        Ok(())
+    })
+}
+
+struct OpenRead {
+    chunk: ChunkId,
+    replica: NodeId,
+    /// Whether the client has asked a master since this read.
+    has_asked_since: bool,
+}
+
+/// Replicas may differ, and a cached location may be stale (section 2.7.1). The history therefore
+/// does not determine the result of a read. This invariant compares the result with the replies
+/// that the client has received.
 pub(crate) fn reads_exact(params: &GfsParams) -> Box<dyn Invariant<Gfs>> {
     let mut tracker = ReadTracker { chunk_size: params.chunk.0, ..ReadTracker::default() };
     let about = "a read or a length matches the replicas' replies, and a full chunk has its size";
@@ -55,6 +105,12 @@ fn operation_of<'w>(world: &View<'w, Gfs>, call: CallId) -> Option<&'w Operation
     world.node(call.client)?.client.operations.get(&call.operation)
 }
 
+/// The stage of the operation, unless that has moved on to another step.
+fn current_stage<'w>(world: &View<'w, Gfs>, call: CallId) -> Option<&'w Stage> {
+    let operation = operation_of(world, call)?;
+    (operation.step == call.step).then_some(&operation.stage)
+}
+
 /// Section 3.3: the primary pads a chunk to exactly its size, so that offsets in the file follow
 /// from the index of the chunk.
 fn check_padding(
@@ -63,10 +119,7 @@ fn check_padding(
     call: CallId,
     chunk_size: u64,
 ) -> InvariantResult {
-    let operation = operation_of(world, call).filter(|operation| operation.step == call.step);
-    let Some(Operation { stage: Stage::Writing { location }, .. }) = operation else {
-        return Ok(());
-    };
+    let Some(Stage::Writing { location }) = current_stage(world, call) else { return Ok(()) };
     let chunk = location.chunk;
     let Some((file, Integrity::Intact)) = Extents::inspect(&world.disk(primary), &path_of(chunk))
     else {

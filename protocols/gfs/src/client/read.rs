@@ -33,6 +33,7 @@ impl Client {
             // `Length` needs no data, because every reply carries the chunk's length.
             _ => 0..0,
         };
+        planted!(self, FailedReplicaRetried => operation.failed_replica = None);
         // Without a replica, the step times out and starts over.
         let Some(replica) = nearest(ctx, &location.replicas, operation.failed_replica) else {
             return;

@@ -23,6 +23,14 @@ pub(super) struct Leases {
     is_changing: bool,
     /// The chunks whose leases the current step must extend, with their earliest new ends.
     extensions: VecMap<ChunkId, Duration>,
+    /// The leased chunk for which the current step gets a writer's request.
+    requested: Option<RequestedLease>,
+}
+
+struct RequestedLease {
+    chunk: ChunkId,
+    /// Whether the writer reports a failure under this very lease.
+    has_failed: bool,
 }
 
 impl HostRule for Leases {
@@ -31,6 +39,10 @@ impl HostRule for Leases {
         match message {
             GfsMessage::Ask { call, request: Request::Namespace(FileOp::Seal(file)) } => {
                 self.seal_requests.insert(*call, file.clone());
+            }
+            GfsMessage::Ask { request, .. } => {
+                self.requested =
+                    host.node.master().and_then(|master| requested_lease(master, request));
             }
             GfsMessage::Granted(_) | GfsMessage::Revoked(_) => self.is_changing = true,
             GfsMessage::Beat(heartbeat) => {
@@ -60,6 +72,15 @@ impl HostRule for Leases {
         while let Some((chunk, end)) = self.extensions.pop_first() {
             host.ensure(lease_end(host.node, chunk) >= Some(end), || {
                 format!("has not extended the lease on chunk {chunk}, which is in use")
+            })?;
+        }
+        // Only a new lease can leave a dead secondary out. A needless one blocks all writers.
+        if let Some(RequestedLease { chunk, has_failed }) = self.requested.take()
+            && let Some(master) = host.node.master()
+        {
+            let is_revoked = matches!(master.chunks[&chunk].activity, Activity::Revoking { .. });
+            host.ensure(is_revoked == has_failed, || {
+                format!("must revoke the lease on chunk {chunk} exactly if a write has failed")
             })?;
         }
         if std::mem::take(&mut self.is_changing) || host.has_ended_round {
@@ -129,6 +150,15 @@ impl Leases {
         }
         Ok(())
     }
+}
+
+fn requested_lease(master: &Master, request: &Request) -> Option<RequestedLease> {
+    let Request::Lease { file, index, failed_version } = request else { return None };
+    let chunks = master.namespace.file(file).filter(|_| !master.namespace.is_sealed(file))?;
+    let chunk = *index.map_or(chunks.last(), |index| chunks.get(index as usize))?;
+    let Activity::Leased { .. } = master.chunks.get(&chunk)?.activity else { return None };
+    let has_failed = *failed_version == Some(master.namespace.version_of(chunk));
+    Some(RequestedLease { chunk, has_failed })
 }
 
 /// Whether the heartbeat is the newest one, and comes from the holder of this valid lease.

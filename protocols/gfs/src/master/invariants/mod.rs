@@ -28,7 +28,7 @@ pub(crate) fn all(params: &GfsParams) -> Vec<Box<dyn Invariant<Gfs>>> {
     vec![
         of_hosts::<waits::Waits>(
             "timeouts-kept",
-            "the master ends a wait at its reply or at its timeout, and not earlier",
+            "a master or a primary ends a wait at its reply or at its timeout, and not earlier",
             params,
         ),
         of_hosts::<duties::Duties>(

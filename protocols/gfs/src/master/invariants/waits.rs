@@ -4,13 +4,13 @@
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_sim::{InvariantResult, NodeId};
+use seedbed_sim::{InvariantResult, NodeId, VecMap};
 
 use super::{HostRule, RuleHost};
 use crate::master::Master;
 use crate::master::chunks::Activity;
 use crate::master::repair::CLONE_TIMEOUT_HEARTBEATS;
-use crate::message::{ChunkVersion, GfsMessage};
+use crate::message::{CallId, ChunkVersion, GfsMessage};
 use crate::namespace::{ChunkId, Version};
 
 /// An event that the master waits for.
@@ -51,10 +51,34 @@ pub(super) struct Waits {
     answered: Option<Wait>,
     /// The chunkserver whose restart the current message reveals.
     restarted: Option<NodeId>,
+    /// On a primary: the start of each mutation that was pending after the last step.
+    mutations: VecMap<CallId, Duration>,
+    /// Whether the current step handles a message.
+    has_message: bool,
+}
+
+impl Waits {
+    /// Without a reply, a primary fails a mutation only after `answer_timeout`.
+    fn check_mutations(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+        let has_message = std::mem::take(&mut self.has_message);
+        let Some(chunkserver) = host.node.chunkserver() else { return Ok(()) };
+        let mut earlier = std::mem::take(&mut self.mutations);
+        for call in chunkserver.pending_calls() {
+            self.mutations.insert(call, earlier.remove(&call).unwrap_or(host.now));
+        }
+        for since in earlier.values() {
+            let has_timed_out = host.now - *since >= host.params.answer_timeout.duration();
+            host.ensure(has_message || has_timed_out, || {
+                "has stopped waiting for its secondaries too early".to_owned()
+            })?;
+        }
+        Ok(())
+    }
 }
 
 impl HostRule for Waits {
     fn on_received(&mut self, receiver: &RuleHost<'_>, host: NodeId, message: &GfsMessage) {
+        self.has_message = true;
         let Some(master) = receiver.node.master() else { return };
         self.answered = match *message {
             GfsMessage::Prepared { chunk, version, .. } => {
@@ -78,6 +102,7 @@ impl HostRule for Waits {
     }
 
     fn on_handled(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+        self.check_mutations(host)?;
         let Some(master) = host.node.master_or_shadow() else { return Ok(()) };
         let answered = self.answered.take();
         let restarted = self.restarted.take();
