@@ -42,10 +42,17 @@ pub(crate) fn sessions_timed(params: &ChubbyParams) -> Box<dyn Invariant<Chubby>
             hosts.get_or_insert_with(to, TimedHost::default).reply = Some((*id, reply.clone()));
             Ok(())
         }
+        Observation::Received { to, message: ChubbyMessage::ToMaster(envelope), .. } => {
+            if matches!(envelope.request, SessionRequest::KeepAlive(ask) if !ask.wait.is_zero()) {
+                hosts.get_or_insert_with(to, TimedHost::default).holdable = Some(envelope.address);
+            }
+            Ok(())
+        }
         Observation::Handled { host, node } => {
             let timed = hosts.get_or_insert_with(host, TimedHost::default);
             let now = world.monotonic_clock(host);
             timed.check_library(host, node, now, times)?;
+            timed.check_keep_alive_held(host, node)?;
             if std::mem::replace(&mut timed.ticks, node.ticks) < node.ticks {
                 times.check_tick(host, node, now)?;
             }
@@ -128,9 +135,21 @@ struct TimedHost {
     lease_ends: VecMap<SessionId, Option<Duration>>,
     /// The master's reply that the current step handles.
     reply: Option<(SessionId, SessionReply)>,
+    /// The session whose `keep-alive` the current step handles, if the master may hold it.
+    holdable: Option<SessionId>,
 }
 
 impl TimedHost {
+    /// Each answer causes the next `keep-alive`. Without the wait, they would flood the master.
+    fn check_keep_alive_held(&mut self, host: NodeId, node: &Chubby) -> InvariantResult {
+        let (Some(id), Some(master)) = (self.holdable.take(), &node.master) else { return Ok(()) };
+        let Some(lease) = master.leases.get(&id) else { return Ok(()) };
+        let has_news = lease.has_old_cache || !lease.unconfirmed.is_empty();
+        ensure_of(host, has_news || lease.held.is_some(), || {
+            format!("answers a keep-alive of {id} at once, although it has no notice")
+        })
+    }
+
     fn check_library(
         &mut self,
         host: NodeId,

@@ -124,7 +124,11 @@ impl Leader<'_> {
                 self.leadership.delayed_replies.push(delayed);
             }
             Ok(reply) => self.respond(ctx, caller, Ok(reply)),
-            Err(RequestError::Refused(code)) => self.respond(ctx, caller, Err(code)),
+            Err(RequestError::Refused(code)) => {
+                let lacks_replicas = code == ErrorCode::NotEnoughReplicas;
+                assert!(must_wait || !lacks_replicas, "only a commit needs the minimum ISR");
+                self.respond(ctx, caller, Err(code));
+            }
             Err(RequestError::Disk(error)) => return Err(error),
         }
         // The log may be committed already, such as when the leader is the whole ISR.
