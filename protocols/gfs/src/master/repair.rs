@@ -16,10 +16,10 @@ use crate::node::Ctx;
 const CLONE_RESEND_HEARTBEATS: u32 = 2;
 
 /// After this number of heartbeat intervals, the master cancels a clone.
-const CLONE_TIMEOUT_HEARTBEATS: u32 = 200;
+pub(super) const CLONE_TIMEOUT_HEARTBEATS: u32 = 200;
 
 /// The master rebalances when the replica counts of two chunkservers differ by this amount.
-const REBALANCE_THRESHOLD: usize = 3;
+pub(super) const REBALANCE_THRESHOLD: usize = 3;
 
 /// A clone in progress.
 pub(super) struct ActiveClone {
@@ -119,7 +119,7 @@ impl Master {
         self.try_start_lease(ctx, chunk)
     }
 
-    fn end_clone(&mut self, chunk: ChunkId) {
+    pub(super) fn end_clone(&mut self, chunk: ChunkId) {
         let state = self.chunks.get_mut(&chunk).expect("the chunk is being cloned");
         let Activity::Cloning { target, .. } = std::mem::take(&mut state.activity) else {
             unreachable!("chunk {chunk} has no clone to end");
