@@ -65,8 +65,8 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
 
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> InvariantResult {
         let here = || match world.directory {
-            "" => self.nest,
-            outer => hash_name(&[outer, &self.directory].concat()),
+            None => self.nest,
+            Some(outer) => hash_name(&[outer.path(), &self.directory].concat()),
         };
         let Some(seen) = project_observation(seen, self.project, here) else {
             return Ok(());
@@ -103,6 +103,7 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
 
 /// Converts an observation to the embedded protocol's types. Returns `None` if it does not concern
 /// that protocol.
+#[inline(always)]
 fn project_observation<'a, N: Embeds<S>, S: Node>(
     seen: &Observation<'a, N>,
     project: fn(&N) -> &S,

@@ -1,5 +1,6 @@
 //! Read-only access to all nodes and disks, for invariants, milestones and selectors.
 
+use std::cell::OnceCell;
 use std::fmt;
 use std::time::Duration;
 
@@ -37,8 +38,29 @@ pub struct View<'a, N: Node> {
     pub(crate) machines: &'a dyn MachineTable,
     pub(crate) shared: &'a Shared,
     pub(crate) now: SimTime,
-    /// The directory of an embedded protocol (`raft/`); empty for the top-level node.
-    pub(crate) directory: &'a str,
+    /// `None` for the top-level node.
+    pub(crate) directory: Option<&'a EmbeddedDirectory<'a>>,
+}
+
+/// The directory of an embedded protocol. Most checks read no disk, so they never build its path.
+pub(crate) struct EmbeddedDirectory<'a> {
+    parent: Option<&'a EmbeddedDirectory<'a>>,
+    /// With or without a final slash.
+    name: &'a str,
+    joined: OnceCell<String>,
+}
+
+impl EmbeddedDirectory<'_> {
+    /// The path from the root of the disk, such as `chubby/raft/`.
+    pub(crate) fn path(&self) -> &str {
+        if self.parent.is_none() && self.name.ends_with('/') {
+            return self.name;
+        }
+        self.joined.get_or_init(|| {
+            let parent = self.parent.map_or("", EmbeddedDirectory::path);
+            [parent, self.name.trim_end_matches('/'), "/"].concat()
+        })
+    }
 }
 
 /// Looks up top-level or embedded nodes by host.
@@ -76,6 +98,11 @@ impl<'a, N: Node> View<'a, N> {
 
     fn disk_of(&self, host: NodeId) -> &'a Disk {
         &self.machine(host).disk
+    }
+
+    /// The directory of the protocol's files. It is empty for the top-level node.
+    fn path(&self) -> &'a str {
+        self.directory.map_or("", EmbeddedDirectory::path)
     }
 
     /// The simulated time. Nodes cannot read it.
@@ -147,7 +174,7 @@ impl<'a, N: Node> View<'a, N> {
         look: impl FnOnce(&View<'_, S>) -> T,
     ) -> T {
         let projected = Projected { nodes: self.nodes, project };
-        self.of_embedded(&projected, &format!("{directory}/"), look)
+        self.of_embedded(&projected, directory, look)
     }
 
     /// Like [`View::project`], for an instance of `S` that runs on only some hosts. The other hosts
@@ -159,40 +186,36 @@ impl<'a, N: Node> View<'a, N> {
         look: impl FnOnce(&View<'_, S>) -> T,
     ) -> T {
         let nodes = InstanceTable { nodes: self.nodes, project };
-        self.of_embedded(&nodes, &format!("{directory}/"), look)
+        self.of_embedded(&nodes, directory, look)
     }
 
-    /// Calls `look` with the view that an embedded protocol has; `directory` ends in a slash.
+    /// Calls `look` with the view that an embedded protocol has.
+    #[inline]
     pub(crate) fn of_embedded<S: Node, T>(
         &self,
         nodes: &dyn NodeTable<S>,
         directory: &str,
         look: impl FnOnce(&View<'_, S>) -> T,
     ) -> T {
-        let joined;
-        let directory = if self.directory.is_empty() {
-            directory
-        } else {
-            joined = [self.directory, directory].concat();
-            &joined
-        };
+        let directory =
+            EmbeddedDirectory { parent: self.directory, name: directory, joined: OnceCell::new() };
         look(&View {
             nodes,
             machines: self.machines,
             shared: self.shared,
             now: self.now,
-            directory,
+            directory: Some(&directory),
         })
     }
 
     /// The disk of `host` as its node reads it.
     pub fn disk(&self, host: NodeId) -> DiskView<'a> {
-        self.disk_of(host).view().under(self.directory)
+        self.disk_of(host).view().under(self.path())
     }
 
     /// The disk of `host` as of its last completed sync.
     pub fn durable(&self, host: NodeId) -> DiskView<'a> {
-        self.disk_of(host).durable().under(self.directory)
+        self.disk_of(host).durable().under(self.path())
     }
 
     /// Whether the disk of `host` has lost, torn or misdirected an acknowledged write.

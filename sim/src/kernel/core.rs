@@ -341,7 +341,7 @@ impl Core {
     /// The state that invariants and milestones see.
     #[inline]
     pub(crate) fn view<'a, N: Node>(&'a self, nodes: &'a dyn NodeTable<N>) -> View<'a, N> {
-        View { nodes, machines: &self.hosts, shared: &self.shared, now: self.now, directory: "" }
+        View { nodes, machines: &self.hosts, shared: &self.shared, now: self.now, directory: None }
     }
 
     #[inline]
