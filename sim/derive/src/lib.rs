@@ -19,6 +19,7 @@ use syn::parse_quote;
 /// | `embedded = "raft"` | field | The same for an embedded protocol: `raft/append-entries`. |
 /// | `display` | enum, struct | Traces and explanations show `Display`, in place of `Debug`. |
 /// | `size = path` | enum, struct | A function `fn(&Self) -> u64` for `Message::size`. |
+/// | `adjust_size = path` | enum, struct | Faster: `fn(&Self, u64) -> u64` gets the encoded size. |
 #[proc_macro_derive(Message, attributes(message))]
 pub fn message(input: TokenStream) -> TokenStream {
     message::derive(input, parse_quote!(::seedbed_sim))

@@ -37,9 +37,16 @@ struct Inner {
 /// The settings in `#[message(...)]` on the type itself.
 #[derive(Default)]
 struct TypeSettings {
-    size: Option<Path>,
+    size: Option<SizeFunction>,
     kind: Option<String>,
     has_display: bool,
+}
+
+enum SizeFunction {
+    /// It takes only the message.
+    Whole(Path),
+    /// It also takes the encoded size, which the pass for the digest yields.
+    Adjusting(Path),
 }
 
 fn type_settings(input: &DeriveInput) -> Result<TypeSettings> {
@@ -47,7 +54,9 @@ fn type_settings(input: &DeriveInput) -> Result<TypeSettings> {
     let is_struct = matches!(input.data, Data::Struct(_));
     read(&input.attrs, |meta| {
         if meta.path.is_ident("size") {
-            settings.size = Some(meta.value()?.parse::<Path>()?);
+            settings.size = Some(SizeFunction::Whole(meta.value()?.parse()?));
+        } else if meta.path.is_ident("adjust_size") {
+            settings.size = Some(SizeFunction::Adjusting(meta.value()?.parse()?));
         } else if meta.path.is_ident("display") {
             settings.has_display = true;
         } else if meta.path.is_ident("kind") && is_struct {
@@ -55,7 +64,8 @@ fn type_settings(input: &DeriveInput) -> Result<TypeSettings> {
         } else if meta.path.is_ident("kind") {
             return Err(meta.error("put `kind` on a variant: each one has its own"));
         } else {
-            let expected = "expected `display`, `size = path::to::function`, or `kind` on a struct";
+            let expected = "expected `display`, `size = path::to::function`, \
+                            `adjust_size = path::to::function`, or `kind` on a struct";
             return Err(meta.error(expected));
         }
         Ok(())
@@ -105,13 +115,7 @@ fn implement(mut input: DeriveInput, sim: &Path) -> Result<TokenStream> {
         Some(directory) => quote!(kinds.extend(#sim::embedded_kinds::<#message>(#directory));),
         None => quote!(kinds.extend(<#message as #sim::Message>::kinds());),
     });
-    let size = match size {
-        Some(size) => quote!(fn size(&self) -> u64 { #size(self) }),
-        None => quote! {
-            #[inline]
-            fn measure(&self) -> (u64, u64) { #sim::codec::measure(self) }
-        },
-    };
+    let size = size_methods(size, sim);
     let describe = has_display.then(|| {
         quote! {
             fn describe(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
@@ -161,6 +165,25 @@ fn implement(mut input: DeriveInput, sim: &Path) -> Result<TokenStream> {
             #describe
         }
     })
+}
+
+/// The methods `size` and `measure`, where they differ from the defaults.
+fn size_methods(function: Option<SizeFunction>, sim: &Path) -> TokenStream {
+    match function {
+        None => quote! {
+            #[inline]
+            fn measure(&self) -> (u64, u64) { #sim::codec::measure(self) }
+        },
+        Some(SizeFunction::Whole(size)) => quote!(fn size(&self) -> u64 { #size(self) }),
+        Some(SizeFunction::Adjusting(adjust)) => quote! {
+            fn size(&self) -> u64 { #sim::Message::measure(self).1 }
+
+            fn measure(&self) -> (u64, u64) {
+                let (digest, encoded) = #sim::codec::measure(self);
+                (digest, #adjust(self, encoded))
+            }
+        },
+    }
 }
 
 /// Returns the names of the type's own kinds, the match arms for `Message::kind`, and the number of

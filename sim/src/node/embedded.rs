@@ -179,6 +179,11 @@ impl<S: Node> Embedded<S> {
         within(namespace, scratch, ctx, |ctx| handle(node, ctx))
     }
 
+    /// The embedded node, for a change that needs no [`Context`].
+    pub fn node_mut(&mut self) -> &mut S {
+        &mut self.node
+    }
+
     /// Forwards an event to the embedded protocol and returns that protocol's outputs. Returns
     /// `None` if the protocol did not open or accept the connection.
     ///

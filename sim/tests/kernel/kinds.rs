@@ -34,6 +34,16 @@ impl<M: Message> Outer<M> {
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 struct KeepAlive;
 
+#[derive(Clone, Debug, Serialize, Deserialize, Message)]
+#[message(adjust_size = Padded::wire_size)]
+struct Padded(u8);
+
+impl Padded {
+    fn wire_size(&self, encoded: u64) -> u64 {
+        encoded + u64::from(self.0)
+    }
+}
+
 #[test]
 fn kinds_are_named_after_variants_and_nested_kinds_come_last() {
     let names = Outer::<Inner>::kinds();
@@ -54,4 +64,6 @@ fn kinds_are_named_after_variants_and_nested_kinds_come_last() {
 fn size_defaults_to_the_encoded_size() {
     assert_eq!(Inner::Vote(1).size(), 2);
     assert_eq!(Outer::<Inner>::Ping.size(), 101);
+    assert_eq!(Padded(7).size(), 8);
+    assert_eq!(Padded(7).measure(), (codec::digest_of(&Padded(7)), 8));
 }
