@@ -2,11 +2,12 @@
 
 use seedbed_common::Content;
 use seedbed_services::jobs::JobSpec;
-use seedbed_sim::{VecMap, codec};
+use seedbed_sim::codec;
 use serde::{Deserialize, Serialize};
 
-use crate::jobs::{Job, MapEmitter, Pair, Record, ReduceEmitter, SideEffects};
+use crate::jobs::{Job, MapEmitter, Record, ReduceEmitter, SideEffects};
 use crate::message::Counters;
+use crate::pairs::{Pair, PairBuffer, for_each_key};
 
 /// A byte range of a file. One map task processes the lines that *start* in it, so every line
 /// belongs to exactly one split (section 4.4).
@@ -119,7 +120,7 @@ impl<'a> Computation<'a> {
             let total_len = text.len().saturating_mul(self.job.yields().map) / 1000;
             return Ok((Partitions::Blank { total_len, count: self.reduce_count.into() }, effects));
         };
-        let mut pairs = Vec::new();
+        let mut pairs = PairBuffer::default();
         for (offset, line) in split.lines(bytes) {
             if skipped_lines.contains(&offset) {
                 continue;
@@ -130,7 +131,7 @@ impl<'a> Computation<'a> {
                 return Err(UserCrash { line: Some(offset) });
             }
         }
-        Ok((self.partition(pairs), effects))
+        Ok((self.partition(&pairs.pairs()), effects))
     }
 
     fn map_line(self, split: &Split, offset: u64, line: &[u8], emitter: &mut MapEmitter<'_>) {
@@ -141,21 +142,22 @@ impl<'a> Computation<'a> {
 
     /// Section 3.1, step 4: divides the pairs into R partitions. All map tasks use the same
     /// partitioning function, so all values of a key meet at one reduce task.
-    fn partition(self, pairs: Vec<Pair>) -> Partitions {
-        let mut partitions: Vec<Vec<Pair>> = vec![Vec::new(); self.reduce_count as usize];
-        for (key, values) in group_by_key(pairs) {
-            let partition = &mut partitions[self.job.partition(&key, self.reduce_count) as usize];
+    fn partition(self, pairs: &[Pair<'_>]) -> Partitions {
+        let mut partitions = vec![PairBuffer::default(); self.reduce_count as usize];
+        for_each_key(pairs, |key, values| {
+            let partition = &mut partitions[self.job.partition(key, self.reduce_count) as usize];
             // Section 4.3: a combiner merges the values before they cross the network.
-            match self.job.combine(&key, &as_strs(&values)) {
-                Some(value) => partition.push(Pair { key, value }),
+            match self.job.combine(key, values) {
+                Some(value) => partition.push(key, &value),
                 None => {
                     for value in values {
-                        partition.push(Pair { key: key.clone(), value });
+                        partition.push(key, value);
                     }
                 }
             }
-        }
-        Partitions::Pairs(partitions.iter().map(|pairs| codec::encode(pairs).into()).collect())
+        });
+        let encode = |partition: &PairBuffer| codec::encode(&partition.pairs()).into();
+        Partitions::Pairs(partitions.iter().map(encode).collect())
     }
 
     /// Section 3.1, steps 5 and 6: sorts the fetched pairs, and passes each key with all its values
@@ -173,15 +175,16 @@ impl<'a> Computation<'a> {
         let mut pairs = Vec::new();
         for partition in partitions {
             let bytes = partition.bytes().unwrap_or_default();
-            let decoded: Vec<Pair> = codec::decode(bytes).expect("map tasks encode valid pairs");
+            let decoded: Vec<Pair<'_>> =
+                codec::decode(bytes).expect("map tasks encode valid pairs");
             pairs.extend(decoded);
         }
         // Section 4.2: keys are processed in increasing order, so each output file is sorted.
         let mut text = String::new();
-        for (key, values) in group_by_key(pairs) {
+        for_each_key(&pairs, |key, values| {
             let mut emitter = ReduceEmitter { text: &mut text, effects: &mut effects };
-            self.job.reduce(&key, &as_strs(&values), &mut emitter);
-        }
+            self.job.reduce(key, values, &mut emitter);
+        });
         if effects.has_crashed {
             return Err(UserCrash { line: None });
         }
@@ -191,7 +194,7 @@ impl<'a> Computation<'a> {
     /// The expected output of each reduce task and the counters, computed without splits, combiners
     /// or failures. Ignores the crashes and pauses that the functions ask for.
     pub(crate) fn run_sequentially(self, inputs: &[(String, Content)]) -> (Vec<Content>, Counters) {
-        let mut pairs = Vec::new();
+        let mut pairs = PairBuffer::default();
         let mut effects = SideEffects::default();
         for (file, text) in inputs {
             let split = Split::whole_file(file);
@@ -209,27 +212,13 @@ impl<'a> Computation<'a> {
             }
         }
         let mut outputs = vec![String::new(); self.reduce_count as usize];
-        for (key, values) in group_by_key(pairs) {
-            let text = &mut outputs[self.job.partition(&key, self.reduce_count) as usize];
+        for_each_key(&pairs.pairs(), |key, values| {
+            let text = &mut outputs[self.job.partition(key, self.reduce_count) as usize];
             let mut emitter = ReduceEmitter { text, effects: &mut effects };
-            self.job.reduce(&key, &as_strs(&values), &mut emitter);
-        }
+            self.job.reduce(key, values, &mut emitter);
+        });
         (outputs.into_iter().map(|text| text.into_bytes().into()).collect(), effects.counters)
     }
-}
-
-/// The values are sorted too, so the result does not depend on the order in which pairs arrived.
-fn group_by_key(mut pairs: Vec<Pair>) -> VecMap<String, Vec<String>> {
-    pairs.sort_unstable();
-    let mut groups: VecMap<String, Vec<String>> = VecMap::new();
-    for Pair { key, value } in pairs {
-        groups.entry(key).or_default().push(value);
-    }
-    groups
-}
-
-fn as_strs(values: &[String]) -> Vec<&str> {
-    values.iter().map(String::as_str).collect()
 }
 
 #[cfg(test)]

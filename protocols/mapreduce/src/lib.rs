@@ -72,6 +72,7 @@ pub mod jobs;
 mod measures;
 mod message;
 mod node;
+mod pairs;
 mod params;
 mod paths;
 mod protocol;

@@ -6,6 +6,9 @@
 mod orders;
 mod scheduling;
 
+use std::cell::RefCell;
+use std::rc::Rc;
+
 use seedbed_common::Content;
 use seedbed_services::files::{FileSystem, INPUT, OUTPUT};
 use seedbed_services::jobs::{AttemptId, JobEvent, JobRet, JobSpec, Task};
@@ -22,12 +25,16 @@ use crate::paths::final_name;
 
 type JobInvariant<F, J> = Box<dyn Invariant<MapReduce<F, J>>>;
 
+/// A sequential run costs as much as the job itself, so the invariants share it.
+type SharedRuns = Rc<RefCell<SequentialRuns>>;
+
 pub(crate) fn all<F: FileSystem, J: JobSet>() -> Vec<JobInvariant<F, J>> {
+    let reference = SharedRuns::default();
     vec![
         commit_once(),
-        outputs_whole(),
-        outputs_complete(),
-        counters_exact(),
+        outputs_whole(reference.clone()),
+        outputs_complete(reference.clone()),
+        counters_exact(reference),
         scheduling::attempts_justified(),
         orders::orders_obeyed(),
     ]
@@ -60,11 +67,11 @@ fn commit_once<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
 
 /// Section 3.3: with deterministic functions, the output equals that of a sequential run without
 /// faults. A file under its final name must be right even before the job has finished.
-fn outputs_whole<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
-    let mut reference = SequentialRuns::default();
+fn outputs_whole<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvariant<F, J> {
     let about = "every output file matches a sequential run of the job";
     let watch = Watch::REPLIED | Watch::CRASHED;
     invariant::<MapReduce<F, J>>("outputs-whole", about, watch, move |seen, world| {
+        let mut reference = reference.borrow_mut();
         let Some(actual) = reference.outputs_to_check(seen, world) else { return Ok(()) };
         for expected in reference.runs.values().flat_map(|run| &run.files) {
             let Some(content) = actual.get(&expected.name) else { continue };
@@ -82,8 +89,7 @@ fn outputs_whole<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
 }
 
 /// Section 3.1: after a job has finished, its output is available in R files.
-fn outputs_complete<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
-    let mut reference = SequentialRuns::default();
+fn outputs_complete<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvariant<F, J> {
     let mut finished_jobs: VecSet<OpId> = VecSet::new();
     let mut last_started: Option<u32> = None;
     let about = "once a job is reported as finished, all of its output files exist";
@@ -107,6 +113,7 @@ fn outputs_complete<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
             }
             _ => {}
         }
+        let mut reference = reference.borrow_mut();
         let Some(actual) = reference.outputs_to_check(seen, world) else { return Ok(()) };
         let runs = finished_jobs.iter().filter_map(|job| reference.runs.get(job));
         for expected in runs.flat_map(|run| &run.files) {
@@ -119,14 +126,14 @@ fn outputs_complete<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
 }
 
 /// Section 4.9: the counters include each task exactly once, however often it has run.
-fn counters_exact<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
-    let mut reference = SequentialRuns::default();
+fn counters_exact<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvariant<F, J> {
     let about = "the counters of a finished job match a sequential run";
     invariant::<MapReduce<F, J>>("counters-exact", about, Watch::REPLIED, move |seen, world| {
         let Observation::Replied { op, answer: Answer::Done(JobRet::Over(actual)), .. } = *seen
         else {
             return Ok(());
         };
+        let mut reference = reference.borrow_mut();
         reference.add_new_jobs(world);
         let Some(ExpectedRun { counters, .. }) = reference.runs.get(&op) else { return Ok(()) };
         ensure(actual == counters, || {

@@ -56,9 +56,9 @@ use std::time::Duration;
 use seedbed_services::jobs::Programs;
 use seedbed_sim::digest::Digest;
 use seedbed_sim::rng::mix;
-use serde::{Deserialize, Serialize};
 
 use crate::message::Counters;
+use crate::pairs::PairBuffer;
 
 /// A map function and a reduce function (section 2).
 ///
@@ -181,13 +181,6 @@ impl SideEffects {
     }
 }
 
-/// An intermediate key/value pair. Pairs sort by key, then by value.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Pair {
-    pub(crate) key: String,
-    pub(crate) value: String,
-}
-
 /// Defines the methods that both map and reduce functions can call.
 macro_rules! shared_emitter_methods {
     ($name:ident) => {
@@ -226,14 +219,19 @@ macro_rules! shared_emitter_methods {
 
 /// Collects the output of a map function.
 pub struct MapEmitter<'t> {
-    pub(crate) pairs: &'t mut Vec<Pair>,
+    pub(crate) pairs: &'t mut PairBuffer,
     pub(crate) effects: &'t mut SideEffects,
 }
 
 impl MapEmitter<'_> {
     /// Emits a key/value pair.
     pub fn pair(&mut self, key: impl Display, value: impl Display) {
-        self.pairs.push(Pair { key: key.to_string(), value: value.to_string() });
+        self.text_pair(&key.to_string(), &value.to_string());
+    }
+
+    /// Like [`MapEmitter::pair`], but faster, because texts need no formatting.
+    pub fn text_pair(&mut self, key: &str, value: &str) {
+        self.pairs.push(key, value);
     }
 }
 

@@ -26,7 +26,7 @@ impl Job for WordCount {
     fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         let mut count = 0;
         for word in words(line.text) {
-            out.pair(word, 1);
+            out.text_pair(word, "1");
             count += 1;
         }
         if count > 0 {
@@ -58,7 +58,7 @@ impl Job for Indexer {
 
     fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         for word in words(line.text) {
-            out.pair(word, line.file);
+            out.text_pair(word, line.file);
         }
     }
 
@@ -121,7 +121,7 @@ impl Job for Sort {
     }
 
     fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
-        out.pair(line.text, "");
+        out.text_pair(line.text, "");
     }
 
     fn reduce(&self, line: &str, occurrences: &[&str], out: &mut ReduceEmitter<'_>) {
@@ -161,7 +161,7 @@ impl Job for Links {
     fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         let mut words = line.text.split_whitespace();
         if let (Some(source), Some(target)) = (words.next(), words.next()) {
-            out.pair(target, source);
+            out.text_pair(target, source);
         }
     }
 
