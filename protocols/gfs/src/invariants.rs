@@ -5,7 +5,7 @@
 
 use seedbed_common::Content;
 use seedbed_common::parts::journal;
-use seedbed_directory::extents::{Extents, Integrity};
+use seedbed_directory::extents::{Extents, ExtentsInspector, Integrity};
 use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{
     Cursor, DiskView, Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap,
@@ -34,6 +34,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
 /// Section 3.3: an append succeeds only if all replicas have the record at the same offset.
 fn appends_everywhere() -> Box<dyn Invariant<Gfs>> {
     let mut tracker = AppendTracker::default();
+    let mut disks = DurableReplicas::default();
     let about = "an acknowledged record is durable on every replica";
     invariant::<Gfs>("appends-everywhere", about, Watch::SENT, move |seen, world| {
         let Observation::Sent { from: primary, message, .. } = *seen else { return Ok(()) };
@@ -43,7 +44,7 @@ fn appends_everywhere() -> Box<dyn Invariant<Gfs>> {
         let lease = replica_on(world, primary, chunk).and_then(|replica| replica.lease.as_ref());
         let secondaries = lease.map_or(&[][..], |lease| &lease.secondaries);
         for &host in [primary].iter().chain(secondaries) {
-            let is_correct = match find_record(world, host, &record) {
+            let is_correct = match disks.find_record(world, host, &record) {
                 RecordPresence::Present | RecordPresence::DiskFault => true,
                 RecordPresence::Absent | RecordPresence::UnfinishedClone => false,
                 // After a fault, the host may have found the replica corrupt and deleted it.
@@ -64,6 +65,7 @@ fn appends_everywhere() -> Box<dyn Invariant<Gfs>> {
 /// Section 4.5: the master never gives a client the location of a stale replica.
 fn stale_not_named() -> Box<dyn Invariant<Gfs>> {
     let mut tracker = AppendTracker::default();
+    let mut disks = DurableReplicas::default();
     let mut last_records: VecMap<ChunkId, AppendedRecord> = VecMap::new();
     // The chunks whose records a write may have replaced, such as those of a snapshot's copy.
     let mut overwritten: VecSet<ChunkId> = VecSet::new();
@@ -92,7 +94,7 @@ fn stale_not_named() -> Box<dyn Invariant<Gfs>> {
         }
         for &host in replicas {
             // A missing replica is harmless, because the read fails.
-            ensure(find_record(world, host, record) != RecordPresence::Absent, || {
+            ensure(disks.find_record(world, host, record) != RecordPresence::Absent, || {
                 let message = format!(
                     "the master lists {host} for chunk {chunk}, but that replica lacks the record \
                      at offset {}",
@@ -179,22 +181,37 @@ enum RecordPresence {
     DiskFault,
 }
 
-fn find_record(world: &View<'_, Gfs>, host: NodeId, record: &AppendedRecord) -> RecordPresence {
-    if world.disk_has_lost_writes(host) {
-        return RecordPresence::DiskFault;
-    }
-    let disk = world.durable(host);
-    let path = path_of(record.chunk);
-    let Some((file, integrity)) = Extents::inspect(&disk, &path) else {
-        return RecordPresence::NoReplica;
-    };
-    if integrity == Integrity::Corrupt {
-        return RecordPresence::DiskFault;
-    }
-    match file.peek(&disk, &path, record.offset..record.offset + record.content.len()) {
-        Ok(content) if content == record.content => RecordPresence::Present,
-        _ if file.version() == NO_VERSION => RecordPresence::UnfinishedClone,
-        _ => RecordPresence::Absent,
+/// The replicas on the durable disks. Verifying a whole chunk for each append would take quadratic
+/// time.
+#[derive(Default)]
+struct DurableReplicas {
+    inspectors: VecMap<(ChunkId, NodeId), ExtentsInspector>,
+}
+
+impl DurableReplicas {
+    fn find_record(
+        &mut self,
+        world: &View<'_, Gfs>,
+        host: NodeId,
+        record: &AppendedRecord,
+    ) -> RecordPresence {
+        if world.disk_has_lost_writes(host) {
+            return RecordPresence::DiskFault;
+        }
+        let disk = world.durable(host);
+        let path = path_of(record.chunk);
+        let inspector = self.inspectors.entry((record.chunk, host)).or_default();
+        let Some((file, integrity)) = inspector.inspect(&disk, &path) else {
+            return RecordPresence::NoReplica;
+        };
+        if integrity == Integrity::Corrupt {
+            return RecordPresence::DiskFault;
+        }
+        match file.peek(&disk, &path, record.offset..record.offset + record.content.len()) {
+            Ok(content) if content == record.content => RecordPresence::Present,
+            _ if file.version() == NO_VERSION => RecordPresence::UnfinishedClone,
+            _ => RecordPresence::Absent,
+        }
     }
 }
 

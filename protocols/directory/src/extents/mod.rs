@@ -13,7 +13,7 @@ mod format;
 use std::ops::Range;
 
 use seedbed_common::Content;
-use seedbed_sim::{DiskHandle, DiskResult, DiskView, VecMap};
+use seedbed_sim::{Cursor, DiskHandle, DiskResult, DiskView, VecMap};
 use serde::Serialize;
 
 pub use self::format::checksum;
@@ -118,16 +118,22 @@ impl Extents {
     /// Indexes the records up to the first damaged one.
     fn scan(log: &[u8]) -> (Extents, Integrity) {
         let mut extents = Extents::default();
-        loop {
-            let rest = &log[extents.log_len as usize..];
-            if rest.is_empty() {
-                return (extents, Integrity::Intact);
-            }
+        let integrity = extents.scan_more(log);
+        (extents, integrity)
+    }
+
+    /// Continues a scan. `rest` is the log after the indexed records.
+    fn scan_more(&mut self, mut rest: &[u8]) -> Integrity {
+        while !rest.is_empty() {
             match verify_record(rest) {
-                Ok(header) => extents.add_record(header),
-                Err(damage) => return (extents, damage),
+                Ok(header) => {
+                    rest = &rest[header.record_len() as usize..];
+                    self.add_record(header);
+                }
+                Err(damage) => return damage,
             }
         }
+        Integrity::Intact
     }
 
     /// The file's logical length in bytes.
@@ -144,6 +150,26 @@ impl Extents {
     /// The highest serial number of any write.
     pub fn highest_serial(&self) -> u64 {
         self.blocks.iter().map(|block| block.serial).max().unwrap_or(LOWEST_SERIAL)
+    }
+}
+
+/// Like [`Extents::inspect`], for an invariant that inspects one file again and again. It verifies
+/// only the records that are new, unless earlier bytes have changed.
+#[derive(Debug, Default)]
+pub struct ExtentsInspector {
+    extents: Extents,
+    cursor: Cursor,
+}
+
+impl ExtentsInspector {
+    /// Loads the index. Every call must pass the same path, and the durable view of the same disk.
+    pub fn inspect(&mut self, disk: &DiskView<'_>, path: &str) -> Option<(&Extents, Integrity)> {
+        if disk.changed_since(path, &mut self.cursor).keep < self.extents.log_len {
+            self.extents = Extents::default();
+        }
+        let rest = disk.read_at(path, self.extents.log_len, u64::MAX).ok()?;
+        let integrity = self.extents.scan_more(&rest);
+        Some((&self.extents, integrity))
     }
 }
 
@@ -297,7 +323,9 @@ impl Extents {
         path: &str,
         range: Range<u64>,
     ) -> Result<Content, ChecksumError> {
-        self.assemble(range, &disk.read(path).unwrap_or_default(), 0)
+        let span = self.log_span(range.clone());
+        let log = disk.read_at(path, span.start, span.end - span.start).unwrap_or_default();
+        self.assemble(range, &log, span.start)
     }
 
     /// The extents that overlap a range of the file, with their starts.
@@ -381,6 +409,16 @@ mod tests {
         );
         assert_eq!(read(&log, 10..50), Ok(Content::Blank(40)));
         assert_eq!(read(&log, 0..5), Ok(b"hello".to_vec().into()));
+    }
+
+    #[test]
+    fn a_scan_continues_after_a_torn_record() {
+        let mut log = encode_file(&b"first".to_vec().into(), 1);
+        log.extend(encode_write(5, &b" second".to_vec().into(), 1));
+        let (mut extents, integrity) = Extents::scan(&log[..log.len() - 1]);
+        assert_eq!((extents.len(), integrity), (5, Integrity::Torn));
+        assert_eq!(extents.scan_more(&log[extents.log_len as usize..]), Integrity::Intact);
+        assert_eq!(extents.assemble(0..99, &log, 0), Ok(b"first second".to_vec().into()));
     }
 
     #[test]
