@@ -123,6 +123,7 @@ impl TableKey {
     fn readable(&self) -> Cow<'_, str> {
         match self.without_level() {
             "" => "(start)".into(),
+            END => "(end)".into(),
             // A trace formats every key of a host after each step, and most keys are plain.
             key if key.bytes().all(|byte| byte.is_ascii_graphic()) => key.into(),
             key => key.replace(END, "(end)").replace('\0', "(next)").into(),

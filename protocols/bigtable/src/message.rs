@@ -6,7 +6,7 @@ use seedbed_chubby::ChubbyMessage;
 use seedbed_common::words::{bracketed, count};
 use seedbed_gfs::GfsMessage;
 use seedbed_services::kv::{Keys, KvOp, KvRet};
-use seedbed_sim::{Message, OpId, codec};
+use seedbed_sim::{Message, OpId};
 use serde::{Deserialize, Serialize};
 
 use crate::key::TableKey;
@@ -14,7 +14,7 @@ use crate::metadata::{ServerId, SsTableFile, TabletRow};
 
 /// The messages of Bigtable.
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
-#[message(display, size = BigtableMessage::wire_size)]
+#[message(display, adjust_size = BigtableMessage::wire_size)]
 pub enum BigtableMessage {
     /// A message of the embedded file system.
     Gfs(#[message(embedded = "gfs")] GfsMessage),
@@ -71,8 +71,8 @@ pub enum BigtableMessage {
 
 impl BigtableMessage {
     /// GFS counts blank bytes, which are not encoded. The variant's index takes one byte.
-    fn wire_size(&self) -> u64 {
-        if let Self::Gfs(inner) = self { 1 + inner.size() } else { codec::size_of(self) }
+    pub(crate) fn wire_size(&self, encoded: u64) -> u64 {
+        if let Self::Gfs(inner) = self { 1 + inner.size() } else { encoded }
     }
 }
 

@@ -169,6 +169,16 @@ impl Locations {
 
     /// Replaces the rows that overlap `row`, unless one of them is newer.
     pub fn learn(&mut self, row: TabletRow) {
+        // Usually the cache knows a tablet with the same keys, and so no other row overlaps.
+        if let Some(known) = self.0.get_mut(&row.end)
+            && known.start == row.start
+        {
+            if known.version <= row.version {
+                *known = row;
+            }
+            return;
+        }
+
         let mut replaced = Vec::new();
         for (end, known) in self.0.range(row.start.successor()..) {
             if !known.overlaps(&row) {

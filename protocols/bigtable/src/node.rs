@@ -99,12 +99,12 @@ impl Node for Bigtable {
     }
 
     fn on_request(&mut self, ctx: &mut BigtableCtx<'_>, id: OpId, op: KvOp) {
-        self.begin_step(ctx);
+        self.begin_step();
         self.submit(ctx, id, op);
     }
 
     fn on_message(&mut self, ctx: &mut BigtableCtx<'_>, from: NodeId, message: BigtableMessage) {
-        self.begin_step(ctx);
+        self.begin_step();
         match message {
             BigtableMessage::Gfs(inner) => {
                 self.run_gfs(ctx, |gfs, ctx| gfs.on_message(ctx, from, inner));
@@ -134,7 +134,7 @@ impl Node for Bigtable {
     }
 
     fn on_timer(&mut self, ctx: &mut BigtableCtx<'_>, timer: BigtableTimer) {
-        self.begin_step(ctx);
+        self.begin_step();
         match timer {
             BigtableTimer::Gfs(inner) => self.run_gfs(ctx, |gfs, ctx| gfs.on_timer(ctx, inner)),
             BigtableTimer::Chubby(inner) => {
@@ -171,9 +171,9 @@ impl Bigtable {
     }
 
     /// Forgets the events of the last step. An enclosing protocol calls it in each of its steps.
-    pub(crate) fn begin_step(&mut self, ctx: &mut BigtableCtx<'_>) {
+    pub(crate) fn begin_step(&mut self) {
         self.events.clear();
-        self.chubby.run(ctx, |chubby, _| chubby.begin_step());
+        self.chubby.node_mut().begin_step();
     }
 
     /// Starts an operation in the middle of a step. An enclosing protocol must not use

@@ -54,6 +54,10 @@ fn invert(value: u8) -> u8 {
 
 /// Computes the fragment with the index `wanted` from any `k` fragments of its stripe.
 pub(super) fn interpolate(known: &[IndexedFragment], wanted: u8) -> Content {
+    // The code is systematic, so most reads and writes have the wanted fragment already.
+    if let Some(fragment) = known.iter().find(|fragment| fragment.index == wanted) {
+        return fragment.content.clone();
+    }
     let len = known[0].content.len();
     let mut result = Vec::new();
     for fragment in known {
@@ -69,12 +73,13 @@ pub(super) fn interpolate(known: &[IndexedFragment], wanted: u8) -> Content {
 
 /// The value at `wanted` of the polynomial that is 1 at `index`, and 0 at the other known indexes.
 fn lagrange_weight(known: &[IndexedFragment], index: u8, wanted: u8) -> u8 {
-    let mut weight = 1;
+    let mut numerator = 1;
+    let mut denominator = 1;
     for other in known.iter().filter(|other| other.index != index) {
-        let quotient = multiply(wanted ^ other.index, invert(index ^ other.index));
-        weight = multiply(weight, quotient);
+        numerator = multiply(numerator, wanted ^ other.index);
+        denominator = multiply(denominator, index ^ other.index);
     }
-    weight
+    multiply(numerator, invert(denominator))
 }
 
 /// Cuts the content into `count` data fragments of equal length, padded with zeros.

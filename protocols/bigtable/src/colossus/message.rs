@@ -4,7 +4,7 @@ use std::fmt;
 
 use seedbed_common::Content;
 use seedbed_common::words::count;
-use seedbed_sim::{Message, NodeId, OpId, codec};
+use seedbed_sim::{Message, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 
 use super::extent::{StripeId, name_of};
@@ -30,7 +30,7 @@ pub struct Fragment {
 /// The messages of Colossus. `client` identifies the job that sends a request and gets its reply.
 #[expect(missing_docs)]
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
-#[message(display, size = ColossusMessage::wire_size)]
+#[message(display, adjust_size = ColossusMessage::wire_size)]
 pub enum ColossusMessage {
     /// A message of the Bigtable that has the metadata.
     Bigtable(#[message(embedded = "bigtable")] BigtableMessage),
@@ -52,13 +52,14 @@ pub enum ColossusMessage {
 
 impl ColossusMessage {
     /// Blank bytes are not encoded, but they count on the wire.
-    fn wire_size(&self) -> u64 {
+    fn wire_size(&self, encoded: u64) -> u64 {
         match self {
-            Self::Bigtable(inner) => inner.size(),
+            // The byte of this variant's index does not count.
+            Self::Bigtable(inner) => inner.wire_size(encoded - 1),
             Self::Store { fragment, .. } | Self::Fetched { fragment, .. } => {
-                codec::size_of(self) + fragment.content.weight()
+                encoded + fragment.content.weight()
             }
-            _ => codec::size_of(self),
+            _ => encoded,
         }
     }
 }

@@ -70,12 +70,12 @@ impl Node for Colossus {
     }
 
     fn on_request(&mut self, ctx: &mut ColossusCtx<'_>, id: OpId, op: FileOp) {
-        self.begin_step(ctx);
+        self.begin_step();
         self.start_operation(ctx, id, op);
     }
 
     fn on_message(&mut self, ctx: &mut ColossusCtx<'_>, from: NodeId, message: ColossusMessage) {
-        self.begin_step(ctx);
+        self.begin_step();
         match message {
             ColossusMessage::Bigtable(inner) => {
                 self.run_bigtable(ctx, |bigtable, ctx| bigtable.on_message(ctx, from, inner));
@@ -99,7 +99,7 @@ impl Node for Colossus {
     }
 
     fn on_timer(&mut self, ctx: &mut ColossusCtx<'_>, timer: ColossusTimer) {
-        self.begin_step(ctx);
+        self.begin_step();
         match timer {
             ColossusTimer::Bigtable(inner) => {
                 self.run_bigtable(ctx, |bigtable, ctx| bigtable.on_timer(ctx, inner));
@@ -122,9 +122,9 @@ impl Node for Colossus {
 
 impl Colossus {
     /// Forgets the events of the last step, which only invariants and measures read.
-    fn begin_step(&mut self, ctx: &mut ColossusCtx<'_>) {
+    fn begin_step(&mut self) {
         self.acknowledged.clear();
-        self.bigtable.run(ctx, Bigtable::begin_step);
+        self.bigtable.node_mut().begin_step();
     }
 
     pub(super) fn bigtable(&self) -> &Bigtable {
