@@ -253,7 +253,7 @@ impl Tile {
 
 /// Stops formatting at [`TEXT_MAX`], because a value may have megabytes.
 fn short_text(value: &dyn Display) -> String {
-    let mut writer = ShortText { text: String::new(), room: TEXT_MAX };
+    let mut writer = ShortText { text: String::with_capacity(TEXT_MAX), room: TEXT_MAX };
     if write!(writer, "{value}").is_err() {
         writer.text.push('…');
     }
@@ -268,6 +268,12 @@ struct ShortText {
 
 impl fmt::Write for ShortText {
     fn write_str(&mut self, more: &str) -> fmt::Result {
+        // A trace draws all tiles after each step, and most of their texts are short ASCII.
+        if more.len() <= self.room && more.is_ascii() {
+            self.room -= more.len();
+            self.text.push_str(more);
+            return Ok(());
+        }
         for letter in more.chars() {
             self.room = self.room.checked_sub(1).ok_or(fmt::Error)?;
             self.text.push(letter);

@@ -3,6 +3,7 @@
 //! The changes are not trace lines, so neither an explanation nor a comparison of runs sees them.
 
 use std::any::Any;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -88,10 +89,11 @@ impl PictureRecorder {
             let HostPictures { of_service, recorded } = self.hosts.entry(host).or_default();
             let mut own = Picture::default();
             draw(&mut own, &|picture| self.protocol.view(node, picture));
-            let current = if own.shapes().is_empty() { &*of_service } else { &own };
-            if current != recorded {
-                self.changes.extend(differences(event, host, recorded, current));
-                recorded.clone_from(current);
+            let current =
+                if own.shapes().is_empty() { Cow::Borrowed(&*of_service) } else { Cow::Owned(own) };
+            if *current != *recorded {
+                self.changes.extend(differences(event, host, recorded, &current));
+                *recorded = current.into_owned();
             }
         }
     }
@@ -120,8 +122,13 @@ fn differences(event: u64, host: NodeId, old: &Picture, new: &Picture) -> Vec<Sh
         }
         let old_tiles = before.into_iter().flat_map(|before| &before.tiles);
         let mut unpaired: BTreeMap<_, _> = old_tiles.map(|(key, tile)| (key, tile)).collect();
-        let mut shape = shape.clone();
-        shape.tiles.retain(|(key, tile)| unpaired.remove(key) != Some(tile));
+        let changed = shape.tiles.iter().filter(|(key, tile)| unpaired.remove(key) != Some(tile));
+        let shape = Shape {
+            tiles: changed.cloned().collect(),
+            marks: shape.marks.clone(),
+            is_cut: shape.is_cut,
+            ..Shape::empty(&shape.name, shape.kind)
+        };
         let removed = unpaired.into_keys().cloned().collect();
         changes.push(ShapeChange { removed, ..change(shape) });
     }
