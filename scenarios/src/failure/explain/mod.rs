@@ -208,6 +208,10 @@ pub fn explain_within(
     window: &TraceWindow,
     effort: Effort,
 ) -> Option<ExplainedRun> {
+    let window = match effort {
+        Effort::Quick => &window.shortened(),
+        Effort::Thorough => window,
+    };
     let trace = |window: &TraceWindow| {
         let options = window.options();
         let output = loader.run(unit, seed, &options);

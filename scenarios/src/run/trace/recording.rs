@@ -78,14 +78,21 @@ pub struct Omission {
     pub from_ns: u64,
     /// The time of the last event, in nanoseconds.
     pub until_ns: u64,
+    /// Whether the stretch has no progress, as [`Recording::idle`] defines it.
+    pub is_idle: bool,
 }
 
 impl fmt::Display for Omission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let reason = if self.is_idle {
+            "The run made no progress"
+        } else {
+            "This page omits the long stretch"
+        };
         write!(
             f,
-            "The run made no progress from {} to {}. The messages and states of these {} are not \
-             shown or counted; `run --trace FILE` writes them.",
+            "{reason} from {} to {}. The messages and states of these {} are not shown or \
+             counted; `run --trace FILE` writes them.",
             seconds(self.from_ns),
             seconds(self.until_ns),
             count_of(self.events.end - self.events.start, "event")

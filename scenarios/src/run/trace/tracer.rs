@@ -207,8 +207,9 @@ impl Recorder {
             return false;
         }
         let (events, now_ns) = (self.omitted.clone(), entry.time.nanos());
-        let omission = Omission { events, from_ns: now_ns, until_ns: now_ns };
-        self.recording.omission.get_or_insert(omission).until_ns = now_ns;
+        let is_idle = self.last_progress < events.start;
+        let from_ns = self.recording.omission.as_ref().map_or(now_ns, |known| known.from_ns);
+        self.recording.omission = Some(Omission { events, from_ns, until_ns: now_ns, is_idle });
         match entry.what {
             // The id may still stand for an earlier message that the network lost.
             E::Sent { message_id, .. } | E::Copied { copy: message_id, .. } => {
@@ -222,7 +223,7 @@ impl Recorder {
                 slot_of(&mut self.in_flight, message_id).is_none()
             }
             E::Crash { .. } | E::ProcessCrash { .. } => false,
-            E::Boot { .. } | E::Stopped | E::Pause | E::Resume => false,
+            E::Boot { .. } | E::Stopped | E::Pause | E::Resume | E::Milestone { .. } => false,
             E::Invoke { .. } | E::Ended { .. } | E::Fault { .. } | E::Violation { .. } => false,
             _ => true,
         }

@@ -18,6 +18,11 @@ const MARGIN_PER_HOST: u64 = 10;
 const HEAD_MAX: u64 = 30_000;
 /// Up to this many events, the trace of an application omits nothing.
 const COMPLETE_EVENTS_MAX: u64 = 300_000;
+/// A [shortened](TraceWindow::shortened) trace tries to stay below this many events. Each needs
+/// about 1.5 kB of memory.
+const SHORT_EVENTS_MAX: u64 = 100_000;
+/// A shortened trace keeps this many events before the first one with states.
+const SHORT_LEAD: u64 = 20_000;
 
 /// The parts of a failing run that its explanation traces.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,6 +35,10 @@ pub struct TraceWindow {
     margin: u64,
     /// The number of events in the run.
     events: u64,
+    /// Whether the trace may omit a stretch with progress.
+    is_shortened: bool,
+    /// Whether the trace must omit nothing.
+    is_complete: bool,
 }
 
 impl TraceWindow {
@@ -54,13 +63,20 @@ impl TraceWindow {
             idle: if is_complete { 0..0 } else { recording.idle.clone() },
             margin: MARGIN_MIN.max(hosts.saturating_mul(MARGIN_PER_HOST)),
             events: output.record.events,
+            is_shortened: false,
+            is_complete,
         })
     }
 
     /// The same window, but it omits no event.
     #[must_use]
     pub fn without_omissions(self) -> TraceWindow {
-        TraceWindow { idle: 0..0, ..self }
+        TraceWindow { idle: 0..0, is_shortened: false, is_complete: true, ..self }
+    }
+
+    /// The same window, but in a long run it omits the events that are far from the violation.
+    pub(crate) fn shortened(&self) -> TraceWindow {
+        TraceWindow { is_shortened: !self.is_complete, ..self.clone() }
     }
 
     /// A window around another event. `None` if this window already has the states before it.
@@ -72,8 +88,21 @@ impl TraceWindow {
         (!is_covered).then(|| TraceWindow { focus, ..self.clone() })
     }
 
-    /// The middle of the idle stretch, if it is long enough to be worth omitting.
+    /// The one stretch of events that the trace omits.
     fn omitted(&self) -> Range<u64> {
+        let idle = self.idle_middle();
+        let length = |events: &Range<u64>| events.end.saturating_sub(events.start);
+        if !self.is_shortened || self.events - length(&idle) <= SHORT_EVENTS_MAX {
+            return idle;
+        }
+        let states = self.states();
+        let before = self.margin..states.start.saturating_sub(SHORT_LEAD);
+        let after = states.end + self.margin..self.events.saturating_sub(self.margin);
+        [before, after, idle].into_iter().max_by_key(length).expect("three stretches")
+    }
+
+    /// The middle of the idle stretch, if it is long enough to be worth omitting.
+    fn idle_middle(&self) -> Range<u64> {
         let Range { start, mut end } = self.idle;
         if self.idle.contains(&self.focus) {
             end = self.focus;
@@ -115,13 +144,22 @@ mod tests {
     use super::*;
 
     fn window(focus: u64, idle: Range<u64>, events: u64) -> TraceWindow {
-        TraceWindow { focus, idle, margin: MARGIN_MIN, events }
+        TraceWindow { focus, idle, margin: MARGIN_MIN, events, ..TraceWindow::default() }
     }
 
     #[test]
     fn a_busy_run_is_traced_completely() {
         let options = window(80_000, 100..900, 80_000).options();
         assert_eq!((options.states, options.omitted), (70_000..81_000, 0..0));
+    }
+
+    #[test]
+    fn a_shortened_window_omits_what_is_far_from_the_violation() {
+        let omitted = |focus, events| window(focus, 100..900, events).shortened().omitted();
+        assert_eq!(omitted(80_000, 80_000), 0..0);
+        assert_eq!(omitted(400_000, 400_000), 5_000..370_000);
+        assert_eq!(omitted(30_000, 400_000), 36_000..395_000);
+        assert_eq!(window(400_000, 100..900, 400_000).omitted(), 0..0);
     }
 
     #[test]
