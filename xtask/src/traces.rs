@@ -8,8 +8,6 @@ use xshell::Shell;
 
 use crate::usage::{Usage, measure};
 
-/// The protocols with the largest states, and two with small ones.
-const FAMILIES: &str = "raft,gossip,gfs,kafka,chubby,sharded-kv,spanner,bigtable,colossus";
 /// No run meets this bound. It fails at its end, so its page shows the whole run.
 const FAILING_CHECK: &str = r#"checks=[{"messages_sent":{"at_most":1}}]"#;
 /// A plain run is too short for the resolution of GNU time, so it is repeated this often.
@@ -20,8 +18,8 @@ const REPEAT: &str = r#"times=$1 code=$2; shift 2
 
 #[derive(Args)]
 pub struct TracesArgs {
-    /// The folders of the library whose quickstart is measured.
-    #[arg(value_delimiter = ',', default_value = FAMILIES)]
+    /// The folders of the library whose quickstart is measured. By default, all that have one.
+    #[arg(value_delimiter = ',')]
     families: Vec<String>,
     /// Measures this program instead of a new release build.
     #[arg(long, value_name = "FILE")]
@@ -36,10 +34,14 @@ impl TracesArgs {
             None => crate::cargo::build_release(&shell)?,
         };
         let program = program.to_string_lossy();
+        let families = match &self.families[..] {
+            [] => families_with_quickstart(&shell)?,
+            named => named.to_vec(),
+        };
         let folder = tempfile::tempdir()?;
         shell.change_dir(folder.path());
-        println!("{:12}{:>9}{:>30}{:>30}", "", "plain", "with --trace", "failing, with its page");
-        for family in &self.families {
+        println!("{:20}{:>9}{:>30}{:>30}", "", "plain", "with --trace", "failing, with its page");
+        for family in &families {
             let scenario = format!("{family}/quickstart");
             let run = [&*program, "run", &scenario];
             let plain = mean_usage(&shell, &run, PLAIN_REPEATS, 0)?.cpu_seconds;
@@ -49,10 +51,22 @@ impl TracesArgs {
             let describe = |Usage { cpu_seconds, megabytes, .. }| {
                 format!("{cpu_seconds:.2} s {:4.0} times {megabytes:4.0} MB", cpu_seconds / plain)
             };
-            println!("{family:12}{plain:7.3} s{:>30}{:>30}", describe(traced), describe(page));
+            println!("{family:20}{plain:7.3} s{:>30}{:>30}", describe(traced), describe(page));
         }
         Ok(())
     }
+}
+
+fn families_with_quickstart(shell: &Shell) -> Result<Vec<String>> {
+    let mut families = Vec::new();
+    for folder in shell.read_dir("scenarios/library")? {
+        if folder.join("quickstart.json").exists()
+            && let Some(name) = folder.file_name()
+        {
+            families.push(name.to_string_lossy().into_owned());
+        }
+    }
+    Ok(families)
 }
 
 fn mean_usage(shell: &Shell, command: &[&str], repeats: u32, exit_code: u8) -> Result<Usage> {
