@@ -8,17 +8,16 @@ use seedbed_sim::{
 use super::{GroupHost, GroupId, directory};
 use crate::Raft;
 
-/// An invariant, with the observations that it needs.
-struct WatchingInvariant {
-    watches: Watch,
-    invariant: Box<dyn Invariant<Raft>>,
-}
+/// The kinds of observations that the groups get, the most frequent first.
+const KINDS: [Watch; 4] = [Watch::SENT, Watch::HANDLED, Watch::DURABLE, Watch::CRASHED];
 
 /// Raft's invariants for one group.
 struct GroupChecks {
     group: GroupId,
     directory: String,
-    invariants: Vec<WatchingInvariant>,
+    invariants: Vec<Box<dyn Invariant<Raft>>>,
+    /// For each of [`KINDS`], the indices of the invariants that watch it.
+    watchers: [Vec<usize>; KINDS.len()],
     /// The fingerprint of each replica at its last check. Most heartbeats do not change it.
     fingerprints: VecMap<NodeId, Option<u64>>,
 }
@@ -120,11 +119,13 @@ impl RaftSafety {
 
 impl GroupChecks {
     fn new(group: GroupId) -> GroupChecks {
-        let invariants = crate::invariants::all()
-            .into_iter()
-            .map(|invariant| WatchingInvariant { watches: invariant.watches(), invariant })
-            .collect();
-        GroupChecks { group, directory: directory(group), invariants, fingerprints: VecMap::new() }
+        let invariants = crate::invariants::all();
+        let watchers = KINDS.map(|kind| {
+            let indices = 0..invariants.len();
+            indices.filter(|index| invariants[*index].watches().contains(kind)).collect()
+        });
+        let directory = directory(group);
+        GroupChecks { group, directory, invariants, watchers, fingerprints: VecMap::new() }
     }
 
     /// Shows an observation to the group's invariants. They see only the replicas and the directory
@@ -136,14 +137,14 @@ impl GroupChecks {
         world: &View<'_, N>,
     ) -> InvariantResult {
         let group = self.group;
+        let kind = KINDS.iter().position(|kind| *kind == watch).expect("a kind in the list");
         world.project_instance(
             &self.directory,
             &|node| node.groups().replicas.get(&group).map(|replica| &*replica.raft),
             |view| {
-                for WatchingInvariant { watches, invariant } in &mut self.invariants {
-                    if watches.contains(watch)
-                        && let Err(mut error) = invariant.observe(seen, view)
-                    {
+                for &index in &self.watchers[kind] {
+                    let invariant = &mut self.invariants[index];
+                    if let Err(mut error) = invariant.observe(seen, view) {
                         let name = invariant.name();
                         error.message = format!("group {group}, {name}: {}", error.message);
                         return Err(error);
