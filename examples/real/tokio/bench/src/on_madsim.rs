@@ -29,11 +29,15 @@ impl Platform for Endpoint {
     }
 }
 
-pub fn simulate(workload: Workload, time: Duration) -> u64 {
+pub fn simulate(workload: Workload, time: Duration, seeds: u64) -> u64 {
+    (1..=seeds).map(|seed| simulate_seed(workload, time, seed)).sum()
+}
+
+fn simulate_seed(workload: Workload, time: Duration, seed: u64) -> u64 {
     let mut config = madsim::Config::default();
     config.net.send_latency =
         Duration::from_millis(1)..workload.latency_max() + Duration::from_nanos(1);
-    let runtime = Runtime::with_seed_and_config(1, config);
+    let runtime = Runtime::with_seed_and_config(seed, config);
     for me in 0..workload.hosts() {
         let node = runtime.create_node().ip(Endpoint::address_of(me).ip()).build();
         node.spawn(workload.run::<Endpoint>(me, crate::count));

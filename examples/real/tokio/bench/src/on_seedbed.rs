@@ -3,15 +3,16 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use seedbed_scenarios::Registry;
+use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::load::RegistryRunner;
-use seedbed_scenarios::load::ScenarioLoader;
-use seedbed_scenarios::load::Runner;
 use seedbed_tokio::{Host, programs};
 use serde_json::json;
 use tokio::net::UdpSocket;
 
 use crate::workloads::{PORT, Platform, Workload};
+
+/// A scenario must last as long as its liveness bound. Time without events costs nothing.
+const SETTLE_MIN: Duration = Duration::from_secs(60);
 
 impl Platform for UdpSocket {
     async fn bind() -> io::Result<Self> {
@@ -35,7 +36,7 @@ impl Platform for UdpSocket {
     }
 }
 
-programs!(Bench { ping => ping_pong, idle => idle });
+programs!(Bench { ping => ping_pong, idle => idle, boot => boot });
 
 async fn ping_pong(host: Host<Bench>) -> seedbed_tokio::Result {
     Ok(Workload::PingPong.run::<UdpSocket>(host.me().index(), crate::count).await?)
@@ -45,9 +46,17 @@ async fn idle(host: Host<Bench>) -> seedbed_tokio::Result {
     Ok(Workload::Idle.run::<UdpSocket>(host.me().index(), crate::count).await?)
 }
 
+async fn boot(host: Host<Bench>) -> seedbed_tokio::Result {
+    Ok(Workload::Boot.run::<UdpSocket>(host.me().index(), crate::count).await?)
+}
+
 /// The run has a process of its own, so its record supplies the count.
-pub fn simulate(workload: Workload, time: Duration) -> u64 {
-    let role = if workload == Workload::PingPong { "ping" } else { "idle" };
+pub fn simulate(workload: Workload, time: Duration, seeds: u64) -> u64 {
+    let role = match workload {
+        Workload::PingPong => "ping",
+        Workload::Idle => "idle",
+        Workload::Boot => "boot",
+    };
     let latency_max = format!("{}ms", workload.latency_max().as_millis());
     let scenario = json!({
         "format_version": 1,
@@ -55,11 +64,14 @@ pub fn simulate(workload: Workload, time: Duration) -> u64 {
         "protocol": "Bench",
         "nodes": { role: workload.hosts() },
         "network": { "latency": { "uniform": ["1ms", latency_max] } },
-        "end": { "heal_at": "0s", "settle": format!("{}s", time.as_secs()) }
+        "end": { "heal_at": "0s", "settle": format!("{}s", time.max(SETTLE_MIN).as_secs()) }
     });
     let runner = RegistryRunner::new(Registry::new().with(seedbed_common::entry::<Bench>()));
     let unit = runner.prepare(&scenario, "Bench").expect("a valid scenario");
-    let record = runner.run(&unit, 1, &RunOptions::default()).record;
-    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
-    record.messages.delivered
+    let simulate_seed = |seed| {
+        let record = runner.run(&unit, seed, &RunOptions::default()).record;
+        assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+        record.messages.delivered
+    };
+    (1..=seeds).map(simulate_seed).sum()
 }

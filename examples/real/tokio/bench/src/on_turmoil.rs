@@ -28,9 +28,13 @@ impl Platform for UdpSocket {
     }
 }
 
-pub fn simulate(workload: Workload, time: Duration) -> u64 {
+pub fn simulate(workload: Workload, time: Duration, seeds: u64) -> u64 {
+    (1..=seeds).map(|seed| simulate_seed(workload, time, seed)).sum()
+}
+
+fn simulate_seed(workload: Workload, time: Duration, seed: u64) -> u64 {
     let mut simulation = turmoil::Builder::new()
-        .rng_seed(1)
+        .rng_seed(seed)
         .simulation_duration(2 * time)
         .min_message_latency(Duration::from_millis(1))
         .max_message_latency(workload.latency_max())

@@ -23,6 +23,8 @@ pub enum Workload {
     PingPong,
     /// One host sends heartbeats to four others, with a latency of 1 to 10 ms.
     Idle,
+    /// Five hosts start, bind their sockets, and then wait for ever.
+    Boot,
 }
 
 impl Workload {
@@ -37,8 +39,11 @@ impl Workload {
     /// Runs one host for ever. It calls `count` for each datagram that it receives.
     pub async fn run<P: Platform>(self, me: usize, count: fn()) -> io::Result<()> {
         let socket = P::bind().await?;
-        P::sleep(HEARTBEAT).await;
+        if self != Workload::Boot {
+            P::sleep(HEARTBEAT).await;
+        }
         match self {
+            Workload::Boot => std::future::pending().await,
             Workload::PingPong => ping_pong(&socket, me, count).await,
             Workload::Idle => tokio::select! {
                 biased;
