@@ -8,6 +8,7 @@
 //! | `overrides` | the functions that replace those of the C library |
 //! | `signals` | the signal handlers of hosted code |
 //! | `statics`, `environment`, `c_random` | a copy of the global state for each boot |
+//! | `changes` | the bytes in which such a copy differs from the initial state |
 //! | `startup_heap` | the memory that statics own before `main` |
 //! | `redirects` | replacements for `log::set_logger`, mimalloc and jemalloc |
 //! | `executable` | the symbols and the libraries of the running program |
@@ -18,6 +19,7 @@
 #![allow(unsafe_code)]
 
 mod c_random;
+mod changes;
 mod cpu;
 mod environment;
 mod executable;
@@ -33,6 +35,7 @@ pub(super) mod traps;
 pub(super) mod zygote;
 
 use std::cell::Cell;
+use std::sync::atomic::{Ordering, compiler_fence};
 
 /// The owner of the code that a thread is executing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,12 +51,17 @@ thread_local! {
 }
 
 impl Mode {
+    #[inline]
     pub(super) fn current() -> Mode {
         MODE.get()
     }
 
+    #[inline]
     pub(super) fn enter(self) {
+        // Signal handlers read the mode, so no inlined code may move across its change.
+        compiler_fence(Ordering::SeqCst);
         MODE.set(self);
+        compiler_fence(Ordering::SeqCst);
     }
 
     /// Runs `work` in this mode, and then returns to the earlier one.

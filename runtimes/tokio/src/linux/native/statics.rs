@@ -17,6 +17,7 @@ use std::{ptr, slice};
 
 use elf::abi::{STT_OBJECT, STT_TLS};
 
+use super::changes::{Baseline, Changes};
 use super::cpu::thread_pointer;
 use super::environment::Environment;
 use super::executable::{loaded_objects, subtract, visit_symbols};
@@ -51,16 +52,15 @@ const DISGUISE: usize = 0xf1de_83e1_9937_733d;
 const SYSTEM_LIBRARIES: &[&str] =
     &["ld-", "libc.", "libdl.", "libgcc_s.", "libm.", "libpthread.", "librt.", "libutil."];
 
-/// From this size on, mapping other pages is faster than copying.
+/// From this size on, mapping other pages is faster than comparing.
 const LARGE_BYTES: usize = 128 << 10;
 
 type Bytes = Vec<MaybeUninit<u8>>;
 
 #[derive(Default)]
 struct Image {
-    /// The ranges that a switch copies, and their initial bytes in the same order.
-    copied: Vec<Range<usize>>,
-    bytes: Bytes,
+    /// The ranges that a switch compares.
+    compared: Vec<Baseline>,
     mapped: Vec<LargeStatic>,
     /// All of the above, in order of address.
     private: Vec<Range<usize>>,
@@ -142,9 +142,9 @@ impl Image {
         let large: Vec<Range<usize>> = large
             .map(|range| range.start.next_multiple_of(page)..range.end / page * page)
             .collect();
-        self.copied = subtract(self.private.clone(), &large);
-        for range in &self.copied {
-            self.bytes.append(&mut read(range.start, range.len()));
+        for range in subtract(self.private.clone(), &large) {
+            // SAFETY: As above.
+            self.compared.push(unsafe { Baseline::save(&range) });
         }
         for pages in large {
             let used = pages.clone().step_by(page).filter(is_used);
@@ -201,7 +201,7 @@ pub(super) fn install() -> Result<(), String> {
 
 /// One copy of the statics and the environment.
 pub(crate) struct Statics {
-    bytes: RefCell<Bytes>,
+    changes: RefCell<Changes>,
     /// The address of its copy of each [`LargeStatic`].
     mappings: Vec<usize>,
     environment: Cell<Environment>,
@@ -213,7 +213,7 @@ impl Statics {
     /// The state of a program that has just been loaded. `None` if the machine lacks the memory.
     pub(crate) fn fresh() -> Option<Statics> {
         Some(Statics {
-            bytes: RefCell::new(image().bytes.clone()),
+            changes: RefCell::new(Changes::new(&image().compared)),
             mappings: image().mapped.iter().map(LargeStatic::map_copy).collect::<Option<_>>()?,
             environment: Cell::new(Environment::fixed()),
             threads: RefCell::default(),
@@ -229,6 +229,7 @@ impl Statics {
     }
 
     /// Puts this copy in place of the simulator's during `work`, which must not unwind.
+    #[inline]
     pub(super) fn during<T>(&self, work: impl FnOnce() -> T) -> T {
         let (image, simulator) = (image(), OF_SIMULATOR.get().expect("the simulator's thread"));
         // SAFETY: Each side finds its own values again when it continues.
@@ -248,17 +249,10 @@ impl Statics {
     /// `current` must be in place, and its code must not run until it is in place again.
     unsafe fn replace(&self, current: &Statics, image: &Image) {
         current.environment.set(Environment::current());
-        let mut saved = current.bytes.borrow_mut().as_mut_ptr();
-        let mut own = self.bytes.borrow().as_ptr();
-        // SAFETY: Both buffers have the bytes of all ranges.
+        // SAFETY: See above.
         unsafe {
-            for range in &image.copied {
-                let len = range.end - range.start;
-                libc::memcpy(saved as _, range.start as _, len);
-                libc::memcpy(range.start as _, own as _, len);
-                saved = saved.add(len);
-                own = own.add(len);
-            }
+            current.changes.borrow_mut().take_out(&image.compared);
+            self.changes.borrow().put_in();
             self.map_large_statics(image);
             self.environment.get().install();
         }
