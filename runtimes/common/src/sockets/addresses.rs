@@ -1,6 +1,7 @@
 //! The bytes of socket addresses.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
@@ -33,21 +34,12 @@ impl RawAddress {
     }
 
     pub(super) fn family(&self) -> CallResult<i32> {
-        Ok(u16::from_ne_bytes(field_at(&self.bytes, 0)?).into())
+        family_of(&self.bytes)
     }
 
     /// Reads a `sockaddr_in` or a `sockaddr_in6`.
     pub fn inet(&self) -> CallResult<SocketAddr> {
-        let ip = match self.family()? {
-            _ if self.bytes.len() < size_of::<libc::sockaddr_in>() => return fail(libc::EINVAL),
-            // Old programs leave the family of an IPv4 address unset.
-            libc::AF_INET | libc::AF_UNSPEC => {
-                Ipv4Addr::from(field_at::<4>(&self.bytes, 4)?).into()
-            }
-            libc::AF_INET6 => Ipv6Addr::from(field_at::<16>(&self.bytes, 8)?).into(),
-            _ => return fail(libc::EAFNOSUPPORT),
-        };
-        Ok(SocketAddr::new(ip, u16::from_be_bytes(field_at(&self.bytes, FAMILY_BYTES)?)))
+        parse_inet(&self.bytes)
     }
 
     /// The address, if it belongs to a machine outside the simulated network.
@@ -78,6 +70,22 @@ impl RawAddress {
     }
 }
 
+fn family_of(address: &[u8]) -> CallResult<i32> {
+    Ok(u16::from_ne_bytes(field_at(address, 0)?).into())
+}
+
+#[inline]
+pub(super) fn parse_inet(address: &[u8]) -> CallResult<SocketAddr> {
+    let ip = match family_of(address)? {
+        _ if address.len() < size_of::<libc::sockaddr_in>() => return fail(libc::EINVAL),
+        // Old programs leave the family of an IPv4 address unset.
+        libc::AF_INET | libc::AF_UNSPEC => Ipv4Addr::from(field_at::<4>(address, 4)?).into(),
+        libc::AF_INET6 => Ipv6Addr::from(field_at::<16>(address, 8)?).into(),
+        _ => return fail(libc::EAFNOSUPPORT),
+    };
+    Ok(SocketAddr::new(ip, u16::from_be_bytes(field_at(address, FAMILY_BYTES)?)))
+}
+
 fn is_path(name: &[u8]) -> bool {
     name.first().is_some_and(|byte| *byte != 0)
 }
@@ -97,17 +105,42 @@ pub(super) fn encode_unix(name: &[u8]) -> Vec<u8> {
 }
 
 /// The bytes of a `sockaddr_in` or a `sockaddr_in6`.
-pub fn encode_address(address: SocketAddr) -> Vec<u8> {
-    let port = address.port().to_be_bytes();
-    match address.ip() {
-        IpAddr::V4(ip) => [&family_bytes(libc::AF_INET)[..], &port, &ip.octets(), &[0; 8]].concat(),
-        IpAddr::V6(ip) => {
-            [&family_bytes(libc::AF_INET6)[..], &port, &[0; 4], &ip.octets(), &[0; 4]].concat()
-        }
+#[derive(Clone, Copy, Debug)]
+pub struct InetAddress {
+    bytes: [u8; size_of::<libc::sockaddr_in6>()],
+    len: usize,
+}
+
+impl From<SocketAddr> for InetAddress {
+    #[inline]
+    fn from(address: SocketAddr) -> InetAddress {
+        let mut bytes = [0; size_of::<libc::sockaddr_in6>()];
+        let (family, len) = match address.ip() {
+            IpAddr::V4(ip) => {
+                bytes[4..8].copy_from_slice(&ip.octets());
+                (libc::AF_INET, size_of::<libc::sockaddr_in>())
+            }
+            IpAddr::V6(ip) => {
+                bytes[8..24].copy_from_slice(&ip.octets());
+                (libc::AF_INET6, size_of::<libc::sockaddr_in6>())
+            }
+        };
+        bytes[..FAMILY_BYTES].copy_from_slice(&family_bytes(family));
+        bytes[FAMILY_BYTES..4].copy_from_slice(&address.port().to_be_bytes());
+        InetAddress { bytes, len }
+    }
+}
+
+impl Deref for InetAddress {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        &self.bytes[..self.len]
     }
 }
 
 /// Fills a buffer whose size is at `size_pointer`, and replaces that size by the address's length.
+#[inline]
 pub(super) fn store_address(
     memory: &dyn CallerMemory,
     pointer: u64,

@@ -9,7 +9,8 @@ use seedbed_sim::sockets::{
 
 use super::inet::{InetSocket, check_foreign_control, to_ipv6};
 use super::interfaces::Interface;
-use super::{ControlMessage, Incoming, Outgoing, Reply, fail, not_simulated};
+use super::options::Options;
+use super::{ControlMessage, Incoming, Reply, fail, not_simulated};
 use crate::errno::CallResult;
 use crate::machine::WALL_CLOCK_AT_START_S;
 use crate::memory::{field_at, int_at};
@@ -22,7 +23,8 @@ const SEGMENTS_MAX: usize = 128;
 const GROUPS_MAX: usize = 20;
 
 /// The choices of one sending call. Its control messages override the socket's options.
-struct Departure {
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Departure {
     is_over_ipv6: bool,
     header: DatagramHeader,
     source: Option<Ipv4Addr>,
@@ -31,6 +33,27 @@ struct Departure {
 }
 
 impl Departure {
+    /// The choices for any IPv4 address of one host.
+    pub(super) fn of_unicast(options: &Options) -> Departure {
+        Departure::of(options, Ipv4Addr::LOCALHOST)
+    }
+
+    fn of(options: &Options, to: Ipv4Addr) -> Departure {
+        let (level, class, hops) = match to {
+            IPV6_LOOPBACK => (IPPROTO_IPV6, libc::IPV6_TCLASS, libc::IPV6_UNICAST_HOPS),
+            _ if to.is_multicast() => (IPPROTO_IP, libc::IP_TOS, libc::IP_MULTICAST_TTL),
+            _ => (IPPROTO_IP, libc::IP_TOS, libc::IP_TTL),
+        };
+        let [traffic_class, hop_limit] =
+            [class, hops].map(|name| options.number(level, name) as u8);
+        Departure {
+            is_over_ipv6: to == IPV6_LOOPBACK,
+            header: DatagramHeader { traffic_class, hop_limit, ..DatagramHeader::default() },
+            source: None,
+            segment_bytes: options.number(IPPROTO_UDP, libc::UDP_SEGMENT) as usize,
+        }
+    }
+
     fn apply(&mut self, control: &ControlMessage, own: Ipv4Addr) -> CallResult {
         let number = control.exactly().map(i32::from_ne_bytes);
         let byte = || u8::try_from(number.clone()?).or(fail(EINVAL));
@@ -89,71 +112,63 @@ fn ip_at(bytes: &[u8], offset: usize) -> CallResult<Ipv4Addr> {
     field_at::<4>(bytes, offset).map(Ipv4Addr::from)
 }
 
-impl InetSocket {
-    fn departure_to(&self, to: Ipv4Addr) -> Departure {
-        let (level, class, hops) = match to {
-            IPV6_LOOPBACK => (IPPROTO_IPV6, libc::IPV6_TCLASS, libc::IPV6_UNICAST_HOPS),
-            _ if to.is_multicast() => (IPPROTO_IP, libc::IP_TOS, libc::IP_MULTICAST_TTL),
-            _ => (IPPROTO_IP, libc::IP_TOS, libc::IP_TTL),
-        };
-        let [traffic_class, hop_limit] =
-            [class, hops].map(|name| self.options.number(level, name) as u8);
-        Departure {
-            is_over_ipv6: to == IPV6_LOOPBACK,
-            header: DatagramHeader { traffic_class, hop_limit, ..DatagramHeader::default() },
-            source: None,
-            segment_bytes: self.options.number(IPPROTO_UDP, libc::UDP_SEGMENT) as usize,
-        }
-    }
+/// Whether a datagram of this length needs no fragments.
+fn fits(length: usize, interface: Interface) -> bool {
+    length + HEADER_BYTES <= interface.mtu() as usize
+}
 
+/// Checks a call that `UDP_SEGMENT` splits into several datagrams.
+fn check_segments(length: usize, segment_bytes: usize, interface: Interface) -> CallResult {
+    if !fits(segment_bytes, interface) || length + HEADER_BYTES > u16::MAX.into() {
+        return fail(libc::EMSGSIZE);
+    }
+    if length > segment_bytes * SEGMENTS_MAX {
+        return fail(EINVAL);
+    }
+    Ok(())
+}
+
+impl InetSocket {
     pub(super) fn send_datagram(
         &mut self,
         sockets: &mut Sockets,
-        message: &Outgoing,
+        bytes: &[u8],
+        to: Option<&[u8]>,
+        controls: &[ControlMessage],
     ) -> CallResult<usize> {
         // Even a call that fails leaves the socket with a port.
         sockets.bind_if_unbound(self.id)?;
-        let to = match &message.to {
+        let to = match to {
             Some(address) => self.destination(address)?,
             None => sockets.peer_address(self.id).or(fail(libc::EDESTADDRREQ))?,
         };
-        let mut departure = self.departure_to(*to.ip());
-        for control in &message.controls {
+        let ip = *to.ip();
+        let is_unicast = ip != IPV6_LOOPBACK && !ip.is_multicast();
+        let mut departure =
+            if is_unicast { self.unicast } else { Departure::of(&self.options, ip) };
+        for control in controls {
             departure.apply(control, sockets.own_address())?;
         }
-        let interface = Interface::towards(sockets, *to.ip());
-        for bytes in self.split(&message.bytes, departure.segment_bytes, interface)? {
-            sockets.send_datagram(self.id, bytes, to, departure.source, departure.header)?;
+        let Departure { source, header, segment_bytes, .. } = departure;
+        let interface = Interface::towards(sockets, ip);
+        if segment_bytes == 0 || bytes.len() <= segment_bytes {
+            if !fits(bytes.len(), interface) && self.forbids_fragments() {
+                return fail(libc::EMSGSIZE);
+            }
+            sockets.send_datagram(self.id, bytes, to, source, header)?;
+        } else {
+            check_segments(bytes.len(), segment_bytes, interface)?;
+            for segment in bytes.chunks(segment_bytes) {
+                sockets.send_datagram(self.id, segment, to, source, header)?;
+            }
         }
-        self.has_local_output = interface == Interface::Loopback || is_for_many(*to.ip());
-        Ok(message.bytes.len())
+        self.has_local_output = interface == Interface::Loopback || is_for_many(ip);
+        Ok(bytes.len())
     }
 
-    /// The datagrams of one call.
-    fn split<'a>(
-        &self,
-        bytes: &'a [u8],
-        segment_bytes: usize,
-        interface: Interface,
-    ) -> CallResult<Vec<&'a [u8]>> {
-        let fits = |length: usize| length + HEADER_BYTES <= interface.mtu() as usize;
-        if segment_bytes == 0 || bytes.len() <= segment_bytes {
-            let discovery = self.options.number(IPPROTO_IP, libc::IP_MTU_DISCOVER);
-            let forbids_fragments =
-                (libc::IP_PMTUDISC_DO..libc::IP_PMTUDISC_OMIT).contains(&discovery);
-            return if forbids_fragments && !fits(bytes.len()) {
-                fail(libc::EMSGSIZE)
-            } else {
-                Ok(vec![bytes])
-            };
-        }
-        if !fits(segment_bytes) || bytes.len() + HEADER_BYTES > u16::MAX.into() {
-            return fail(libc::EMSGSIZE);
-        }
-        if bytes.len() > segment_bytes * SEGMENTS_MAX {
-            return fail(EINVAL);
-        }
-        Ok(bytes.chunks(segment_bytes).collect())
+    fn forbids_fragments(&self) -> bool {
+        let discovery = self.options.number(IPPROTO_IP, libc::IP_MTU_DISCOVER);
+        (libc::IP_PMTUDISC_DO..libc::IP_PMTUDISC_OMIT).contains(&discovery)
     }
 
     pub(super) fn receive_datagram(
@@ -168,7 +183,8 @@ impl InetSocket {
         };
         let controls = self.describe_arrival(&datagram, sockets.own_address());
         let Payload { source, bytes, .. } = datagram.payload;
-        let mut reply = Reply { bytes, address: self.encode(source), controls, ..Reply::default() };
+        let address = self.encode(source).to_vec();
+        let mut reply = Reply { bytes, address, controls, ..Reply::default() };
         if incoming.reads_errors {
             reply.flags = libc::MSG_ERRQUEUE;
             reply.controls.push(self.describe_refusal(*source.ip()));
@@ -231,7 +247,10 @@ impl InetSocket {
         } else {
             [IPPROTO_IP, libc::IP_RECVERR]
         };
-        ControlMessage { key, data: [&error[..], &origin_type_and_code, &[0; 9], &sender].concat() }
+        ControlMessage {
+            key,
+            data: [&error[..], &origin_type_and_code, &[0; 9], &*sender].concat(),
+        }
     }
 
     /// Sets `IP_MULTICAST_IF` from an `in_addr`, an `ip_mreq` or an `ip_mreqn`.

@@ -9,12 +9,14 @@ use seedbed_sim::sockets::{
     IPV6_LOOPBACK, IpVersions, NAME_SERVER, Readiness, SocketError, SocketId, SocketKind, Sockets,
 };
 
+use super::addresses::parse_inet;
+use super::datagrams::Departure;
 use super::interfaces::Interface;
 use super::option_rules::has_level;
 use super::options::Options;
 use super::table::{NO_CREDENTIALS, parse_shutdown};
 use super::{
-    Domain, Incoming, Outgoing, RawAddress, Reply, Request, SocketType, encode_address, errno_of,
+    Domain, Incoming, InetAddress, Outgoing, RawAddress, Reply, Request, SocketType, errno_of,
     fail, not_simulated,
 };
 use crate::errno::CallResult;
@@ -23,6 +25,8 @@ use crate::errno::CallResult;
 pub(super) struct InetSocket {
     pub(super) id: SocketId,
     pub(super) options: Options,
+    /// The effect of `options` on a datagram to one IPv4 address.
+    pub(super) unicast: Departure,
     /// Whether the current request has sent a packet to this host.
     pub(super) has_local_output: bool,
     /// Whether `connect` has started a handshake, and has not yet returned its result.
@@ -39,6 +43,7 @@ impl InetSocket {
         let inherited = VecDeque::new();
         InetSocket {
             id,
+            unicast: Departure::of_unicast(&options),
             options,
             has_local_output: false,
             is_connecting: false,
@@ -97,12 +102,17 @@ impl InetSocket {
                 self.has_listened = true;
             }
             Request::Shutdown(how) => self.shut_down(sockets, parse_shutdown(how)?)?,
-            Request::LocalAddress => reply.address = self.encode(sockets.local_address(id)),
-            Request::PeerAddress => reply.address = self.encode(sockets.peer_address(id)?),
+            Request::LocalAddress => {
+                reply.address = self.encode(sockets.local_address(id)).to_vec()
+            }
+            Request::PeerAddress => reply.address = self.encode(sockets.peer_address(id)?).to_vec(),
             Request::SetOption(key, value) => self.set_option(sockets, key, &value)?,
             Request::GetOption(key) => reply.bytes = self.get_option(sockets, key)?,
             Request::Send(part) if self.is_tcp() => reply.count = self.write(sockets, &part)?,
-            Request::Send(message) => reply.count = self.send_datagram(sockets, &message)?,
+            Request::Send(Outgoing { bytes, to, controls }) => {
+                let to = to.as_ref().map(RawAddress::bytes);
+                reply.count = self.send_datagram(sockets, &bytes, to, &controls)?;
+            }
             Request::Receive(room) if self.is_tcp() => reply.bytes = self.read(sockets, room)?,
             Request::Receive(incoming) => return self.receive_datagram(sockets, incoming),
             Request::CountUnread if sockets.backlog_length(id).is_some() => return fail(EINVAL),
@@ -141,15 +151,17 @@ impl InetSocket {
     }
 
     /// The address as the program sees it.
-    pub(super) fn encode(&self, address: SocketAddrV4) -> Vec<u8> {
+    #[inline]
+    pub(super) fn encode(&self, address: SocketAddrV4) -> InetAddress {
         let ip = *address.ip();
         let shown = if self.is_ipv6() { IpAddr::V6(to_ipv6(ip)) } else { IpAddr::V4(ip) };
-        encode_address(SocketAddr::new(shown, address.port()))
+        SocketAddr::new(shown, address.port()).into()
     }
 
     /// Checks the family of an address, and unwraps a mapped IPv4 address.
-    fn decode(&self, raw: &RawAddress, allows_ipv4: bool) -> CallResult<SocketAddr> {
-        let address = raw.inet()?;
+    #[inline]
+    fn decode(&self, raw: &[u8], allows_ipv4: bool) -> CallResult<SocketAddr> {
+        let address = parse_inet(raw)?;
         match address.ip().to_canonical() {
             _ if address.is_ipv6() && !self.is_ipv6() => fail(libc::EAFNOSUPPORT),
             _ if address.is_ipv4() && self.is_ipv6() && !allows_ipv4 => fail(EINVAL),
@@ -159,7 +171,8 @@ impl InetSocket {
         }
     }
 
-    pub(super) fn destination(&self, raw: &RawAddress) -> CallResult<SocketAddrV4> {
+    #[inline]
+    pub(super) fn destination(&self, raw: &[u8]) -> CallResult<SocketAddrV4> {
         match self.decode(raw, !self.is_tcp())? {
             SocketAddr::V4(address) if !self.is_ipv6_only() => Ok(address),
             SocketAddr::V6(to) if to.ip().is_loopback() || to.ip().is_unspecified() => {
@@ -170,7 +183,7 @@ impl InetSocket {
     }
 
     fn bind(&mut self, sockets: &mut Sockets, raw: &RawAddress) -> CallResult {
-        let address = self.decode(raw, false)?;
+        let address = self.decode(raw.bytes(), false)?;
         let ip = match address.ip() {
             IpAddr::V4(_) if self.is_ipv6_only() => return fail(EINVAL),
             IpAddr::V4(ip) => ip,
@@ -203,7 +216,8 @@ impl InetSocket {
             return not_simulated(format!("the address {outside}"));
         }
         if !self.is_connecting {
-            let (own, destination) = (sockets.local_address(self.id), self.destination(address)?);
+            let (own, destination) =
+                (sockets.local_address(self.id), self.destination(address.bytes())?);
             if self.is_tcp() && destination == NAME_SERVER {
                 return not_simulated("DNS over TCP");
             }
@@ -234,7 +248,7 @@ impl InetSocket {
         let id = sockets.accept(self.id)?;
         let options = self.inherited.pop_front().unwrap_or_else(|| self.options.clone());
         let peer = sockets.remote_of(id).expect("an accepted socket has a peer");
-        Ok((InetSocket::new(id, options), self.encode(peer)))
+        Ok((InetSocket::new(id, options), self.encode(peer).to_vec()))
     }
 
     fn write(&mut self, sockets: &mut Sockets, part: &Outgoing) -> CallResult<usize> {
@@ -278,6 +292,7 @@ impl InetSocket {
         let waiting = sockets.backlog_length(self.id).unwrap_or(0);
         self.inherited.resize_with(waiting, || self.options.clone());
         self.options.set(key, value)?;
+        self.unicast = Departure::of_unicast(&self.options);
         self.apply_options(sockets);
         Ok(())
     }

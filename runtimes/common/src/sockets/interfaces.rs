@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use libc::IFNAMSIZ;
 use seedbed_sim::sockets::{NETWORK_BROADCAST, Sockets};
 
-use super::{encode_address, fail, not_simulated};
+use super::{InetAddress, fail, not_simulated};
 use crate::errno::CallResult;
 use crate::memory::{CallerMemory, int_at, length_of, word_at};
 
@@ -97,7 +97,7 @@ impl Interface {
 }
 
 fn socket_address(ip: Ipv4Addr) -> Vec<u8> {
-    encode_address(SocketAddr::new(ip.into(), 0))
+    InetAddress::from(SocketAddr::new(ip.into(), 0)).to_vec()
 }
 
 /// Handles an `ioctl` about interfaces, which works on any socket. `own` is the host's address.

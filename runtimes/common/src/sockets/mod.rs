@@ -9,6 +9,7 @@
 //! |---|---|
 //! | `calls.rs`, `messages.rs` | arguments, flags and batches |
 //! | `requests.rs`, `table.rs` | the messages between the halves, and the sockets of a program |
+//! | `plain.rs` | a short path for the most frequent calls of UDP |
 //! | `options.rs`, `option_rules.rs` | options: values, defaults and checks |
 //! | `inet.rs`, `datagrams.rs` | TCP and UDP, over IPv4 and IPv6 |
 //! | `unix.rs` | Unix sockets within one process |
@@ -25,18 +26,20 @@ mod messages;
 mod netlink;
 mod option_rules;
 mod options;
+mod plain;
 mod requests;
 mod table;
 mod unix;
 
 use seedbed_sim::sockets::SocketError;
 
-pub use self::addresses::{RawAddress, automatic_name, encode_address};
+pub use self::addresses::{InetAddress, RawAddress, automatic_name};
 pub use self::calls::{Attempt, DESCRIPTOR_REQUESTS, Endpoint, SOCKET_CALLS, SocketCall};
 pub use self::control::ControlMessage;
 pub use self::interfaces::control_interface;
 pub use self::messages::{MessageLayout, flags_of_call};
 pub use self::option_rules::HARMLESS;
+pub use self::plain::{PlainUdp, is_plain_transfer};
 pub use self::requests::{
     DESCRIPTOR_FLAGS, Domain, Incoming, Outgoing, Reply, Request, SocketHandle, SocketStatus,
     SocketType,

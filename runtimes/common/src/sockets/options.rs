@@ -1,8 +1,7 @@
 //! The values of a socket's options.
 
-use std::collections::BTreeMap;
-
 use libc::{EINVAL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
+use seedbed_sim::VecMap;
 use seedbed_sim::sockets::{SocketSettings, TcpTimers};
 
 use super::option_rules::{OptionRule, has_level, rule_of};
@@ -18,16 +17,16 @@ const SECOND_US: u64 = 1_000_000;
 pub(super) struct Options {
     pub(super) socket_type: SocketType,
     /// The numbers that the program has set, by level and name.
-    numbers: BTreeMap<[i32; 2], i32>,
+    numbers: VecMap<[i32; 2], i32>,
     /// By name. A missing entry means no limit.
-    timeouts_us: BTreeMap<i32, u64>,
+    timeouts_us: VecMap<i32, u64>,
     lingers: bool,
     linger_s: i32,
 }
 
 impl Options {
     pub(super) fn new(socket_type: SocketType) -> Options {
-        let (numbers, timeouts_us) = (BTreeMap::new(), BTreeMap::new());
+        let (numbers, timeouts_us) = (VecMap::new(), VecMap::new());
         Options { socket_type, numbers, timeouts_us, lingers: false, linger_s: 0 }
     }
 

@@ -1,24 +1,24 @@
 //! The sockets of one program.
 
-use std::collections::BTreeMap;
 use std::net::Shutdown;
 
+use seedbed_sim::VecMap;
 use seedbed_sim::sockets::{Readiness, SocketId, Sockets};
 
 use super::inet::InetSocket;
 use super::netlink::NetlinkSocket;
 use super::unix::UnixSockets;
-use super::{Domain, Reply, Request, SocketHandle, SocketStatus, SocketType, fail};
+use super::{Domain, PlainUdp, Reply, Request, SocketHandle, SocketStatus, SocketType, fail};
 use crate::errno::CallResult;
 use crate::polling::{READABLE, WRITABLE};
 
 /// The sockets of one program. A method panics if its socket has been closed.
 #[derive(Debug, Default)]
 pub struct SocketTable {
-    inet: BTreeMap<SocketHandle, InetSocket>,
+    inet: VecMap<SocketHandle, InetSocket>,
     /// The inverse of `inet`.
-    handles: BTreeMap<SocketId, SocketHandle>,
-    netlink: BTreeMap<SocketHandle, NetlinkSocket>,
+    handles: VecMap<SocketId, SocketHandle>,
+    netlink: VecMap<SocketHandle, NetlinkSocket>,
     unix: UnixSockets,
     handles_used: u64,
     changed_netlink: Option<SocketHandle>,
@@ -112,11 +112,28 @@ impl SocketTable {
         }
     }
 
+    /// Returns `None` unless the socket is for UDP.
+    #[inline]
+    pub fn plain_udp<'a>(
+        &'a mut self,
+        sockets: &'a mut Sockets,
+        handle: SocketHandle,
+    ) -> Option<PlainUdp<'a>> {
+        let socket = self.inet.get_mut(&handle)?;
+        let has_local_output = &mut self.has_local_output;
+        socket.options.socket_type.is_udp().then_some(PlainUdp {
+            socket,
+            sockets,
+            has_local_output,
+        })
+    }
+
     fn accepted(&self, sockets: &Sockets, handle: SocketHandle, address: Vec<u8>) -> Reply {
         Reply { accepted: Some(self.status(sockets, handle)), address, ..Reply::default() }
     }
 
     /// The readiness and the timeouts of a socket.
+    #[inline]
     pub fn status(&self, sockets: &Sockets, handle: SocketHandle) -> SocketStatus {
         let (options, readiness) = if let Some(socket) = self.inet.get(&handle) {
             (&socket.options, socket.readiness(sockets))
@@ -135,11 +152,13 @@ impl SocketTable {
     }
 
     /// The program's name for a result of [`Sockets::take_changed`], if it owns that socket.
+    #[inline]
     pub fn handle_of(&self, id: SocketId) -> Option<SocketHandle> {
         self.handles.get(&id).copied()
     }
 
     /// Like [`Sockets::take_changed`], for Unix and netlink sockets.
+    #[inline]
     pub fn take_changed(&mut self) -> Option<SocketHandle> {
         self.changed_netlink.take().or_else(|| self.unix.changed.pop_first())
     }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Shutdown;
 
 use libc::{EAGAIN, ECONNREFUSED, EINVAL, ENOTCONN, EOPNOTSUPP, SOL_SOCKET};
+use seedbed_sim::VecSet;
 use seedbed_sim::sockets::Readiness;
 
 use super::addresses::encode_unix;
@@ -141,7 +142,7 @@ impl UnixSocket {
 pub(super) struct UnixSockets {
     sockets: BTreeMap<SocketHandle, UnixSocket>,
     bindings: BTreeMap<Binding, SocketHandle>,
-    pub(super) changed: BTreeSet<SocketHandle>,
+    pub(super) changed: VecSet<SocketHandle>,
     pub(super) lost_descriptors: Vec<i32>,
     pub(super) credentials: [u32; 3],
 }

@@ -76,6 +76,8 @@ pub(super) struct Process {
     /// Whether a fault has stopped the monotonic clock. A stall would then never end.
     is_frozen: Cell<bool>,
     threads: RefCell<Vec<&'static Thread>>,
+    /// The number of `threads` that are not helpers.
+    program_threads: Cell<usize>,
     threads_created: Cell<u32>,
     rng: RefCell<Rng>,
     /// The program's random bytes. With a stream of their own, an extra call does not change them.
@@ -113,6 +115,7 @@ impl Process {
             step_time: Cell::default(),
             is_frozen: Cell::new(false),
             threads: RefCell::default(),
+            program_threads: Cell::new(0),
             threads_created: Cell::new(0),
             rng: RefCell::new(ctx.rng().fork()),
             entropy: RefCell::new(ctx.rng().fork()),
@@ -161,6 +164,7 @@ impl Process {
             return 0;
         };
         self.threads.borrow_mut().push(thread);
+        self.count_threads();
         thread.handle.get()
     }
 
@@ -182,7 +186,13 @@ impl Process {
 
     /// The number of the program's threads.
     pub(super) fn thread_count(&self) -> usize {
-        self.threads.borrow().iter().filter(|thread| !thread.is_helper.get()).count()
+        self.program_threads.get()
+    }
+
+    /// Call this after each change of `threads`, or of [`Thread::is_helper`].
+    pub(super) fn count_threads(&self) {
+        let count = self.threads.borrow().iter().filter(|thread| !thread.is_helper.get()).count();
+        self.program_threads.set(count);
     }
 
     /// The result of `getpid`. It differs between the boots of a host.
@@ -198,7 +208,7 @@ impl Process {
     }
 
     pub(super) fn generate_preemption(&self) -> bool {
-        self.thread_count() > 1 && self.random_below(CALLS_PER_PREEMPTION) == 0
+        self.random_below(CALLS_PER_PREEMPTION) == 0
     }
 
     /// Whether no thread is stalled, or waits for a sync.
@@ -215,6 +225,7 @@ impl Process {
     }
 
     /// Runs one of the ready threads until it waits. Returns false if all threads wait.
+    #[inline]
     pub(super) fn run_one_thread(&'static self) -> bool {
         if self.io.borrow_mut().take_change() {
             self.wake_all(Wait::Io);
@@ -222,6 +233,7 @@ impl Process {
         let Some(thread) = self.pick_ready_thread() else { return false };
         if thread.resume() {
             self.threads.borrow_mut().retain(|other| other.number != thread.number);
+            self.count_threads();
             self.wake_all(Wait::Join);
         }
         self.flush_mappings();

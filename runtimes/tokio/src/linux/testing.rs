@@ -156,6 +156,7 @@ impl Process {
         });
         if let Some(thread) = self.find_thread(|thread| thread.handle.get() == handle) {
             thread.is_helper.set(true);
+            self.count_threads();
             thread.blocked_signals.set(u64::MAX);
         }
     }

@@ -130,11 +130,13 @@ impl Thread {
     }
 
     /// The hosted thread whose stack the caller is on.
+    #[inline]
     pub(super) fn current() -> Option<&'static Thread> {
         CURRENT.get()
     }
 
     /// Runs the thread until it waits. Returns true if it has ended instead.
+    #[inline]
     pub(super) fn resume(&self) -> bool {
         self.wait.set(Wait::Nothing);
         self.deadline.set(None);
@@ -161,11 +163,20 @@ impl Thread {
     }
 
     /// Lets the seed stall or preempt the running thread at the call with this number.
+    #[inline]
     pub(super) fn maybe_switch(&self, call: i64, point: StallPoint) {
-        let process = self.process;
         if self.is_helper.get() {
             return;
         }
+        // A single thread has no races.
+        if self.process.thread_count() > 1 {
+            self.maybe_stall_or_yield(call, point);
+        }
+        signals::deliver(self);
+    }
+
+    fn maybe_stall_or_yield(&self, call: i64, point: StallPoint) {
+        let process = self.process;
         if let Some(length_ns) = process.generate_stall() {
             let call = Sysno::new(call as usize).map_or("?", |call| call.name()).to_owned();
             let stall = ThreadStall { thread: self.id() as u32, call, point, length_ns };
@@ -176,7 +187,6 @@ impl Thread {
         } else if process.generate_preemption() {
             self.let_others_run();
         }
-        signals::deliver(self);
     }
 
     /// Like [`Thread::wait_until`], with a reading of the monotonic clock.
@@ -185,6 +195,7 @@ impl Thread {
     }
 
     /// Suspends the thread until the event or the deadline. A signal may end the wait earlier.
+    #[inline]
     pub(super) fn wait_until(&self, event: Wait, deadline: Option<Deadline>) {
         // A handler may cause the event, so the caller must look again.
         if matches!(event, Wait::Io | Wait::Join) && signals::deliver(self) {
@@ -203,16 +214,23 @@ impl Thread {
 
     /// Counts a call that has found nothing to do. Time stands still during a step, so a thread
     /// that polls for long must sleep. Returns true if it has slept.
+    #[inline]
     pub(super) fn count_poll(&self) -> bool {
+        let is_busy_waiting = self.is_next_poll_a_wait();
         self.process.polls.set(self.process.polls.get() + 1);
-        let is_busy_waiting = self.process.polls.get() > POLLS_PER_STEP;
         if is_busy_waiting {
             self.wait_for(Wait::Io, Some(self.process.now() + BUSY_WAIT_NS));
         }
         is_busy_waiting
     }
 
+    /// Whether [`Thread::count_poll`] would sleep.
+    pub(super) fn is_next_poll_a_wait(&self) -> bool {
+        self.process.polls.get() >= POLLS_PER_STEP
+    }
+
     /// Like [`Thread::count_poll`], for a thread that waits for the clock to move.
+    #[inline]
     pub(super) fn count_clock_read(&self) {
         self.clock_reads.set(self.clock_reads.get() + 1);
         if self.clock_reads.get() > CLOCK_READS_IN_A_ROW {

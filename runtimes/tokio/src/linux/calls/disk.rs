@@ -1,13 +1,13 @@
 //! The state of a process that concerns its disk.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use seedbed_linux::errno::{CallError, CallResult as RuleResult};
 use seedbed_linux::exits::DiskTrouble;
 use seedbed_linux::files::{DiskReply, DiskRequest, MappedRange, Mappings, MappingsHost};
 use seedbed_linux::files::{Volume, file_time};
-use seedbed_sim::FileSystem;
 use seedbed_sim::disk::FileTime;
+use seedbed_sim::{FileSystem, VecSet};
 
 use super::io::{DescriptionId, Io, Object};
 use super::locate::Target;
@@ -28,7 +28,7 @@ pub(super) struct DiskState {
     pub(super) umask: u32,
     pub(super) locks: BTreeMap<Target, LockTable>,
     /// The descriptions through which a thread waits for a lock.
-    pub(super) lock_waiters: BTreeSet<DescriptionId>,
+    pub(super) lock_waiters: VecSet<DescriptionId>,
     /// Decides the order of listings. The first listing generates it.
     pub(super) listing_salt: Option<u64>,
     /// The inodes without a name. They take space until the process no longer uses them.
@@ -47,7 +47,7 @@ impl DiskState {
             mappings: Mappings::default(),
             umask: 0o022,
             locks: BTreeMap::new(),
-            lock_waiters: BTreeSet::new(),
+            lock_waiters: VecSet::new(),
             listing_salt: None,
             orphans: Vec::new(),
         }

@@ -5,6 +5,7 @@ use crate::linux::native::memory::Word;
 use crate::linux::process::Process;
 
 /// Records the flag of the descriptors that a successful call has created or changed.
+#[inline(always)]
 pub(super) fn record(process: &Process, number: i64, all: &[Word; 6], result: usize) -> CallResult {
     let set = |fd: i32, closes: bool| {
         let inheritable = &mut process.io.borrow_mut().inheritable;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use seedbed_linux::sockets::{SocketHandle, SocketTable};
+use seedbed_linux::sockets::{PlainUdp, SocketHandle, SocketTable};
 use seedbed_sim::sockets::Sockets;
-use seedbed_sim::{Context, DiskResult, Node};
+use seedbed_sim::{Context, DiskResult, Node, VecMap};
 
 use super::disk::DiskState;
 use super::files::OpenFile;
@@ -52,13 +52,13 @@ pub(crate) struct Io {
     /// The results that no thread has taken yet.
     pub(crate) finished_syncs: BTreeMap<u64, DiskResult>,
     pub(super) disk: DiskState,
-    pub(super) epolls: BTreeMap<DescriptionId, Epoll>,
-    pub(super) timers: BTreeMap<DescriptionId, Timer>,
-    pub(super) descriptions: BTreeMap<DescriptionId, Description>,
-    descriptors: BTreeMap<i32, DescriptionId>,
+    pub(super) epolls: VecMap<DescriptionId, Epoll>,
+    pub(super) timers: VecMap<DescriptionId, Timer>,
+    pub(super) descriptions: VecMap<DescriptionId, Description>,
+    descriptors: VecMap<i32, DescriptionId>,
     /// The descriptors without `FD_CLOEXEC`.
     pub(super) inheritable: BTreeSet<i32>,
-    by_socket: BTreeMap<SocketHandle, DescriptionId>,
+    by_socket: VecMap<SocketHandle, DescriptionId>,
     /// Whether a descriptor has changed since the waiting threads were last woken.
     has_changed: bool,
 }
@@ -70,12 +70,12 @@ impl Io {
             socket_table: SocketTable::default(),
             finished_syncs: BTreeMap::new(),
             disk: DiskState::new(ctx.file_system()),
-            epolls: BTreeMap::new(),
-            timers: BTreeMap::new(),
-            descriptions: BTreeMap::new(),
-            descriptors: BTreeMap::new(),
+            epolls: VecMap::new(),
+            timers: VecMap::new(),
+            descriptions: VecMap::new(),
+            descriptors: VecMap::new(),
             inheritable: [libc::STDIN_FILENO, libc::STDOUT_FILENO, libc::STDERR_FILENO].into(),
-            by_socket: BTreeMap::new(),
+            by_socket: VecMap::new(),
             has_changed: false,
         };
         io.insert(libc::STDIN_FILENO, Object::Null, false);
@@ -94,12 +94,24 @@ impl Io {
     }
 
     /// Fails with `EBADF` if another thread has closed the description meanwhile.
+    #[inline]
     pub(super) fn get(&mut self, id: DescriptionId) -> CallResult<&mut Description> {
         self.descriptions.get_mut(&id).ok_or(Errno(libc::EBADF))
     }
 
     pub(super) fn object(&mut self, id: DescriptionId) -> CallResult<&mut Object> {
         Ok(&mut self.get(id)?.object)
+    }
+
+    /// Returns `None` unless the descriptor is a UDP socket with `O_NONBLOCK`.
+    #[inline]
+    pub(super) fn nonblocking_udp(&mut self, fd: i32) -> Option<PlainUdp<'_>> {
+        match self.descriptions.get(self.descriptors.get(&fd)?)? {
+            Description { object: Object::Socket(handle), is_nonblocking: true, .. } => {
+                self.socket_table.plain_udp(&mut self.sockets, *handle)
+            }
+            _ => None,
+        }
     }
 
     /// Reports that the readiness of a description may have changed.
@@ -110,6 +122,7 @@ impl Io {
         }
     }
 
+    #[inline]
     pub(super) fn collect_socket_changes(&mut self) {
         while let Some(socket) = self.sockets.take_changed() {
             if let Some(handle) = self.socket_table.handle_of(socket) {
@@ -121,6 +134,7 @@ impl Io {
         }
     }
 
+    #[inline(never)]
     fn signal_socket(&mut self, handle: SocketHandle) {
         if let Some(&id) = self.by_socket.get(&handle) {
             self.signal(id);
@@ -141,18 +155,25 @@ impl Io {
     }
 
     /// Keeps a description open until [`Io::release`].
+    #[inline]
     pub(super) fn retain(&mut self, id: DescriptionId) {
         self.get(id).expect("an open description").references += 1;
     }
 
+    #[inline]
     pub(super) fn release(&mut self, id: DescriptionId) {
         let description = self.get(id).expect("an open description");
         description.references -= 1;
         let is_last = description.references == 0;
-        self.release_locks(id, is_last);
-        if !is_last {
-            return;
+        if let Object::File(_) = description.object {
+            self.release_locks(id, is_last);
         }
+        if is_last {
+            self.remove(id);
+        }
+    }
+
+    fn remove(&mut self, id: DescriptionId) {
         self.epolls.remove(&id);
         self.timers.remove(&id);
         for epoll in self.epolls.values_mut() {
@@ -173,6 +194,7 @@ impl Io {
 /// Descriptors are unique in the whole run, so that a shared value cannot pass one on unnoticed.
 impl Process {
     /// As on Linux, a call keeps its file open, even if another thread closes the descriptor.
+    #[inline]
     pub(super) fn keeping_open<T>(&self, id: DescriptionId, call: impl FnOnce() -> T) -> T {
         self.io.borrow_mut().retain(id);
         let result = call();
@@ -206,6 +228,7 @@ impl Process {
         Ok(fd as usize)
     }
 
+    #[inline]
     pub(super) fn find(&self, fd: i32) -> CallResult<DescriptionId> {
         match self.io.borrow().descriptors.get(&fd) {
             Some(id) => Ok(*id),

@@ -62,34 +62,46 @@ fn fail_call<T>(error: CallError) -> CallResult<T> {
 }
 
 /// Whether the call manages memory. The seccomp filter decides about those.
+#[inline]
 pub(super) fn manages_memory(number: i64) -> bool {
     use libc::{SYS_brk, SYS_madvise, SYS_mmap, SYS_mprotect, SYS_mremap, SYS_munmap};
     [SYS_brk, SYS_madvise, SYS_mmap, SYS_mprotect, SYS_mremap, SYS_munmap].contains(&number)
 }
 
 /// Simulates a call of hosted code, and returns its result or `-errno`. It may suspend the thread.
+///
+/// Most callers pass a constant number. Inlining then leaves only the code for that call.
+#[inline(always)]
 pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
-    Mode::Simulator.during(|| {
-        let thread = Thread::current().expect("hosted code runs on a hosted thread");
-        if number != libc::SYS_clock_gettime && number != libc::SYS_gettimeofday {
-            thread.clock_reads.set(0);
-        }
-        if let Some(result) = sharing::dispatch(thread, number, arguments) {
-            return raw_result(result);
-        }
-        let may_switch = touches_shared_state(number, arguments);
-        if may_switch {
-            thread.maybe_switch(number, StallPoint::Before);
-        }
-        let result = dispatch(thread, number, arguments)
-            .and_then(|result| exec_flags::record(thread.process, number, arguments, result));
-        sockets::await_local_delivery(thread);
-        signals::deliver(thread);
-        if may_switch {
-            thread.maybe_switch(number, StallPoint::After);
-        }
-        raw_result(result)
-    })
+    let thread = Thread::current().expect("hosted code runs on a hosted thread");
+    Mode::Simulator.enter();
+    let result = simulate_on(thread, number, arguments);
+    Mode::Hosted.enter();
+    raw_result(result)
+}
+
+#[inline(always)]
+fn simulate_on(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> CallResult {
+    if number != libc::SYS_clock_gettime && number != libc::SYS_gettimeofday {
+        thread.clock_reads.set(0);
+    }
+    if let Some(result) = sharing::dispatch(thread, number, arguments) {
+        return result;
+    }
+    let may_switch = touches_shared_state(number, arguments);
+    if may_switch {
+        thread.maybe_switch(number, StallPoint::Before);
+    }
+    let result = match dispatch(thread, number, arguments) {
+        Ok(result) => exec_flags::record(thread.process, number, arguments, result),
+        error => error,
+    };
+    sockets::await_local_delivery(thread);
+    signals::deliver(thread);
+    if may_switch {
+        thread.maybe_switch(number, StallPoint::After);
+    }
+    result
 }
 
 fn raw_result(result: CallResult) -> isize {
@@ -100,6 +112,7 @@ fn raw_result(result: CallResult) -> isize {
 }
 
 /// Whether another thread could notice the order of this call and its own.
+#[inline]
 fn touches_shared_state(number: i64, arguments: &[Word; 6]) -> bool {
     match number {
         // Adding a line of output must not change the schedule.
@@ -116,15 +129,29 @@ fn touches_shared_state(number: i64, arguments: &[Word; 6]) -> bool {
     }
 }
 
+/// Each group returns `None` for the calls of the other groups.
+#[inline(always)]
 fn dispatch(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> CallResult {
+    if let Some(result) = waiting::dispatch(thread, number, arguments) {
+        return result;
+    }
+    if let Some(result) = polling::dispatch(thread, number, arguments) {
+        return result;
+    }
+    if let Some(result) = sockets::dispatch_plain(thread, number, arguments) {
+        return result;
+    }
+    if let Some(result) = sockets::dispatch(thread, number, arguments) {
+        return result;
+    }
+    dispatch_rare(thread, number, arguments)
+}
+
+fn dispatch_rare(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> CallResult {
     if seedbed_linux::files::has_negative_offset(number, arguments.map(|word| word.size() as u64)) {
         return Err(Errno(libc::EINVAL));
     }
-    // Each group returns `None` for the calls of the other groups. The frequent calls come first.
-    let result = waiting::dispatch(thread, number, arguments)
-        .or_else(|| sockets::dispatch(thread, number, arguments))
-        .or_else(|| polling::dispatch(thread, number, arguments))
-        .or_else(|| files::dispatch(thread, number, arguments))
+    let result = files::dispatch(thread, number, arguments)
         .or_else(|| descriptors::dispatch(thread, number, arguments))
         .or_else(|| paths::dispatch(thread, number, arguments))
         .or_else(|| scheduling::dispatch(thread, number, arguments))

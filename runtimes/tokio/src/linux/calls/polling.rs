@@ -1,10 +1,11 @@
 //! Readiness: `epoll`, `poll`, `select`, and the counters and timers that exist to be polled.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use libc::{EPOLLET, EPOLLIN, EPOLLONESHOT, EPOLLOUT, epoll_event};
 use seedbed_linux::polling::{self, ALWAYS_REPORTED, Selection};
 use seedbed_linux::time::{Deadline, Timeout, TimerChange, TimerSchedule};
+use seedbed_sim::VecMap;
 
 use super::io::{DescriptionId, Io, Object};
 use super::waiting::{read_timeout, timespec_of};
@@ -13,6 +14,7 @@ use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
 
+#[inline(always)]
 pub(super) fn dispatch(
     thread: &'static Thread,
     number: i64,
@@ -81,7 +83,7 @@ struct Interest {
 
 #[derive(Default)]
 pub(super) struct Epoll {
-    interests: BTreeMap<Watched, Interest>,
+    interests: VecMap<Watched, Interest>,
     /// The descriptors that may be ready. An entry may outlive its interest.
     queue: VecDeque<Watched>,
 }
@@ -247,6 +249,7 @@ fn change_interest(
 }
 
 /// Calls `look` after each change of a descriptor, until it finds something or the time is up.
+#[inline]
 fn until_ready(
     thread: &Thread,
     timeout: Timeout,
@@ -266,6 +269,7 @@ fn until_ready(
 }
 
 /// An idle runtime calls this with the time until its next timer, so the simulation needs no tick.
+#[inline]
 pub(super) fn wait(
     thread: &Thread,
     epoll: Word,

@@ -12,6 +12,7 @@ use crate::linux::native::statics;
 use crate::linux::process::Process;
 use crate::linux::thread::Thread;
 
+#[inline(always)]
 pub(super) fn dispatch(thread: &Thread, number: i64, all: &[Word; 6]) -> Option<CallResult> {
     let [first, second, third, ..] = *all;
     let owner = || thread.process.foreign_owner(first.int());

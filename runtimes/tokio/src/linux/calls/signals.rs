@@ -202,7 +202,14 @@ pub(super) fn check_restartable(thread: &Thread) -> CallResult<()> {
 }
 
 /// Handles all signals that the running thread does not block. Returns whether there were any.
+#[inline]
 pub(crate) fn deliver(thread: &Thread) -> bool {
+    let has_pending = !thread.process.signals.borrow().pending.is_empty();
+    has_pending && deliver_pending(thread)
+}
+
+#[cold]
+fn deliver_pending(thread: &Thread) -> bool {
     let mut has_delivered = false;
     while let Some(pending) = take(thread, !thread.blocked_signals.get()) {
         handle(thread, &pending);

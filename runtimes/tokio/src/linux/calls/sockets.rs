@@ -6,6 +6,7 @@ use seedbed_linux::machine::USER_ID;
 use seedbed_linux::sockets::{
     Attempt, ControlMessage, DESCRIPTOR_REQUESTS, Domain, Endpoint, Outgoing, Reply, Request,
     SOCKET_CALLS, SocketCall, SocketHandle, SocketStatus, SocketType, control_interface,
+    is_plain_transfer,
 };
 use seedbed_sim::{LogLevel, LogLine};
 
@@ -18,6 +19,29 @@ use crate::linux::thread::{Thread, Wait};
 
 /// The crate `libc` may lack this number on aarch64.
 const SENDFILE: i64 = syscalls::Sysno::sendfile as i64;
+
+/// Handles the calls of [`PlainUdp`](seedbed_linux::sockets::PlainUdp), unless they may wait.
+#[inline(always)]
+pub(super) fn dispatch_plain(thread: &Thread, number: i64, all: &[Word; 6]) -> Option<CallResult> {
+    if !is_plain_transfer(number, all.map(Word::bits)) || thread.is_next_poll_a_wait() {
+        return None;
+    }
+    let [fd, mut buffer, length, _, address, size] = *all;
+    let mut io = thread.process.io.borrow_mut();
+    let socket = io.nonblocking_udp(fd.int())?;
+    let result = if number == libc::SYS_sendto {
+        let to = address.bytes(size.int() as usize).ok().filter(|to| !to.is_empty());
+        socket.send(buffer.bytes(length.size()).ok()?, to)
+    } else {
+        let buffer = buffer.bytes_mut(length.size()).ok()?;
+        socket.receive(&HostedMemory, buffer, [address.bits(), size.bits()])
+    };
+    drop(io);
+    if let Err(CallError::Errno(libc::EAGAIN)) = result {
+        thread.count_poll();
+    }
+    Some(result.or_else(fail_call))
+}
 
 pub(super) fn dispatch(
     thread: &'static Thread,
@@ -42,11 +66,11 @@ pub(super) fn dispatch(
         return needs_socket.then_some(Err(Errno(libc::ENOTSOCK)));
     };
     let arguments = all.map(|word| word.size() as u64);
-    let own = process.io.borrow().sockets.own_address();
-    if number == libc::SYS_ioctl
-        && let Some(result) = control_interface(&HostedMemory, own, arguments)
-    {
-        return Some(result.and(Ok(0)).or_else(fail_call));
+    if number == libc::SYS_ioctl {
+        let own = process.io.borrow().sockets.own_address();
+        if let Some(result) = control_interface(&HostedMemory, own, arguments) {
+            return Some(result.and(Ok(0)).or_else(fail_call));
+        }
     }
     Some(process.keeping_open(id, || HostedSocket { thread, id, handle }.run(number, arguments)))
 }
@@ -73,6 +97,7 @@ fn install(process: &'static Process, handle: SocketHandle, flags: i32) -> usize
 }
 
 /// Lets the simulator deliver the packets that a call has sent to its own host.
+#[inline]
 pub(super) fn await_local_delivery(thread: &Thread) {
     let has_output = thread.process.io.borrow_mut().socket_table.take_local_output();
     if has_output {
@@ -85,6 +110,7 @@ impl Io {
         self.socket_table.open(&mut self.sockets, socket_type)
     }
 
+    #[inline]
     pub(super) fn socket_status(&self, handle: SocketHandle) -> SocketStatus {
         self.socket_table.status(&self.sockets, handle)
     }

@@ -28,6 +28,7 @@ impl FutexKey {
     }
 }
 
+#[inline(always)]
 pub(super) fn dispatch(
     thread: &'static Thread,
     number: i64,
@@ -73,6 +74,7 @@ pub(super) fn timespec_of(time_ns: u64) -> timespec {
     timespec { tv_sec, tv_nsec }
 }
 
+#[inline]
 fn read_clock(thread: &Thread, clock: i32) -> timespec {
     thread.count_clock_read();
     timespec_of(thread.process.time_on(clock))

@@ -185,6 +185,7 @@ impl Fiber {
     }
 
     /// Runs the fiber until it suspends. Returns true if its body has ended instead.
+    #[inline]
     pub(crate) fn resume(&mut self) -> bool {
         self.statics.during(|| self.switch_stacks())
     }
@@ -213,6 +214,7 @@ impl Fiber {
 }
 
 /// Returns from [`Fiber::resume`]. The call itself returns when the fiber is resumed again.
+#[inline]
 pub(crate) fn suspend() {
     // SAFETY: The yielder lies on the stack of the running fiber, and is set only during its body.
     let yielder = unsafe { YIELDER.get().as_ref() };

@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
 
 use libc::{addrinfo, pthread_attr_t, pthread_key_t, pthread_t};
-use seedbed_linux::sockets::encode_address;
+use seedbed_linux::sockets::InetAddress;
 use seedbed_linux::stalls::StallPoint;
 
 use super::Mode;
@@ -51,6 +51,17 @@ unsafe extern "C" fn syscall(
     e: usize,
     f: usize,
 ) -> isize {
+    // SAFETY: The caller guarantees that the arguments are valid for the call.
+    unsafe { make_call(number, [a, b, c, d, e, f]) }
+}
+
+/// Each of the [`system_calls`] gets its own copy of this function and of [`calls::simulate`]. The
+/// number is then a constant, and the compiler removes the search for its handler.
+///
+/// # Safety
+/// The arguments must be valid for the call.
+#[inline(always)]
+unsafe fn make_call(number: i64, [a, b, c, d, e, f]: [usize; 6]) -> isize {
     /// The kernel returns an error as a small negative number.
     const ERRNO_MAX: isize = 4095;
     // SAFETY: The caller guarantees that the arguments are valid for the call.
@@ -76,7 +87,7 @@ macro_rules! system_calls {
         unsafe extern "C" fn $name($($argument: usize),*) -> isize {
             let [a, b, c, d, e, f, ..] = [$($argument,)* 0, 0, 0, 0];
             // SAFETY: The function has the contract of its system call.
-            unsafe { syscall(libc::$number, a, b, c, d, e, f) }
+            unsafe { make_call(libc::$number, [a, b, c, d, e, f]) }
         }
     )*};
 }
@@ -389,7 +400,7 @@ unsafe extern "C" fn getaddrinfo(
 
 /// Allocates one block with an entry and its address, which is what `freeaddrinfo` frees.
 fn new_address_entry(address: SocketAddr, kind: c_int, next: *mut addrinfo) -> *mut addrinfo {
-    let bytes = encode_address(address);
+    let bytes = InetAddress::from(address);
     // SAFETY: The block has room for both structures, and zero is valid for each of their fields.
     unsafe {
         let entry = libc::calloc(1, size_of::<addrinfo>() + bytes.len());

@@ -25,7 +25,12 @@ static USED: AtomicUsize = AtomicUsize::new(0);
 /// Returns a zeroed block, or `None` if the caller is not a constructor in a zygote.
 #[inline]
 pub(super) fn allocate(alignment: usize, size: usize) -> Option<*mut c_void> {
-    if IS_CLOSED.load(Relaxed) || !Environment::current().exists() {
+    if IS_CLOSED.load(Relaxed) { None } else { allocate_while_open(alignment, size) }
+}
+
+#[cold]
+fn allocate_while_open(alignment: usize, size: usize) -> Option<*mut c_void> {
+    if !Environment::current().exists() {
         return None;
     }
     // The constructors of libraries run before any other code of this crate.
