@@ -4,9 +4,10 @@
 //! operations, and the time in which a waiting client sent nothing (Tene, "How NOT to Measure
 //! Latency", 2013, on *coordinated omission*).
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use seedbed_sim::{ClientRecord, HistoryEvent, NodeId, SimTime, VecMap};
+use seedbed_sim::{ClientRecord, HistoryEvent, NodeId, SimTime};
 
 /// The times of one operation of a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +47,7 @@ pub fn timings<O, R>(
     select: &dyn Fn(&O) -> bool,
 ) -> Vec<Timing> {
     let mut timings: Vec<Timing> = Vec::new();
-    let mut pending = VecMap::new();
+    let mut pending = BTreeMap::new();
     for record in records.iter().filter(|record| !record.last) {
         let ending = match &record.event {
             HistoryEvent::Invoke { op, .. } if !select(op) => continue,

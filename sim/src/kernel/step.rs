@@ -289,8 +289,8 @@ impl Kernel {
         for effect in list.drain(..) {
             self.apply_one(id, effect, &mut gate, &mut end);
         }
-        // Keeps the allocation. Nothing can have been appended meanwhile, so nothing needs a drop.
-        std::mem::forget(std::mem::replace(&mut self.core.effects, list));
+        // Keeps the allocation; nothing can have been appended meanwhile.
+        self.core.effects = list;
         self.conclude_step(id, gate, end);
     }
 

@@ -13,7 +13,7 @@ enum Call {
     Pong(u64),
 }
 
-/// Pings all peers every 10 ms. With `Params` true, it also allocates for each ping.
+/// Pings all peers every 10 ms. If `allocates` is true, it also allocates for each ping.
 #[derive(Serialize)]
 struct Pinger {
     allocates: bool,

@@ -155,11 +155,11 @@ impl Comparison {
         Ok(())
     }
 
-    /// The runs last only 2 virtual seconds, so that 100,000 of them take about a minute.
+    /// Gossip among five hosts is cheap, so 100,000 seeds take only a few minutes.
     fn memory(&self) -> Result<()> {
         const SEEDS: [u64; 2] = [1_000, 100_000];
-        let scenario = self.base.quickstart("raft");
-        let options = &["--set=faults=[]", "--set=sometimes={}", "--set=end.heal_at=1s"];
+        let scenario = self.base.quickstart("gossip");
+        let options = &["--set=nodes=5", "--set=faults=[]"];
         println!("\npeak memory   {:>8} seeds {:>8} seeds", SEEDS[0], SEEDS[1]);
         for (name, tree) in self.trees() {
             let program = tree.build_release()?;

@@ -152,6 +152,7 @@ pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
                 log.get(index) != Some(committed.entry) && !world.disk_has_lost_writes(voter);
             voters.push(RestartedVoter { host: voter, last: log.last(), lacks_committed_entry });
         }
+        voters.sort_unstable_by_key(|voter| voter.host);
 
         for candidate in voters.iter().filter(|voter| voter.lacks_committed_entry) {
             // This repeats the election restriction, so that a mistake in the node's copy shows.

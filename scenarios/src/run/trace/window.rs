@@ -98,7 +98,12 @@ impl TraceWindow {
         let states = self.states();
         let before = self.margin..states.start.saturating_sub(SHORT_LEAD);
         let after = states.end + self.margin..self.events.saturating_sub(self.margin);
-        [before, after, idle].into_iter().max_by_key(length).expect("three stretches")
+        // An event with states costs about twice as much as one without.
+        let with_states = |events: &Range<u64>| {
+            length(&(events.start.max(states.start)..events.end.min(states.end)))
+        };
+        let cost = |events: &Range<u64>| length(events) + with_states(events);
+        [before, after, idle].into_iter().max_by_key(cost).expect("three stretches")
     }
 
     /// The middle of the idle stretch, if it is long enough to be worth omitting.
@@ -160,6 +165,8 @@ mod tests {
         assert_eq!(omitted(400_000, 400_000), 5_000..370_000);
         assert_eq!(omitted(30_000, 400_000), 36_000..395_000);
         assert_eq!(window(400_000, 100..900, 400_000).omitted(), 0..0);
+        let stuck = window(700_000, 400_000..700_000, 700_000);
+        assert_eq!(stuck.shortened().omitted(), stuck.omitted());
     }
 
     #[test]

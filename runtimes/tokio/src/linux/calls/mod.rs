@@ -73,8 +73,8 @@ pub(super) fn manages_memory(number: i64) -> bool {
 /// Most callers pass a constant number. Inlining then leaves only the code for that call.
 #[inline(always)]
 pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
-    let thread = Thread::current().expect("hosted code runs on a hosted thread");
     Mode::Simulator.enter();
+    let thread = Thread::current().expect("hosted code runs on a hosted thread");
     let result = simulate_on(thread, number, arguments);
     Mode::Hosted.enter();
     raw_result(result)

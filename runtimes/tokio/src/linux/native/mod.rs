@@ -67,9 +67,10 @@ impl Mode {
     /// Runs `work` in this mode, and then returns to the earlier one.
     #[inline]
     pub(super) fn during<T>(self, work: impl FnOnce() -> T) -> T {
-        let earlier = MODE.replace(self);
+        let earlier = Mode::current();
+        self.enter();
         let result = work();
-        MODE.set(earlier);
+        earlier.enter();
         result
     }
 }
