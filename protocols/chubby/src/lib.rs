@@ -158,7 +158,7 @@ impl Protocol for Chubby {
             vec![raft_safety(), invariants::leases_respected(), invariants::caches_current()];
         if params.check_rules {
             all.extend([
-                master::invariants::sessions_timed(params),
+                master::invariants::sessions_timed(),
                 master::invariants::caches_tracked(),
                 master::invariants::watchers_told(),
                 locks::invariants::locks_kept(),

@@ -45,7 +45,7 @@ impl Protocol for Gfs {
     fn invariants(params: &GfsParams) -> Vec<Box<dyn Invariant<Self>>> {
         let mut all = invariants::all();
         if params.check_rules {
-            all.extend(master::invariants::all(params));
+            all.extend(master::invariants::all());
             all.extend([reads_exact(params), reads_rerouted()]);
         }
         all

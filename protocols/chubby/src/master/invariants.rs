@@ -17,7 +17,7 @@ use crate::cell::SessionId;
 use crate::library::ClientSession;
 use crate::locks::SessionEvent;
 use crate::message::{KeepAlive, SessionReply, SessionRequest};
-use crate::{CELL, Chubby, ChubbyMessage, ChubbyParams};
+use crate::{CELL, Chubby, ChubbyMessage};
 
 /// The message of a violation is the host's name, followed by `problem`.
 fn ensure_of(host: NodeId, holds: bool, problem: impl FnOnce() -> String) -> InvariantResult {
@@ -30,14 +30,12 @@ fn session_of<'w>(world: &View<'w, Chubby>, id: SessionId) -> Option<&'w ClientS
 
 /// Section 2.8: `leases-respected` bounds a session from below. If one lasts too long, a dead
 /// client keeps its locks, and the calls of a client that is cut off block.
-pub(crate) fn sessions_timed(params: &ChubbyParams) -> Box<dyn Invariant<Chubby>> {
-    let lease = params.lease.duration();
-    let times = SessionTimes { lease, margin: lease / 3, grace: params.grace.duration() };
+pub(crate) fn sessions_timed() -> Box<dyn Invariant<Chubby>> {
     let mut hosts: HostMap<TimedHost> = HostMap::default();
     let about = "leases and grace periods last as long as the options say";
     let watches = Watch::SENT | Watch::RECEIVED | Watch::HANDLED | Watch::CRASHED;
     invariant::<Chubby>("sessions-timed", about, watches, move |seen, world| match *seen {
-        Observation::Sent { from, message, .. } => times.check_sent(world, from, message),
+        Observation::Sent { from, message, .. } => check_sent_times(world, from, message),
         Observation::Received { to, message: ChubbyMessage::ToLibrary(id, reply), .. } => {
             hosts.get_or_insert_with(to, TimedHost::default).reply = Some((*id, reply.clone()));
             Ok(())
@@ -51,6 +49,7 @@ pub(crate) fn sessions_timed(params: &ChubbyParams) -> Box<dyn Invariant<Chubby>
         Observation::Handled { host, node } => {
             let timed = hosts.get_or_insert_with(host, TimedHost::default);
             let now = world.monotonic_clock(host);
+            let times = SessionTimes::of(node);
             timed.check_library(host, node, now, times)?;
             timed.check_keep_alive_held(host, node)?;
             if std::mem::replace(&mut timed.ticks, node.ticks) < node.ticks {
@@ -75,32 +74,38 @@ struct SessionTimes {
     grace: Duration,
 }
 
+fn check_sent_times(
+    world: &View<'_, Chubby>,
+    host: NodeId,
+    message: &ChubbyMessage,
+) -> InvariantResult {
+    if let ChubbyMessage::ToLibrary(id, SessionReply::Lease { grant: Some(grant), .. }) = message
+        && let Some(times) = world.node(host).map(SessionTimes::of)
+    {
+        ensure_of(host, grant.length == times.lease + times.margin, || {
+            let (length, lease) = (duration(grant.length), duration(times.lease));
+            format!("grants {id} a lease of {length}, but `lease` is {lease}")
+        })?;
+    }
+    if let ChubbyMessage::ToMaster(envelope) = message
+        && let SessionRequest::KeepAlive(KeepAlive { sent, wait, .. }) = envelope.request
+        && !wait.is_zero()
+        && let Some(session) = session_of(world, envelope.address)
+        && let Some(times) = world.node(session.id.client).map(SessionTimes::of)
+    {
+        let is_in_time = session.lease_until >= Some(sent + wait + times.margin);
+        ensure_of(session.id.client, is_in_time, || {
+            format!("lets the master hold a keep-alive of {} for too long", session.id)
+        })?;
+    }
+    Ok(())
+}
+
 impl SessionTimes {
-    fn check_sent(
-        self,
-        world: &View<'_, Chubby>,
-        host: NodeId,
-        message: &ChubbyMessage,
-    ) -> InvariantResult {
-        if let ChubbyMessage::ToLibrary(id, SessionReply::Lease { grant: Some(grant), .. }) =
-            message
-        {
-            ensure_of(host, grant.length == self.lease + self.margin, || {
-                let (length, lease) = (duration(grant.length), duration(self.lease));
-                format!("grants {id} a lease of {length}, but `lease` is {lease}")
-            })?;
-        }
-        if let ChubbyMessage::ToMaster(envelope) = message
-            && let SessionRequest::KeepAlive(KeepAlive { sent, wait, .. }) = envelope.request
-            && !wait.is_zero()
-            && let Some(session) = session_of(world, envelope.address)
-        {
-            let is_in_time = session.lease_until >= Some(sent + wait + self.margin);
-            ensure_of(session.id.client, is_in_time, || {
-                format!("lets the master hold a keep-alive of {} for too long", session.id)
-            })?;
-        }
-        Ok(())
+    /// A scenario can give each host its own options.
+    fn of(node: &Chubby) -> SessionTimes {
+        let lease = node.params.lease.duration();
+        SessionTimes { lease, margin: lease / 3, grace: node.params.grace.duration() }
     }
 
     /// A check of the leases leaves nothing overdue.

@@ -38,6 +38,8 @@ pub(crate) fn reads_rerouted() -> Box<dyn Invariant<Gfs>> {
             }
             Observation::Sent { to, message: &GfsMessage::Read { call, chunk, .. }, .. } => {
                 let Some(Stage::Reading { location, .. }) = current_stage(world, call) else {
+                    // This read has waited for a sync until it timed out.
+                    open.remove(&(call.client, call.operation));
                     return Ok(());
                 };
                 let read = OpenRead { chunk, replica: to, has_asked_since: false };

@@ -32,7 +32,7 @@ const MAX_RESENDS: u32 = 2;
 #[derive(Debug, Serialize)]
 pub(crate) struct Client {
     #[serde(skip)]
-    params: GfsParams,
+    pub(crate) params: GfsParams,
     /// The master first, then its shadows.
     masters: Vec<NodeId>,
     /// The operations in progress, by number.

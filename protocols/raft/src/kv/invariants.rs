@@ -28,7 +28,7 @@ pub(super) fn all(params: &KvParams) -> Vec<Box<dyn Invariant<Kv>>> {
     let mut all: Vec<_> = lifted.collect();
     all.extend([state_from_log(reference.clone()), answer_truth(reference.clone())]);
     if params.raft.check_rules {
-        all.extend([session_rule(reference), rules::read_path(params)]);
+        all.extend([session_rule(reference), rules::read_path()]);
     }
     all
 }

@@ -3,33 +3,39 @@
 use std::collections::BTreeMap;
 
 use seedbed_services::kv::{Applied, KvOp, KvRet, Text};
-use seedbed_sim::Observation::{Delivered, Replied};
+use seedbed_sim::Observation::{Booted, Delivered, Replied};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, InvariantResult, NodeId, Watch, ensure, invariant,
 };
 
 use super::machine::Machine;
 use super::node::Kv;
-use super::params::{KvParams, ReadPath};
+use super::params::ReadPath;
 
 /// Read path (thesis, section 6.4): with `reads: barrier`, no read costs a log entry. With
 /// `reads: log`, a leader answers only the reads in its log. Both paths give the same results, so
 /// clients cannot tell them apart.
-pub(super) fn read_path(params: &KvParams) -> Box<dyn Invariant<Kv>> {
+pub(super) fn read_path() -> Box<dyn Invariant<Kv>> {
     let about = "reads go through the log exactly if the option `reads` says so";
-    let watches = match params.reads {
-        ReadPath::Barrier => Watch::DELIVERED,
-        ReadPath::Log => Watch::REPLIED,
-    };
-    invariant::<Kv>("read-path", about, watches, |seen, world| match *seen {
-        Delivered { host, item: Applied { index, op: Some(op) } } => ensure(!op.is_read(), || {
-            let message = format!("{host} has the read `{op}` in its log at index {index}");
-            InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
-        }),
+    // Each host has its own options, and applies the reads that any leader has logged.
+    let mut may_log_reads = false;
+    let watches = Watch::BOOTED | Watch::DELIVERED | Watch::REPLIED;
+    invariant::<Kv>("read-path", about, watches, move |seen, world| match *seen {
+        Booted { node, .. } => {
+            may_log_reads |= node.params.reads == ReadPath::Log;
+            Ok(())
+        }
+        Delivered { host, item: Applied { index, op: Some(op) } } => {
+            ensure(may_log_reads || !op.is_read(), || {
+                let message = format!("{host} has the read `{op}` in its log at index {index}");
+                InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
+            })
+        }
         Replied { host, op, answer: Answer::Done(KvRet::Value(_) | KvRet::All(_)) } => {
             let Some(server) = world.node(host) else { return Ok(()) };
             let is_applied = server.machine().sessions().latest(op.client) >= Some(op.number);
-            ensure(is_applied || !server.raft().is_leader(), || {
+            let must_log = server.params.reads == ReadPath::Log && server.raft().is_leader();
+            ensure(is_applied || !must_log, || {
                 let message = format!("{host} leads, but answers the read {op} without its log");
                 InvariantError::new(message).hosts(&[host]).item(op)
             })

@@ -490,10 +490,10 @@ fn some_messages(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
     let mut traffic = limits.period(rng);
     let kind = rng.pick(&limits.draft.generator.words.kinds).filter(|_| chance(rng, 2, 3));
     if let Some(kind) = kind {
-        // A leader outside the core would go on losing this kind, and still look healthy.
-        if limits.is_core_only {
-            let Pace { faults_from, heal_at, .. } = limits.pace;
-            traffic = json!({ "at": Nanos(faults_from), "for": Nanos(heal_at - faults_from) });
+        // After the heal, a leader outside the core would go on losing or delaying this kind, and
+        // still look healthy. So the fault needs an end.
+        if limits.is_core_only && traffic.get("for").is_none() {
+            traffic["for"] = json!(Nanos(limits.pace.heal_at - limits.pace.faults_from));
         }
         traffic["kinds"] = json!([kind]);
     }

@@ -24,32 +24,27 @@ use crate::message::GfsMessage;
 use crate::node::Gfs;
 use crate::params::GfsParams;
 
-pub(crate) fn all(params: &GfsParams) -> Vec<Box<dyn Invariant<Gfs>>> {
+pub(crate) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
     vec![
         of_hosts::<waits::Waits>(
             "timeouts-kept",
             "a master or a primary ends a wait at its reply or at its timeout, and not earlier",
-            params,
         ),
         of_hosts::<duties::Duties>(
             "work-started",
             "the master starts each lease, clone and deletion within a round of its being due",
-            params,
         ),
         of_hosts::<locations::Locations>(
             "replicas-known",
             "heartbeats report each durable replica, and the master lists those of live hosts",
-            params,
         ),
         of_hosts::<leases::Leases>(
             "lease-rule",
             "the master knows and extends each valid lease; no shared or sealed chunk has one",
-            params,
         ),
         of_hosts::<shadows::Shadows>(
             "shadow-rule",
             "live shadows have each acknowledged change, and get the reads of a silent master",
-            params,
         ),
     ]
 }
@@ -75,6 +70,7 @@ struct RuleHost<'a> {
     now: Duration,
     /// Whether the step that has just ended was a complete round.
     has_ended_round: bool,
+    /// The host's own options.
     params: &'a GfsParams,
     world: &'a View<'a, Gfs>,
 }
@@ -94,12 +90,7 @@ struct RuleState<R> {
     rounds: u64,
 }
 
-fn of_hosts<R: HostRule>(
-    name: &'static str,
-    about: &'static str,
-    params: &GfsParams,
-) -> Box<dyn Invariant<Gfs>> {
-    let params = params.clone();
+fn of_hosts<R: HostRule>(name: &'static str, about: &'static str) -> Box<dyn Invariant<Gfs>> {
     let mut states: HostMap<RuleState<R>> = HostMap::default();
     let watches = Watch::CRASHED | Watch::RECEIVED | Watch::HANDLED | Watch::SENT;
     invariant::<Gfs>(name, about, watches, move |seen, world| {
@@ -118,7 +109,7 @@ fn of_hosts<R: HostRule>(
         let state = states.get_or_insert_with(id, || RuleState { rule: R::default(), rounds });
         let has_ended_round = std::mem::replace(&mut state.rounds, rounds) < rounds;
         let now = world.monotonic_clock(id);
-        let host = RuleHost { id, node, now, has_ended_round, params: &params, world };
+        let host = RuleHost { id, node, now, has_ended_round, params: &node.client.params, world };
         match *seen {
             Observation::Received { from, message, .. } => {
                 state.rule.on_received(&host, from, message);

@@ -82,6 +82,11 @@ fn check_lockstep(step: &EpidemicStep<'_>, began_at: Duration) -> InvariantResul
     if step.now() != began_at || step.world.was_disturbed(step.host) || cycle_of(step) < 2 {
         return Ok(());
     }
+    // A time server corrects an uncertain wall clock, but not the timers.
+    let (earliest, latest) = step.world.wall_clock_interval(step.host);
+    if earliest != latest {
+        return Ok(());
+    }
     let cycle_ns = step.node.params.cycle.0;
     let phase_ns = wall_clock_ns(step) % cycle_ns;
     // A drifting clock rounds a deadline in either direction.
