@@ -62,7 +62,7 @@ fn build_with(
         .args(["--target", &target, "--target-dir"])
         .arg(folder)
         .env("CARGO_ENCODED_RUSTFLAGS", format!("-Cprofile-{stage}={}", profile.display()))
-        // Both stages need this. It changes the names of functions, by which the profile finds them.
+        // Both stages need this, because it changes the function names in the profile.
         .env("CARGO_PROFILE_RELEASE_LTO", "thin")
         .run()?;
     Ok(folder.join(format!("{target}/release/{name}{EXE_SUFFIX}")))

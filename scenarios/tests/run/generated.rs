@@ -217,3 +217,9 @@ fn gfs_rebalances_after_a_purge() {
 fn a_lease_leaves_out_a_dead_chunkserver() {
     passing_saved("gfs", 1263);
 }
+
+/// A restarted master once counted replicas from very late heartbeats, and trimmed the real one.
+#[test]
+fn a_restarted_master_confirms_replicas_before_it_trims_one() {
+    passing_saved("bigtable", 3_100_137);
+}

@@ -162,6 +162,7 @@ impl Chunkserver {
                 ctx.send(from, GfsMessage::Found { call, data });
             }
             GfsMessage::TellAll => self.owes_full_report = true,
+            GfsMessage::Probe { boot } => self.on_probe(ctx, from, boot),
             GfsMessage::Discard(replicas, seen) => self.on_discard(ctx, replicas, seen)?,
 
             GfsMessage::Prepare { chunk, version, origin, must_verify } => {
@@ -208,6 +209,7 @@ impl Chunkserver {
             | GfsMessage::Granted(_)
             | GfsMessage::Revoked(_)
             | GfsMessage::Beat(_)
+            | GfsMessage::Probed { .. }
             | GfsMessage::Cloned { .. }
             | GfsMessage::Log { .. }
             | GfsMessage::Followed { .. } => {}
@@ -315,6 +317,12 @@ impl Chunkserver {
             self.offered_at = now;
         }
         ctx.set_timer(GfsTimer::Heartbeat, self.params.heartbeat.duration());
+    }
+
+    fn on_probe(&mut self, ctx: &mut Ctx<'_>, master: NodeId, boot: u32) {
+        self.owes_full_report = true;
+        let next = HeartbeatId { incarnation: ctx.incarnation(), clock: ctx.monotonic_clock() };
+        ctx.send(master, GfsMessage::Probed { boot, next });
     }
 
     /// The master has found these replicas orphaned, stale or excess.

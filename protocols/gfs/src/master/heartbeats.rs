@@ -7,7 +7,7 @@ use seedbed_sim::{NodeId, VecSet};
 use super::chunks::Activity;
 use super::{ChunkserverState, Master};
 use crate::bugs::Bug;
-use crate::message::{ChunkVersion, GfsMessage, Heartbeat};
+use crate::message::{ChunkVersion, GfsMessage, Heartbeat, HeartbeatId};
 use crate::namespace::{ChunkId, NO_VERSION};
 use crate::node::Ctx;
 
@@ -38,7 +38,9 @@ impl Master {
         let known = self.chunkservers.get(&from);
         if known.is_none_or(|chunkserver| chunkserver.incarnation != incarnation) {
             self.forget_chunkserver(from);
-            self.chunkservers.insert(from, ChunkserverState { incarnation, ..Default::default() });
+            let may_be_outdated = ctx.incarnation() > 1;
+            let state = ChunkserverState { incarnation, may_be_outdated, ..Default::default() };
+            self.chunkservers.insert(from, state);
             if !heartbeat.is_full_report {
                 ctx.send(from, GfsMessage::TellAll);
             }
@@ -49,6 +51,9 @@ impl Master {
 
         // A replica that a full report omits is gone, for example because it was corrupt.
         if heartbeat.is_full_report {
+            if chunkserver.first_current_id.is_some_and(|first| first <= heartbeat.id()) {
+                chunkserver.may_be_outdated = false;
+            }
             let reported: VecSet<ChunkId> =
                 heartbeat.reports.iter().map(|report| report.chunk).collect();
             let lost: Vec<ChunkId> = chunkserver.chunks.difference(&reported).copied().collect();
@@ -72,6 +77,22 @@ impl Master {
         if !leases.is_empty() {
             ctx.send(from, GfsMessage::Extended { leases, start: heartbeat.clock });
         }
+    }
+
+    pub(super) fn on_probed(&mut self, ctx: &Ctx<'_>, from: NodeId, boot: u32, next: HeartbeatId) {
+        if boot == ctx.incarnation()
+            && let Some(chunkserver) = self.chunkservers.get_mut(&from)
+        {
+            chunkserver.first_current_id.get_or_insert(next);
+        }
+    }
+
+    /// The hosts that are listed for `chunk`, but may have deleted it on the order of an earlier
+    /// boot of the master.
+    pub(super) fn unconfirmed_replicas(&self, chunk: ChunkId) -> impl Iterator<Item = NodeId> + '_ {
+        let may_be_outdated =
+            |host: &NodeId| self.chunkservers.get(host).is_some_and(|known| known.may_be_outdated);
+        self.replicas_of(chunk).iter().copied().filter(may_be_outdated)
     }
 
     /// Lists the acceptable replicas, and returns those that `host` should delete.

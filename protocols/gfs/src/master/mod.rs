@@ -76,6 +76,12 @@ pub(crate) struct ChunkserverState {
     incarnation: u32,
     last_heartbeat: Duration,
     latest_id: HeartbeatId,
+    /// The heartbeats from this one on were sent after the master's boot.
+    #[serde(skip)]
+    first_current_id: Option<HeartbeatId>,
+    /// Whether `chunks` may come from heartbeats that were sent to an earlier boot of the master.
+    #[serde(skip)]
+    may_be_outdated: bool,
     /// The chunks of which it has a current replica.
     chunks: VecSet<ChunkId>,
     incoming_clones: u64,
@@ -147,6 +153,7 @@ impl Master {
             GfsMessage::Followed { position } => {
                 self.log.on_shadow_progress(ctx, &self.namespace, from, position);
             }
+            GfsMessage::Probed { boot, next } => self.on_probed(ctx, from, boot, next),
             // These are meant for chunkservers, clients or shadows.
             GfsMessage::Told { .. }
             | GfsMessage::Read { .. }
@@ -163,6 +170,7 @@ impl Master {
             | GfsMessage::Revoke(_)
             | GfsMessage::Extended { .. }
             | GfsMessage::TellAll
+            | GfsMessage::Probe { .. }
             | GfsMessage::Unthrottle(_)
             | GfsMessage::Discard(..)
             | GfsMessage::Clone { .. }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::{planted, words};
-use seedbed_sim::{DiskResult, NodeId};
+use seedbed_sim::{DiskResult, NodeId, VecSet};
 
 use super::Master;
 use super::chunks::{Activity, RepairEntry};
@@ -35,9 +35,16 @@ impl Master {
         let mut active_clones = self.clones().count();
         // Section 4.3: a chunk that has lost two replicas goes before a chunk that has lost one.
         let queue: Vec<RepairEntry> = self.repair_queue.iter().copied().collect();
+        let mut to_probe = VecSet::new();
         for RepairEntry { replica_count, chunk } in queue {
             if replica_count > goal {
-                self.trim_excess_replica(ctx, chunk);
+                // A very late heartbeat may list a replica that is gone. If the master relied on
+                // that one, it could delete the last real replica as excess.
+                if self.unconfirmed_replicas(chunk).next().is_some() {
+                    to_probe.extend(self.unconfirmed_replicas(chunk));
+                } else {
+                    self.trim_excess_replica(ctx, chunk);
+                }
                 continue;
             }
             // Section 4.3: the limit keeps cloning from crowding out the clients' traffic.
@@ -45,6 +52,9 @@ impl Master {
             if replica_count > 0 && is_below_limit && self.try_start_clone(ctx, chunk, None) {
                 active_clones += 1;
             }
+        }
+        for &host in to_probe.iter() {
+            ctx.send(host, GfsMessage::Probe { boot: ctx.incarnation() });
         }
         if active_clones == 0 && self.repair_queue.is_empty() {
             self.rebalance(ctx);

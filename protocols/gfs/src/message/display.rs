@@ -74,6 +74,7 @@ impl Display for GfsMessage {
             Self::Cloned { chunk, succeeded: false, .. } => write!(f, "chunk {chunk}, failed"),
             Self::Log { position, update } => write!(f, "{update}, after position {position}"),
             Self::Unthrottle(chunk) => write!(f, "chunk {chunk}"),
+            Self::Probe { boot } | Self::Probed { boot, .. } => write!(f, "boot {boot}"),
             Self::Followed { position } => write!(f, "log position {position}"),
         }
     }

@@ -202,6 +202,19 @@ pub enum GfsMessage {
     },
     /// Master to chunkserver: writers wait for the clone of this chunk, so do not throttle it.
     Unthrottle(ChunkId),
+    /// Restarted master to chunkserver: show which heartbeats are newer than this boot of the
+    /// master. The next one must list all replicas.
+    Probe {
+        /// The master's incarnation.
+        boot: u32,
+    },
+    /// The reply to `Probe`.
+    Probed {
+        /// The incarnation in the request.
+        boot: u32,
+        /// No later heartbeat has a lower id.
+        next: HeartbeatId,
+    },
 }
 
 impl GfsMessage {

@@ -89,9 +89,9 @@ fn due_duties(master: &Master, now: Duration) -> Vec<Duty> {
         }
         is_calm = false;
         let has_target = master.chunkservers.keys().any(|host| !state.replicas.contains(host));
-        if count > goal {
+        if count > goal && master.unconfirmed_replicas(chunk).next().is_none() {
             duties.push(Duty::RemoveReplica { chunk, count });
-        } else if count > 0 && has_target && may_clone {
+        } else if (1..goal).contains(&count) && has_target && may_clone {
             duties.push(Duty::AddReplica { chunk });
         }
     }
