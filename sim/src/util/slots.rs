@@ -6,7 +6,7 @@
 /// Traces show slots as message ids.
 #[derive(Clone, Debug)]
 pub(crate) struct Slots<T> {
-    entries: Vec<Entry<T>>,
+    entries: Vec<SlotContent<T>>,
     /// The head of the list of free slots. That list ends with `entries.len()`.
     first_free: u32,
 }
@@ -15,7 +15,7 @@ pub(crate) struct Slots<T> {
 /// stalls the processor.
 #[derive(Clone, Debug)]
 #[repr(u32)]
-enum Entry<T> {
+enum SlotContent<T> {
     Used(T),
     Free { next: u32 },
 }
@@ -34,37 +34,39 @@ impl<T> Slots<T> {
             self.grow();
         }
         let entry = &mut self.entries[slot as usize];
-        let Entry::Free { next } = *entry else { wrong_slot(slot) };
+        let SlotContent::Free { next } = *entry else { wrong_slot(slot) };
         self.first_free = next;
-        *entry = Entry::Used(value);
+        *entry = SlotContent::Used(value);
         slot
     }
 
     #[cold]
     fn grow(&mut self) {
-        self.entries.push(Entry::Free { next: self.first_free + 1 });
+        self.entries.push(SlotContent::Free { next: self.first_free + 1 });
     }
 
     #[inline(always)]
     pub(crate) fn remove(&mut self, slot: u32) -> T {
-        let free = Entry::Free { next: self.first_free };
+        let free = SlotContent::Free { next: self.first_free };
         self.first_free = slot;
         match std::mem::replace(&mut self.entries[slot as usize], free) {
-            Entry::Used(value) => value,
-            Entry::Free { .. } => wrong_slot(slot),
+            SlotContent::Used(value) => value,
+            SlotContent::Free { .. } => wrong_slot(slot),
         }
     }
 
     #[inline(always)]
     pub(crate) fn get(&self, slot: u32) -> &T {
-        let Some(Entry::Used(value)) = self.entries.get(slot as usize) else { wrong_slot(slot) };
+        let Some(SlotContent::Used(value)) = self.entries.get(slot as usize) else {
+            wrong_slot(slot)
+        };
         value
     }
 
     #[inline(always)]
     pub(crate) fn get_mut(&mut self, slot: u32) -> &mut T {
         let entry = self.entries.get_mut(slot as usize);
-        let Some(Entry::Used(value)) = entry else { wrong_slot(slot) };
+        let Some(SlotContent::Used(value)) = entry else { wrong_slot(slot) };
         value
     }
 
@@ -75,8 +77,8 @@ impl<T> Slots<T> {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.entries.iter().filter_map(|entry| match entry {
-            Entry::Used(value) => Some(value),
-            Entry::Free { .. } => None,
+            SlotContent::Used(value) => Some(value),
+            SlotContent::Free { .. } => None,
         })
     }
 }

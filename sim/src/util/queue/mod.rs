@@ -65,8 +65,8 @@ impl Key {
 /// The pending events of a run.
 #[derive(Clone, Debug)]
 pub struct Queue {
-    /// The keys up to `bound`. Invariant: this heap, with its popped key, is empty only if the whole
-    /// queue is empty.
+    /// The keys up to `bound`, and perhaps a popped one. Invariant: this heap is empty only if the
+    /// whole queue is empty.
     near: BinaryHeap<Reverse<u128>>,
     /// Whether the smallest key in `near` has been popped, and no longer counts.
     is_top_popped: bool,
