@@ -14,8 +14,6 @@ use seedbed_sim::{
     invariant, violation,
 };
 
-use super::host_map::HostMap;
-
 /// Checks one incarnation of one host. In each step, `on_received` and `on_handled` come first.
 pub trait HostMonitor<N: Node>: Clone + 'static {
     /// The host is about to handle a message, and still has its old state.
@@ -142,13 +140,30 @@ struct MonitoredHost<N: Node, M> {
     expectations: Vec<Expectation<N::Message>>,
 }
 
+/// Indexed by host. Hosts boot in random order, so a sorted map would take quadratic time to fill.
+struct MonitoredHosts<N: Node, M>(Vec<Option<MonitoredHost<N, M>>>);
+
+impl<N: Node, M> MonitoredHosts<N, M> {
+    fn insert(&mut self, host: NodeId, monitored: MonitoredHost<N, M>) {
+        if self.0.len() <= host.index() {
+            self.0.resize_with(host.index() + 1, || None);
+        }
+        self.0[host.index()] = Some(monitored);
+    }
+
+    #[inline]
+    fn get_mut(&mut self, host: NodeId) -> Option<&mut MonitoredHost<N, M>> {
+        self.0.get_mut(host.index())?.as_mut()
+    }
+}
+
 /// An invariant that gives each host a copy of `initial` at each boot.
 pub fn monitor_hosts<N: Node, M: HostMonitor<N>>(
     name: &'static str,
     about: &'static str,
     initial: M,
 ) -> Box<dyn Invariant<N>> {
-    let mut hosts: HostMap<MonitoredHost<N, M>> = HostMap::default();
+    let mut hosts = MonitoredHosts::<N, M>(Vec::new());
     let watches = Watch::BOOTED | Watch::RECEIVED | Watch::HANDLED | Watch::DELIVERED | Watch::SENT;
     invariant::<N>(name, about, watches, move |seen, world| match *seen {
         Observation::Booted { host, .. } => {
