@@ -69,6 +69,11 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"nodes\": 5,",
         "\"nodes\": 5, \"reseeds\": [ { \"at\": \"30s\", \"seed\": 1 } ],",
     ),
+    (
+        "silence after the heal",
+        "\"nodes\": 5,",
+        "\"nodes\": 5, \"silences\": [ { \"at\": \"20s\", \"for\": \"1s\" } ],",
+    ),
     ("chance above 100%", "\"1%\"", "\"150%\""),
     ("a fault with two keys", "{ \"crash\": {", "{ \"at\": \"1s\", \"crash\": {"),
     ("a step without a key", "[ { \"wait\": \"1s\" } ]", "[ {} ]"),

@@ -25,9 +25,7 @@ pub(super) fn check(root: &Cursor<'_>) {
     check_params(&root.key("params"));
     check_inputs(&root.key("inputs"));
     check_workloads(&root.key("workloads"));
-    for (silence, at) in root.key("silences").each(&scenario.silences) {
-        at.key("for").error_if(silence.duration.0 == 0, "`for` must be greater than 0");
-    }
+    check_silences(&root.key("silences"));
     match &scenario.end {
         Some(end) => check_end(end, &root.key("end")),
         None if scenario.script.is_empty() && scenario.search.is_empty() => {
@@ -42,6 +40,21 @@ pub(super) fn check(root: &Cursor<'_>) {
     }
     check_reseeds(&root.key("reseeds"));
     root.key("seeds").error_if(scenario.seeds == 0, "`seeds` must be at least 1");
+}
+
+/// The workloads end at the heal, so a later silence would have no effect.
+fn check_silences(at: &Cursor<'_>) {
+    let heal_at = at.scenario.end.as_ref().and_then(|end| end.heal_at);
+    // With `faults_after`, the time of the heal is unknown until the run reaches that milestone.
+    let heal_at = heal_at.filter(|_| at.scenario.faults_after.is_none());
+    for (silence, at) in at.each(&at.scenario.silences) {
+        at.key("for").error_if(silence.duration.0 == 0, "`for` must be greater than 0");
+        if let Some(heal_at) = heal_at.filter(|heal_at| silence.at >= *heal_at) {
+            let message =
+                format!("`at` is {}, but must be before `heal_at` ({heal_at})", silence.at);
+            at.key("at").error(message);
+        }
+    }
 }
 
 fn check_reseeds(at: &Cursor<'_>) {
