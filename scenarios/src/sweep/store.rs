@@ -2,7 +2,7 @@
 //!
 //! Each finished run appends its row with a single write. At the end, the rows are sorted into a
 //! new file, which is then renamed. So `results.jsonl` is never half-written. Only the offsets of
-//! the rows are kept in memory.
+//! the rows are kept in memory, one for each stretch of rows that is already in order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -198,17 +198,24 @@ pub(super) struct PartStore {
     length: u64,
     /// The new lock, if the folder was deleted and recreated during the sweep.
     lock: Option<File>,
-    places: Vec<RowPlace>,
+    stretches: Vec<RowStretch>,
 }
 
-/// The position of a row in the part file. The derived order is that of `results.jsonl`.
+/// Adjacent rows of the part file that have consecutive seeds. The derived order is that of
+/// `results.jsonl`.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct RowPlace {
+struct RowStretch {
     unit: usize,
-    seed: u64,
+    last_seed: u64,
     start: u64,
-    /// The number of bytes, with the line break.
-    length: usize,
+    /// The number of bytes, with the line breaks.
+    length: u64,
+}
+
+impl RowStretch {
+    fn is_continued_by(&self, job: Job) -> bool {
+        job.unit == self.unit && Some(job.seed) == self.last_seed.checked_add(1)
+    }
 }
 
 impl PartStore {
@@ -227,7 +234,7 @@ impl PartStore {
             file,
             length: 0,
             lock: None,
-            places: Vec::new(),
+            stretches: Vec::new(),
         };
         store.write_line(&header.line())?;
         for path in files {
@@ -272,12 +279,17 @@ impl PartStore {
     pub(super) fn append(&mut self, job: Job, line: &str) -> Result<(), StoreError> {
         let start = self.length;
         self.write_line(line)?;
-        self.places.push(RowPlace {
-            unit: job.unit,
-            seed: job.seed,
-            start,
-            length: line.len() + 1,
-        });
+        let length = self.length - start;
+        match self.stretches.last_mut() {
+            Some(last) if last.is_continued_by(job) => {
+                last.last_seed = job.seed;
+                last.length += length;
+            }
+            _ => {
+                let stretch = RowStretch { unit: job.unit, last_seed: job.seed, start, length };
+                self.stretches.push(stretch);
+            }
+        }
         Ok(())
     }
 
@@ -294,7 +306,7 @@ impl PartStore {
     /// Writes `results.jsonl`, in order, and drops the part file.
     pub(super) fn finish(mut self, header: &Header) -> Result<(), StoreError> {
         self.restore()?;
-        self.places.sort();
+        self.stretches.sort();
         let new = self.folder.join(format!("{RESULTS}.new"));
         let path = self.folder.join(RESULTS);
         self.copy_sorted(&new, header).map_err(StoreError::io(&new))?;
@@ -306,12 +318,11 @@ impl PartStore {
     fn copy_sorted(&mut self, new: &Path, header: &Header) -> io::Result<()> {
         let mut output = BufWriter::new(File::create(new)?);
         writeln!(output, "{}", header.line())?;
-        let mut row = Vec::new();
-        for RowPlace { start, length, .. } in &self.places {
-            row.resize(*length, 0);
+        for RowStretch { start, length, .. } in &self.stretches {
             self.file.seek(SeekFrom::Start(*start))?;
-            self.file.read_exact(&mut row)?;
-            output.write_all(&row)?;
+            if io::copy(&mut (&self.file).take(*length), &mut output)? < *length {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
         }
         output.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()
     }

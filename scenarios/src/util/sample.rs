@@ -5,8 +5,9 @@ use serde::{Deserialize, Serialize};
 use crate::util::histogram::Histogram;
 use crate::util::quantile::nearest_rank;
 
-/// Larger samples switch to a histogram, with an error of up to 0.4%.
-const EXACT_MAX: usize = 200_000;
+/// Larger samples switch to a histogram, so the page of a long sweep needs no more memory. Its
+/// error of up to 0.4 % is then about as large as the sampling error of a median.
+const EXACT_MAX: usize = 10_000;
 
 /// How a sample stores new values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
