@@ -70,7 +70,7 @@ fn planned_results(world: &World) -> Vec<CheckResult> {
         let skipped = |why: &str| Some(Verdict::Vacuous(why.to_owned()));
         let verdict = match origin {
             Origin::Requested => None,
-            Origin::EmptyPromise(why) => Some(Verdict::Unknown(why.to_owned())),
+            Origin::Impossible(why) => Some(Verdict::Unknown(why.to_owned())),
             _ if world.check_plan.needs_sticky_clients && world.asked_hosts.len() > 1 => {
                 skipped("promised only to sticky clients, but the script asks several hosts")
             }

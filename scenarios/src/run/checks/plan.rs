@@ -1,6 +1,6 @@
 //! Decides before a run which checks it makes.
 
-use seedbed_interface::{AnyParams, AnyProtocol};
+use seedbed_interface::{AnyParams, AnyProtocol, Vocabulary};
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
@@ -17,6 +17,8 @@ const BEYOND_CONTRACT: &str = "not promised beyond the contract";
 const NOT_STICKY: &str =
     "the protocol promises its checks only to sticky clients: set `sticky` in the workload";
 const NO_PROMISE: &str = "with these options, the protocol promises no check: name the checks";
+const INVARIANT_OFF: &str = "the protocol does not check this invariant with these options: \
+     set the option that enables it, such as `check_rules`";
 
 /// The reason why a run makes a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,8 +31,8 @@ pub(crate) enum Origin {
     Default,
     /// Like `Default`, but it is also skipped once a host has gone down.
     WithoutCrashes,
-    /// It is `promised`, and stands for no check. The text says why.
-    EmptyPromise(&'static str),
+    /// The scenario asks for it, but the run cannot check it. The text says why.
+    Impossible(&'static str),
 }
 
 /// A history check, a bound or a quality that a run will check.
@@ -45,8 +47,8 @@ pub(crate) struct PlannedCheck {
 pub(crate) struct CheckPlan {
     /// In the order of the scenario's `checks`.
     pub(crate) checks: Vec<PlannedCheck>,
-    /// The number of invariants that the kernel checks.
-    pub(crate) invariants: u32,
+    /// The names of the invariants that the kernel checks.
+    pub(crate) invariants: Vec<String>,
     /// The reason for each property that is left out.
     pub(crate) skipped: VecMap<String, String>,
     /// Whether the promises hold only for clients that stay with one host.
@@ -72,9 +74,9 @@ impl CheckPlan {
             if check.name != PROMISED {
                 plan.checks.push(PlannedCheck { check: check.clone(), origin: Origin::Requested });
             } else if promised.is_empty() && conditional.is_empty() {
-                plan.add(PROMISED, Origin::EmptyPromise(NO_PROMISE));
+                plan.add(PROMISED, Origin::Impossible(NO_PROMISE));
             } else if lacks_sticky_clients {
-                plan.add(PROMISED, Origin::EmptyPromise(NOT_STICKY));
+                plan.add(PROMISED, Origin::Impossible(NOT_STICKY));
             } else {
                 for name in &promised {
                     plan.add(name, Origin::Promised);
@@ -145,9 +147,20 @@ impl CheckPlan {
         let reason = why_unchecked(scenario, params, name);
         match reason {
             Some(reason) => self.skip(name, reason),
-            None => self.invariants += 1,
+            None => self.invariants.push(name.to_owned()),
         }
         reason.is_none()
+    }
+
+    /// Makes the run unknown if it asks for an invariant that is off. Call this after the last
+    /// [`CheckPlan::add_invariant`].
+    pub(crate) fn reject_unchecked_invariants(&mut self, vocabulary: &Vocabulary) {
+        for PlannedCheck { check, origin } in &mut self.checks {
+            let is_invariant = vocabulary.invariants.iter().any(|(name, _)| *name == check.name);
+            if is_invariant && !self.invariants.contains(&check.name) {
+                *origin = Origin::Impossible(INVARIANT_OFF);
+            }
+        }
     }
 
     /// The checks that a search can make in each state.

@@ -42,6 +42,9 @@ impl FaultState {
         match self.fault {
             // The steps of a sequence are checked separately.
             Fault::Sequence(_) => None,
+            Fault::Random(ref random) if self.took == 0 && random.trigger.is_some() => Some(
+                "generated no fault that took effect: add a workload, or events to `trigger.on`",
+            ),
             Fault::Random(_) if self.took == 0 => Some("generated no fault that took effect"),
             _ if self.reached > 0 && self.took == 0 => Some("never took effect"),
             _ => None,

@@ -75,6 +75,8 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     let vocabulary = protocol.vocabulary();
     let mut run =
         built.simulation(protocol, &is_checked, &|name| is_measured(&vocabulary, scenario, name));
+    let mut plan = plan.into_inner();
+    plan.reject_unchecked_invariants(&vocabulary);
     let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
     apply_options(run.kernel_mut(), options);
     if !scenario.actions.is_empty() {
@@ -100,7 +102,7 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
     world.recorder = recorder;
     let liveness_bound = world.convergence + params.liveness_bound(hosts);
-    world.check_plan = plan.into_inner();
+    world.check_plan = plan;
     let without_liveness = why_unchecked(scenario, &*params, CLIENTS_FINISHED);
     if let Some(reason) = without_liveness {
         world.check_plan.skip(CLIENTS_FINISHED, reason);

@@ -20,7 +20,7 @@ pub(super) fn report(
 ) -> CheckReport {
     let plan = &run.world.check_plan;
     let mut report = CheckReport {
-        invariants: plan.invariants,
+        invariants: plan.invariants.len() as u32,
         skipped: plan.skipped.clone(),
         ..CheckReport::default()
     };
