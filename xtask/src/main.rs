@@ -18,7 +18,6 @@ mod speed;
 mod steps;
 mod template;
 mod tools;
-mod traces;
 mod usage;
 mod wasm;
 
@@ -54,8 +53,6 @@ enum Task {
     Pictures(pictures::PicturesArgs),
     /// Shrinks one failure of each planted bug, and writes docs/reference/gallery.md.
     Gallery(LinkedArgs),
-    /// Shrinks one failure of each planted bug, and checks that the result passes without the bug.
-    Shrinking(LinkedArgs),
     /// Finds each planted bug with generated scenarios, and writes docs/reference/planted-bugs.md.
     PlantedBugs(LinkedArgs),
     /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
@@ -69,12 +66,6 @@ enum Task {
     /// Measures the speed of runs, against another commit, a recorded count or other tools.
     #[command(subcommand)]
     Speed(speed::SpeedTask),
-    /// Measures time and memory in large clusters, and fails on superlinear growth.
-    LargeClusters(large_clusters::LargeClustersArgs),
-    /// Measures the CPU time of traces and failure pages, against that of the plain run.
-    Traces(traces::TracesArgs),
-    /// Measures the CPU time and wall time of builds from nothing.
-    Builds(builds::BuildsArgs),
     /// Builds the program with link-time and profile-guided optimisation, as `dist` does.
     Pgo(pgo::PgoArgs),
     /// Builds the release archive for this machine in target/dist. Publishes nothing.
@@ -93,16 +84,12 @@ impl Task {
             Task::Digests(args) => args.run("digests"),
             Task::Pictures(args) => args.run(),
             Task::Gallery(args) => args.run("gallery"),
-            Task::Shrinking(args) => args.run("shrinking"),
             Task::PlantedBugs(args) => args.run("planted-bugs"),
             Task::BugTable(args) => args.run("bug-table"),
             Task::Mutants(args) => args.run(),
             Task::Site => site::build(),
             Task::ApiLinks => links::check_api(),
             Task::Speed(task) => task.run(),
-            Task::LargeClusters(args) => args.run(),
-            Task::Traces(args) => args.run(),
-            Task::Builds(args) => args.run(),
             Task::Pgo(args) => args.run(),
             Task::Dist(args) => args.run(),
         }

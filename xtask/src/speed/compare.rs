@@ -137,7 +137,7 @@ impl Comparison {
         let families = QUICKSTARTS.map(|(family, _)| family.to_owned());
         for (name, tree) in self.trees() {
             println!("\n{name}");
-            crate::traces::print_costs(&tree.build_release()?, &families)?;
+            super::pages::print_costs(&tree.build_release()?, &families)?;
         }
         Ok(())
     }

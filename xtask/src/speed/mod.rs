@@ -4,6 +4,7 @@ mod benchmarks;
 mod checkout;
 mod compare;
 pub mod instructions;
+mod pages;
 mod plots;
 mod sweep;
 
@@ -16,6 +17,8 @@ pub enum SpeedTask {
     Compare(compare::CompareArgs),
     /// Fails if a core quickstart needs 3 % more instructions per event than were recorded.
     Check(instructions::CheckArgs),
+    /// Measures the CPU time of traces and failure pages, against that of the plain run.
+    Pages(pages::PagesArgs),
     /// Measures seedbed beside its peers, and draws the plots of docs/speed.md.
     Plots,
 }
@@ -25,6 +28,7 @@ impl SpeedTask {
         match self {
             SpeedTask::Compare(args) => args.run(),
             SpeedTask::Check(args) => args.run(),
+            SpeedTask::Pages(args) => args.run(),
             SpeedTask::Plots => plots::measure_and_draw(),
         }
     }

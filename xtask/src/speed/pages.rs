@@ -17,7 +17,7 @@ const REPEAT: &str = r#"times=$1 code=$2; shift 2
     for _ in $(seq "$times"); do "$@"; [ $? = "$code" ] || exit 1; done"#;
 
 #[derive(Args)]
-pub struct TracesArgs {
+pub struct PagesArgs {
     /// The folders of the library whose quickstart is measured. By default, all that have one.
     #[arg(value_delimiter = ',')]
     families: Vec<String>,
@@ -26,7 +26,7 @@ pub struct TracesArgs {
     program: Option<PathBuf>,
 }
 
-impl TracesArgs {
+impl PagesArgs {
     pub fn run(&self) -> Result<()> {
         let shell = crate::shell()?;
         let program = match &self.program {

@@ -70,7 +70,7 @@ pub enum Step {
     /// Checks that shrunk failures of planted bugs pass without the bug.
     Shrinking(cargo::LinkedArgs),
     /// Reads 3,000 damaged scenario, failure and result files.
-    Mutations,
+    DamagedFiles,
     /// Runs libFuzzer on a parser.
     Fuzz(suites::FuzzArgs),
     /// Runs the commands of one document, with its studies.
@@ -145,9 +145,9 @@ pub enum Step {
     Servers(servers::ServersStep),
     /// Tests the shop in examples/orders, and finds, replays and shrinks its bugs.
     Orders,
-    /// Measures time and memory with up to a million hosts.
+    /// Measures time and memory with up to a million hosts, and fails on superlinear growth.
     LargeClusters(large_clusters::LargeClustersArgs),
-    /// Measures how much slower `cargo run` sweeps than a release build. We allow 1.5 times.
+    /// Measures how much slower `cargo run` sweeps than a release build. The goal is 1.5 times.
     ProfileSpeed,
     /// Measures builds from nothing.
     Builds(builds::BuildsArgs),
@@ -202,7 +202,7 @@ impl Step {
             Step::Histories => suites::test_histories(shell),
             Step::Boundaries => suites::test_boundaries(shell),
             Step::Shrinking(args) => args.run("shrinking"),
-            Step::Mutations => suites::test_mutations(shell),
+            Step::DamagedFiles => suites::test_damaged_files(shell),
             Step::Fuzz(args) => args.run(shell),
             Step::Chapter { name } => suites::test_chapter(shell, name),
             Step::Course => suites::test_documents(shell, suites::COURSE),

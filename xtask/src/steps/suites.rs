@@ -32,7 +32,7 @@ pub fn test_boundaries(shell: &Shell) -> Result<()> {
     cargo::test(shell, "run", &["boundaries"], &[])
 }
 
-pub fn test_mutations(shell: &Shell) -> Result<()> {
+pub fn test_damaged_files(shell: &Shell) -> Result<()> {
     shell.set_var("MUTATIONS", "0..3000");
     cargo::test(shell, "mutations", &[], &["--nocapture"])
 }

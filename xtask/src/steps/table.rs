@@ -117,7 +117,7 @@ fn suite_rows() -> Vec<Row> {
         row("histories", 10, &[Test("all"), Test("random")], &[]),
         row("boundaries", 10, &[Test("run")], &[]),
         row("shrinking", 16, &[LINKED], &[]),
-        row("mutations", 10, &[Test("mutations")], &[]),
+        row("damaged-files", 10, &[Test("mutations")], &[]),
         row("fuzz edn", 15, &fuzzed, &[CARGO_FUZZ]),
         row("fuzz codec", 15, &fuzzed, &[CARGO_FUZZ]),
         row("fuzz scenario", 15, &[PROGRAM, Files("seedbed/fuzz/**")], &[CARGO_FUZZ]),
