@@ -9,6 +9,10 @@
 //! 1989). It records a request only after the operation is durable, because a crash could otherwise
 //! keep the cache entry but lose the operation.
 //!
+//! Reads bypass that cache, so each copy of a read occupies the server's disk again. Hosts
+//! therefore back off. With a fixed interval, a backlog would cause enough retries to sustain
+//! itself: a *metastable failure* (Bronson et al., HotOS 2021).
+//!
 //! # Not implemented
 //!
 //! Subdirectories, permissions and file handles.
@@ -19,7 +23,6 @@ mod server;
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, RandomKind};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Content, Exemption, HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, Protocol,
@@ -38,10 +41,17 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
     vec![entry::<Directory>()]
 }
 
+/// The first retries keep their interval, so that lost messages cost little time.
+const RETRIES_BEFORE_BACKOFF: u32 = 2;
+
+/// The wait for a reply doubles at most this many times.
+const DOUBLINGS_MAX: u32 = 4;
+
 options! {
     /// The options of the protocol.
     pub struct DirectoryParams {
-        /// How long a host waits for a reply before it resends a request.
+        /// How long a host waits for a reply before it resends a request. From the third retry on,
+        /// the wait doubles each time, up to 16 times this value.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub retry: Nanos = Nanos::from_millis(200),
     }
@@ -101,13 +111,19 @@ impl fmt::Display for DirectoryMessage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Retry(OpId);
 
+/// A forwarded request that awaits a reply.
+#[derive(Debug, Serialize)]
+struct PendingRequest {
+    op: FileOp,
+    retries: u32,
+}
+
 /// A node that forwards file operations to the server on the first host.
 #[derive(Debug, Serialize)]
 pub struct Directory {
     #[serde(skip)]
     params: DirectoryParams,
-    /// The forwarded requests that await a reply.
-    pending: VecMap<OpId, FileOp>,
+    pending: VecMap<OpId, PendingRequest>,
     /// Only the first host runs the server.
     server: Option<FileServer>,
 }
@@ -160,6 +176,9 @@ impl Node for Directory {
     }
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, Retry(id): Retry) {
+        if let Some(request) = self.pending.get_mut(&id) {
+            request.retries = request.retries.saturating_add(1);
+        }
         self.send_request(ctx, id);
     }
 
@@ -167,7 +186,8 @@ impl Node for Directory {
         if let FileOp::Seal(_) = op {
             return ctx.reject(id);
         }
-        self.pending.insert(id, op);
+        // A client that repeats its request does not end the backoff.
+        self.pending.entry(id).or_insert(PendingRequest { op, retries: 0 });
         self.send_request(ctx, id);
     }
 
@@ -178,10 +198,11 @@ impl Node for Directory {
 
 impl Directory {
     fn send_request(&self, ctx: &mut Context<'_, Self>, id: OpId) {
-        if let Some(op) = self.pending.get(&id) {
-            ctx.send(ctx.members()[0], DirectoryMessage::Ask { id, op: op.clone() });
-            ctx.set_timer(Retry(id), self.params.retry.duration());
-        }
+        let Some(PendingRequest { op, retries }) = self.pending.get(&id) else { return };
+        ctx.send(ctx.members()[0], DirectoryMessage::Ask { id, op: op.clone() });
+        let doublings = retries.saturating_sub(RETRIES_BEFORE_BACKOFF).min(DOUBLINGS_MAX);
+        let wait = self.params.retry.duration().saturating_mul(2_u32.pow(doublings));
+        ctx.set_timer(Retry(id), wait);
     }
 }
 
@@ -217,11 +238,6 @@ impl Protocol for Directory {
 
     fn liveness_bound(params: &DirectoryParams, _: usize) -> Duration {
         Duration::from_secs(2) + 20 * params.retry.duration()
-    }
-
-    /// The server executes each retry again, so a slow disk gets a backlog that outlasts the heal.
-    fn generated_fields(_: &DirectoryParams) -> Declaration {
-        Declaration::new().without_faults([RandomKind::DiskSlow])
     }
 }
 
