@@ -12,8 +12,12 @@ use super::{OpKind, Operation, StateMachine};
 use crate::bugs::{self, Bug};
 use crate::message::{Command, Slot};
 
-/// A leader outside the core keeps leading while it has a majority. If these faults outlast the
-/// heal, a host of the core may never reach that leader, and cannot answer its clients.
+/// A heal of only a core may leave the leader outside, with a majority but without a link to one
+/// host of the core. That host then never answers its final read, although the others go on.
+///
+/// This stall is by design. Acceptors ignore scouts while they hear from a leader, as under the
+/// master lease of Paxos Made Live (section 5.2). Otherwise the two hosts would preempt each other
+/// for ever. Our Raft escapes by a transfer of leadership, which neither paper of Multi-Paxos has.
 const FAULTS_OF_LINKS: [RandomKind; 7] = [
     RandomKind::Partition,
     RandomKind::PartialPartition,
