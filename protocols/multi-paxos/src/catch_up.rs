@@ -8,8 +8,10 @@
 //! Catch-up closes a *gap*: a chosen slot whose decision this host has missed. It cannot fill a
 //! *hole*, in which nothing is chosen. Only a leader does that (see `select_command`).
 
+use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId};
 
+use crate::bugs::Bug;
 use crate::machine::{Op, StateMachine};
 use crate::message::MultiPaxosMessage::{CatchUp, Decisions, Snapshot};
 use crate::message::{Command, Image, Slot};
@@ -56,6 +58,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.learn(ctx, slot, command)?;
         }
         self.apply_decisions(ctx);
+        planted!(self, OneBatchPerHeartbeat => return Ok(()));
         // The host asks for more only if this message helped. A duplicate would otherwise start a
         // second chain of requests.
         if self.replica.applied > applied_before {

@@ -10,9 +10,11 @@
 
 use std::time::Duration;
 
+use seedbed_common::planted;
 use seedbed_paxos::Ballot;
 use seedbed_sim::{DiskResult, NodeId};
 
+use crate::bugs::Bug;
 use crate::machine::StateMachine;
 use crate::message::MultiPaxosMessage::{Heartbeat, HeartbeatReply};
 use crate::message::Slot;
@@ -23,7 +25,7 @@ const TIMEOUT_DOUBLINGS_MAX: u32 = 2;
 
 /// A leader steps down if none of its proposals is chosen during this many quorum checks. Shorter
 /// latency spikes cause no election.
-const STALLED_CHECKS_MAX: u32 = 8;
+pub(crate) const STALLED_CHECKS_MAX: u32 = 8;
 
 impl<M: StateMachine> MultiPaxos<M> {
     pub(crate) fn on_election_timer(&mut self, ctx: &mut Ctx<'_, M>) -> DiskResult {
@@ -59,6 +61,11 @@ impl<M: StateMachine> MultiPaxos<M> {
         let doublings = self.attempts.saturating_sub(1).min(TIMEOUT_DOUBLINGS_MAX);
         let first_spread = self.params.longest_timeout() - self.params.shortest_timeout();
         let spread = first_spread * 2_u32.pow(doublings);
+        assert!(spread >= first_spread, "a failed ballot must not narrow the range");
+        assert!(
+            doublings > 0 || earliest + spread <= self.params.longest_timeout(),
+            "the first timeout must respect `election_timeout`"
+        );
 
         let wait = ctx.rng().duration(earliest, earliest + spread);
         ctx.set_timer(Timer::Election, wait);
@@ -75,6 +82,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         let heard_from = std::mem::take(&mut leadership.heard_from);
         let has_replied = |host| host == ctx.me() || heard_from.contains(&host);
         let has_quorum = self.replica.is_majority(self.replica.applied + 1, has_replied);
+        planted!(self, DeafLeaderStays => let has_quorum = true);
 
         // Heartbeats and their replies do not wait for a disk, but votes do. If a disk in this
         // leader's only majority hangs, nothing is chosen. Another host may reach a healthy

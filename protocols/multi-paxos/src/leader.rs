@@ -42,7 +42,7 @@ pub(crate) struct Leadership<O> {
     /// command in each slot.
     pub(crate) next_slot: Slot,
     /// The slots that are proposed, but not yet known to be chosen.
-    commanders: VecMap<Slot, Commander<O>>,
+    pub(crate) commanders: VecMap<Slot, Commander<O>>,
     /// The clients' commands that wait for a slot.
     queue: VecDeque<Command<O>>,
 
@@ -58,10 +58,10 @@ pub(crate) struct Leadership<O> {
 
 /// The state of phase 2 in one slot.
 #[derive(Debug, Serialize)]
-struct Commander<O> {
+pub(crate) struct Commander<O> {
     command: Command<O>,
     /// The acceptors that have voted for the command in this ballot.
-    voters: VecSet<NodeId>,
+    pub(crate) voters: VecSet<NodeId>,
     /// Whether the heartbeat timer has fired since the proposal. From then on, it repeats `p2a`.
     is_overdue: bool,
 }
@@ -108,6 +108,11 @@ impl<O> Leadership<O> {
     /// Whether the promises report no vote in this slot, but a vote in a later one.
     pub(crate) fn is_hole(&self, slot: Slot) -> bool {
         self.highest_votes.range(slot..).next().is_some_and(|(reported, _)| *reported > slot)
+    }
+
+    /// The commands that are in flight, or wait for a slot.
+    pub(crate) fn pending_commands(&self) -> impl Iterator<Item = &Command<O>> {
+        self.commanders.values().map(|commander| &commander.command).chain(&self.queue)
     }
 
     /// Ends the commander of a slot whose decision is known.
@@ -168,8 +173,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         if !leadership.is_elected {
             return;
         }
-        let in_flight = leadership.commanders.values().map(|commander| &commander.command);
-        let is_pending = in_flight.chain(&leadership.queue).any(|other| other.id() == command.id());
+        let is_pending = leadership.pending_commands().any(|other| other.id() == command.id());
         if !is_pending {
             leadership.queue.push_back(command);
         }
@@ -229,6 +233,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         if self.replica.has_change_from(slot) {
             return Some(Command::NoOp);
         }
+        let acceptors = self.replica.acceptors(slot);
+        assert_eq!(acceptors, self.replica.acceptors(Slot::MAX), "a change must not stay pending");
         None
     }
 

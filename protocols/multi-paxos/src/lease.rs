@@ -33,7 +33,9 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// arrival. The lease therefore ends at the leader first, however long the messages take.
     pub(crate) fn lease_end(&self, sent: Duration) -> Duration {
         let lease = self.params.shortest_timeout();
-        sent + lease - lease / DRIFT_DIVISOR
+        let end = sent + lease - lease / DRIFT_DIVISOR;
+        assert!(end - sent <= lease, "a lease must not outlast the follower's wait");
+        end
     }
 
     /// Starts the election timer of a host that has just booted. With leases, a restarted host
@@ -56,6 +58,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         if self.params.reads != ReadPath::Lease || !leadership.is_elected {
             return false;
         }
+        planted!(self, LeaseNeedsAllGrants if leadership.leases.len() + 1 < self.replica.hosts.len()
+            => return false);
         let holds_lease = self.holds_lease(me, now);
         // A lease excludes new writes of other leaders, but not their past ones. The leader must
         // first apply every slot that an earlier ballot may have chosen. It knows those slots only

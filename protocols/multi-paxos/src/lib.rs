@@ -65,7 +65,8 @@
 //! - An acceptor drops its votes in applied slots, and its promise says how far it has applied.
 //!   The scout first learns those slots from it, so it never proposes in them.
 //! - An acceptor ignores scouts while it hears from a leader, even without leases. A leader steps
-//!   down when no majority replies.
+//!   down when no majority replies. A host that is cut off from the leader alone therefore answers
+//!   no read until its link returns. Unlike in our Raft, the leader cannot hand over its role.
 //! - With `rebuild`, a host with a blank disk asks every other host before it votes again. Paxos
 //!   Made Live (section 5.1) waits for one complete instance instead. The host could then break a
 //!   promise whose `p1b` is still in flight.
@@ -94,7 +95,7 @@ mod replica;
 mod scout;
 mod storage;
 
-use seedbed_common::generate::Declaration;
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::failover::{self, LogProgress};
 use std::time::Duration;
 
@@ -150,6 +151,10 @@ options! {
         /// then waits for all other hosts, including former members. Without this option, a lost
         /// disk can break safety.
         pub rebuild: bool = false,
+        /// Whether the run also checks each host's rules for rival ballots, stepping down, leases,
+        /// catch-up and snapshots. A bug then fails at its first wrong step, even if timeouts would
+        /// hide it. It does not change the hosts' behaviour.
+        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -218,6 +223,10 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         invariants::all(params)
+    }
+
+    fn params_with_all_invariants() -> Params {
+        Params { check_rules: true, ..Params::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -341,6 +350,13 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     }
 
     fn generated_fields(_: &Params) -> Declaration {
-        M::generated_fields()
+        // Most of the usual thresholds are too high for a short run.
+        let snapshots = one_of([
+            json!({}),
+            json!({}),
+            json!({ "snapshot_entries": between(2, 30) }),
+            json!({ "snapshot_size": between("100B", "4KiB") }),
+        ]);
+        M::generated_fields().params(json!({ "check_rules": true })).params(snapshots)
     }
 }

@@ -212,6 +212,8 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.take_snapshot(ctx)?;
         }
         self.assert_log_is_bounded();
+        let has_old_vote = self.votes.range(..=self.replica.applied).next().is_some();
+        assert!(!has_old_vote, "an acceptor keeps no vote in an applied slot");
         Ok(())
     }
 

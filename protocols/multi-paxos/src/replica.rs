@@ -122,6 +122,11 @@ impl<M: StateMachine> Replica<M> {
             // why Paxos needs no joint consensus.
             planted!(in bug, MembersChangeAtOnce => let window = 1);
             self.reconfigure(self.applied + window, acceptors, learners);
+            let newest = self.acceptors(Slot::MAX);
+            assert!(
+                newest.iter().all(|host| acceptors.contains(host)),
+                "a change must take effect"
+            );
         }
         self.machine.apply(self.applied, command, bug)
     }

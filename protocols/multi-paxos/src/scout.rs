@@ -140,5 +140,8 @@ fn next_own_round(highest: u64, host: NodeId, members: usize) -> u64 {
     let members = members as u64;
     let owner_of_next_round = highest % members;
     let rounds_to_skip = (host.index() as u64 + members - owner_of_next_round) % members;
-    highest + 1 + rounds_to_skip
+    let round = highest + 1 + rounds_to_skip;
+    assert!((highest + 1..=highest + members).contains(&round), "each host gets its turn");
+    assert_eq!((round - 1) % members, host.index() as u64 % members, "{host} must own its round");
+    round
 }

@@ -38,9 +38,9 @@ pub(crate) enum Record<O> {
 /// The current generation of files.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Files {
-    generation: u64,
+    pub(crate) generation: u64,
     /// The last slot in the newest snapshot.
-    snapshot_slot: Slot,
+    pub(crate) snapshot_slot: Slot,
     /// The size of the records since that snapshot.
     log_bytes: u64,
 }
@@ -59,6 +59,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     pub(crate) fn write(&mut self, ctx: &mut Ctx<'_, M>, record: &Record<Op<M>>) -> DiskResult {
         let name = file_name(LOG_PREFIX, self.files.generation);
         let mut disk = ctx.disk();
+        planted!(self, VotesNotCounted if matches!(record, Record::Vote { .. }) =>
+            return journal::append(&mut disk, &name, record));
         let size_before = disk.len(&name).unwrap_or(0);
         journal::append(&mut disk, &name, record)?;
         self.files.log_bytes += disk.len(&name).unwrap_or(0) - size_before;
@@ -169,6 +171,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         // The decisions since the previous snapshot stay in memory. Hosts that lag a little can
         // then catch up without a snapshot.
         self.decisions.retain(|slot, _| *slot > previous_snapshot_slot);
+        let kept = self.decisions.range(..=applied).count() as u64;
+        assert_eq!(kept, applied - previous_snapshot_slot, "one generation of decisions stays");
 
         self.files.generation = generation;
         for record in self.records_after_snapshot() {

@@ -1,8 +1,24 @@
 //! The invariants of Multi-Paxos: those of Paxos in every slot, and five of its own.
+//!
+//! Timeouts and retries hide many broken rules. The option `check_rules` adds invariants that
+//! follow each host, and fail at its first wrong step:
+//!
+//! | name | file |
+//! |---|---|
+//! | `lower-ballot-yields` | `ballots.rs` |
+//! | `leader-progress`, `lease-used` | `leaders.rs` |
+//! | `gaps-closed` | `gaps.rs` |
+//! | `snapshots-on-schedule` | `snapshots.rs` |
+
+mod ballots;
+mod gaps;
+mod leaders;
+mod snapshots;
 
 use std::time::Duration;
 
 use seedbed_common::parts::journal::Tail;
+use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
 use seedbed_common::words;
 use seedbed_paxos::Ballot;
 use seedbed_paxos::safety::{self, Claim, Fact, Synod, Value};
@@ -27,7 +43,32 @@ pub(crate) fn all<M: StateMachine>(params: &Params) -> Vec<BoxedInvariant<M>> {
     all.push(lease_kept());
     all.push(local_reads_current());
     all.push(state_from_log(params.window.into()));
+    if params.check_rules {
+        all.extend([
+            ballots::lower_ballot_yields(),
+            leaders::leader_progress(),
+            leaders::lease_used(),
+            gaps::gaps_closed(),
+            snapshots::snapshots_on_schedule(),
+        ]);
+    }
     all
+}
+
+/// Like [`monitor_hosts`], but the roles of one host may exchange messages. Only `p1a` must never
+/// go to its own sender.
+///
+/// A message may wait for a sync, so these monitors cannot use `Step::expect`.
+fn monitor_rule<M: StateMachine>(
+    name: &'static str,
+    about: &'static str,
+    initial: impl HostMonitor<MultiPaxos<M>>,
+) -> BoxedInvariant<M> {
+    let mut hosts = monitor_hosts(name, about, initial);
+    invariant::<MultiPaxos<M>>(name, about, hosts.watches(), move |seen, world| match *seen {
+        Sent { from, to, message } if from == to && !matches!(message, P1a { .. }) => Ok(()),
+        _ => hosts.observe(seen, world),
+    })
 }
 
 /// Each slot is one instance of Paxos, so the invariants of Paxos apply to it.
