@@ -172,6 +172,7 @@ impl Memcache {
         } else {
             Some(now + self.params.gutter_ttl.duration())
         };
+        planted!(self, GutterNeverExpires => let expires = None);
         CacheEntry { row, is_stale: false, expires, last_used: now }
     }
 

@@ -103,6 +103,9 @@ options! {
         /// How often a database sends new and unacknowledged changes to replicas and caches.
         #[range("1ms..1000h", usual = "10ms..10s")]
         pub batch_interval: Nanos = Nanos::from_millis(50),
+        /// Whether the run also checks the rules for hits, leases, expiry, failover and markers. A
+        /// bug then fails even if it only adds load to the database.
+        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -135,7 +138,11 @@ impl Protocol for Memcache {
     }
 
     fn invariants(params: &MemcacheParams) -> Vec<Box<dyn Invariant<Self>>> {
-        if params.leases { invariants::all(params) } else { Vec::new() }
+        invariants::all(params)
+    }
+
+    fn params_with_all_invariants() -> MemcacheParams {
+        MemcacheParams { check_rules: true, ..MemcacheParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -191,6 +198,7 @@ impl Protocol for Memcache {
         let checks: &[&str] = if params.leases { &["promised"] } else { &[] };
         let one_region = Declaration::new()
             .params(json!({
+                "check_rules": true,
                 // This option is for the hosts of one zone.
                 "cold": false,
                 // Section 3.3: after a rehash, the first server returns with stale values.
@@ -204,7 +212,7 @@ impl Protocol for Memcache {
                 DATABASE: 1,
                 WEB: between(1, 3),
                 MEMCACHED: between(1, 2),
-                GUTTER: between(0, 1),
+                GUTTER: between(0, 2),
             }))
             .zones(json!({}))
             .workloads([one_of([generated_load(&["get", "delete"]), load_with(&CACHED_READS)])])
@@ -225,6 +233,8 @@ impl Protocol for Memcache {
             .zones(json!({ "warm": "n1..n3", "cold": "n4..n5" }))
             .hosts(json!([{ "select": "cold", "params": { "cold": true } }]))
             .checks(json!([]));
+        let rehashing =
+            one_region.clone().params(json!({ "failover": "rehash" })).checks(json!([]));
         let warm = Declaration::one_of([one_region, two_regions]);
 
         // Without `get`, all operations run at the master, which is a single copy.
@@ -232,7 +242,7 @@ impl Protocol for Memcache {
         let bank = json!([{ "bank": { "accounts": between(2, 10) } }]);
         let bank = warm.clone().workloads(bank).checks(["bank"]);
         let mut alternatives = vec![warm; 7];
-        alternatives.extend([cold_cluster.clone(), cold_cluster, uncached, bank]);
+        alternatives.extend([cold_cluster.clone(), cold_cluster, rehashing, uncached, bank]);
         Declaration::one_of(alternatives)
     }
 

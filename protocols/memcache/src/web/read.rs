@@ -36,6 +36,7 @@ impl Memcache {
         let key = call.key();
         let silent = call.server;
         let is_first_failure = silent.is_some_and(|host| self.cluster.is_server_of(host, &key));
+        planted!(self, GutterSkipped => let is_first_failure = false);
         let candidates: &[NodeId] = match self.params.failover {
             // Gutter servers are idle, so they can take even a hot key.
             Failover::Gutter if is_first_failure => &self.cluster.gutters,
