@@ -1,12 +1,14 @@
 //! The invariant of gossiped heartbeats, in addition to those of the membership service.
 
+use std::cell::RefCell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_common::message_classes;
 use seedbed_common::parts::detector::ArrivalWindow;
 use seedbed_common::parts::monitor::{HostMonitor, Step, monitor_hosts};
 use seedbed_services_extra::membership::MemberStatus;
-use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap};
+use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap, VecSet};
 
 use super::{Beat, Heartbeat, HeartbeatMessage};
 use crate::requests::GroupMember;
@@ -29,8 +31,12 @@ struct CountMonitor {
     own_count: Option<u64>,
     /// The highest count under which peers have listed the host.
     listed_count: u64,
-    /// The time of the host's last step before it rejoined, if it has left since its boot.
-    left_at: Option<Duration>,
+    /// A time no later than the host's last restart or rejoin, in which it forgot its peers.
+    forgot_at: Option<Duration>,
+    /// Whether this incarnation has taken a step.
+    has_started: bool,
+    /// The hosts that have taken a step in any incarnation. All monitors share it.
+    started_hosts: Rc<RefCell<VecSet<NodeId>>>,
     handled_at: Duration,
 }
 
@@ -47,6 +53,13 @@ struct Evidence {
 }
 
 impl CountMonitor {
+    fn detect_restart(&mut self, host: NodeId) {
+        if !self.has_started && !self.started_hosts.borrow_mut().insert(host) {
+            self.forgot_at = Some(Duration::ZERO);
+        }
+        self.has_started = true;
+    }
+
     fn record(&mut self, step: &Step<'_, Heartbeat>, beat: Beat) {
         if self.evidence.get(&beat.member).is_some_and(|earlier| earlier.count >= beat.count) {
             return;
@@ -55,8 +68,9 @@ impl CountMonitor {
         let status = if beat.has_left { MemberStatus::Left } else { MemberStatus::Alive };
         let earlier = self.evidence.remove(&beat.member);
         let has_grown = earlier.is_some();
-        let after_rejoin = self.left_at.map(|at| at + step.node.params.forget_after.duration());
-        let doubts_until = after_rejoin.unwrap_or_default().max(step.node.doubts_until);
+        let doubts_at_least =
+            self.forgot_at.map(|at| at + step.node.params.forget_after.duration());
+        let doubts_until = doubts_at_least.unwrap_or_default().max(step.node.doubts_until);
         let is_doubtful = !has_grown && now < doubts_until;
         let evidence = match earlier {
             Some(mut earlier) if earlier.status == status => {
@@ -99,6 +113,7 @@ impl HostMonitor<Heartbeat> for CountMonitor {
         from: NodeId,
         message: &HeartbeatMessage,
     ) {
+        self.detect_restart(step.host);
         let own_beat = message.beats().iter().find(|beat| beat.member == step.host);
         if step.node.has_left() {
             return step.expect_to(from, ANSWER, own_beat.is_some_and(|beat| !beat.has_left));
@@ -114,10 +129,12 @@ impl HostMonitor<Heartbeat> for CountMonitor {
 
     fn on_handled(&mut self, step: &mut Step<'_, Heartbeat>) -> InvariantResult {
         let node = step.node;
+        self.detect_restart(step.host);
         self.handled_at = step.now();
         if node.has_left() {
             let is_news = self.own_count < Some(node.count);
-            *self = CountMonitor { left_at: Some(step.now()), ..CountMonitor::default() };
+            let forgot_at = Some(step.now());
+            *self = CountMonitor { forgot_at, has_started: true, ..CountMonitor::default() };
             return step.ensure(is_news, || "left without a new count".to_owned());
         }
         step.ensure(node.count >= self.listed_count, || {

@@ -109,7 +109,9 @@ impl SuspicionTimeout {
                 u64::from(factor.get()).saturating_mul(logarithm::log10(members as u64).max(ONE))
             }
         };
-        Duration::from_nanos(logarithm::scaled(period.as_nanos() as u64, periods))
+        let timeout = Duration::from_nanos(logarithm::scaled(period.as_nanos() as u64, periods));
+        assert!(members == 0 || timeout >= period, "a suspect gets at least one period");
+        timeout
     }
 }
 

@@ -148,7 +148,10 @@ impl Swim {
         // timeout.
         if self.params.lifeguard.probe {
             let timer = SwimTimer::IndirectPingTimeout { requester, sequence };
-            ctx.set_timer(timer, self.ping_timeout() * 4 / 5);
+            let timeout = self.ping_timeout();
+            let delay = timeout * 4 / 5;
+            assert!((timeout / 2..=timeout).contains(&delay), "a nack comes late, but in time");
+            ctx.set_timer(timer, delay);
         }
     }
 
@@ -169,7 +172,9 @@ impl Swim {
     }
 
     fn scaled_by_health(&self, timeout: Duration) -> Duration {
-        timeout * (1 + self.health_multiplier)
+        let scaled = timeout * (1 + self.health_multiplier);
+        assert!(scaled >= timeout, "poor health must not shorten a timeout");
+        scaled
     }
 
     fn ping_timeout(&self) -> Duration {

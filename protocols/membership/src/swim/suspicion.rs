@@ -56,7 +56,11 @@ impl TimeoutBounds {
         let range_ns = (self.longest - self.shortest).as_nanos();
         let reduction_ns = range_ns * u128::from(LOG_OF_SUCCESSOR[confirmations])
             / u128::from(LOG_OF_SUCCESSOR[CONFIRMATIONS_MAX]);
-        self.longest - Duration::from_nanos(reduction_ns as u64)
+        let timeout = self.longest - Duration::from_nanos(reduction_ns as u64);
+        assert!((self.shortest..=self.longest).contains(&timeout), "a timeout is within bounds");
+        let is_confirmed = confirmations == CONFIRMATIONS_MAX;
+        assert!(!is_confirmed || timeout == self.shortest, "K confirmations give the minimum");
+        timeout
     }
 }
 

@@ -39,6 +39,7 @@ impl UpdateQueue {
     pub fn keep_only(&mut self, member: NodeId) {
         self.by_priority.retain(|entry| entry.member == member);
         self.entries.retain(|other| other == member);
+        assert!(self.by_priority.len() <= 1, "a member has at most one update");
     }
 
     pub fn remove(&mut self, member: NodeId) {

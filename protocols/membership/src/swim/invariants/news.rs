@@ -5,7 +5,7 @@ use std::time::Duration;
 use seedbed_common::message_classes;
 use seedbed_common::parts::logarithm;
 use seedbed_common::parts::monitor::{HostMonitor, Step, monitor_hosts};
-use seedbed_services_extra::membership::{MemberStatus, MemberUpdate};
+use seedbed_services_extra::membership::{MemberStatus, MemberUpdate, member_digest};
 use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap};
 
 use crate::swim::message::NOT_A_PROBE;
@@ -32,6 +32,8 @@ struct NewsMonitor {
     digest: Option<u64>,
     /// Whether the current message is the first member list, which is no news to the group.
     is_joining: bool,
+    /// Whether the current step has sent a message that only carries updates.
+    has_gossiped: bool,
     handled_at: Duration,
 }
 
@@ -78,6 +80,7 @@ impl HostMonitor<Swim> for NewsMonitor {
 
     fn on_handled(&mut self, step: &mut Step<'_, Swim>) -> InvariantResult {
         self.handled_at = step.now();
+        self.has_gossiped = false;
         if step.sender.is_none() {
             self.is_joining = false;
         }
@@ -143,6 +146,19 @@ impl HostMonitor<Swim> for NewsMonitor {
                         format!("sent a member list that is wrong about {member}")
                     })?;
                 }
+            }
+            // Lists that differ in a live member or in a leave must have different digests.
+            Body::Digest(digest) => {
+                let claims = step.node.members.claims();
+                let parts = claims.map(|(member, claim)| member_digest(member, claim.status));
+                let is_right = *digest == parts.fold(0, |all, part| all ^ part);
+                step.ensure(is_right, || "sent a digest that does not match its list".to_owned())?;
+            }
+            // The first message of a round may use up the updates.
+            Body::Gossip if !self.has_gossiped => {
+                self.has_gossiped = true;
+                let has_news = !message.updates.is_empty() || step.node.params.piggyback == 0;
+                step.ensure(has_news, || "began a round of gossip without news".to_owned())?;
             }
             _ => {}
         }
