@@ -280,6 +280,8 @@ impl Extents {
         if gap_start < end {
             self.extents.insert(gap_start, Extent { end, block });
         }
+        let lengths = self.extents.range(new.start..end).map(|(start, extent)| extent.end - start);
+        assert_eq!(lengths.sum::<u64>(), end - new.start, "extents must cover a write exactly");
     }
 
     fn split_extent_at(&mut self, offset: u64) {

@@ -50,6 +50,7 @@ pub(super) struct WorkerOutputs {
 #[derive(Debug)]
 struct PendingFetch {
     since: Duration,
+    /// The requested outputs that no reply has covered. Invariant: it is not empty.
     maps: Vec<u32>,
 }
 
@@ -224,6 +225,7 @@ impl Shuffle {
         let mut lost = Vec::new();
         for worker in workers {
             let PendingFetch { maps, .. } = self.in_flight.remove(&worker).expect("found above");
+            assert!(!maps.is_empty(), "a fetch must end when replies have covered all of it");
             let timeouts = self.consecutive_timeouts.entry(worker).or_default();
             *timeouts += 1;
             if *timeouts >= TIMEOUTS_BEFORE_LOST {
