@@ -197,6 +197,11 @@ impl Shuffle {
         self.in_flight.len()
     }
 
+    /// The outputs that the fetch from `worker` still waits for.
+    pub(super) fn awaited_from(&self, worker: NodeId) -> &[u32] {
+        self.in_flight.get(&worker).map_or(&[], |fetch| &fetch.maps)
+    }
+
     /// Ends the fetch from `worker`, if the reply covers all of it. A late reply to an earlier
     /// fetch may not.
     pub(super) fn on_reply(&mut self, worker: NodeId, reply: &FetchReply) {

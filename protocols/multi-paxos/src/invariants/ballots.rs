@@ -1,14 +1,15 @@
 //! The rule of rival ballots (Moderately Complex, sections 2 and 3).
 //!
-//! A host that keeps a hopeless ballot, or gives up a good one, only delays the election.
+//! A host that keeps a hopeless ballot, or gives up a good one, only delays the election. So
+//! does a scout that repeats `p1a` to the wrong acceptors.
 
 use seedbed_common::parts::monitor::{HostMonitor, Step};
 use seedbed_paxos::Ballot;
-use seedbed_sim::{InvariantResult, NodeId, VecMap};
+use seedbed_sim::{InvariantResult, NodeId, VecMap, VecSet};
 
 use super::{BoxedInvariant, monitor_rule};
 use crate::machine::{Op, StateMachine};
-use crate::message::MultiPaxosMessage::{self, Heartbeat, P1a, P2a, Preempted};
+use crate::message::MultiPaxosMessage::{self, Heartbeat, P1a, P1b, P2a, Preempted};
 use crate::node::MultiPaxos;
 
 pub(super) fn lower_ballot_yields<M: StateMachine>() -> BoxedInvariant<M> {
@@ -20,6 +21,8 @@ pub(super) fn lower_ballot_yields<M: StateMachine>() -> BoxedInvariant<M> {
 struct BallotMonitor {
     /// The lowest ballot in the requests of each host.
     lowest_requests: VecMap<NodeId, Ballot>,
+    /// The promises that arrived while no `p1a` could be waiting for a sync.
+    promises: VecSet<(Ballot, NodeId)>,
     /// Present if the current message names another ballot, while the host has one of its own.
     contest: Option<Contest>,
 }
@@ -42,6 +45,11 @@ impl<M: StateMachine> HostMonitor<MultiPaxos<M>> for BallotMonitor {
         if let P1a { ballot } | P2a { ballot, .. } | Heartbeat { ballot, .. } = *message {
             let lowest = self.lowest_requests.entry(from).or_insert(ballot);
             *lowest = ballot.min(*lowest);
+        }
+        if let P1b { ballot, .. } = *message
+            && !step.world.disk_has_unsynced_writes(step.host)
+        {
+            self.promises.insert((ballot, from));
         }
         if let P1a { ballot: rival } | Preempted { promised: rival } = *message
             && let Some(leadership) = &step.node.leadership
@@ -72,6 +80,10 @@ impl<M: StateMachine> HostMonitor<MultiPaxos<M>> for BallotMonitor {
         to: NodeId,
         message: &MultiPaxosMessage<Op<M>>,
     ) -> InvariantResult {
+        if let P1a { ballot } = *message {
+            let has_promised = self.promises.contains(&(ballot, to));
+            step.ensure(!has_promised, || format!("asked {to} again to promise {ballot}"))?;
+        }
         let Preempted { promised } = *message else { return Ok(()) };
         let has_reason = self.lowest_requests.get(&to).is_some_and(|lowest| *lowest < promised);
         step.ensure(has_reason, || format!("refused {to}, which sent no ballot below {promised}"))
