@@ -29,12 +29,13 @@ pub trait Invariant<N: Node> {
 
     /// Merges the next invariant into this one if both belong to the same embedded protocol. Each
     /// observation then needs only one conversion to that protocol's types. See [`crate::lift`].
+    /// The monitors of a group merge in the same way.
     #[doc(hidden)]
     fn join(&mut self, _next: &mut dyn Invariant<N>) -> bool {
         false
     }
 
-    /// Lets [`Invariant::join`] downcast an invariant that [`crate::lift`] created.
+    /// Lets [`Invariant::join`] downcast an invariant that can be merged.
     #[doc(hidden)]
     fn as_lifted(&mut self) -> Option<&mut dyn Any> {
         None
@@ -73,6 +74,15 @@ impl InvariantError {
     #[cold]
     pub fn new(message: String) -> InvariantError {
         InvariantError { message, subject: Subject::default(), lifted: Vec::new() }
+    }
+
+    /// Combines the violations of invariants that [`Invariant::join`] merged. Panics if there are
+    /// none. The merged invariant must stop checking the violated ones itself.
+    #[doc(hidden)]
+    #[cold]
+    pub fn of_joined(violations: Vec<(&'static str, InvariantError)>) -> InvariantError {
+        let first = violations[0].1.clone();
+        InvariantError { lifted: violations, ..first }
     }
 
     /// Sets [`Subject::hosts`].

@@ -80,9 +80,7 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
         if !self.invariants.has_violations() {
             return Ok(());
         }
-        let lifted = self.invariants.take_violations();
-        let first = lifted[0].1.clone();
-        Err(Box::new(InvariantError { lifted, ..first }))
+        Err(Box::new(InvariantError::of_joined(self.invariants.take_violations())))
     }
 
     fn join(&mut self, next: &mut dyn Invariant<N>) -> bool {
