@@ -4,6 +4,7 @@
 //! |---|---|
 //! | storage | [`journal`] (write-ahead log), [`sstable`] (sorted files), [`lsm`] (durable map) |
 //! | order and time | [`causality`] (version vectors), [`lease`], [`numbering`] |
+//! | comparing sets | [`key_cursor`] |
 //! | hosts | [`roles`], [`host_map`], [`host_set`] |
 //! | failure detection | [`detector`], [`heartbeat`] |
 //! | selectors and measures | [`leader`], [`failover`], [`tally`] |
@@ -17,11 +18,13 @@ pub mod heartbeat;
 pub mod host_map;
 pub mod host_set;
 pub mod journal;
+pub mod key_cursor;
 pub mod leader;
 pub mod lease;
 pub mod logarithm;
 pub mod lsm;
 pub mod monitor;
+mod monitor_group;
 pub mod numbering;
 pub mod roles;
 pub mod sstable;

@@ -9,10 +9,9 @@
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, Item, Node, NodeId, Observation, View, Watch,
-    invariant, violation,
-};
+use seedbed_sim::{Invariant, InvariantError, InvariantResult, Item, Node, NodeId, View};
+
+pub use super::monitor_group::{MonitorGroup, NamedMonitor};
 
 /// Checks one incarnation of one host. In each step, `on_received` and `on_handled` come first.
 pub trait HostMonitor<N: Node>: Clone + 'static {
@@ -41,7 +40,9 @@ pub struct Step<'a, N: Node> {
     pub world: &'a View<'a, N>,
     /// The sender of the handled message. `None` for a timer, a request or a broken connection.
     pub sender: Option<NodeId>,
-    expectations: &'a mut Vec<Expectation<N::Message>>,
+    pub(super) expectations: &'a mut Vec<Expectation<N::Message>>,
+    /// The index of the running monitor in its group.
+    pub(super) monitor: u8,
 }
 
 impl<N: Node> fmt::Debug for Step<'_, N> {
@@ -71,12 +72,32 @@ macro_rules! message_classes {
     )*};
 }
 
-struct Expectation<M> {
+pub(super) struct Expectation<M> {
     class: MessageClass<M>,
     /// `None` stands for any receiver.
     to: Option<NodeId>,
     /// If false, the step must not send such a message, or has already sent it.
-    is_due: bool,
+    pub(super) is_due: bool,
+    /// The index of the monitor that has this expectation.
+    pub(super) monitor: u8,
+}
+
+impl<M> Expectation<M> {
+    #[inline]
+    pub(super) fn matches(&self, to: NodeId, message: &M) -> bool {
+        self.to.is_none_or(|host| host == to) && (self.class.contains)(message)
+    }
+
+    #[cold]
+    pub(super) fn blame_missed(&self, host: NodeId) -> Box<InvariantError> {
+        let receiver = self.to.map(|host| format!(" to {host}")).unwrap_or_default();
+        blame(host, &format!("did not send {}{receiver} in its previous step", self.class.name))
+    }
+
+    #[cold]
+    pub(super) fn blame_unexpected(&self, host: NodeId, to: NodeId) -> Box<InvariantError> {
+        blame(host, &format!("sent {} to {to} without a reason", self.class.name))
+    }
 }
 
 impl<N: Node> Step<'_, N> {
@@ -87,161 +108,38 @@ impl<N: Node> Step<'_, N> {
 
     /// This step must send one message of the class if `is_due`, and none otherwise.
     pub fn expect(&mut self, class: MessageClass<N::Message>, is_due: bool) {
-        self.expectations.push(Expectation { class, to: None, is_due });
+        self.expectations.push(Expectation { class, to: None, is_due, monitor: self.monitor });
     }
 
     /// Like [`Step::expect`], for the messages to one host.
     pub fn expect_to(&mut self, to: NodeId, class: MessageClass<N::Message>, is_due: bool) {
-        self.expectations.push(Expectation { class, to: Some(to), is_due });
+        self.expectations.push(Expectation { class, to: Some(to), is_due, monitor: self.monitor });
     }
 
     /// Calls [`Step::fail`] unless `holds`.
+    #[inline]
     pub fn ensure(&self, holds: bool, problem: impl FnOnce() -> String) -> InvariantResult {
         if holds { Ok(()) } else { self.fail(problem()) }
     }
 
     /// Reports a violation. The message is the host's name, followed by `problem`.
-    #[cold]
+    #[inline]
     pub fn fail(&self, problem: impl Display) -> InvariantResult {
-        violation(InvariantError::new(format!("{} {problem}", self.host)).hosts(&[self.host]))
-    }
-
-    fn count_sent(&mut self, to: NodeId, message: &N::Message) -> InvariantResult {
-        let expectation = self.expectations.iter_mut().find(|expectation| {
-            expectation.to.is_none_or(|host| host == to) && (expectation.class.contains)(message)
-        });
-        let Some(expectation) = expectation else { return Ok(()) };
-        let name = expectation.class.name;
-        let was_due = std::mem::take(&mut expectation.is_due);
-        self.ensure(was_due, || format!("sent {name} to {to} without a reason"))
-    }
-
-    /// A host begins a step only after all messages of its previous step have left.
-    #[inline]
-    fn close_previous(&mut self) -> InvariantResult {
-        if let Some(missed) = self.expectations.iter().rfind(|expectation| expectation.is_due) {
-            return self.fail_to_send(missed);
-        }
-        self.expectations.clear();
-        Ok(())
-    }
-
-    #[cold]
-    fn fail_to_send(&self, missed: &Expectation<N::Message>) -> InvariantResult {
-        let receiver = missed.to.map(|host| format!(" to {host}")).unwrap_or_default();
-        self.fail(format!("did not send {}{receiver} in its previous step", missed.class.name))
+        Err(blame(self.host, &problem))
     }
 }
 
-struct MonitoredHost<N: Node, M> {
-    monitor: M,
-    sender: Option<NodeId>,
-    is_receiving: bool,
-    expectations: Vec<Expectation<N::Message>>,
+#[cold]
+pub(super) fn blame(host: NodeId, problem: &dyn Display) -> Box<InvariantError> {
+    Box::new(InvariantError::new(format!("{host} {problem}")).hosts(&[host]))
 }
 
-/// Indexed by host. Hosts boot in random order, so a sorted map would take quadratic time to fill.
-struct MonitoredHosts<N: Node, M>(Vec<Option<MonitoredHost<N, M>>>);
-
-impl<N: Node, M> MonitoredHosts<N, M> {
-    fn insert(&mut self, host: NodeId, monitored: MonitoredHost<N, M>) {
-        if self.0.len() <= host.index() {
-            self.0.resize_with(host.index() + 1, || None);
-        }
-        self.0[host.index()] = Some(monitored);
-    }
-
-    #[inline]
-    fn get_mut(&mut self, host: NodeId) -> Option<&mut MonitoredHost<N, M>> {
-        self.0.get_mut(host.index())?.as_mut()
-    }
-}
-
-/// An invariant that gives each host a copy of `initial` at each boot.
+/// An invariant that gives each host a copy of `initial` at each boot. Several monitors of one
+/// protocol cost less in a [`MonitorGroup`].
 pub fn monitor_hosts<N: Node, M: HostMonitor<N>>(
     name: &'static str,
     about: &'static str,
     initial: M,
 ) -> Box<dyn Invariant<N>> {
-    let mut hosts = MonitoredHosts::<N, M>(Vec::new());
-    let watches = Watch::BOOTED | Watch::RECEIVED | Watch::HANDLED | Watch::DELIVERED | Watch::SENT;
-    invariant::<N>(name, about, watches, move |seen, world| match *seen {
-        Observation::Booted { host, .. } => {
-            let monitored = MonitoredHost {
-                monitor: initial.clone(),
-                sender: None,
-                is_receiving: false,
-                expectations: Vec::new(),
-            };
-            hosts.insert(host, monitored);
-            Ok(())
-        }
-        Observation::Received { from, to, message } => match (hosts.get_mut(to), world.node(to)) {
-            (Some(monitored), Some(node)) => monitored.on_received(to, node, world, from, message),
-            _ => Ok(()),
-        },
-        Observation::Handled { host, node } => {
-            hosts.get_mut(host).map_or(Ok(()), |monitored| monitored.on_handled(host, node, world))
-        }
-        Observation::Delivered { host, item } => match (hosts.get_mut(host), world.node(host)) {
-            (Some(monitored), Some(node)) => {
-                let (monitor, mut step) = monitored.step(host, node, world);
-                monitor.on_delivered(&mut step, item)
-            }
-            _ => Ok(()),
-        },
-        Observation::Sent { from, to, message } => match (hosts.get_mut(from), world.node(from)) {
-            (Some(monitored), Some(node)) => {
-                let (monitor, mut step) = monitored.step(from, node, world);
-                step.ensure(to != from, || "sent a message to itself".to_owned())?;
-                step.count_sent(to, message)?;
-                monitor.on_sent(&step, to, message)
-            }
-            _ => Ok(()),
-        },
-        _ => Ok(()),
-    })
-}
-
-impl<N: Node, M: HostMonitor<N>> MonitoredHost<N, M> {
-    #[inline(always)]
-    fn step<'a>(
-        &'a mut self,
-        host: NodeId,
-        node: &'a N,
-        world: &'a View<'a, N>,
-    ) -> (&'a mut M, Step<'a, N>) {
-        let expectations = &mut self.expectations;
-        (&mut self.monitor, Step { host, node, world, sender: self.sender, expectations })
-    }
-
-    #[inline(always)]
-    fn on_received(
-        &mut self,
-        host: NodeId,
-        node: &N,
-        world: &View<'_, N>,
-        from: NodeId,
-        message: &N::Message,
-    ) -> InvariantResult {
-        self.sender = Some(from);
-        self.is_receiving = true;
-        let (monitor, mut step) = self.step(host, node, world);
-        step.close_previous()?;
-        monitor.on_received(&mut step, from, message);
-        Ok(())
-    }
-
-    #[inline(always)]
-    fn on_handled(&mut self, host: NodeId, node: &N, world: &View<'_, N>) -> InvariantResult {
-        let has_received = std::mem::take(&mut self.is_receiving);
-        if !has_received {
-            self.sender = None;
-        }
-        let (monitor, mut step) = self.step(host, node, world);
-        if !has_received {
-            step.close_previous()?;
-        }
-        monitor.on_handled(&mut step)
-    }
+    MonitorGroup::new().with(NamedMonitor { name, about, initial }).into_invariants().remove(0)
 }

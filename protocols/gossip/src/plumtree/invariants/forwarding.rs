@@ -2,16 +2,16 @@
 
 use std::collections::VecDeque;
 
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
-use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap};
+use seedbed_common::parts::monitor::{HostMonitor, NamedMonitor};
+use seedbed_sim::{InvariantResult, NodeId, VecMap};
 
 use super::{Deadline, Plumtree, PlumtreeMessage, PlumtreeStep};
 use crate::plumtree::node::NewValue;
 
 /// Without loss, this alone brings each value to all hosts of a connected overlay.
-pub(super) fn values_forwarded() -> Box<dyn Invariant<Plumtree>> {
+pub(super) fn values_forwarded() -> NamedMonitor<impl HostMonitor<Plumtree>> {
     let about = "a host sends or announces each new value once to each neighbour but its sender";
-    monitor_hosts("values-forwarded", about, ForwardingMonitor::default())
+    NamedMonitor { name: "values-forwarded", about, initial: ForwardingMonitor::default() }
 }
 
 #[derive(Clone, Default)]

@@ -8,7 +8,7 @@ mod walks;
 
 use std::time::Duration;
 
-use seedbed_common::parts::monitor::Step;
+use seedbed_common::parts::monitor::{MonitorGroup, Step};
 use seedbed_sim::Invariant;
 
 use super::{Plumtree, PlumtreeMessage, ViewMessage};
@@ -16,13 +16,14 @@ use super::{Plumtree, PlumtreeMessage, ViewMessage};
 type PlumtreeStep<'a> = Step<'a, Plumtree>;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Plumtree>>> {
-    vec![
-        overlay::overlay_shape(),
-        forwarding::values_forwarded(),
-        tree::tree_repaired(),
-        views::views_maintained(),
-        walks::walks_complete(),
-    ]
+    let monitors = MonitorGroup::new()
+        .with(forwarding::values_forwarded())
+        .with(tree::tree_repaired())
+        .with(views::views_maintained())
+        .with(walks::walks_complete());
+    let mut invariants = vec![overlay::overlay_shape()];
+    invariants.extend(monitors.into_invariants());
+    invariants
 }
 
 /// Detects a timer that does not fire. A paused or slow host is late with all its timers, but

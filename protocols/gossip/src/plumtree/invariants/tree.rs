@@ -1,8 +1,8 @@
 //! The invariant of prunes, grafts and comparisons (Plumtree, sections 3.3 and 3.5).
 
 use seedbed_common::message_classes;
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
-use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap, VecSet};
+use seedbed_common::parts::monitor::{HostMonitor, NamedMonitor};
+use seedbed_sim::{InvariantResult, NodeId, VecMap, VecSet};
 
 use super::{Deadline, Plumtree, PlumtreeMessage, PlumtreeStep};
 use crate::invariants::VerifiedChecksum;
@@ -16,9 +16,9 @@ message_classes!(PlumtreeMessage {
 });
 
 /// Without prunes, the tree is a flood. Without grafts, values arrive only through comparisons.
-pub(super) fn tree_repaired() -> Box<dyn Invariant<Plumtree>> {
+pub(super) fn tree_repaired() -> NamedMonitor<impl HostMonitor<Plumtree>> {
     let about = "a host prunes exactly the redundant links, and fetches the values that it missed";
-    monitor_hosts("tree-repaired", about, TreeMonitor::default())
+    NamedMonitor { name: "tree-repaired", about, initial: TreeMonitor::default() }
 }
 
 #[derive(Clone, Default)]

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_common::message_classes;
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
-use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap, VecSet};
+use seedbed_common::parts::monitor::{HostMonitor, NamedMonitor};
+use seedbed_sim::{InvariantResult, NodeId, VecMap, VecSet};
 
 use super::PlumtreeMessage::View;
 use super::{Plumtree, PlumtreeMessage, PlumtreeStep, ViewMessage};
@@ -18,9 +18,9 @@ message_classes!(PlumtreeMessage {
 });
 
 /// These rules keep the overlay symmetric and connected, even without `reconnect`.
-pub(super) fn views_maintained() -> Box<dyn Invariant<Plumtree>> {
+pub(super) fn views_maintained() -> NamedMonitor<impl HostMonitor<Plumtree>> {
     let about = "a host drops only failed or evicted neighbours, and asks for replacements";
-    monitor_hosts("views-maintained", about, ViewMonitor::default())
+    NamedMonitor { name: "views-maintained", about, initial: ViewMonitor::default() }
 }
 
 #[derive(Clone, Default)]

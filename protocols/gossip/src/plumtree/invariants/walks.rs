@@ -1,8 +1,8 @@
 //! The invariant of joins and shuffles (HyParView, sections 4.2 and 4.4).
 
 use seedbed_common::message_classes;
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
-use seedbed_sim::{Invariant, InvariantResult, NodeId};
+use seedbed_common::parts::monitor::{HostMonitor, NamedMonitor};
+use seedbed_sim::{InvariantResult, NodeId};
 
 use super::PlumtreeMessage::View;
 use super::{Plumtree, PlumtreeMessage, PlumtreeStep, ViewMessage};
@@ -16,9 +16,9 @@ message_classes!(PlumtreeMessage {
 });
 
 /// The walks make both views random samples of all hosts, so the overlay survives mass failures.
-pub(super) fn walks_complete() -> Box<dyn Invariant<Plumtree>> {
+pub(super) fn walks_complete() -> NamedMonitor<impl HostMonitor<Plumtree>> {
     let about = "the random walk of a join or shuffle has its full length, and then takes effect";
-    monitor_hosts("walks-complete", about, WalkMonitor::default())
+    NamedMonitor { name: "walks-complete", about, initial: WalkMonitor::default() }
 }
 
 #[derive(Clone, Default)]
