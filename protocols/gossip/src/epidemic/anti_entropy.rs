@@ -3,6 +3,7 @@
 //! It never stops, so every update reaches every host in the end. Section 1.5 uses it to back up
 //! rumors. An update that arrives this way does not become a rumor, because most hosts have it.
 
+use seedbed_common::parts::key_cursor::KeyCursor;
 use seedbed_sim::NodeId;
 
 use super::node::{Epidemic, EpidemicCtx, EpidemicTimer};
@@ -62,10 +63,13 @@ impl Epidemic {
         &mut self,
         ctx: &mut EpidemicCtx<'_>,
         from: NodeId,
-        updates: &[Update],
+        mut updates: Vec<Update>,
         wants_reply: bool,
     ) {
-        for &update in updates {
+        // The two states are almost equal, and only their difference has an effect.
+        let mut known = KeyCursor::new(&self.known);
+        updates.retain(|update| update.withdrawn_ns.is_some() || !known.contains(&update.value));
+        for update in updates {
             self.learn(ctx, update);
         }
         if wants_reply {
@@ -90,6 +94,9 @@ impl Epidemic {
         let recent = self.known.iter().filter(|(_, arrived_in)| **arrived_in >= first_cycle);
         let published = recent.map(|(value, _)| Update::published(*value));
         let withdrawn = self.certificates.active().map(|value| self.update_about(ctx, value));
-        published.chain(withdrawn).collect()
+        let mut updates = Vec::with_capacity(self.known.len());
+        updates.extend(published);
+        updates.extend(withdrawn);
+        updates
     }
 }

@@ -36,6 +36,11 @@ impl Certificates {
         self.0.contains_key(&value)
     }
 
+    /// Whether there are no certificates, active or dormant.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// The certificate of `value`.
     pub fn get(&self, value: u64) -> Option<Certificate> {
         self.0.get(&value).copied()
@@ -105,6 +110,9 @@ impl Certificates {
         members: &[NodeId],
         now: Duration,
     ) -> Vec<u64> {
+        if self.is_empty() {
+            return Vec::new();
+        }
         let keep_for = params.withdrawals.keep_for.duration();
         let dormant_for = params.withdrawals.dormant_for.duration();
         let keepers = params.withdrawals.keepers as usize;

@@ -92,7 +92,7 @@ impl Node for Epidemic {
             // Anti-entropy.
             EpidemicMessage::Checksum(checksum) => self.on_checksum(ctx, from, checksum),
             EpidemicMessage::Everything { updates, wants_reply } => {
-                self.on_full_state(ctx, from, &updates, wants_reply);
+                self.on_full_state(ctx, from, updates, wants_reply);
             }
             EpidemicMessage::Recent { updates, checksum, wants_reply } => {
                 self.on_recent_updates(ctx, from, &updates, checksum, wants_reply);

@@ -82,7 +82,6 @@ impl Epidemic {
     /// Section 1.4, *counter* and *coin*: decides which rumors stay hot after the last cycle.
     fn lose_interest(&mut self, ctx: &mut EpidemicCtx<'_>) {
         let Rumors { lost_by, k, .. } = self.rumor_options();
-        let one_in_k = Probability::from_ratio(1, u64::from(k.get()));
         self.hot_rumors.retain_mut(|rumor| {
             let was_shared = std::mem::take(&mut rumor.was_shared);
             let was_needed = std::mem::take(&mut rumor.was_needed);
@@ -99,7 +98,7 @@ impl Epidemic {
             rumor.unnecessary_contacts += 1;
             let stops = match lost_by {
                 StopRule::Counter => rumor.unnecessary_contacts >= k.get(),
-                StopRule::Coin => ctx.rng().chance(one_in_k),
+                StopRule::Coin => ctx.rng().chance(Probability::from_ratio(1, k.get().into())),
             };
             if stops {
                 ctx.note(|| format!("stops spreading {}", rumor.value));

@@ -1,8 +1,9 @@
 //! The invariant of anti-entropy and direct mail (sections 1.2 and 1.3).
 
 use seedbed_common::message_classes;
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
-use seedbed_sim::{Invariant, InvariantResult, NodeId};
+use seedbed_common::parts::key_cursor::KeyCursor;
+use seedbed_common::parts::monitor::{HostMonitor, NamedMonitor};
+use seedbed_sim::{InvariantResult, NodeId};
 
 use super::{
     Epidemic, EpidemicMessage, EpidemicStep, Exchange, Update, accepted_updates, cycle_of, lacks,
@@ -17,9 +18,9 @@ message_classes!(EpidemicMessage {
 });
 
 /// Without loss, one exchange makes two hosts equal. Hosts with equal checksums send no state.
-pub(super) fn differences_resolved() -> Box<dyn Invariant<Epidemic>> {
+pub(super) fn differences_resolved() -> NamedMonitor<impl HostMonitor<Epidemic>> {
     let about = "an exchange transfers all missing updates, and ends when the checksums are equal";
-    monitor_hosts("differences-resolved", about, ExchangeMonitor::default())
+    NamedMonitor { name: "differences-resolved", about, initial: ExchangeMonitor::default() }
 }
 
 #[derive(Clone, Default)]
@@ -41,14 +42,20 @@ struct Comparison {
 }
 
 impl HostMonitor<Epidemic> for ExchangeMonitor {
+    #[inline(always)]
     fn on_received(
         &mut self,
         step: &mut EpidemicStep<'_>,
         from: NodeId,
         message: &EpidemicMessage,
     ) {
-        let updates = accepted_updates(step, message).iter();
-        self.news.extend(updates.filter(|update| lacks(step, **update)));
+        let mut known = KeyCursor::new(&step.node.known);
+        for &update in accepted_updates(step, message) {
+            let has_value = update.withdrawn_ns.is_none() && known.contains(&update.value);
+            if !has_value && !step.node.certificates.has(update.value) {
+                self.news.push(update);
+            }
+        }
         let comparison = |checksum, wants_recent_updates| {
             Some(Comparison { partner: from, checksum, wants_recent_updates })
         };
@@ -64,6 +71,7 @@ impl HostMonitor<Epidemic> for ExchangeMonitor {
         }
     }
 
+    #[inline(always)]
     fn on_handled(&mut self, step: &mut EpidemicStep<'_>) -> InvariantResult {
         while let Some(update) = self.news.pop() {
             step.ensure(!lacks(step, update), || format!("ignored {update}"))?;
@@ -80,6 +88,7 @@ impl HostMonitor<Epidemic> for ExchangeMonitor {
         Ok(())
     }
 
+    #[inline(always)]
     fn on_delivered(&mut self, step: &mut EpidemicStep<'_>, _: &u64) -> InvariantResult {
         if step.sender.is_none() && step.node.params.direct_mail {
             for &member in step.world.members() {
@@ -89,6 +98,7 @@ impl HostMonitor<Epidemic> for ExchangeMonitor {
         Ok(())
     }
 
+    #[inline(always)]
     fn on_sent(
         &mut self,
         step: &EpidemicStep<'_>,

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
+use seedbed_common::parts::monitor::{HostMonitor, NamedMonitor};
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, VecSet, Watch, ensure,
     invariant,
@@ -31,9 +31,9 @@ pub(super) fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
 
 /// Section 2.1: a certificate that expires too early lets its value return. One that never expires
 /// fills the memory.
-pub(super) fn certificate_lifetime() -> Box<dyn Invariant<Epidemic>> {
+pub(super) fn certificate_lifetime() -> NamedMonitor<impl HostMonitor<Epidemic>> {
     let about = "a death certificate is active for `keep_for`, and then dormant at its keepers";
-    monitor_hosts("certificate-lifetime", about, CertificateMonitor::default())
+    NamedMonitor { name: "certificate-lifetime", about, initial: CertificateMonitor::default() }
 }
 
 #[derive(Clone, Default)]
@@ -150,8 +150,13 @@ fn lifetime(node: &Epidemic, is_dormant: bool) -> Duration {
 }
 
 impl HostMonitor<Epidemic> for CertificateMonitor {
+    #[inline(always)]
     fn on_received(&mut self, step: &mut EpidemicStep<'_>, _: NodeId, message: &EpidemicMessage) {
-        for update in accepted_updates(step, message) {
+        let updates = accepted_updates(step, message);
+        if self.expected.is_empty() && updates.iter().all(|update| update.withdrawn_ns.is_none()) {
+            return;
+        }
+        for update in updates {
             let earlier = self.expected.get(&update.value).copied();
             let since = match update.withdrawn_ns {
                 Some(age_ns) => step.now().saturating_sub(Duration::from_nanos(age_ns)),
@@ -172,12 +177,14 @@ impl HostMonitor<Epidemic> for CertificateMonitor {
         }
     }
 
+    #[inline(always)]
     fn on_handled(&mut self, step: &mut EpidemicStep<'_>) -> InvariantResult {
         self.overdue = None;
         while let Some(value) = self.renewed.pop() {
             self.check_change(step, value)?;
         }
-        if step.sender.is_none() {
+        let has_certificates = !self.expected.is_empty() || !step.node.certificates.is_empty();
+        if step.sender.is_none() && has_certificates {
             for value in self.find_changes(step) {
                 self.check_change(step, value)?;
             }
@@ -189,6 +196,7 @@ impl HostMonitor<Epidemic> for CertificateMonitor {
     }
 
     /// Certificates expire only in the handlers of timers, which then contact a partner.
+    #[inline(always)]
     fn on_sent(
         &mut self,
         step: &EpidemicStep<'_>,

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_common::message_classes;
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
-use seedbed_sim::{Invariant, InvariantResult, NodeId};
+use seedbed_common::parts::monitor::{HostMonitor, NamedMonitor};
+use seedbed_sim::{InvariantResult, NodeId};
 
 use super::{
     Epidemic, EpidemicMessage, EpidemicStep, Exchange, cycle_of, lacks, starts_contact, updates_in,
@@ -20,9 +20,9 @@ message_classes!(EpidemicMessage {
 });
 
 /// The paper's figures for residue and traffic rest on these rules.
-pub(super) fn contacts_follow_options() -> Box<dyn Invariant<Epidemic>> {
+pub(super) fn contacts_follow_options() -> NamedMonitor<impl HostMonitor<Epidemic>> {
     let about = "a host makes one contact per cycle, and answers truthfully up to its limit";
-    monitor_hosts("contacts-follow-options", about, ContactMonitor::default())
+    NamedMonitor { name: "contacts-follow-options", about, initial: ContactMonitor::default() }
 }
 
 #[derive(Clone, Default)]
@@ -97,6 +97,7 @@ fn check_lockstep(step: &EpidemicStep<'_>, began_at: Duration) -> InvariantResul
 }
 
 impl HostMonitor<Epidemic> for ContactMonitor {
+    #[inline(always)]
     fn on_received(
         &mut self,
         step: &mut EpidemicStep<'_>,
@@ -126,6 +127,7 @@ impl HostMonitor<Epidemic> for ContactMonitor {
         }
     }
 
+    #[inline(always)]
     fn on_handled(&mut self, step: &mut EpidemicStep<'_>) -> InvariantResult {
         let node = step.node;
         if node.cycles_begun != self.cycles_begun {
@@ -139,6 +141,7 @@ impl HostMonitor<Epidemic> for ContactMonitor {
         step.ensure(node.is_cycle_scheduled || !needs_cycles, || "has stopped its cycles".into())
     }
 
+    #[inline(always)]
     fn on_sent(
         &mut self,
         step: &EpidemicStep<'_>,

@@ -1,4 +1,6 @@
 //! One invariant for each mechanism of the paper.
+//!
+//! The monitors see every step and ignore most, so their methods are inlined into their group.
 
 mod anti_entropy;
 mod certificates;
@@ -6,7 +8,7 @@ mod contacts;
 mod partners;
 mod rumors;
 
-use seedbed_common::parts::monitor::Step;
+use seedbed_common::parts::monitor::{MonitorGroup, Step};
 use seedbed_sim::{Invariant, InvariantResult};
 
 use super::{Epidemic, EpidemicMessage, Exchange, Update};
@@ -14,14 +16,15 @@ use super::{Epidemic, EpidemicMessage, Exchange, Update};
 type EpidemicStep<'a> = Step<'a, Epidemic>;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Epidemic>>> {
-    vec![
-        certificates::withdrawn_not_known(),
-        certificates::certificate_lifetime(),
-        anti_entropy::differences_resolved(),
-        contacts::contacts_follow_options(),
-        rumors::rumor_lifetime(),
-        partners::partners_random(),
-    ]
+    let monitors = MonitorGroup::new()
+        .with(certificates::certificate_lifetime())
+        .with(anti_entropy::differences_resolved())
+        .with(contacts::contacts_follow_options())
+        .with(rumors::rumor_lifetime());
+    let mut invariants = vec![certificates::withdrawn_not_known()];
+    invariants.extend(monitors.into_invariants());
+    invariants.push(partners::partners_random());
+    invariants
 }
 
 /// Whether the message starts a contact of rumor mongering, and is not a reply.
@@ -57,6 +60,7 @@ fn wall_clock_ns(step: &EpidemicStep<'_>) -> u64 {
 }
 
 /// The updates of a message that is about to be handled, unless the host may refuse it.
+#[inline(always)]
 fn accepted_updates<'m>(step: &EpidemicStep<'_>, message: &'m EpidemicMessage) -> &'m [Update] {
     let contacts = step.node.incoming_contacts;
     let limit = step.node.rumor_options().connections;

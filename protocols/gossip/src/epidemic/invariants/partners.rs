@@ -2,7 +2,9 @@
 
 use std::num::NonZeroU32;
 
-use seedbed_sim::{Invariant, InvariantResult, Observation, VecMap, Watch, ensure, invariant};
+use seedbed_sim::{
+    Invariant, InvariantResult, NodeId, Observation, VecMap, Watch, ensure, invariant,
+};
 
 use super::{Epidemic, EpidemicMessage, starts_contact};
 use crate::epidemic::partners::distance;
@@ -34,7 +36,7 @@ pub(super) fn partners_random() -> Box<dyn Invariant<Epidemic>> {
             return Ok(());
         }
         let ring = world.members();
-        let (Ok(own), Ok(partner)) = (ring.binary_search(&from), ring.binary_search(&to)) else {
+        let (Some(own), Some(partner)) = (position(ring, from), position(ring, to)) else {
             return Ok(());
         };
         let nearness = node.params.nearness;
@@ -46,8 +48,18 @@ pub(super) fn partners_random() -> Box<dyn Invariant<Epidemic>> {
     })
 }
 
+/// The position of a host on the ring. Spare hosts have none.
+fn position(ring: &[NodeId], host: NodeId) -> Option<usize> {
+    // Members are usually numbered without gaps.
+    if ring.get(host.index()) == Some(&host) {
+        return Some(host.index());
+    }
+    ring.binary_search(&host).ok()
+}
+
 impl ContactCounts {
     /// Compares each count with its mean, by Bernstein's inequality.
+    #[cold]
     fn check(&self, nearness: Option<NonZeroU32>) -> InvariantResult {
         let hosts = self.by_offset.len();
         let weight = |offset: usize| {

@@ -1,7 +1,7 @@
 //! The invariant of the time for which a rumor stays hot (section 1.4).
 
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
-use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap};
+use seedbed_common::parts::monitor::{HostMonitor, NamedMonitor};
+use seedbed_sim::{InvariantResult, NodeId, VecMap};
 
 use super::{
     Epidemic, EpidemicMessage, EpidemicStep, accepted_updates, ensure_spreads, is_hot, lacks,
@@ -12,9 +12,9 @@ use crate::epidemic::StopRule;
 const COIN_PATIENCE: u32 = 40;
 
 /// A rumor that stops too early misses hosts. One that stops too late wastes messages.
-pub(super) fn rumor_lifetime() -> Box<dyn Invariant<Epidemic>> {
+pub(super) fn rumor_lifetime() -> NamedMonitor<impl HostMonitor<Epidemic>> {
     let about = "a host spreads news until `k` contacts were unnecessary, and then stops";
-    monitor_hosts("rumor-lifetime", about, RumorMonitor::default())
+    NamedMonitor { name: "rumor-lifetime", about, initial: RumorMonitor::default() }
 }
 
 #[derive(Clone, Default)]
@@ -92,13 +92,16 @@ impl RumorMonitor {
 }
 
 impl HostMonitor<Epidemic> for RumorMonitor {
+    #[inline(always)]
     fn on_received(&mut self, step: &mut EpidemicStep<'_>, _: NodeId, message: &EpidemicMessage) {
         let is_blind = !step.node.rumor_options().feedback;
         match message {
             EpidemicMessage::Mail(_) | EpidemicMessage::Rumors { .. } => {
-                let updates = accepted_updates(step, message).iter();
-                let news = updates.filter(|update| lacks(step, **update));
-                self.news.extend(news.map(|update| update.value));
+                for &update in accepted_updates(step, message) {
+                    if lacks(step, update) {
+                        self.news.push(update.value);
+                    }
+                }
             }
             EpidemicMessage::Feedback(verdicts) => {
                 for verdict in verdicts {
@@ -115,6 +118,7 @@ impl HostMonitor<Epidemic> for RumorMonitor {
         }
     }
 
+    #[inline(always)]
     fn on_handled(&mut self, step: &mut EpidemicStep<'_>) -> InvariantResult {
         while let Some(value) = self.news.pop() {
             ensure_spreads(step, value)?;
@@ -128,11 +132,13 @@ impl HostMonitor<Epidemic> for RumorMonitor {
         self.check_lifetimes(step)
     }
 
+    #[inline(always)]
     fn on_delivered(&mut self, step: &mut EpidemicStep<'_>, &value: &u64) -> InvariantResult {
         let is_from_client = step.sender.is_none();
         if is_from_client { ensure_spreads(step, value) } else { Ok(()) }
     }
 
+    #[inline(always)]
     fn on_sent(
         &mut self,
         step: &EpidemicStep<'_>,
