@@ -222,6 +222,7 @@ impl FinalReads {
             _ => None,
         });
         let added: BTreeSet<u64> = added.collect();
+        let mut last_sound: &[u64] = &[];
         for (id, operation) in self.history.iter() {
             let members = match (&operation.op, &operation.outcome) {
                 (_, Outcome::Ok(SetRet::Members(members))) => members.as_slice(),
@@ -230,11 +231,16 @@ impl FinalReads {
                 }
                 _ => continue,
             };
+            // Most final reads return the same values.
+            if members == last_sound {
+                continue;
+            }
             if let Some(value) = members.iter().find(|value| !added.contains(value)) {
                 let summary = format!("a read returned {value}, which no client added");
                 let verdict = Explanation::new("only-added", summary, &self.history, [id]);
                 return Verdict::Fail(verdict);
             }
+            last_sound = members;
         }
         Verdict::Pass
     }
