@@ -326,6 +326,7 @@ impl Raft {
         let received = incoming.bytes.len() as u64;
         if received < chunk.size {
             follower.incoming_snapshot = Some(incoming);
+            planted!(self, ChunksNotKept => follower.incoming_snapshot = None);
             return ctx.send(leader, Message::InstallReply { term, index, received });
         }
 

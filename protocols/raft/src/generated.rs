@@ -51,13 +51,15 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
 
 /// Raft's options. Most of them take snapshots often enough for a short run.
 pub(crate) fn options(noop: &Json) -> Json {
-    let chunk = one_of([between("32B", "300B"), between("1KiB", "64KiB"), json!("1MiB")]);
+    let chunk = one_of([between("32B", "300B"), between("1KiB", "4KiB"), between("4KiB", "1MiB")]);
     let mut alternatives = [
         json!({}),
         json!({ "pre_vote": true, "check_quorum": true }),
         json!({ "snapshot_entries": null, "snapshot_size": null }),
         json!({ "snapshot_entries": between(2, 30), "snapshot_chunk": chunk }),
         json!({ "snapshot_size": between("100B", "2KiB"), "snapshot_chunk": chunk }),
+        // A follower that misses a few entries needs a snapshot, and that has several chunks.
+        json!({ "snapshot_entries": between(2, 6), "snapshot_chunk": between("16B", "40B") }),
     ];
     for options in &mut alternatives {
         options["noop"] = noop.clone();

@@ -57,8 +57,8 @@ pub enum Payload {
     Noop,
     /// A client's command.
     Command(Command),
-    /// A new cluster configuration (section 6).
-    Members(Members),
+    /// A new cluster configuration (section 6). The box keeps all other entries small.
+    Members(Box<Members>),
 }
 
 impl fmt::Display for Payload {
@@ -121,13 +121,6 @@ pub struct LogCursor {
     incarnation: u32,
     version: u64,
     last_index: Index,
-}
-
-impl LogCursor {
-    /// The log's last index at the previous read.
-    pub fn last_index(&self) -> Index {
-        self.last_index
-    }
 }
 
 /// Reading.

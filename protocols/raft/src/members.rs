@@ -141,7 +141,7 @@ impl ConfigHistory {
         let mut configs = ConfigHistory::new(log.base(), members_at_base);
         for (index, entry) in (log.base() + 1..).zip(log.entries()) {
             if let Payload::Members(members) = &entry.payload {
-                configs.append(index, members.clone());
+                configs.append(index, Members::clone(members));
             }
         }
         configs

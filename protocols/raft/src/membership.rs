@@ -92,7 +92,7 @@ impl Raft {
             format!("changes the members to {next} at index {}", self.log.last_index() + 1)
         });
         // The new configuration applies at once, so it decides when its own entry commits.
-        let index = self.append_own_entry(ctx, Payload::Members(next));
+        let index = self.append_own_entry(ctx, Payload::Members(Box::new(next)));
         self.track_members(ctx, index);
         self.replicate_and_sync(ctx);
     }

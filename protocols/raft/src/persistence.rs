@@ -52,7 +52,7 @@ impl Raft {
         for entry in entries {
             // Section 6: a configuration takes effect when it is appended, not when it commits.
             if let Payload::Members(members) = &entry.payload {
-                self.configs.append(self.log.last_index() + 1, members.clone());
+                self.configs.append(self.log.last_index() + 1, Members::clone(members));
             }
             self.log.append(entry);
         }

@@ -167,6 +167,11 @@ bugs! {
         about: "A host takes snapshots, but keeps the entries that they cover.",
         source: "the paper, section 7, omitting the deletion of the log",
     }
+    ChunksNotKept = "chunks-not-kept" breaks "snapshot-transfer" {
+        about: "A follower acknowledges a chunk of a snapshot but drops it, so a snapshot of \
+             several chunks never arrives.",
+        source: "the paper, figure 13, creating the snapshot file again for each chunk",
+    }
     // Members.
     JointDecidedByUnion = "joint-decided-by-union" breaks "commit-quorum" {
         about: "A joint configuration uses one majority of all voters instead of separate old \

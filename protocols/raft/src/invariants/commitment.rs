@@ -1,25 +1,28 @@
 //! Invariants of commitment: a committed entry is never lost or replaced (section 5.4).
 
-use std::mem::replace;
+use seedbed_sim::{InvariantError, InvariantResult, NodeId, ensure, violation};
 
-use seedbed_sim::{Invariant, InvariantError, NodeId, ensure, state_invariant, violation};
-
-use super::{ConfigIndices, Leadership, LeadingTerms, SharedHistory, slot_for};
-use crate::log::{EntryId, Index, LogCursor};
-use crate::node::Raft;
+use super::check::{Check, Step};
+use super::history::History;
+use crate::log::{EntryId, Index};
 
 /// The commit rule (section 5.4.2): only log entries from the leader's current term are committed
 /// by counting replicas.
 ///
 /// Checks each change of a leader's commit index within one term.
-pub(super) fn commit_rule() -> Box<dyn Invariant<Raft>> {
-    let mut leaders = LeadingTerms::default();
-    let mut commits: Vec<Index> = Vec::new();
-    let about = "a leader commits by counting replicas only for entries of its own term";
-    state_invariant::<Raft>("commit-rule", about, move |host, node, _| {
+#[derive(Default)]
+pub(super) struct CommitRule;
+
+impl Check for CommitRule {
+    const NAME: &'static str = "commit-rule";
+    const ABOUT: &'static str =
+        "a leader commits by counting replicas only for entries of its own term";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
+        let Step { host, node, .. } = *step;
         let index = node.commit();
-        let previous_commit = replace(slot_for(&mut commits, host), index);
-        if leaders.observe(host, node) != Leadership::Continued || index == previous_commit {
+        if index == step.before.commit || !step.keeps_leading() {
             return Ok(());
         }
         let term = node.term();
@@ -33,22 +36,27 @@ pub(super) fn commit_rule() -> Box<dyn Invariant<Raft>> {
             );
             InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
         })
-    })
+    }
 }
 
 /// Leader Completeness (figure 3): if a log entry is committed in a given term, then that entry
 /// will be present in the logs of the leaders for all higher-numbered terms.
 ///
 /// Checks the log of each new leader against the entries committed in earlier terms.
-pub(super) fn leader_completeness(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    let mut leaders = LeadingTerms::default();
-    let about = "a leader has every entry that was committed in an earlier term";
-    state_invariant::<Raft>("leader-completeness", about, move |host, node, _| {
-        if leaders.observe(host, node) != Leadership::New {
+#[derive(Default)]
+pub(super) struct LeaderCompleteness;
+
+impl Check for LeaderCompleteness {
+    const NAME: &'static str = "leader-completeness";
+    const ABOUT: &'static str = "a leader has every entry that was committed in an earlier term";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
+        if !step.is_elected() {
             return Ok(());
         }
+        let Step { host, node, .. } = *step;
         let term = node.term();
-        let mut history = shared.borrow_mut();
         // The hash of the last such entry covers all earlier ones.
         let index = history.committed_before(term);
         let Some(committed) = history.ledger(index) else { return Ok(()) };
@@ -62,36 +70,27 @@ pub(super) fn leader_completeness(shared: SharedHistory) -> Box<dyn Invariant<Ra
                 .hosts(&[host, committed.host])
                 .item(format!("index {index}"))
         })
-    })
-}
-
-/// The part of a host's log that [`committed_prefix`] has checked.
-#[derive(Default)]
-struct CheckedPrefix {
-    cursor: LogCursor,
-    commit: Index,
+    }
 }
 
 /// Committed prefix (section 5.4): all hosts agree on what is committed.
 ///
 /// Checks each host's log, up to its commit index, against the ledger of committed entries.
-pub(super) fn committed_prefix(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    let mut prefixes: Vec<CheckedPrefix> = Vec::new();
-    let about = "all hosts agree on what is committed";
-    state_invariant::<Raft>("committed-prefix", about, move |host, node, _| {
+#[derive(Default)]
+pub(super) struct CommittedPrefix;
+
+impl Check for CommittedPrefix {
+    const NAME: &'static str = "committed-prefix";
+    const ABOUT: &'static str = "all hosts agree on what is committed";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
+        let Step { host, node, .. } = *step;
         let index = node.commit();
-        let checked = slot_for(&mut prefixes, host);
-        let is_same_commit = replace(&mut checked.commit, index) == index;
-        if is_same_commit && node.log().seen_by(&checked.cursor) {
-            return Ok(());
-        }
         // Changes after the commit index do not affect the committed prefix.
-        let first_changed = node.log().changed_since(&mut checked.cursor);
-        if is_same_commit && first_changed > index {
+        if index == step.before.commit && step.log_changed_from.is_none_or(|from| from > index) {
             return Ok(());
         }
-        let mut history = shared.borrow_mut();
-        history.record_commits(host, node);
         let Some(committed) = history.ledger(index) else {
             return ensure(index == 0, || {
                 format!("{host} committed up to index {index}, beyond its log")
@@ -111,7 +110,7 @@ pub(super) fn committed_prefix(shared: SharedHistory) -> Box<dyn Invariant<Raft>
             };
             InvariantError::new(message).hosts(&[host, other]).item(format!("index {index}"))
         })
-    })
+    }
 }
 
 /// A voter as it would restart after a crash.
@@ -127,23 +126,29 @@ struct RestartedVoter {
 /// At every commit, the check assumes that all hosts crash. A host without the entry must then be
 /// unable to win an election. The check reads the disks and needs no actual election. The
 /// documentation of `invariants` explains why comparing pairs of logs would be wrong.
-pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    let mut checked_commit: Index = 0;
-    let mut voters: Vec<RestartedVoter> = Vec::new();
-    let mut config_indices = ConfigIndices::default();
-    let about = "every host that could be elected has every committed entry";
-    state_invariant::<Raft>("electable", about, move |host, node, world| {
-        let config_index = config_indices.observe(host, node);
-        if node.commit() <= checked_commit {
+#[derive(Default)]
+pub(super) struct Electable {
+    checked_commit: Index,
+    /// A reusable buffer.
+    voters: Vec<RestartedVoter>,
+}
+
+impl Check for Electable {
+    const NAME: &'static str = "electable";
+    const ABOUT: &'static str = "every host that could be elected has every committed entry";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
+        let Step { host, node, world, .. } = *step;
+        if node.commit() <= self.checked_commit {
             return Ok(());
         }
-        checked_commit = node.commit();
-        let mut history = shared.borrow_mut();
-        history.record_commits(host, node);
+        self.checked_commit = node.commit();
         let index = history.committed();
         let Some(committed) = history.ledger(index) else { return Ok(()) };
 
-        let members = node.configs().at(config_index);
+        let members = step.members_before();
+        let voters = &mut self.voters;
         voters.clear();
         let outgoing = members.outgoing.iter().filter(|host| !members.voters.contains(host));
         for &voter in members.voters.iter().chain(outgoing) {
@@ -173,5 +178,5 @@ pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
             })?;
         }
         Ok(())
-    })
+    }
 }

@@ -2,25 +2,28 @@
 
 use std::mem::replace;
 
-use seedbed_sim::{Invariant, InvariantError, NodeId, ensure, state_invariant, violation};
+use seedbed_sim::{InvariantError, InvariantResult, NodeId, ensure, violation};
 
-use super::{ConfigIndices, Leadership, LeadingTerms, SharedHistory, slot_for};
-use crate::log::{Index, LogCursor, Payload};
+use super::check::{Check, Step};
+use super::history::History;
+use super::slot_for;
+use crate::log::{Index, Payload};
 use crate::members::Members;
-use crate::node::Raft;
 
 /// Members from the log (section 6): a server always uses the latest configuration in its log,
 /// committed or not.
-pub(super) fn members_from_log() -> Box<dyn Invariant<Raft>> {
-    let mut cursors: Vec<LogCursor> = Vec::new();
-    let about = "a host uses the latest configuration in its log";
-    state_invariant::<Raft>("members-from-log", about, move |host, node, _| {
+#[derive(Default)]
+pub(super) struct MembersFromLog;
+
+impl Check for MembersFromLog {
+    const NAME: &'static str = "members-from-log";
+    const ABOUT: &'static str = "a host uses the latest configuration in its log";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
+        let Some(from) = step.log_changed_from else { return Ok(()) };
+        let Step { host, node, .. } = *step;
         let log = node.log();
-        let cursor = slot_for(&mut cursors, host);
-        if log.seen_by(cursor) {
-            return Ok(());
-        }
-        let from = log.changed_since(cursor);
         let used = node.configs().latest_index();
         let is_members = |index: Index| {
             log.get(index).is_some_and(|entry| matches!(entry.payload, Payload::Members(_)))
@@ -37,7 +40,7 @@ pub(super) fn members_from_log() -> Box<dyn Invariant<Raft>> {
                 format!("{host} uses the configuration from index {used}, which is not in its log");
             InvariantError::new(message).hosts(&[host]).item(format!("index {used}"))
         })
-    })
+    }
 }
 
 /// Members change in order (section 6; thesis, section 4.1 and its erratum of July 2015). Whenever
@@ -46,14 +49,19 @@ pub(super) fn members_from_log() -> Box<dyn Invariant<Raft>> {
 /// - the previous configuration is committed;
 /// - the leader has committed an entry of its own term;
 /// - every old quorum overlaps every new quorum.
-pub(super) fn members_change_in_order() -> Box<dyn Invariant<Raft>> {
-    let mut leaders = LeadingTerms::default();
-    let mut config_indices = ConfigIndices::default();
-    let about = "a membership change waits for the previous one and for a commit in the new term";
-    state_invariant::<Raft>("members-change-in-order", about, move |host, node, _| {
+#[derive(Default)]
+pub(super) struct MembersChangeInOrder;
+
+impl Check for MembersChangeInOrder {
+    const NAME: &'static str = "members-change-in-order";
+    const ABOUT: &'static str =
+        "a membership change waits for the previous one and for a commit in the new term";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
+        let Step { host, node, .. } = *step;
         let index = node.configs().latest_index();
-        let has_changed = config_indices.observe(host, node) != index;
-        if leaders.observe(host, node) != Leadership::Continued || !has_changed {
+        if index == step.before.config_index || !step.keeps_leading() {
             return Ok(());
         }
         let [.., old, new] = node.configs().changes() else { return Ok(()) };
@@ -78,7 +86,7 @@ pub(super) fn members_change_in_order() -> Box<dyn Invariant<Raft>> {
                 old.members, new.members
             )
         })
-    })
+    }
 }
 
 /// The quorums overlap if an old voter set and a new one differ by at most one host.
@@ -101,27 +109,34 @@ fn differ_by_one(old: &[NodeId], new: &[NodeId]) -> bool {
 /// index, and stores the configuration at that index.
 ///
 /// Checks each snapshot against the ledger as soon as the host considers the snapshot durable.
-pub(super) fn snapshot_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    let mut checked: Vec<Index> = Vec::new();
-    // The configuration that the cluster began with.
-    let mut initial: Option<Members> = None;
-    let about = "a snapshot covers exactly a prefix of the committed log";
-    state_invariant::<Raft>("snapshot-truth", about, move |host, node, _| {
+#[derive(Default)]
+pub(super) struct SnapshotTruth {
+    /// The index of each host's last checked snapshot.
+    checked: Vec<Index>,
+    /// The configuration that the cluster began with.
+    initial: Option<Members>,
+}
+
+impl Check for SnapshotTruth {
+    const NAME: &'static str = "snapshot-truth";
+    const ABOUT: &'static str = "a snapshot covers exactly a prefix of the committed log";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
+        let Step { host, node, .. } = *step;
         // A host that cannot read its disk at boot crashes itself. Its empty state means nothing.
         if node.has_disk_failed {
             return Ok(());
         }
-        if initial.is_none() {
-            initial = node.configs().changes().first().map(|change| change.members.clone());
+        if self.initial.is_none() {
+            self.initial = node.configs().changes().first().map(|change| change.members.clone());
         }
         let snapshot = node.snapshot();
         let index = snapshot.index;
         // Index 0 means no snapshot. A host returns to it if its power fails during a recovery.
-        if replace(slot_for(&mut checked, host), index) == index || index == 0 {
+        if replace(slot_for(&mut self.checked, host), index) == index || index == 0 {
             return Ok(());
         }
-        let mut history = shared.borrow_mut();
-        history.record_commits(host, node);
         let state = history.snapshot_log(snapshot);
         let committed = history.ledger(index).map(|committed| committed.entry);
         ensure(state.len() == index && state.get(index) == committed, || {
@@ -130,7 +145,9 @@ pub(super) fn snapshot_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
             );
             InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
         })?;
-        let Some(members) = history.members_at(index).or(initial.as_ref()) else { return Ok(()) };
+        let Some(members) = history.members_at(index).or(self.initial.as_ref()) else {
+            return Ok(());
+        };
         ensure(*members == snapshot.members, || {
             let wrong = &snapshot.members;
             let message = format!(
@@ -139,5 +156,5 @@ pub(super) fn snapshot_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
             );
             InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
         })
-    })
+    }
 }

@@ -3,17 +3,15 @@
 use std::mem::replace;
 
 use seedbed_common::words;
-use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, View, Watch, ensure,
-    invariant, violation,
-};
+use seedbed_sim::{InvariantError, InvariantResult, NodeId, VecMap, View, ensure, violation};
 
+use super::check::{Check, DiskChange, Outgoing, Step};
 use super::history::History;
-use super::{ConfigIndices, SharedHistory, slot_for};
+use super::slot_for;
 use crate::log::{Index, Term};
 use crate::members::Members;
 use crate::message::{AppendOutcome, Message};
-use crate::node::{Leader, Raft};
+use crate::node::Raft;
 use crate::pipelining::Progress;
 
 /// Persist before you send (figure 2: persistent state is "updated on stable storage before
@@ -27,54 +25,30 @@ use crate::pipelining::Progress;
 /// - no message carries a term above its sender's.
 ///
 /// A host whose disk lost acknowledged writes is not checked any further.
-pub(super) fn persist_before_send(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    let mut checker = AckChecker { shared, verified: Vec::new() };
-    let watches = Watch::SENT | Watch::DURABLE | Watch::CRASHED;
-    let about = "a host persists votes and entries before it acknowledges them";
-    invariant::<Raft>("persist-before-send", about, watches, move |seen, world| match *seen {
-        Observation::Sent { from, to, message } => checker.check(from, to, message, world),
-        Observation::Durable { host } | Observation::Crashed { host } => {
-            checker.shared.borrow_mut().disk_changed(host);
-            *slot_for(&mut checker.verified, host) = None;
-            Ok(())
-        }
-        _ => Ok(()),
-    })
-}
-
-/// The state of [`persist_before_send`].
-struct AckChecker {
-    shared: SharedHistory,
+#[derive(Default)]
+pub(super) struct PersistBeforeSend {
     /// Each host's last verified acknowledgement. Cleared when the host's disk changes.
     verified: Vec<Option<Ack>>,
 }
 
-/// A host's claim, made in `term`, that it has the leader's log up to `index` on its disk.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Ack {
-    term: Term,
-    index: Index,
-}
+impl Check for PersistBeforeSend {
+    const NAME: &'static str = "persist-before-send";
+    const ABOUT: &'static str = "a host persists votes and entries before it acknowledges them";
 
-impl AckChecker {
-    fn check(
-        &mut self,
-        from: NodeId,
-        to: NodeId,
-        message: &Message,
-        world: &View<'_, Raft>,
-    ) -> InvariantResult {
+    #[inline]
+    fn on_send(&mut self, outgoing: &Outgoing<'_>, history: &mut History) -> InvariantResult {
+        let Outgoing { from, to, message, sender, world } = *outgoing;
         let term = message.term();
-        ensure(world.node(from).is_none_or(|node| node.term() >= term), || {
+        ensure(sender.is_none_or(|node| node.term() >= term), || {
             let message =
                 format!("{from} sends a message with term {term} before reaching that term");
             InvariantError::new(message).hosts(&[from]).item(format!("term {term}"))
         })?;
         let result = match *message {
-            Message::VoteReply { granted: true, .. } => self.check_vote(from, to, term, world),
+            Message::VoteReply { granted: true, .. } => check_vote(from, to, term, history, world),
             Message::AppendReply { outcome: AppendOutcome::Matched { index }, .. }
             | Message::Persisted { index, .. } => {
-                self.check_ack(from, to, Ack { term, index }, world)
+                self.check_ack(from, to, Ack { term, index }, history, world)
             }
             Message::PreVote { .. }
             | Message::PreVoteReply { .. }
@@ -90,34 +64,49 @@ impl AckChecker {
             | Message::ReadIndex { .. }
             | Message::ReadIndexReply { .. } => Ok(()),
         };
-        if world.disk_has_lost_writes(from) { Ok(()) } else { result }
+        if result.is_err() && world.disk_has_lost_writes(from) { Ok(()) } else { result }
     }
 
-    fn check_vote(
-        &self,
-        host: NodeId,
-        candidate: NodeId,
-        term: Term,
-        world: &View<'_, Raft>,
-    ) -> InvariantResult {
-        let state = self.shared.borrow_mut().durable_state(host, world);
-        // A later durable term also prevents a second vote in this term.
-        let is_durable = state.is_some_and(|state| {
-            state.term > term || (state.term == term && state.voted_for == Some(candidate))
-        });
-        ensure(is_durable, || {
-            let message = format!(
-                "{host} votes for {candidate} in term {term}, but has not persisted the vote"
-            );
-            InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
-        })
+    #[inline]
+    fn on_disk_change(&mut self, change: &DiskChange<'_>, _: &mut History) -> InvariantResult {
+        *slot_for(&mut self.verified, change.host) = None;
+        Ok(())
     }
+}
 
+/// A host's claim, made in `term`, that it has the leader's log up to `index` on its disk.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Ack {
+    term: Term,
+    index: Index,
+}
+
+fn check_vote(
+    host: NodeId,
+    candidate: NodeId,
+    term: Term,
+    history: &mut History,
+    world: &View<'_, Raft>,
+) -> InvariantResult {
+    let state = history.durable_state(host, world);
+    // A later durable term also prevents a second vote in this term.
+    let is_durable = state.is_some_and(|state| {
+        state.term > term || (state.term == term && state.voted_for == Some(candidate))
+    });
+    ensure(is_durable, || {
+        let message =
+            format!("{host} votes for {candidate} in term {term}, but has not persisted the vote");
+        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
+    })
+}
+
+impl PersistBeforeSend {
     fn check_ack(
         &mut self,
         host: NodeId,
         leader: NodeId,
         ack: Ack,
+        history: &mut History,
         world: &View<'_, Raft>,
     ) -> InvariantResult {
         let verified = slot_for(&mut self.verified, host);
@@ -125,7 +114,6 @@ impl AckChecker {
             return Ok(());
         }
         let Ack { term, index } = ack;
-        let mut history = self.shared.borrow_mut();
         let durable_term = history.durable_state(host, world).map_or(0, |state| state.term);
         ensure(durable_term >= term, || {
             let message = format!(
@@ -164,44 +152,8 @@ impl AckChecker {
 /// Checks the durable log of every host, up or down. When a leader commits, a quorum must have all
 /// committed entries. When a disk loses committed entries, the hosts without those entries must not
 /// form a quorum.
-pub(super) fn quorum_log(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    let mut copies = DurableCopies::default();
-    let mut config_indices = ConfigIndices::default();
-    let watches = Watch::HANDLED | Watch::DURABLE | Watch::CRASHED;
-    let about = "a committed entry is on the disks of a majority";
-    invariant::<Raft>("quorum-log", about, watches, move |seen, world| {
-        let mut history = shared.borrow_mut();
-        match *seen {
-            Observation::Handled { host, node } => {
-                let config_index = config_indices.observe(host, node);
-                if node.commit() > copies.counted {
-                    history.record_commits(host, node);
-                    copies.set_members(node.configs().at(config_index));
-                    copies.recount(&mut history, world);
-                    // A follower learns of a commit late, so its configuration may be another one.
-                    if node.is_leader() {
-                        return copies.check_quorum_holds();
-                    }
-                    return copies.check_no_quorum_lacks();
-                }
-            }
-            Observation::Durable { host } | Observation::Crashed { host } => {
-                history.disk_changed(host);
-                let held_all = *slot_for(&mut copies.holders, host);
-                if held_all && !holds_all(&mut history, host, world) {
-                    copies.recount(&mut history, world);
-                    return copies.check_no_quorum_lacks();
-                }
-            }
-            _ => {}
-        }
-        Ok(())
-    })
-}
-
-/// Tracks which disks hold all committed entries.
 #[derive(Default)]
-struct DurableCopies {
+pub(super) struct QuorumLog {
     /// For each host, whether its disk had all committed entries at the last check.
     holders: Vec<bool>,
     /// The number of committed entries at the last check.
@@ -212,7 +164,38 @@ struct DurableCopies {
     hosts: Vec<NodeId>,
 }
 
-impl DurableCopies {
+impl Check for QuorumLog {
+    const NAME: &'static str = "quorum-log";
+    const ABOUT: &'static str = "a committed entry is on the disks of a majority";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
+        if step.node.commit() <= self.counted {
+            return Ok(());
+        }
+        self.set_members(step.members_before());
+        self.recount(history, step.world);
+        // A follower learns of a commit late, so its configuration may be another one.
+        if step.node.is_leader() { self.check_quorum_holds() } else { self.check_no_quorum_lacks() }
+    }
+
+    #[inline]
+    fn on_disk_change(
+        &mut self,
+        change: &DiskChange<'_>,
+        history: &mut History,
+    ) -> InvariantResult {
+        let DiskChange { host, world } = *change;
+        let held_all = *slot_for(&mut self.holders, host);
+        if !held_all || holds_all(history, host, world) {
+            return Ok(());
+        }
+        self.recount(history, world);
+        self.check_no_quorum_lacks()
+    }
+}
+
+impl QuorumLog {
     fn set_members(&mut self, members: &Members) {
         if self.members != *members {
             self.members = members.clone();
@@ -264,69 +247,62 @@ fn holds_all(history: &mut History, host: NodeId, world: &View<'_, Raft>) -> boo
 ///
 /// A crash may roll back the term if the host acknowledged nothing in that term.
 /// `persist-before-send` covers the other cases.
-pub(super) fn monotone() -> Box<dyn Invariant<Raft>> {
-    let mut table: Vec<LastSeen> = Vec::new();
-    let about = "terms, commit indices and match indices never decrease";
-    invariant::<Raft>("monotone", about, Watch::HANDLED | Watch::CRASHED, move |seen, _| {
-        let (host, node) = match *seen {
-            Observation::Handled { host, node } => (host, node),
-            Observation::Crashed { host } => {
-                *slot_for(&mut table, host) = LastSeen::default();
-                return Ok(());
-            }
-            _ => return Ok(()),
-        };
-        let known = slot_for(&mut table, host);
-        let term = replace(&mut known.term, node.term());
-        let commit = replace(&mut known.commit, node.commit());
-        ensure(node.term() >= term, || {
-            format!("the term of {host} fell from {term} to {}", node.term())
-        })?;
-        ensure(node.commit() >= commit, || {
-            format!("the commit index of {host} fell from {commit} to {}", node.commit())
-        })?;
-        match node.as_leader() {
-            Some(leader) => known.check_matches(host, leader, node.term()),
-            None => Ok(()),
-        }
-    })
+#[derive(Default)]
+pub(super) struct Monotone {
+    /// For each host, its followers in the last term that it led, with their match indices.
+    matches: Vec<Vec<(NodeId, Index)>>,
 }
 
-/// The values that [`monotone`] last saw on a host.
-#[derive(Debug, Default)]
-struct LastSeen {
-    term: Term,
-    commit: Index,
-    /// The last term in which the host was leader.
-    led: Term,
-    /// Its followers in that term, with their match indices.
-    matched: Vec<(NodeId, Index)>,
-}
+impl Check for Monotone {
+    const NAME: &'static str = "monotone";
+    const ABOUT: &'static str = "terms, commit indices and match indices never decrease";
 
-impl LastSeen {
-    fn check_matches(&mut self, host: NodeId, leader: &Leader, term: Term) -> InvariantResult {
-        if replace(&mut self.led, term) != term {
-            self.matched.clear();
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
+        let Step { host, node, before, .. } = *step;
+        ensure(node.term() >= before.term, || {
+            format!("the term of {host} fell from {} to {}", before.term, node.term())
+        })?;
+        ensure(node.commit() >= before.commit, || {
+            format!("the commit index of {host} fell from {} to {}", before.commit, node.commit())
+        })?;
+        let Some(leader) = node.as_leader() else { return Ok(()) };
+        let known = slot_for(&mut self.matches, host);
+        if step.is_elected() {
+            known.clear();
         }
-        let followers = leader.progress.iter().map(|progress| progress.host);
-        if !followers.clone().eq(self.matched.iter().map(|(follower, _)| *follower)) {
-            // If a member is removed and added again, its match index restarts at 0.
-            let known: VecMap<NodeId, Index> = self.matched.drain(..).collect();
-            let match_of = |follower| (follower, known.get(&follower).copied().unwrap_or(0));
-            self.matched.extend(followers.map(match_of));
-        }
-        for ((follower, known), progress) in self.matched.iter_mut().zip(&leader.progress) {
-            let matched = progress.matched;
-            let before = replace(known, matched);
-            if matched < before {
-                return violation(format!(
-                    "{host} leads term {term}, and its match index for {follower} fell from \
-                     {before} to {matched}"
-                ));
-            }
-        }
-        Ok(())
+        check_matches(step, &leader.progress, known)
     }
+}
+
+/// Compares the followers of a leader with their `known` match indices, and updates those.
+fn check_matches(
+    step: &Step<'_>,
+    followers: &[Progress],
+    known: &mut Vec<(NodeId, Index)>,
+) -> InvariantResult {
+    let are_same = known.len() == followers.len()
+        && known.iter().zip(followers).all(|((host, _), progress)| *host == progress.host);
+    if !are_same {
+        // If a member is removed and added again, its match index restarts at 0.
+        let old: VecMap<NodeId, Index> = known.drain(..).collect();
+        for progress in followers {
+            known.push((progress.host, old.get(&progress.host).copied().unwrap_or(0)));
+        }
+    }
+    for ((_, known), progress) in known.iter_mut().zip(followers) {
+        if progress.matched < *known {
+            return violation(format!(
+                "{} leads term {}, and its match index for {} fell from {known} to {}",
+                step.host,
+                step.node.term(),
+                progress.host,
+                progress.matched
+            ));
+        }
+        *known = progress.matched;
+    }
+    Ok(())
 }
 
 /// Progress truth (section 5.3):
@@ -338,54 +314,70 @@ impl LastSeen {
 ///
 /// Checks only the newest leader. An older leader's match indices may be out of date, because its
 /// successor can overwrite the followers' entries.
-pub(super) fn progress_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    let mut newest: Term = 0;
-    // Each host's last verified match index.
-    let mut verified: Vec<Index> = Vec::new();
-    let watches = Watch::HANDLED | Watch::DURABLE | Watch::CRASHED;
-    let about = "a follower's disk has the leader's log up to its match index";
-    invariant::<Raft>("progress-truth", about, watches, move |seen, world| {
-        let (host, node) = match *seen {
-            Observation::Handled { host, node } => (host, node),
-            Observation::Durable { host } | Observation::Crashed { host } => {
-                shared.borrow_mut().disk_changed(host);
-                return Ok(());
-            }
-            _ => return Ok(()),
-        };
-        let Some(leader) = node.as_leader().filter(|_| node.term() >= newest) else {
+#[derive(Default)]
+pub(super) struct ProgressTruth {
+    /// The term of the newest leader.
+    newest: Term,
+    /// Each host's last verified match index.
+    verified: Vec<Index>,
+}
+
+impl Check for ProgressTruth {
+    const NAME: &'static str = "progress-truth";
+    const ABOUT: &'static str = "a follower's disk has the leader's log up to its match index";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
+        let Step { host, node, .. } = *step;
+        let Some(leader) = node.as_leader().filter(|_| node.term() >= self.newest) else {
             return Ok(());
         };
-        if replace(&mut newest, node.term()) != node.term() {
-            verified.clear();
+        if replace(&mut self.newest, node.term()) != node.term() {
+            self.verified.clear();
         }
         ensure(node.commit() <= node.log().last_index(), || {
             format!("{host} committed beyond its log")
         })?;
         for &Progress { host: follower, matched, next, .. } in &leader.progress {
-            ensure(next > matched, || {
+            ensure(next > matched, move || {
                 let message = format!(
                     "{host} has next index {next} for {follower}, which is not above the match \
                      index {matched}"
                 );
                 InvariantError::new(message).hosts(&[host, follower])
             })?;
-        }
-        let mut history = shared.borrow_mut();
-        let others = leader.progress.iter().map(|progress| (progress.host, progress.matched));
-        for (follower, matched) in others.chain([(host, leader.persisted)]) {
-            if replace(slot_for(&mut verified, follower), matched) == matched {
-                continue;
+            if self.record_change(follower, matched) {
+                check_copy(step, follower, matched, history)?;
             }
-            let is_true = history.is_replicated(host, node, follower, matched, world);
-            ensure(is_true || world.disk_has_lost_writes(follower), || {
-                let message = format!(
-                    "{host} has match index {matched} for {follower}, whose durable log does not \
-                     match up to that index"
-                );
-                InvariantError::new(message).hosts(&[host, follower])
-            })?;
+        }
+        if self.record_change(host, leader.persisted) {
+            check_copy(step, host, leader.persisted, history)?;
         }
         Ok(())
+    }
+}
+
+impl ProgressTruth {
+    /// Records the match index of `host`, and returns whether it has changed.
+    fn record_change(&mut self, host: NodeId, matched: Index) -> bool {
+        replace(slot_for(&mut self.verified, host), matched) != matched
+    }
+}
+
+/// The disk of `follower` must have the log of the stepping leader up to `matched`.
+fn check_copy(
+    step: &Step<'_>,
+    follower: NodeId,
+    matched: Index,
+    history: &mut History,
+) -> InvariantResult {
+    let Step { host, node, world, .. } = *step;
+    let is_true = history.is_replicated(host, node, follower, matched, world);
+    ensure(is_true || world.disk_has_lost_writes(follower), || {
+        let message = format!(
+            "{host} has match index {matched} for {follower}, whose durable log does not match up \
+             to that index"
+        );
+        InvariantError::new(message).hosts(&[host, follower])
     })
 }

@@ -1,10 +1,11 @@
 //! Reads a host's durable files, for the invariants that compare messages and memory with the disk.
 
-use seedbed_sim::{Cursor, DiskView, codec};
+use seedbed_sim::{Cursor, DiskView, NodeId, View, codec};
 
 use super::history::{HashedLog, Ledger};
 use crate::compaction::Snapshot;
 use crate::log::{Index, Term};
+use crate::node::Raft;
 use crate::storage::{
     LOG, Record, SNAPSHOT, STATE, State, first_index_of, next_payload, read_segment_header,
     read_snapshot, read_state, segment_name,
@@ -17,6 +18,9 @@ use crate::storage::{
 #[derive(Debug, Default)]
 pub(super) struct DurableLog {
     pub(super) state: Option<State>,
+    state_cursor: Cursor,
+    /// The length of the file `state` when it was last read.
+    state_len: u64,
     /// The log, including the entries that the snapshot covers.
     pub(super) log: HashedLog,
     /// The names of all segments and snapshots.
@@ -42,8 +46,10 @@ struct SegmentReader {
 
 impl DurableLog {
     /// Reads the changes since the last call.
-    pub(super) fn refresh(&mut self, disk: &DiskView<'_>, ledger: &Ledger) {
-        self.state = disk.read(STATE).ok().and_then(|bytes| read_state(&bytes));
+    #[inline(never)]
+    pub(super) fn refresh(&mut self, host: NodeId, world: &View<'_, Raft>, ledger: &Ledger) {
+        let disk = &world.durable(host);
+        self.refresh_state(disk);
         let names = || disk.list(LOG).chain(disk.list(SNAPSHOT));
         let previous_version = self.names_version.replace(disk.names_version());
         let has_same_files = previous_version == self.names_version
@@ -51,6 +57,16 @@ impl DurableLog {
         if !has_same_files || !self.read_tail(disk) {
             self.names = names().map(str::to_owned).collect();
             self.read_all(disk, ledger);
+        }
+    }
+
+    /// Reads term and vote, if their file has changed.
+    fn refresh_state(&mut self, disk: &DiskView<'_>) {
+        let changes = disk.changed_since(STATE, &mut self.state_cursor);
+        if changes.keep < self.state_len || !changes.new.is_empty() {
+            let bytes = disk.read(STATE).unwrap_or_default();
+            self.state = read_state(&bytes);
+            self.state_len = bytes.len() as u64;
         }
     }
 

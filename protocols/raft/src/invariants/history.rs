@@ -70,18 +70,21 @@ impl HashedLog {
     }
 
     pub(super) fn push(&mut self, entry: &Entry) {
-        let mut bytes = std::mem::take(&mut self.bytes);
-        bytes.clear();
-        codec::encode_into(entry, &mut bytes);
-        self.push_encoded(entry.term, &bytes);
-        self.bytes = bytes;
+        self.bytes.clear();
+        codec::encode_into(entry, &mut self.bytes);
+        self.entries.push(self.successor(entry.term, &self.bytes));
     }
 
     pub(super) fn push_encoded(&mut self, term: Term, bytes: &[u8]) {
+        self.entries.push(self.successor(term, bytes));
+    }
+
+    /// Hashes an encoded entry that follows the log.
+    fn successor(&self, term: Term, bytes: &[u8]) -> HashedEntry {
         let last = self.entries.last().map_or(0, |last| last.hash);
         let mut digest = Digest::from_value(last);
         digest.fold_bytes(bytes);
-        self.entries.push(HashedEntry { term, hash: digest.value() });
+        HashedEntry { term, hash: digest.value() }
     }
 }
 
@@ -116,6 +119,18 @@ struct CachedMemory {
     log: HashedLog,
 }
 
+impl CachedMemory {
+    /// Hashes the entries that have changed since the last call.
+    #[inline(never)]
+    fn refresh(&mut self, node: &Raft, ledger: &Ledger) {
+        self.log.truncate(node.log().changed_since(&mut self.cursor) - 1);
+        self.log.fill(node.snapshot(), ledger, node.log().base());
+        for entry in node.log().from(self.log.len() + 1, usize::MAX) {
+            self.log.push(entry);
+        }
+    }
+}
+
 /// A cached view of a host's durable disk.
 #[derive(Debug, Default)]
 struct CachedDisk {
@@ -126,16 +141,13 @@ struct CachedDisk {
 
 impl History {
     /// The in-memory log of `node`, including the entries that its snapshot covers.
+    #[inline]
     pub(super) fn memory_log(&mut self, host: NodeId, node: &Raft) -> &HashedLog {
-        let CachedMemory { cursor, log } = slot_for(&mut self.memories, host);
-        if !node.log().seen_by(cursor) {
-            log.truncate(node.log().changed_since(cursor) - 1);
-            log.fill(node.snapshot(), &self.ledger, node.log().base());
-            for entry in node.log().from(log.len() + 1, usize::MAX) {
-                log.push(entry);
-            }
+        let memory = slot_for(&mut self.memories, host);
+        if !node.log().seen_by(&memory.cursor) {
+            memory.refresh(node, &self.ledger);
         }
-        log
+        &memory.log
     }
 
     /// The entries that a snapshot covers.
@@ -164,11 +176,12 @@ impl History {
         self.disk(host, world).state
     }
 
+    #[inline]
     fn disk(&mut self, host: NodeId, world: &View<'_, Raft>) -> &DurableLog {
         let disk = slot_for(&mut self.disks, host);
         if !disk.is_fresh {
             disk.is_fresh = true;
-            disk.content.refresh(&world.durable(host), &self.ledger);
+            disk.content.refresh(host, world, &self.ledger);
         }
         &disk.content
     }
@@ -188,6 +201,7 @@ impl History {
     }
 
     /// Extends the ledger with any newly committed entries of `node`.
+    #[inline]
     pub(super) fn record_commits(&mut self, host: NodeId, node: &Raft) {
         let known = self.committed();
         if node.commit() <= known {
@@ -200,7 +214,7 @@ impl History {
             let Some(entry) = log.get(index) else { break };
             self.ledger.push(LedgerEntry { entry, term: node.term(), host });
             if let Some(Entry { payload: Payload::Members(members), .. }) = node.log().get(index) {
-                self.configs.push(ConfigEntry { index, members: members.clone() });
+                self.configs.push(ConfigEntry { index, members: Members::clone(members) });
             }
         }
     }

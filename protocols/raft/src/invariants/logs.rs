@@ -1,11 +1,10 @@
 //! Invariants of the logs and of the applied entries (figure 3).
 
-use seedbed_sim::{Invariant, InvariantError, NodeId, VecMap, ensure, state_invariant};
+use seedbed_sim::{InvariantError, InvariantResult, NodeId, VecMap, ensure};
 
-use super::history::HashedEntry;
-use super::{Leadership, LeadingTerms, SharedHistory, slot_for};
-use crate::log::{Index, LogCursor, Term};
-use crate::node::Raft;
+use super::check::{Check, Step};
+use super::history::{HashedEntry, History};
+use crate::log::{Index, Term};
 
 /// An entry, and the first host on which an invariant saw the entry.
 #[derive(Clone, Copy)]
@@ -39,23 +38,21 @@ impl SeenPrefixes {
 
 /// Leader Append-Only (figure 3): a leader never overwrites or deletes entries in its log; it only
 /// appends new entries.
-pub(super) fn leader_append_only() -> Box<dyn Invariant<Raft>> {
-    let mut leaders = LeadingTerms::default();
-    let mut cursors: Vec<LogCursor> = Vec::new();
-    let about = "a leader only appends to its log, and never overwrites or deletes entries";
-    state_invariant::<Raft>("leader-append-only", about, move |host, node, _| {
-        let leadership = leaders.observe(host, node);
-        if leadership == Leadership::None {
-            return Ok(());
-        }
-        let cursor = slot_for(&mut cursors, host);
-        if node.log().seen_by(cursor) {
-            return Ok(());
-        }
-        let previous_last = cursor.last_index();
-        let from = node.log().changed_since(cursor);
+#[derive(Default)]
+pub(super) struct LeaderAppendOnly;
+
+impl Check for LeaderAppendOnly {
+    const NAME: &'static str = "leader-append-only";
+    const ABOUT: &'static str =
+        "a leader only appends to its log, and never overwrites or deletes entries";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
+        let Some(from) = step.log_changed_from else { return Ok(()) };
+        let Step { host, node, .. } = *step;
+        let previous_last = step.before.last_index;
         // Before its election, the host was a follower and may have truncated its log.
-        ensure(leadership == Leadership::New || from > previous_last, || {
+        ensure(!step.keeps_leading() || from > previous_last, || {
             let term = node.term();
             let message = format!(
                 "{host}, leader of term {term}, rewrote its log from index {from} (last \
@@ -63,7 +60,7 @@ pub(super) fn leader_append_only() -> Box<dyn Invariant<Raft>> {
             );
             InvariantError::new(message).hosts(&[host]).item(format!("index {from}"))
         })
-    })
+    }
 }
 
 /// Log Matching (figure 3): if two logs contain an entry with the same index and term, then the
@@ -71,22 +68,25 @@ pub(super) fn leader_append_only() -> Box<dyn Invariant<Raft>> {
 ///
 /// Checks every change of an in-memory log against all logs seen so far. It stores one prefix hash
 /// for each pair of index and term.
-pub(super) fn log_matching(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    let mut prefixes = SeenPrefixes::default();
-    let mut cursors: Vec<LogCursor> = Vec::new();
-    let about = "logs that have an entry with the same index and term are identical up to it";
-    state_invariant::<Raft>("log-matching", about, move |host, node, _| {
-        let cursor = slot_for(&mut cursors, host);
-        if node.log().seen_by(cursor) {
-            return Ok(());
-        }
-        let from = node.log().changed_since(cursor);
-        let mut history = shared.borrow_mut();
+#[derive(Default)]
+pub(super) struct LogMatching {
+    prefixes: SeenPrefixes,
+}
+
+impl Check for LogMatching {
+    const NAME: &'static str = "log-matching";
+    const ABOUT: &'static str =
+        "logs that have an entry with the same index and term are identical up to it";
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
+        let Some(from) = step.log_changed_from else { return Ok(()) };
+        let Step { host, node, .. } = *step;
         let log = history.memory_log(host, node);
         for index in from..=log.len() {
             let Some(entry) = log.get(index) else { break };
             let term = entry.term;
-            let first = prefixes.first_seen(index, FirstSeen { entry, host });
+            let first = self.prefixes.first_seen(index, FirstSeen { entry, host });
             ensure(first.entry == entry, || {
                 let other = if first.host == host {
                     "its earlier log".to_owned()
@@ -103,5 +103,5 @@ pub(super) fn log_matching(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
             })?;
         }
         Ok(())
-    })
+    }
 }

@@ -29,6 +29,8 @@
 //! `progress-truth` and `electable` detect a bug long before it loses data. To disable an
 //! invariant, add `{"without": ["electable"]}` to the `checks` of a scenario.
 //!
+//! To add an invariant, implement the trait in `check.rs`, and list the type in `checker.rs`.
+//!
 //! The option `check_rules` adds the invariants in `rules/`. Generated scenarios set it.
 //!
 //! The history checker (`log-consistent`) verifies acknowledged operations. Milestones and
@@ -40,7 +42,7 @@
 //! | every operation is answered, on every member | `clients-finished` |
 //! | all members have the same log, all of it committed | milestone `logs-agree` |
 //! | a change of members is completed | `clients-finished`, with the workload `operator` |
-//! | a lagging follower catches up, by entries or snapshot | `clients-finished` |
+//! | a lagging follower catches up, by entries or snapshot | `clients-finished`; `snapshot-transfer` |
 //! | a leadership transfer completes or is aborted | scenario `raft/handover` |
 //! | a connected majority makes progress | scenarios with `core_only` |
 //!
@@ -58,6 +60,8 @@
 //!   term 2 and is more up-to-date. It still cannot be elected, because a majority of logs end in
 //!   term 3.
 
+mod check;
+mod checker;
 mod commitment;
 mod configurations;
 mod durability;
@@ -68,18 +72,13 @@ mod logs;
 mod quorums;
 mod rules;
 
-use std::cell::RefCell;
-use std::rc::Rc;
-
-use seedbed_services::log::{election_safety, state_machine_safety};
+use seedbed_services::log::state_machine_safety;
 use seedbed_sim::{Invariant, NodeId};
 
-use crate::log::{Index, Term};
 use crate::node::Raft;
 use crate::params::RaftParams;
-use history::History;
 
-type SharedHistory = Rc<RefCell<History>>;
+pub(crate) use checker::Checker;
 
 /// The invariants of [`all`], and the rules of a single server if the options ask for them.
 pub(crate) fn enabled(params: &RaftParams) -> Vec<Box<dyn Invariant<Raft>>> {
@@ -93,72 +92,9 @@ pub(crate) fn enabled(params: &RaftParams) -> Vec<Box<dyn Invariant<Raft>>> {
 /// All invariants of the table, in its order. The list repeats two of the service `log`, because
 /// protocols that embed Raft lift it.
 pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
-    let shared = SharedHistory::default();
-    vec![
-        durability::persist_before_send(shared.clone()),
-        elections::one_vote(),
-        durability::monotone(),
-        quorums::election_quorum(),
-        election_safety(),
-        quorums::heartbeat_quorum(),
-        elections::lease_disjoint(),
-        logs::leader_append_only(),
-        logs::log_matching(shared.clone()),
-        configurations::members_from_log(),
-        configurations::members_change_in_order(),
-        configurations::snapshot_truth(shared.clone()),
-        commitment::commit_rule(),
-        durability::progress_truth(shared.clone()),
-        commitment::leader_completeness(shared.clone()),
-        commitment::committed_prefix(shared.clone()),
-        commitment::electable(shared.clone()),
-        quorums::commit_quorum(),
-        durability::quorum_log(shared),
-        state_machine_safety(),
-    ]
-}
-
-/// Tracks the term in which each host led after its previous step.
-#[derive(Default)]
-struct LeadingTerms(Vec<Option<Term>>);
-
-/// The effect of a step on a host's leadership.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Leadership {
-    /// The host does not lead after the step.
-    None,
-    /// The step made the host the leader of its term.
-    New,
-    /// The host led the same term before the step.
-    Continued,
-}
-
-impl LeadingTerms {
-    #[inline]
-    fn observe(&mut self, host: NodeId, node: &Raft) -> Leadership {
-        let current = node.leading_term();
-        let previous = std::mem::replace(slot_for(&mut self.0, host), current);
-        match current {
-            None => Leadership::None,
-            Some(_) if current == previous => Leadership::Continued,
-            Some(_) => Leadership::New,
-        }
-    }
-}
-
-/// Tracks the log index of each host's latest configuration.
-///
-/// Within a step, a leader commits entries before it changes the configuration. A commit therefore
-/// used the configuration from before the step.
-#[derive(Default)]
-struct ConfigIndices(Vec<Index>);
-
-impl ConfigIndices {
-    /// Returns the index from before the step.
-    #[inline]
-    fn observe(&mut self, host: NodeId, node: &Raft) -> Index {
-        std::mem::replace(slot_for(&mut self.0, host), node.configs().latest_index())
-    }
+    let mut invariants = checker::invariants();
+    invariants.push(state_machine_safety());
+    invariants
 }
 
 /// The slot of `host` in a per-host table that grows on demand.

@@ -3,10 +3,11 @@
 use std::mem::replace;
 
 use seedbed_common::words;
-use seedbed_sim::Observation::{Crashed, Handled, Sent};
-use seedbed_sim::{Invariant, InvariantError, NodeId, VecMap, VecSet, Watch, ensure, invariant};
+use seedbed_sim::{InvariantError, InvariantResult, NodeId, VecMap, VecSet, ensure};
 
-use super::{ConfigIndices, Leadership, LeadingTerms, slot_for};
+use super::check::{Check, Outgoing, Step};
+use super::history::History;
+use super::slot_for;
 use crate::log::{Index, Term};
 use crate::members::Members;
 use crate::message::AppendOutcome::Matched;
@@ -16,74 +17,82 @@ use crate::node::Raft;
 /// Election quorum (section 5.2): a candidate wins with the votes of a majority in the same term.
 ///
 /// A candidate's vote for itself is also a message. A vote stays valid if its sender crashes.
-pub(super) fn election_quorum() -> Box<dyn Invariant<Raft>> {
-    let mut votes: VecMap<(Term, NodeId), VecSet<NodeId>> = VecMap::new();
-    let mut leaders = LeadingTerms::default();
-    let about = "a host leads a term only after a quorum has sent it votes in that term";
-    let watches = Watch::SENT | Watch::HANDLED;
-    invariant::<Raft>("election-quorum", about, watches, move |seen, _| {
-        if let Sent { from, to, message: &VoteReply { term, granted: true } } = *seen {
-            votes.entry((term, to)).or_default().insert(from);
+#[derive(Default)]
+pub(super) struct ElectionQuorum {
+    /// For each term and candidate, the hosts that have sent it a vote.
+    votes: VecMap<(Term, NodeId), VecSet<NodeId>>,
+}
+
+impl Check for ElectionQuorum {
+    const NAME: &'static str = "election-quorum";
+    const ABOUT: &'static str =
+        "a host leads a term only after a quorum has sent it votes in that term";
+
+    #[inline]
+    fn on_send(&mut self, outgoing: &Outgoing<'_>, _: &mut History) -> InvariantResult {
+        if let VoteReply { term, granted: true } = *outgoing.message {
+            self.votes.entry((term, outgoing.to)).or_default().insert(outgoing.from);
         }
-        let Handled { host, node } = *seen else { return Ok(()) };
-        if leaders.observe(host, node) != Leadership::New {
+        Ok(())
+    }
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
+        if !step.is_elected() {
             return Ok(());
         }
+        let Step { host, node, .. } = *step;
         let term = node.term();
-        let voters = votes.entry((term, host)).or_default();
+        let voters = self.votes.entry((term, host)).or_default();
         let has_voted = |voter| voters.contains(&voter);
         ensure(is_quorum(node.members(), has_voted), || {
             let voters = describe_minority(node.members(), has_voted);
             let message = format!("{host} leads term {term} with the votes of {voters}");
             InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
         })
-    })
-}
-
-/// A host's state after its previous step.
-#[derive(Default)]
-struct CommitState {
-    leading_term: Option<Term>,
-    commit: Index,
+    }
 }
 
 /// Commit quorum (section 5.3): a leader commits an entry that a majority has acknowledged.
 ///
 /// Unlike `quorum-log`, this also applies to hosts whose disks have lost writes.
-pub(super) fn commit_quorum() -> Box<dyn Invariant<Raft>> {
-    let mut acks = HighestReplies::default();
-    let mut states: Vec<CommitState> = Vec::new();
-    let mut config_indices = ConfigIndices::default();
-    let about = "a leader commits an entry only after a quorum has sent acknowledgements of it";
-    let watches = Watch::SENT | Watch::HANDLED | Watch::CRASHED;
-    invariant::<Raft>("commit-quorum", about, watches, move |seen, _| {
-        match *seen {
-            Sent { from, to, message: &AppendReply { term, outcome: Matched { index }, .. } }
-            | Sent { from, to, message: &Persisted { term, index } } => {
-                acks.record(term, to, from, index);
-            }
-            Crashed { host } => *slot_for(&mut states, host) = CommitState::default(),
-            _ => {}
+#[derive(Default)]
+pub(super) struct CommitQuorum {
+    acks: HighestReplies,
+}
+
+impl Check for CommitQuorum {
+    const NAME: &'static str = "commit-quorum";
+    const ABOUT: &'static str =
+        "a leader commits an entry only after a quorum has sent acknowledgements of it";
+
+    #[inline]
+    fn on_send(&mut self, outgoing: &Outgoing<'_>, _: &mut History) -> InvariantResult {
+        if let AppendReply { term, outcome: Matched { index }, .. } | Persisted { term, index } =
+            *outgoing.message
+        {
+            self.acks.record(term, outgoing.to, outgoing.from, index);
         }
-        let Handled { host, node } = *seen else { return Ok(()) };
-        let term = node.term();
+        Ok(())
+    }
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
+        let Step { host, node, .. } = *step;
         let index = node.commit();
-        let config_index = config_indices.observe(host, node);
-        let state = CommitState { leading_term: node.leading_term(), commit: index };
-        let before = replace(slot_for(&mut states, host), state);
         // The role before the step counts: a leader steps down when it commits its own removal.
-        if before.leading_term != Some(term) || index <= before.commit {
+        if index <= step.before.commit || !step.was_leading() {
             return Ok(());
         }
-        let members = node.configs().at(config_index);
-        let has_acknowledged = acks.reached(term, host, index);
+        let members = step.members_before();
+        let has_acknowledged = self.acks.reached(node.term(), host, index);
         ensure(is_quorum(members, &has_acknowledged), || {
             let senders = describe_minority(members, &has_acknowledged);
             let message =
                 format!("{host} commits index {index} with the acknowledgements of {senders}");
             InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
         })
-    })
+    }
 }
 
 /// Heartbeat quorum (thesis, section 6.4): a majority has answered each round that a leader
@@ -91,32 +100,70 @@ pub(super) fn commit_quorum() -> Box<dyn Invariant<Raft>> {
 ///
 /// A confirmation does not change the node's fingerprint, so the invariant may miss that step. It
 /// then checks the round at the leader's next AppendEntries.
-pub(super) fn heartbeat_quorum() -> Box<dyn Invariant<Raft>> {
-    let mut replies = HighestReplies::default();
-    // The term and the number of each host's last checked round.
-    let mut checked: Vec<(Term, u64)> = Vec::new();
-    let mut config_indices = ConfigIndices::default();
-    let about = "a leader relies on a heartbeat round only after a quorum has sent replies to it";
-    let watches = Watch::SENT | Watch::HANDLED;
-    invariant::<Raft>("heartbeat-quorum", about, watches, move |seen, world| {
-        let (host, node) = match *seen {
-            Sent { from, to, message: &AppendReply { term, round, .. } } => {
-                replies.record(term, to, from, round);
-                return Ok(());
+#[derive(Default)]
+pub(super) struct HeartbeatQuorum {
+    replies: HighestReplies,
+    /// By host.
+    checked: Vec<CheckedRound>,
+}
+
+impl Check for HeartbeatQuorum {
+    const NAME: &'static str = "heartbeat-quorum";
+    const ABOUT: &'static str =
+        "a leader relies on a heartbeat round only after a quorum has sent replies to it";
+
+    #[inline]
+    fn on_send(&mut self, outgoing: &Outgoing<'_>, _: &mut History) -> InvariantResult {
+        match (outgoing.message, outgoing.sender) {
+            (&AppendReply { term, round, .. }, _) => {
+                self.replies.record(term, outgoing.to, outgoing.from, round);
+                Ok(())
             }
-            Sent { from, message: AppendEntries(_), .. } => (from, world.node(from)),
-            Handled { host, node } => (host, Some(node)),
-            _ => return Ok(()),
-        };
-        let Some(node) = node else { return Ok(()) };
+            (AppendEntries(_), Some(node)) => self.check(outgoing.from, node),
+            _ => Ok(()),
+        }
+    }
+
+    #[inline]
+    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
+        self.check(step.host, step.node)
+    }
+}
+
+/// The state of a leader at its last check.
+#[derive(Default)]
+struct CheckedRound {
+    term: Term,
+    round: u64,
+    /// The log index of its latest configuration.
+    config_index: Index,
+}
+
+impl HeartbeatQuorum {
+    #[inline(always)]
+    fn check(&mut self, host: NodeId, node: &Raft) -> InvariantResult {
         let Some(leader) = node.as_leader() else { return Ok(()) };
-        let config_index = config_indices.observe(host, node);
         let term = node.term();
         let round = leader.rounds.confirmed();
-        if round == 0 || replace(slot_for(&mut checked, host), (term, round)) == (term, round) {
+        let config_index = node.configs().latest_index();
+        let before =
+            replace(slot_for(&mut self.checked, host), CheckedRound { term, round, config_index });
+        if round == 0 || (before.term == term && before.round == round) {
             return Ok(());
         }
-        let has_replied = replies.reached(term, host, round);
+        self.check_replies(host, node, round, before.config_index)
+    }
+
+    /// `config_index` is that of the leader's previous check.
+    fn check_replies(
+        &self,
+        host: NodeId,
+        node: &Raft,
+        round: u64,
+        config_index: Index,
+    ) -> InvariantResult {
+        let term = node.term();
+        let has_replied = self.replies.reached(term, host, round);
         let confirms = |voter| voter == host || has_replied(voter);
         // The leader may have changed the configuration since it confirmed the round.
         let is_confirmed = is_quorum(node.members(), confirms)
@@ -127,7 +174,7 @@ pub(super) fn heartbeat_quorum() -> Box<dyn Invariant<Raft>> {
                 format!("{host} confirms heartbeat round {round} of term {term} with {senders}");
             InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
         })
-    })
+    }
 }
 
 /// For each term and leader, the highest index or round that each host has sent to that leader.
@@ -135,6 +182,7 @@ pub(super) fn heartbeat_quorum() -> Box<dyn Invariant<Raft>> {
 struct HighestReplies(VecMap<(Term, NodeId), Vec<u64>>);
 
 impl HighestReplies {
+    #[inline]
     fn record(&mut self, term: Term, leader: NodeId, sender: NodeId, value: u64) {
         let highest = slot_for(self.0.entry((term, leader)).or_default(), sender);
         *highest = value.max(*highest);

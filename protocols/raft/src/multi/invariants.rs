@@ -2,22 +2,18 @@
 
 use seedbed_sim::Observation::{self, Booted, Crashed, Durable, Handled, Sent};
 use seedbed_sim::{
-    Invariant, InvariantResult, Node, NodeId, VecMap, VecSet, View, Watch, invariant,
+    Invariant, InvariantResult, Node, NodeId, VecMap, VecSet, View, Watch, invariant, violation,
 };
 
 use super::{GroupHost, GroupId, directory};
 use crate::Raft;
-
-/// The kinds of observations that the groups get, the most frequent first.
-const KINDS: [Watch; 4] = [Watch::SENT, Watch::HANDLED, Watch::DURABLE, Watch::CRASHED];
+use crate::invariants::Checker;
 
 /// Raft's invariants for one group.
 struct GroupChecks {
     group: GroupId,
     directory: String,
-    invariants: Vec<Box<dyn Invariant<Raft>>>,
-    /// For each of [`KINDS`], the indices of the invariants that watch it.
-    watchers: [Vec<usize>; KINDS.len()],
+    checker: Checker,
     /// The fingerprint of each replica at its last check. Most heartbeats do not change it.
     fingerprints: VecMap<NodeId, Option<u64>>,
 }
@@ -59,7 +55,7 @@ impl RaftSafety {
                 let (Some(group), Some(message)) = (N::group_of(message), N::inner(message)) else {
                     return Ok(());
                 };
-                self.checks_of(group).observe(Watch::SENT, &Sent { from, to, message }, world)
+                self.checks_of(group).observe(&Sent { from, to, message }, world)
             }
             _ => Ok(()),
         }
@@ -79,7 +75,7 @@ impl RaftSafety {
             if previous != Some(fingerprint) {
                 self.unsynced.entry(host).or_default().insert(group);
                 let step = Handled { host, node: raft };
-                self.checks_of(group).observe(Watch::HANDLED, &step, world)?;
+                self.checks_of(group).observe(&step, world)?;
             }
         }
         Ok(())
@@ -89,7 +85,7 @@ impl RaftSafety {
         for group in self.placement.get(&host).cloned().unwrap_or_default() {
             let checks = self.checks_of(group);
             checks.fingerprints.remove(&host);
-            checks.observe(Watch::CRASHED, &Crashed { host }, world)?;
+            checks.observe(&Crashed { host }, world)?;
         }
         Ok(())
     }
@@ -101,7 +97,7 @@ impl RaftSafety {
             groups.extend(node.groups().active.iter().copied());
         }
         for &group in &groups {
-            self.checks_of(group).observe(Watch::DURABLE, &Durable { host }, world)?;
+            self.checks_of(group).observe(&Durable { host }, world)?;
         }
         if world.disk_has_unsynced_writes(host) {
             self.unsynced.insert(host, groups);
@@ -119,39 +115,28 @@ impl RaftSafety {
 
 impl GroupChecks {
     fn new(group: GroupId) -> GroupChecks {
-        let invariants = crate::invariants::all();
-        let watchers = KINDS.map(|kind| {
-            let indices = 0..invariants.len();
-            indices.filter(|index| invariants[*index].watches().contains(kind)).collect()
-        });
+        let checker = Checker::with_all_invariants();
         let directory = directory(group);
-        GroupChecks { group, directory, invariants, watchers, fingerprints: VecMap::new() }
+        GroupChecks { group, directory, checker, fingerprints: VecMap::new() }
     }
 
     /// Shows an observation to the group's invariants. They see only the replicas and the directory
     /// of this group.
     fn observe<N: GroupHost>(
         &mut self,
-        watch: Watch,
         seen: &Observation<'_, Raft>,
         world: &View<'_, N>,
     ) -> InvariantResult {
         let group = self.group;
-        let kind = KINDS.iter().position(|kind| *kind == watch).expect("a kind in the list");
         world.project_instance(
             &self.directory,
             &|node| node.groups().replicas.get(&group).map(|replica| &*replica.raft),
-            |view| {
-                for &index in &self.watchers[kind] {
-                    let invariant = &mut self.invariants[index];
-                    if let Err(mut error) = invariant.observe(seen, view) {
-                        let name = invariant.name();
-                        error.message = format!("group {group}, {name}: {}", error.message);
-                        return Err(error);
-                    }
-                }
-                Ok(())
-            },
-        )
+            |view| self.checker.observe(seen, view),
+        );
+        let Some((name, mut error)) = self.checker.violations.drain(..).next() else {
+            return Ok(());
+        };
+        error.message = format!("group {group}, {name}: {}", error.message);
+        violation(error)
     }
 }

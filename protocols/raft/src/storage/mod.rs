@@ -63,6 +63,8 @@ pub(crate) struct Storage {
     needs_new_segment: bool,
     /// The last index of the most recently started snapshot.
     snapshot_index: Index,
+    /// A reusable buffer for the bytes of one append.
+    buffer: Vec<u8>,
 }
 
 /// The state read at boot.
@@ -120,6 +122,7 @@ pub(crate) fn recover<N: Node>(
         // Another crash may undo the truncation of the last segment, so nothing is appended to it.
         needs_new_segment: true,
         snapshot_index: covered.index,
+        buffer: Vec::new(),
     };
     planted!(in bug, TornTailNotCut =>
         let storage = Storage { needs_new_segment: false, ..storage });
@@ -146,9 +149,6 @@ impl Storage {
     }
 }
 
-/// The initial buffer capacity, enough for most appends.
-const APPENDED_BYTES: usize = 128;
-
 /// The log.
 impl Storage {
     /// Appends entries after `last`, the log's current last entry.
@@ -159,19 +159,19 @@ impl Storage {
         entries: &[Entry],
     ) -> DiskResult {
         // A new segment's header and its first records are one write.
-        let mut bytes = Vec::with_capacity(APPENDED_BYTES);
+        self.buffer.clear();
         if self.needs_new_segment || self.segments.is_empty() {
             let last_record = self.last_segment().map(Segment::end);
             // An empty last segment would have the same name as the new one.
             if let Some(empty) = self.segments.pop_if(|segment| segment.records.is_empty()) {
                 disk.remove(empty.name())?;
             }
-            self.segments.push(Segment::begin(last, last_record, &mut bytes));
+            self.segments.push(Segment::begin(last, last_record, &mut self.buffer));
             self.needs_new_segment = false;
         }
         let segment = self.segments.last_mut().expect("the log has a segment");
-        segment.encode(entries, &mut bytes);
-        disk.append(segment.name(), &bytes)
+        segment.encode(entries, &mut self.buffer);
+        disk.append(segment.name(), &self.buffer)
     }
 
     /// Removes the entry at `index` and all that follow.

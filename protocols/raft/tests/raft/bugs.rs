@@ -41,6 +41,7 @@ const BY_SCENARIO: &[Bug] = &[
     Bug::RecoveredLogTrusted,
     // Their scenarios set `check_rules`.
     Bug::LogNeverCompacted,
+    Bug::ChunksNotKept,
     Bug::ReadIdsReused,
     Bug::StallNeverEnds,
 ];

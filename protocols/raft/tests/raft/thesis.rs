@@ -131,7 +131,7 @@ fn the_latest_configuration_counts_while_it_is_in_the_log() {
     let mut harness = follower(params(), 2, &[1]);
     let first = harness.node().members().clone();
     let next = members(&[0, 1, 2], &[], &[]);
-    let entry = Entry { term: 2, payload: Payload::Members(next.clone()) };
+    let entry = Entry { term: 2, payload: Payload::Members(Box::new(next.clone())) };
     harness.message(OTHERS[0], append(2, (1, 1), vec![entry], 0));
     assert_eq!((harness.node().members(), harness.node().commit()), (&next, 0));
     harness.message(OTHERS[1], append(3, (1, 1), entries(2, &[3]), 0));
@@ -224,7 +224,7 @@ fn changes_wait_for_each_other() {
 fn a_server_campaigns_until_its_removal_is_committed() {
     let without = |commit: Index| {
         let mut harness = follower(RaftParams { pre_vote: false, ..params() }, 2, &[1]);
-        let payload = Payload::Members(members(&[1, 2, 3, 4], &[], &[]));
+        let payload = Payload::Members(Box::new(members(&[1, 2, 3, 4], &[], &[])));
         harness.message(OTHERS[0], append(2, (1, 1), vec![Entry { term: 2, payload }], commit));
         harness.timer(Timer::Election);
         matches!(harness.node().role(), Role::Candidate(_))
@@ -237,7 +237,7 @@ fn a_server_campaigns_until_its_removal_is_committed() {
 #[test]
 fn a_promotion_starts_the_election_timer() {
     let mut harness = follower(params(), 2, &[1]);
-    let change = |to: Members| vec![Entry { term: 2, payload: Payload::Members(to) }];
+    let change = |to: Members| vec![Entry { term: 2, payload: Payload::Members(Box::new(to)) }];
     let demotion = change(members(&[1, 2, 3, 4], &[], &[0]));
     harness.message(OTHERS[0], append(2, (1, 1), demotion, 2));
     let promotion = change(members(&[0, 1, 2, 3, 4], &[], &[]));

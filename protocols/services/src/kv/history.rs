@@ -11,7 +11,7 @@ use seedbed_checkers::{
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, encoded_history, has_observation, process_of,
 };
-use seedbed_sim::{HistoryEvent, InvariantError, OpId, SimTime, ensure};
+use seedbed_sim::{HistoryEvent, InvariantError, OpId, SimTime, VecMap, ensure};
 
 use super::{Kv, KvOp, KvRet, Text};
 
@@ -386,7 +386,7 @@ fn by_key<O, R>(
 ) -> History<O, R> {
     let mut history = History::new();
     // Each operation in flight, with the single-key operations that stand for it.
-    let mut open: BTreeMap<OpId, (_, Vec<(OperationId, Text)>)> = BTreeMap::new();
+    let mut open: VecMap<OpId, (_, Vec<(OperationId, Text)>)> = VecMap::new();
     let mut parts = 0;
     for record in records {
         let process = process_of(record);

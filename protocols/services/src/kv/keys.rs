@@ -115,8 +115,11 @@ impl Keys {
     }
 
     fn insert(&mut self, key: &Text, value: Text) {
-        let version = self.get(key).map_or(1, |held| held.version + 1);
-        self.0.insert(key.clone(), VersionedValue { value, version });
+        if let Some(held) = self.0.get_mut(key) {
+            *held = VersionedValue { value, version: held.version + 1 };
+        } else {
+            self.0.insert(key.clone(), VersionedValue { value, version: 1 });
+        }
     }
 
     fn transfer(&mut self, from: &Text, to: &Text, amount: u64) {

@@ -15,6 +15,7 @@
 //! | `recovery-complete` | thesis, section 3.8 |
 //! | `damage-detected` | Alagappan et al., FAST 2018 |
 //! | `log-bounded` | section 7 |
+//! | `snapshot-transfer` | figure 13 |
 //!
 //! A step that leaves the node's fingerprint unchanged is not observed. Several of the invariants
 //! therefore check the result of a step when the host receives its next message.
@@ -25,6 +26,7 @@ mod flow;
 mod leaders;
 mod reads;
 mod requests;
+mod snapshots;
 mod storage;
 mod transfers;
 mod votes;
@@ -47,6 +49,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Raft>>> {
         storage::recovery_complete(),
         damage::damage_detected(),
         storage::log_bounded(),
+        snapshots::snapshot_transfer(),
     ]
 }
 
