@@ -53,6 +53,7 @@ pub enum ClockKind {
 
 impl ClockKind {
     /// Decodes a `clockid_t`, as `linux/time.h` and `linux/posix-timers.h` define it.
+    #[inline]
     pub fn of(id: i32) -> Option<ClockKind> {
         const IS_THREAD: i32 = 0b100;
         const IS_DEVICE: i32 = 0b011;

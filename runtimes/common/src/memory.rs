@@ -54,6 +54,7 @@ pub(crate) fn word_at(bytes: &[u8], offset: usize) -> CallResult<u64> {
 }
 
 /// A length that a program has passed as an `int`.
+#[inline]
 pub(crate) fn length_of(value: i32) -> CallResult<usize> {
     usize::try_from(value).map_err(|_| CallError::Errno(libc::EINVAL))
 }

@@ -28,6 +28,7 @@ pub enum Fraction {
 }
 
 /// Converts nanoseconds to a `timespec` or a `timeval`.
+#[inline]
 pub fn split_time(time_ns: u64, unit: Fraction) -> [u64; 2] {
     [time_ns / SECOND_NS, time_ns % SECOND_NS / unit as u64]
 }
@@ -56,6 +57,7 @@ pub enum Timeout {
 
 impl Timeout {
     /// The timeout of `poll` and `epoll_wait`. A negative count means no limit.
+    #[inline]
     pub fn from_milliseconds(count: i32) -> Timeout {
         u64::try_from(count).map_or(Timeout::Never, |count| Timeout::After(count * 1_000_000))
     }

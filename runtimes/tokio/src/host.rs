@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -41,13 +42,25 @@ enum Output<P: Program> {
 }
 
 /// The calls that wait for the kernel. It takes them whenever a thread stops running.
-pub(crate) struct Outputs<P: Program>(Arc<Mutex<VecDeque<Output<P>>>>);
+pub(crate) struct Outputs<P: Program>(Arc<OutputQueue<P>>);
+
+struct OutputQueue<P: Program> {
+    waiting: Mutex<VecDeque<Output<P>>>,
+    /// Most turns have no output, and this spares them the lock.
+    has_any: AtomicBool,
+}
 
 impl<P: Program> Outputs<P> {
+    pub(crate) fn is_empty(&self) -> bool {
+        !self.0.has_any.load(Ordering::Relaxed)
+    }
+
     /// Calls `on_refusal` for each attempt that is certain to have no effect.
+    #[inline(never)]
     pub(crate) fn apply(&self, state: &mut P, ctx: &mut Context<'_, P>, on_refusal: impl Fn(OpId)) {
         // A thread holds the lock only if a fault has stopped it, which ends the run.
-        let Ok(mut outputs) = self.0.try_lock() else { return };
+        let Ok(mut outputs) = self.0.waiting.try_lock() else { return };
+        self.0.has_any.store(false, Ordering::Relaxed);
         while let Some(output) = outputs.pop_front() {
             match output {
                 Output::Answer(id, answer) => {
@@ -76,6 +89,7 @@ impl<P: Program> Host<P> {
         requests: UnboundedReceiver<Request<P>>,
     ) -> Host<P> {
         let with_role = |host: &NodeId| (*host, ctx.role_of(*host).to_owned());
+        let outputs = OutputQueue { waiting: Mutex::default(), has_any: AtomicBool::new(false) };
         Host(Arc::new(HostState {
             me: ctx.me(),
             role: ctx.role().to_owned(),
@@ -83,7 +97,7 @@ impl<P: Program> Host<P> {
             incarnation: ctx.incarnation(),
             params,
             requests: requests.into(),
-            outputs: Outputs(Arc::default()),
+            outputs: Outputs(Arc::new(outputs)),
         }))
     }
 
@@ -92,7 +106,9 @@ impl<P: Program> Host<P> {
     }
 
     fn push(&self, output: Output<P>) {
-        self.0.outputs.0.lock().unwrap_or_else(PoisonError::into_inner).push_back(output);
+        let queue = &self.0.outputs.0;
+        queue.waiting.lock().unwrap_or_else(PoisonError::into_inner).push_back(output);
+        queue.has_any.store(true, Ordering::Relaxed);
     }
 
     /// This host. Its `Display` form, such as `n1`, is also its host name.

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 
-use seedbed_sim::Message;
 use seedbed_sim::sockets::Payload;
+use seedbed_sim::{Message, codec};
 use serde::{Deserialize, Serialize};
 
 use crate::Program;
@@ -38,6 +38,10 @@ impl<P: Program> Message for Packet<P> {
         let kind = P::kind_of(&self.payload);
         assert!(kind < P::KINDS.len(), "`kind_of` has returned {kind}, which is not in `KINDS`");
         kind
+    }
+
+    fn measure(&self) -> (u64, u64) {
+        codec::measure(self)
     }
 
     fn socket_payload(&self) -> Option<&Payload> {

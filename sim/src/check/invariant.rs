@@ -37,7 +37,7 @@ pub trait Invariant<N: Node> {
 
     /// Lets [`Invariant::join`] downcast an invariant that can be merged.
     #[doc(hidden)]
-    fn as_lifted(&mut self) -> Option<&mut dyn Any> {
+    fn as_joinable(&mut self) -> Option<&mut dyn Any> {
         None
     }
 }

@@ -84,7 +84,7 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
     }
 
     fn join(&mut self, next: &mut dyn Invariant<N>) -> bool {
-        let Some(next) = next.as_lifted().and_then(|next| next.downcast_mut::<Self>()) else {
+        let Some(next) = next.as_joinable().and_then(|next| next.downcast_mut::<Self>()) else {
             return false;
         };
         let is_same = next.directory == self.directory;
@@ -94,7 +94,7 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
         is_same
     }
 
-    fn as_lifted(&mut self) -> Option<&mut dyn Any> {
+    fn as_joinable(&mut self) -> Option<&mut dyn Any> {
         Some(self)
     }
 }

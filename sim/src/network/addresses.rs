@@ -1,11 +1,11 @@
 //! The IP addresses of hosts: `n1` is 10.0.0.1, `n2` is 10.0.0.2, and `n256` is 10.0.1.0.
 //! A host that gets a new address takes the first one that no host has ever had.
 
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
 
 use crate::util::id::NodeId;
+use crate::util::vec_map::VecMap;
 
 const FIRST_ADDRESS: u32 = Ipv4Addr::new(10, 0, 0, 1).to_bits();
 
@@ -17,6 +17,7 @@ pub(crate) const EPHEMERAL_PORT_COUNT: u32 =
     (*EPHEMERAL_PORTS.end() - *EPHEMERAL_PORTS.start()) as u32 + 1;
 
 /// The IP address with which a host begins.
+#[inline]
 pub fn address_of(host: NodeId) -> Ipv4Addr {
     Ipv4Addr::from_bits(FIRST_ADDRESS + host.index() as u32)
 }
@@ -26,16 +27,17 @@ pub fn address_of(host: NodeId) -> Ipv4Addr {
 pub(crate) struct AddressTable {
     hosts: usize,
     /// The hosts that no longer have their first address.
-    changed: BTreeMap<NodeId, Ipv4Addr>,
+    changed: VecMap<NodeId, Ipv4Addr>,
     /// The host that got each further address, in order.
     recipients: Vec<NodeId>,
 }
 
 impl AddressTable {
     pub(crate) fn new(hosts: usize) -> AddressTable {
-        AddressTable { hosts, changed: BTreeMap::new(), recipients: Vec::new() }
+        AddressTable { hosts, changed: VecMap::new(), recipients: Vec::new() }
     }
 
+    #[inline]
     pub(crate) fn address_of(&self, host: NodeId) -> Ipv4Addr {
         self.changed.get(&host).copied().unwrap_or_else(|| address_of(host))
     }

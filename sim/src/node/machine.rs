@@ -126,9 +126,7 @@ impl Machine {
 
     fn lend_disk(&mut self, shared: &Shared) {
         if let Some(mount) = self.side_channels.as_ref().and_then(|side| side.mount.as_ref()) {
-            let mut state = mount.lock();
-            state.disk = Some(std::mem::take(&mut self.disk));
-            state.marks_disk = shared.marks_disk;
+            mount.receive_disk(std::mem::take(&mut self.disk), shared.marks_disk);
         }
     }
 

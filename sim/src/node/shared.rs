@@ -51,6 +51,8 @@ pub(crate) struct Shared {
     /// Whether a fault has affected each host, by index. Empty until the first fault.
     pub(crate) disturbed: Vec<bool>,
     pub(crate) has_healed: bool,
+    /// Whether `ctx.send` uses streams.
+    pub(crate) has_streams: bool,
     /// See [`crate::Context::orchestrator`].
     pub(crate) orchestrator: OnceCell<Rc<dyn Any>>,
     /// The zone of each host by index. Hosts without an entry have no zone.

@@ -195,6 +195,11 @@ fn plain_description(inode: u64) -> FileDescription {
 pub struct Mappings(BTreeMap<u64, Mirror>);
 
 impl Mappings {
+    /// Whether no file has a shared mapping.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Copies the content of a file into `mirror`. Zeros take no memory there.
     pub fn load(inode: u64, mirror: &File, host: &mut impl MappingsHost) -> CallResult {
         let mut ask = |operation| host.ask(DiskRequest::File(plain_description(inode), operation));

@@ -142,7 +142,7 @@ impl Deref for InetAddress {
 /// Fills a buffer whose size is at `size_pointer`, and replaces that size by the address's length.
 #[inline]
 pub(super) fn store_address(
-    memory: &dyn CallerMemory,
+    memory: &(impl CallerMemory + ?Sized),
     pointer: u64,
     size_pointer: u64,
     address: &[u8],

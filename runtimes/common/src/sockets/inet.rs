@@ -65,7 +65,7 @@ impl InetSocket {
     }
 
     fn is_ipv6_only(&self) -> bool {
-        self.options.is_on(IPPROTO_IPV6, libc::IPV6_V6ONLY)
+        self.is_ipv6() && self.options.is_on(IPPROTO_IPV6, libc::IPV6_V6ONLY)
     }
 
     fn is_tcp(&self) -> bool {
@@ -130,6 +130,7 @@ impl InetSocket {
         matches!(self.early_shutdown, Some(Shutdown::Read | Shutdown::Both))
     }
 
+    #[inline]
     pub(super) fn readiness(&self, sockets: &Sockets) -> Readiness {
         let mut ready = sockets.readiness(self.id);
         if self.is_read_shut_early() {

@@ -142,6 +142,7 @@ impl Options {
     }
 
     /// The time in `SO_RCVTIMEO` or `SO_SNDTIMEO`.
+    #[inline]
     pub(super) fn timeout_ns(&self, name: i32) -> Option<u64> {
         self.timeouts_us.get(&name).map(|time_us| time_us.saturating_mul(1_000))
     }

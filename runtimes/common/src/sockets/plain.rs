@@ -48,7 +48,7 @@ impl PlainUdp<'_> {
     #[inline]
     pub fn receive(
         self,
-        memory: &dyn CallerMemory,
+        memory: &impl CallerMemory,
         buffer: &mut [u8],
         [address, size]: [u64; 2],
     ) -> CallResult<usize> {

@@ -180,6 +180,7 @@ impl SocketTable {
     }
 }
 
+#[inline]
 fn events_of(readiness: Readiness, socket_type: SocketType) -> i32 {
     let band = if socket_type.is_tcp() { 0 } else { libc::EPOLLWRBAND };
     let meanings = [

@@ -6,14 +6,14 @@
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_describe::Decoders;
 use seedbed_linux::exits::{Excuses, ExitReason, KEEPS_RUNNING, STOP_GRACE};
-use seedbed_sim::{ConnectionEvent, Context, NodeId, Obstacle, Op, OpId};
+use seedbed_sim::{ConnectionEvent, Context, NodeId, Obstacle, Op, OpId, VecMap};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
 use super::calls::signals;
@@ -30,9 +30,10 @@ use crate::{Packet, Program};
 thread_local! {
     /// Set only on the simulator's thread, in the process of a run.
     static RUN: Cell<Option<&'static Run>> = const { Cell::new(None) };
-    /// The latest [`Instance`] of each host, by the host's index. The node itself is only the
-    /// published state, so that invariants and pages see nothing else.
-    static INSTANCES: RefCell<BTreeMap<usize, Rc<dyn Any>>> = RefCell::default();
+    /// The latest [`Instance`] of each host. The node itself is only the published state, so that
+    /// invariants and pages see nothing else.
+    static INSTANCES: RefCell<VecMap<NodeId, &'static dyn Any>> =
+        const { RefCell::new(VecMap::new()) };
 }
 
 pub(super) fn allow_boots() {
@@ -89,7 +90,8 @@ pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P
     let process = Process::new(current_run(), ctx);
     let (request_sender, requests) = mpsc::unbounded_channel();
     let host = Host::new(ctx, params, requests);
-    let instance = Rc::new(Instance {
+    // Dropping the channel after a crash would wake the threads of the crashed process.
+    let instance: &Instance<P> = Box::leak(Box::new(Instance {
         process,
         outputs: host.outputs(),
         requests: Rc::default(),
@@ -99,10 +101,8 @@ pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P
         excuses: RefCell::default(),
         is_stopping: Cell::new(false),
         has_had_input: Cell::new(false),
-    });
-    let crashed = INSTANCES.with_borrow_mut(|all| all.insert(ctx.me().index(), instance.clone()));
-    // Dropping its channel would wake the threads of the crashed process.
-    std::mem::forget(crashed);
+    }));
+    INSTANCES.with_borrow_mut(|all| all.insert(ctx.me(), instance));
 
     ctx.set_recovering(true);
     process.begin_step(ctx);
@@ -125,8 +125,8 @@ fn run_main<P: Program>(host: Host<P>) -> ! {
 }
 
 pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event: Event<P>) {
-    let instance = INSTANCES.with_borrow(|all| all[&ctx.me().index()].clone());
-    let instance = instance.downcast::<Instance<P>>().expect("all hosts run the same program");
+    let instance = INSTANCES.with_borrow(|all| all[&ctx.me()]);
+    let instance = instance.downcast_ref::<Instance<P>>().expect("all hosts run the same program");
     let process = instance.process;
     process.begin_step(ctx);
     if !matches!(event, Event::Timer(_) | Event::Synced(..)) {
@@ -181,14 +181,18 @@ impl<P: Program> Instance<P> {
 
     fn finish_step(&self, state: &mut P, ctx: &mut Context<'_, P>) {
         let ending = self.run_threads(state, ctx);
-        for other in self.process.run.woken.borrow_mut().drain(..) {
-            ctx.wake(other.host, other.incarnation);
+        if !self.process.run.woken.borrow().is_empty() {
+            for other in self.process.run.woken.take() {
+                ctx.wake(other.host, other.incarnation);
+            }
         }
         if let Some(trouble) = self.process.take_disk_trouble() {
             self.excuses.borrow_mut().note_disk_trouble(trouble, ctx.monotonic_clock());
         }
-        for feature in self.process.refusals.take() {
-            self.excuses.borrow_mut().note_refusal(ctx, feature);
+        if !self.process.refusals.borrow().is_empty() {
+            for feature in self.process.refusals.take() {
+                self.excuses.borrow_mut().note_refusal(ctx, feature);
+            }
         }
         let sequel = ending.map(|ending| self.judge(ctx, ending));
 
@@ -220,6 +224,7 @@ impl<P: Program> Instance<P> {
     }
 
     /// Applies the rules of [`seedbed_linux::exits`]. It does not return if the run cannot go on.
+    #[cold]
     fn judge(&self, ctx: &mut Context<'_, P>, ending: Ending) -> Sequel {
         let is_excused = |ctx: &mut Context<'_, P>, reason: &ExitReason, text: &str| {
             // A client's failure is the result of the test.
@@ -259,8 +264,10 @@ impl<P: Program> Instance<P> {
         testing::begin_step(self.process, ctx, self.is_stopping.get());
         let mut ending = self.process.take_ending();
         while ending.is_none() && self.process.run_one_thread() {
-            for line in self.process.take_lines() {
-                ctx.log(line.level, || line.text);
+            if self.process.is_traced() {
+                for line in self.process.take_lines() {
+                    ctx.log(line.level, || line.text);
+                }
             }
             if let Some(stall) = self.process.new_stall.take() {
                 ctx.note_stall(|| stall.to_string());
@@ -268,9 +275,11 @@ impl<P: Program> Instance<P> {
             ending = self.process.take_ending();
             // A test's commands must reach the runner before the milestone that ends the run.
             testing::after_turn(self.process, ctx);
-            self.outputs.apply(state, ctx, |refused| {
-                self.process.run.started_operations.borrow_mut().remove(&refused);
-            });
+            if !self.outputs.is_empty() {
+                self.outputs.apply(state, ctx, |refused| {
+                    self.process.run.started_operations.borrow_mut().remove(&refused);
+                });
+            }
         }
         if ending.is_none() {
             testing::end_step(self.process, ctx);

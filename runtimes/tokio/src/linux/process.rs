@@ -65,7 +65,7 @@ pub(super) struct Process {
     pub(super) stalled_threads: Cell<u32>,
     pub(super) stalls: RefCell<Stalls>,
     /// The stall that has just suspended a thread. The node takes it for the trace.
-    pub(super) new_stall: Cell<Option<ThreadStall>>,
+    pub(super) new_stall: Cell<Option<Box<ThreadStall>>>,
     /// The hidden files and missing calls for which the program got an error in this step.
     pub(super) refusals: RefCell<Vec<String>>,
     /// Both clocks stand still during a step.
@@ -212,6 +212,7 @@ impl Process {
     }
 
     /// Whether no thread is stalled, or waits for a sync.
+    #[inline]
     pub(super) fn is_idle(&self) -> bool {
         let is_syncing = |thread: &&Thread| matches!(thread.wait.get(), Wait::Sync(_));
         !self.threads.borrow().iter().any(is_syncing) && self.stalled_threads.get() == 0
@@ -240,18 +241,21 @@ impl Process {
         true
     }
 
+    #[inline]
     fn pick_ready_thread(&self) -> Option<&'static Thread> {
         let threads = self.threads.borrow();
         let is_due = |thread: &Thread| thread.deadline.get().is_some_and(|at| at.is_due(self));
         let mut ready =
             threads.iter().filter(|thread| thread.wait.get() == Wait::Nothing || is_due(thread));
+        let first = ready.next()?;
         let chosen = match ready.clone().count() {
-            0 | 1 => 0,
-            count => self.random_below(count as u64) as usize,
+            0 => 0,
+            others => self.random_below(others as u64 + 1) as usize,
         };
-        ready.nth(chosen).copied()
+        std::iter::once(first).chain(ready).nth(chosen).copied()
     }
 
+    #[inline]
     pub(super) fn wake_all(&self, event: Wait) {
         for thread in self.threads.borrow().iter().filter(|thread| thread.wait.get() == event) {
             thread.wait.set(Wait::Nothing);
@@ -259,6 +263,7 @@ impl Process {
     }
 
     /// The earliest time at which a thread or a timer needs another step.
+    #[inline]
     pub(super) fn next_deadline(&self) -> Option<u64> {
         let threads = self.threads.borrow();
         let deadlines = threads.iter().filter_map(|thread| thread.deadline.get());
@@ -297,12 +302,14 @@ impl Process {
         self.ending.set(Some(ending));
     }
 
+    #[inline]
     pub(super) fn take_ending(&self) -> Option<Ending> {
         self.ending.take()
     }
 }
 
 impl Clocks for Process {
+    #[inline]
     fn time_on(&self, clock: i32) -> u64 {
         match ClockKind::of(clock) {
             Some(ClockKind::Wall) => self.wall_clock(),

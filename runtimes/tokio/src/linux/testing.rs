@@ -94,9 +94,18 @@ pub(super) fn begin_step<P: Program>(
     after_turn(process, ctx);
 }
 
+#[inline]
 pub(super) fn after_turn<P: Program>(process: &Process, ctx: &mut Context<'_, P>) {
     // A thread holds the state only if a fault has stopped it, which ends the run.
-    let Ok(mut state) = process.run.test.try_borrow_mut() else { return };
+    if let Ok(mut state) = process.run.test.try_borrow_mut()
+        && (state.has_changed || !state.effects.is_empty())
+    {
+        apply_changes(process, &mut state, ctx);
+    }
+}
+
+#[inline(never)]
+fn apply_changes<P: Program>(process: &Process, state: &mut TestState, ctx: &mut Context<'_, P>) {
     for effect in state.effects.drain(..) {
         match effect {
             TestEffect::Command(command) => ctx.command(Rc::new(command)),

@@ -66,7 +66,7 @@ pub(super) struct Thread {
     /// The time at which the wait ends.
     pub(super) deadline: Cell<Option<Deadline>>,
     /// `None` while the thread runs, and after its end.
-    fiber: Cell<Option<Fiber>>,
+    fiber: Cell<Option<Box<Fiber>>>,
     /// The value of `pthread_self`.
     pub(super) handle: Cell<usize>,
     pub(super) clock_reads: Cell<u32>,
@@ -109,7 +109,7 @@ impl Thread {
         }));
         let fiber = Fiber::new(&process.statics, stack_bytes, move || thread.run(body))?;
         thread.handle.set(fiber.handle());
-        thread.fiber.set(Some(fiber));
+        thread.fiber.set(Some(Box::new(fiber)));
         Some(thread)
     }
 
@@ -180,7 +180,7 @@ impl Thread {
         if let Some(length_ns) = process.generate_stall() {
             let call = Sysno::new(call as usize).map_or("?", |call| call.name()).to_owned();
             let stall = ThreadStall { thread: self.id() as u32, call, point, length_ns };
-            process.new_stall.set(Some(stall));
+            process.new_stall.set(Some(Box::new(stall)));
             process.stalled_threads.set(process.stalled_threads.get() + 1);
             self.wait_for(Wait::Stall, Some(process.now() + length_ns));
             process.stalled_threads.set(process.stalled_threads.get() - 1);

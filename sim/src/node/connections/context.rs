@@ -223,6 +223,7 @@ impl<N: Node> Context<'_, N> {
         }
     }
 
+    #[inline(always)]
     pub(crate) fn push_call(&mut self, call: NetworkCall<N::Message>) {
         let call = call.map(|message| self.effects.keep(message));
         self.effects().list.push(RawEffect::Network(Box::new(call)));

@@ -143,6 +143,7 @@ impl<M> NetworkCall<M> {
         }
     }
 
+    #[inline(always)]
     pub(crate) fn map<T>(self, change: impl FnOnce(M) -> T) -> NetworkCall<T> {
         use NetworkCall as Call;
         match self {

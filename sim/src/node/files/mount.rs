@@ -3,7 +3,7 @@
 //! The kernel and the invariants borrow a host's disk, but a handle cannot. The host therefore
 //! moves its disk into the mount when a handler starts, and takes it back when the handler returns.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::disk::{
@@ -28,6 +28,11 @@ struct SharedMount {
     /// False if the state has not been locked since its effects were collected. Each effect of a
     /// step looks for earlier ones, and this spares most of them the lock.
     may_have_effects: AtomicBool,
+    /// The number of the latest bookmark.
+    bookmarks: AtomicU64,
+    /// How many of the latest bookmarks are not yet among the effects. They get one common place
+    /// before the next effect, so a bookmark needs no lock.
+    unplaced_bookmarks: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -36,11 +41,10 @@ pub(crate) struct MountState {
     pub(crate) disk: Option<Disk>,
     pub(crate) reads: Reads,
     /// See [`Shared::marks_disk`](crate::node::shared::Shared::marks_disk).
-    pub(crate) marks_disk: bool,
+    marks_disk: bool,
     /// The effects that the context has not yet collected.
     effects: Vec<HandleEffect>,
     syncs_started: u64,
-    bookmarks: u64,
 }
 
 /// The effects that a handle can cause. Unlike [`RawEffect`], this type is `Send`.
@@ -56,7 +60,27 @@ enum HandleEffect {
 impl Mount {
     pub(crate) fn lock(&self) -> MutexGuard<'_, MountState> {
         self.0.may_have_effects.store(true, Ordering::Relaxed);
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut state = self.0.state.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.0.unplaced_bookmarks.load(Ordering::Relaxed) > 0 {
+            self.place_bookmarks(&mut state);
+        }
+        state
+    }
+
+    #[inline(never)]
+    fn place_bookmarks(&self, state: &mut MountState) {
+        self.0.unplaced_bookmarks.store(0, Ordering::Relaxed);
+        if state.disk.is_some() {
+            state.effects.push(HandleEffect::Bookmark(self.0.bookmarks.load(Ordering::Relaxed)));
+        }
+    }
+
+    /// Takes the host's disk for the time of a handler.
+    pub(crate) fn receive_disk(&self, disk: Disk, marks_disk: bool) {
+        let mut state = self.lock();
+        state.disk = Some(disk);
+        state.marks_disk = marks_disk;
+        self.0.may_have_effects.store(!state.effects.is_empty(), Ordering::Relaxed);
     }
 
     /// Runs one disk call. An error names `operation` and `path`.
@@ -110,20 +134,36 @@ impl Mount {
 
     /// Marks the current place among the step's effects, and returns the number of that mark.
     pub(crate) fn bookmark(&self) -> u64 {
-        let mut state = self.lock();
-        state.bookmarks += 1;
-        let number = state.bookmarks;
-        if state.disk.is_some() {
-            state.push(HandleEffect::Bookmark(number));
+        if logs::has_lines() {
+            self.lock().take_log_lines();
         }
-        number
+        increment(&self.0.unplaced_bookmarks);
+        increment(&self.0.bookmarks)
+    }
+
+    /// Deletes `count` bookmarks, of which `first` is the oldest, if nothing else has happened
+    /// since that one. Their calls then belong at the end of the step's effects.
+    pub(crate) fn withdraw_bookmarks(&self, first: u64, count: u64) -> bool {
+        let are_latest = first + count - 1 == self.0.bookmarks.load(Ordering::Relaxed);
+        let are_unplaced = count == self.0.unplaced_bookmarks.load(Ordering::Relaxed);
+        let are_at_end = are_latest && are_unplaced && !logs::has_lines();
+        if are_at_end {
+            self.0.unplaced_bookmarks.store(0, Ordering::Relaxed);
+        }
+        are_at_end
     }
 
     /// Moves the effects of the handles to the step's list.
+    #[inline(always)]
     pub(crate) fn collect_effects(&self, list: &mut Vec<RawEffect>) {
-        if !self.0.may_have_effects.load(Ordering::Relaxed) {
-            return;
+        let has_bookmarks = self.0.unplaced_bookmarks.load(Ordering::Relaxed) > 0;
+        if has_bookmarks || self.0.may_have_effects.load(Ordering::Relaxed) {
+            self.move_effects(list);
         }
+    }
+
+    #[inline(never)]
+    fn move_effects(&self, list: &mut Vec<RawEffect>) {
         for effect in self.lock().effects.drain(..) {
             list.push(match effect {
                 HandleEffect::DiskAt(operation) => RawEffect::DiskAt(operation),
@@ -137,6 +177,13 @@ impl Mount {
         }
         self.0.may_have_effects.store(false, Ordering::Relaxed);
     }
+}
+
+/// Returns the new value. Only one thread uses a mount, so this avoids the cost of `fetch_add`.
+fn increment(counter: &AtomicU64) -> u64 {
+    let value = counter.load(Ordering::Relaxed) + 1;
+    counter.store(value, Ordering::Relaxed);
+    value
 }
 
 impl MountState {
@@ -191,7 +238,13 @@ impl MountState {
     /// Keeps earlier log lines before the effect. A line that follows a blocking sync must not
     /// appear if the host crashes during that sync.
     fn push(&mut self, effect: HandleEffect) {
-        self.effects.extend(logs::take_lines().into_iter().map(HandleEffect::Log));
+        self.take_log_lines();
         self.effects.push(effect);
+    }
+
+    fn take_log_lines(&mut self) {
+        if self.disk.is_some() {
+            self.effects.extend(logs::take_lines().into_iter().map(HandleEffect::Log));
+        }
     }
 }

@@ -89,6 +89,11 @@ pub(crate) fn take_lines() -> Vec<LogLine> {
     LINES.with_borrow_mut(|lines| lines.as_mut().map(std::mem::take).unwrap_or_default())
 }
 
+/// Whether [`take_lines`] would return any.
+pub(crate) fn has_lines() -> bool {
+    LINES.with_borrow(|lines| lines.as_ref().is_some_and(|lines| !lines.is_empty()))
+}
+
 fn is_capturing() -> bool {
     // A destructor may log while its thread ends, after the buffer is gone.
     LINES.try_with(|lines| lines.borrow().is_some()).unwrap_or(false)

@@ -56,7 +56,16 @@ impl ActionQueue {
         self.waiting.push_back(QueuedAction { bookmark: self.mount.bookmark(), action });
     }
 
+    /// Returns true if no other effect follows any of the calls. They then need no bookmarks.
+    #[inline]
+    fn withdraw_bookmarks(&self) -> bool {
+        let count = self.waiting.len() as u64;
+        let oldest = self.waiting.front();
+        oldest.is_none_or(|oldest| self.mount.withdraw_bookmarks(oldest.bookmark, count))
+    }
+
     /// Takes the oldest call, unless it was made after `bookmark`.
+    #[inline]
     fn pop_until(&mut self, bookmark: u64) -> Option<Action> {
         self.waiting.front().filter(|oldest| oldest.bookmark <= bookmark)?;
         self.waiting.pop_front().map(|oldest| oldest.action)
@@ -145,24 +154,35 @@ impl Sockets {
         mut wrap: impl FnMut(SocketKind, Payload) -> N::Message,
     ) {
         self.now = ctx.time;
-        let spare = std::mem::take(&mut self.spare_effects);
-        let mut effects = std::mem::replace(&mut ctx.effects().list, spare);
-        for effect in effects.drain(..) {
-            if let RawEffect::Bookmark(bookmark) = effect {
-                while let Some(action) = self.actions.pop_until(bookmark) {
-                    self.apply(ctx, action, &mut wrap);
-                }
-            }
-            ctx.effects().list.push(effect);
+        if !self.actions.withdraw_bookmarks() {
+            self.apply_at_bookmarks(ctx, &mut wrap);
         }
-        self.spare_effects = effects;
-        // A call from outside a step has no place among the effects.
+        // This also covers a call from outside a step, which has no place among the effects.
         while let Some(action) = self.actions.pop_until(u64::MAX) {
             self.apply(ctx, action, &mut wrap);
         }
         while let Some(id) = self.touched.pop_first() {
             self.report_buffers(ctx, id);
         }
+    }
+
+    #[inline(never)]
+    fn apply_at_bookmarks<N: Node>(
+        &mut self,
+        ctx: &mut Context<'_, N>,
+        wrap: &mut impl FnMut(SocketKind, Payload) -> N::Message,
+    ) {
+        let spare = std::mem::take(&mut self.spare_effects);
+        let mut effects = std::mem::replace(&mut ctx.effects().list, spare);
+        for effect in effects.drain(..) {
+            if let RawEffect::Bookmark(bookmark) = effect {
+                while let Some(action) = self.actions.pop_until(bookmark) {
+                    self.apply(ctx, action, wrap);
+                }
+            }
+            ctx.effects().list.push(effect);
+        }
+        self.spare_effects = effects;
     }
 
     fn apply<N: Node>(

@@ -102,7 +102,7 @@ use crate::node::context::Context;
 use crate::node::effects::RawEffect;
 use crate::util::id::NodeId;
 use crate::util::time::{LocalTime, SimTime};
-use crate::util::vec_map::VecSet;
+use crate::util::vec_map::{VecMap, VecSet};
 
 /// The address of a socket that is not bound.
 const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
@@ -120,10 +120,11 @@ pub struct Sockets {
     wall_clock: LocalTime,
     /// A copy of the machine's list, because `bind` has no context.
     time_wait: TimeWait,
-    sockets: BTreeMap<SocketId, Socket>,
+    /// The boxes keep a removal cheap.
+    sockets: VecMap<SocketId, Box<Socket>>,
     opened: u64,
     /// The sockets that hold each port. An accepted socket shares its listener's port instead.
-    ports: BTreeMap<(SocketKind, u16), Vec<SocketId>>,
+    ports: VecMap<(SocketKind, u16), Vec<SocketId>>,
     /// The sequence number of the next ephemeral port.
     next_port: u32,
     /// The connection of each stream. An entry lasts until the socket's close has been flushed.
@@ -163,6 +164,7 @@ impl Socket {
         Socket { local, requested: UNBOUND, settings: SocketSettings::default(), state }
     }
 
+    #[inline]
     fn claim(&self) -> PortClaim {
         let SocketSettings { versions, reuses_address, shares_port, .. } = self.settings;
         let reuses_address = reuses_address && !matches!(self.state, SocketState::Listening(_));
@@ -213,9 +215,9 @@ impl Sockets {
             hosts: ctx.shared.roles.len(),
             address_book: ctx.shared.address_book().clone(),
             name_server: None,
-            sockets: BTreeMap::new(),
+            sockets: VecMap::new(),
             opened: 0,
-            ports: BTreeMap::new(),
+            ports: VecMap::new(),
             next_port: (ctx.incarnation() - 1).wrapping_mul(PORTS_PER_INCARNATION),
             connections: BTreeMap::new(),
             by_connection: BTreeMap::new(),
@@ -238,14 +240,16 @@ impl Sockets {
     fn insert(&mut self, socket: Socket) -> SocketId {
         self.opened += 1;
         let id = SocketId(self.opened);
-        self.sockets.insert(id, socket);
+        self.sockets.insert(id, Box::new(socket));
         id
     }
 
+    #[inline]
     fn socket(&self, id: SocketId) -> &Socket {
         self.sockets.get(&id).expect("the socket is closed")
     }
 
+    #[inline]
     fn socket_mut(&mut self, id: SocketId) -> &mut Socket {
         self.sockets.get_mut(&id).expect("the socket is closed")
     }
@@ -288,16 +292,20 @@ impl Sockets {
         id: SocketId,
         buffer: &mut [u8],
     ) -> SocketResult<(usize, SocketAddrV4)> {
-        let (count, from) = self.peek_from(id, buffer)?;
         match &mut self.socket_mut(id).state {
             SocketState::Stream(stream) => {
+                let (count, peer) = (stream.peek(buffer)?, stream.peer);
                 stream.consume(count);
                 self.touched.insert(id);
+                Ok((count, peer))
             }
-            SocketState::Udp(mailbox) => _ = mailbox.consume(),
-            SocketState::Fresh | SocketState::Listening(_) => {}
+            SocketState::Udp(mailbox) => {
+                let received = mailbox.peek(buffer)?;
+                mailbox.consume();
+                Ok(received)
+            }
+            SocketState::Fresh | SocketState::Listening(_) => Err(SocketError::NotConnected),
         }
-        Ok((count, from))
     }
 
     /// Like [`Sockets::receive_from`], but leaves the data in the socket.
@@ -340,7 +348,7 @@ impl Sockets {
 
     /// Closes all sockets, as the end of their process does.
     pub fn close_all(&mut self) {
-        while let Some(&id) = self.sockets.keys().next() {
+        while let Some((&id, _)) = self.sockets.first_key_value() {
             self.close(id);
         }
     }
@@ -432,6 +440,7 @@ impl Sockets {
     }
 
     /// The address of the peer, even before and after the connection.
+    #[inline]
     pub fn remote_of(&self, id: SocketId) -> Option<SocketAddrV4> {
         match &self.socket(id).state {
             SocketState::Stream(stream) => Some(stream.peer),
@@ -441,6 +450,7 @@ impl Sockets {
     }
 
     /// The calls that would not block now.
+    #[inline]
     pub fn readiness(&self, id: SocketId) -> Readiness {
         match &self.socket(id).state {
             SocketState::Fresh => Readiness::WRITABLE | Readiness::HUNG_UP,

@@ -28,6 +28,7 @@ pub struct DnsAnswer {
 
 impl Sockets {
     /// The current address of a host.
+    #[inline]
     pub fn address_of(&self, host: NodeId) -> Ipv4Addr {
         self.address_book.borrow().addresses.address_of(host)
     }

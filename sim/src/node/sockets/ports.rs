@@ -10,24 +10,28 @@ use crate::util::id::NodeId;
 pub const NETWORK_BROADCAST: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 255);
 const LOOPBACK_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
 
+#[inline]
 pub(super) fn is_broadcast(address: Ipv4Addr) -> bool {
     [Ipv4Addr::BROADCAST, NETWORK_BROADCAST, LOOPBACK_BROADCAST].contains(&address)
 }
 
 /// Whether this is a broadcast or multicast address.
+#[inline]
 pub fn is_for_many(address: Ipv4Addr) -> bool {
     address.is_multicast() || is_broadcast(address)
 }
 
 impl Sockets {
     /// The address of this host.
+    #[inline]
     pub fn own_address(&self) -> Ipv4Addr {
         self.address_of(self.me)
     }
 
     /// Whether this is the host's address, or a loopback address.
+    #[inline]
     pub fn is_own(&self, address: Ipv4Addr) -> bool {
-        self.host_at(address) == Some(self.me)
+        address.is_loopback() || address == self.own_address()
     }
 
     pub(super) fn host_at(&self, address: Ipv4Addr) -> Option<NodeId> {
@@ -80,6 +84,7 @@ impl Sockets {
     }
 
     /// Gives the socket an ephemeral port, unless it has a port.
+    #[inline]
     pub fn bind_if_unbound(&mut self, id: SocketId) -> SocketResult {
         match self.socket(id).local {
             local if local.port() == 0 => self.bind(id, local),
@@ -119,8 +124,8 @@ impl Sockets {
             matches!(socket.state, SocketState::Listening(_) | SocketState::Udp(_))
                 && socket.claim().covers(address)
         };
-        let holders = self.ports.get(&(kind, address.port())).into_iter().flatten();
-        holders.copied().filter(move |holder| receives(self.socket(*holder)))
+        let holders = self.ports.get(&(kind, address.port())).map_or(&[][..], Vec::as_slice);
+        holders.iter().copied().filter(move |holder| receives(self.socket(*holder)))
     }
 
     /// The sockets that share the kernel's listener for exactly this address.
@@ -141,6 +146,11 @@ impl Sockets {
             let is_connected = self.remote_of(*id).is_some();
             [is_connected, !local.ip().is_unspecified(), settings.versions == IpVersions::V4]
         };
+        let mut others = candidates.clone();
+        let first = others.next()?;
+        if others.next().is_none() {
+            return Some(first);
+        }
         let best = candidates.clone().max_by_key(rank)?;
         if !self.settings(best).shares_port {
             return Some(best);
@@ -151,6 +161,7 @@ impl Sockets {
     }
 
     /// Checks a destination. As on Linux, 0.0.0.0 means this host.
+    #[inline]
     pub(super) fn route(&self, id: SocketId, mut to: SocketAddrV4) -> SocketResult<SocketAddrV4> {
         if to.ip().is_unspecified() {
             to.set_ip(Ipv4Addr::LOCALHOST);
@@ -170,6 +181,7 @@ impl Sockets {
 
     /// The source address of the socket's packets to `destination`, unless the program has `chosen`
     /// another one. Binds the socket if needed.
+    #[inline]
     pub(super) fn source_for(
         &mut self,
         id: SocketId,
@@ -187,8 +199,8 @@ impl Sockets {
         if !self.is_own(source) || (source == IPV6_LOOPBACK) != (to == IPV6_LOOPBACK) {
             return Err(SocketError::NetworkUnreachable);
         }
-        let can_use_loopback = self.is_own(to) || to.is_multicast() || to.is_broadcast();
-        if source.is_loopback() && !can_use_loopback {
+        let can_use_loopback = || self.is_own(to) || to.is_multicast() || to.is_broadcast();
+        if source.is_loopback() && !can_use_loopback() {
             return Err(SocketError::InvalidArgument);
         }
         if local.port() == 0 {

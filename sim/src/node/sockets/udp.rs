@@ -54,6 +54,7 @@ impl Mailbox {
         self.error.take().map_or(self.datagrams.front().ok_or(SocketError::WouldBlock), Err)
     }
 
+    #[inline]
     pub(super) fn peek(&mut self, buffer: &mut [u8]) -> SocketResult<(usize, SocketAddrV4)> {
         let datagram = &self.next()?.payload;
         let count = datagram.bytes.len().min(buffer.len());
@@ -61,6 +62,7 @@ impl Mailbox {
         Ok((count, datagram.source))
     }
 
+    #[inline]
     pub(super) fn consume(&mut self) -> Option<ReceivedDatagram> {
         let datagram = self.datagrams.pop_front()?;
         self.buffer_used -= space_of(&datagram.payload);
@@ -78,6 +80,7 @@ impl Mailbox {
         self.peer.map(drop).ok_or(SocketError::NotConnected)
     }
 
+    #[inline]
     pub(super) fn readiness(&self) -> Readiness {
         let mut ready = Readiness::WRITABLE;
         ready.set(Readiness::READABLE, self.is_read_shut || !self.datagrams.is_empty());
@@ -147,6 +150,7 @@ impl Sockets {
     }
 
     /// A datagram to an address without a host takes the default route, and is lost.
+    #[inline]
     fn send_to_one(&mut self, payload: Payload) {
         if let Some(to) = self.host_at(*payload.destination.ip()) {
             self.actions.push(Action::SendDatagram { to, payload });
@@ -231,6 +235,7 @@ impl Sockets {
         group == ALL_HOSTS || self.sockets.keys().any(has_joined)
     }
 
+    #[inline]
     fn deliver(&mut self, id: SocketId, payload: Payload) {
         let arrival = self.wall_clock;
         let socket = self.socket_mut(id);

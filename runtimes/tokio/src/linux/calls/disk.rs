@@ -162,16 +162,24 @@ impl Process {
         self.io.borrow_mut().disk.with_mappings(self.wall_clock(), action)
     }
 
+    #[inline]
     pub(crate) fn take_disk_trouble(&self) -> Option<DiskTrouble> {
         self.io.try_borrow_mut().ok()?.disk.volume.take_trouble()
     }
 
     /// Passes a thread's stores on to the disk, before the outputs of its turn take effect.
+    #[inline]
     pub(crate) fn flush_mappings(&self) {
+        let has_work =
+            |disk: &DiskState| !disk.mappings.is_empty() || !disk.lock_waiters.is_empty();
         // A thread that has ended the whole run may still borrow the descriptors.
-        let Ok(mut io) = self.io.try_borrow_mut() else { return };
-        io.wake_lock_waiters();
-        drop(io);
+        if self.io.try_borrow_mut().is_ok_and(|io| has_work(&io.disk)) {
+            self.store_mappings();
+        }
+    }
+
+    fn store_mappings(&self) {
+        self.io.borrow_mut().wake_lock_waiters();
         if let Err(CallError::NotSimulated(feature)) =
             self.with_mappings(|mappings, host| mappings.flush(host))
         {

@@ -142,6 +142,7 @@ impl Io {
     }
 
     /// Whether the threads that wait for descriptors must look again.
+    #[inline]
     pub(crate) fn take_change(&mut self) -> bool {
         self.collect_socket_changes();
         std::mem::take(&mut self.has_changed)

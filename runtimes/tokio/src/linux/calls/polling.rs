@@ -89,9 +89,10 @@ pub(super) struct Epoll {
 }
 
 impl Epoll {
+    #[inline]
     pub(super) fn enqueue(&mut self, id: DescriptionId) {
-        let duplicates = Watched { id, fd: 0 }..Watched { id, fd: i32::MAX };
-        for (watched, interest) in self.interests.range_mut(duplicates) {
+        let later = self.interests.range_mut(Watched { id, fd: 0 }..);
+        for (watched, interest) in later.take_while(|(watched, _)| watched.id == id) {
             if !std::mem::replace(&mut interest.is_queued, true) {
                 self.queue.push_back(*watched);
             }
@@ -106,6 +107,7 @@ impl Epoll {
     }
 
     /// Takes the event of a queued descriptor whose state is `ready`.
+    #[inline]
     fn take_event(&mut self, watched: Watched, ready: i32) -> Option<epoll_event> {
         let interest = self.interests.get_mut(&watched).filter(|interest| interest.is_queued)?;
         interest.is_queued = false;
@@ -151,6 +153,7 @@ impl Io {
         }
     }
 
+    #[inline]
     fn epoll(&mut self, id: DescriptionId) -> CallResult<&mut Epoll> {
         self.epolls.get_mut(&id).ok_or(Errno(libc::EINVAL))
     }
@@ -199,11 +202,19 @@ impl Io {
         Ok(bytes.len())
     }
 
+    #[inline]
     pub(crate) fn timer_deadlines(&self) -> impl Iterator<Item = Deadline> {
         self.timers.values().filter_map(|timer| timer.schedule.deadline())
     }
 
+    #[inline]
     pub(crate) fn fire_timers(&mut self, process: &Process) {
+        if !self.timers.is_empty() {
+            self.expire_timers(process);
+        }
+    }
+
+    fn expire_timers(&mut self, process: &Process) {
         let mut fired = Vec::new();
         for (id, timer) in &mut self.timers {
             let Some(count) = timer.schedule.expire(process) else { continue };

@@ -180,7 +180,14 @@ fn take(thread: &Thread, wanted: u64) -> Option<PendingSignal> {
 }
 
 /// The action of the next signal that the thread must handle.
+#[inline]
 fn next_action(thread: &Thread) -> Option<SignalAction> {
+    let has_pending = !thread.process.signals.borrow().pending.is_empty();
+    if has_pending { find_next_action(thread) } else { None }
+}
+
+#[cold]
+fn find_next_action(thread: &Thread) -> Option<SignalAction> {
     let signals = thread.process.signals.borrow();
     let is_due = |signal: &i32| {
         thread.blocked_signals.get() & bit(*signal) == 0 && !signals.ignores(*signal)

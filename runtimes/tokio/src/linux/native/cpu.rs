@@ -30,6 +30,7 @@ mod registers {
     /// # Safety
     /// `pointer` must belong to a live thread that does not run meanwhile. The calling function
     /// must not use thread-locals, because the compiler may keep their addresses.
+    #[inline(always)]
     pub(crate) unsafe fn set_thread_pointer(pointer: usize) {
         const ARCH_SET_FS: usize = 0x1002;
         if *HAS_FSGSBASE {

@@ -147,10 +147,12 @@ impl CallerMemory for HostedMemory {
         Ok(Word(address as usize).bytes(length)?.to_vec())
     }
 
+    #[inline]
     fn read_int(&self, address: u64) -> RuleResult<i32> {
         Ok(Word(address as usize).read()?)
     }
 
+    #[inline]
     fn write_bytes(&self, address: u64, bytes: &[u8]) -> RuleResult {
         Word(address as usize).bytes_mut(bytes.len())?.copy_from_slice(bytes);
         Ok(())

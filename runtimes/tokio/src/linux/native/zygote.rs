@@ -260,6 +260,9 @@ fn prepare_image() -> Result<(), String> {
     }
     logs::install()?;
     redirects::redirect_logger();
+    // `std` keeps the answer in a static. In a virtual machine, asking the CPU takes 50 µs.
+    #[cfg(target_arch = "x86_64")]
+    let _ = std::hint::black_box(std::is_x86_feature_detected!("xsave"));
     statics::save_image(startup_heap::used_range());
     Ok(())
 }
