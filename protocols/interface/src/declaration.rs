@@ -40,6 +40,8 @@ pub struct DeclaredFields {
     pub warm_up: Option<Nanos>,
     /// See [`Declaration::core_only`].
     pub core_only: bool,
+    /// See [`Declaration::calm`].
+    pub is_calm: bool,
 }
 
 /// The value of a [`JsonField`].
@@ -180,6 +182,17 @@ impl Declaration {
     /// Heals only a core of the hosts, in clusters of at least three.
     pub fn core_only(self) -> Self {
         self.edit(&|fields| fields.core_only = true)
+    }
+
+    /// Generates no faults. A message takes 100 µs and a sync 50 µs, unless
+    /// [`network`](Self::network) or [`hosts`](Self::hosts) says otherwise. Clients start after
+    /// `warm_up`, which must cover the boot and the first elections.
+    ///
+    /// Retries and timeouts hide a broken mechanism from clients. A calm run needs neither, so its
+    /// [`checks`](Self::checks) can bound times and costs. They apply only if the seed chooses the
+    /// hosts, the network, the clients and the times.
+    pub fn calm(self, warm_up: Nanos) -> Self {
+        self.warm_up(warm_up).edit(&|fields| fields.is_calm = true)
     }
 
     /// Removes the workloads and the checks, for a protocol that offers another service.

@@ -20,6 +20,9 @@ const ROLE_COUNTS: [u64; 6] = [1, 1, 1, 2, 3, 4];
 const ATTEMPTS_MAX: u64 = 200;
 /// The longest mean latency of a healthy network.
 const LATENCY_MAX: u64 = 20_000_000;
+/// The latencies that `Declaration::calm` promises.
+const CALM_NETWORK_LATENCY: Nanos = Nanos(100_000);
+const CALM_DISK_LATENCY: Nanos = Nanos(50_000);
 
 /// Adds `nodes`, and the fields that go with them.
 pub(super) fn add_nodes(
@@ -103,7 +106,11 @@ impl Draft<'_> {
         let mut rng = self.streams.open("hosts");
         let slowest = (self.pace.shortest / 5).min(LATENCY_MAX);
         let sync = draw_between(&mut rng, slowest / 50, slowest);
-        let latency = json!({ "uniform": [Nanos(sync / 10), Nanos(sync)] });
+        let latency = if self.declared.is_calm {
+            json!(CALM_DISK_LATENCY)
+        } else {
+            json!({ "uniform": [Nanos(sync / 10), Nanos(sync)] })
+        };
         let mut settings = vec![json!({ "select": "all", "disk": { "latency": latency } })];
 
         if self.params.tolerance(self.hosts.len()).clocks && chance(&mut rng, 1, 3) {
@@ -122,8 +129,11 @@ impl Draft<'_> {
         let mut rng = self.streams.open("network");
         let slowest = (self.pace.shortest / 10).min(LATENCY_MAX);
         let mean = draw_between(&mut rng, slowest / 10, slowest);
-        let is_calm = is_calm || self.params.tolerance(self.hosts.len()).needs_synchrony;
-        let latency = if is_calm || chance(&mut rng, 1, 2) {
+        let needs_synchrony = self.params.tolerance(self.hosts.len()).needs_synchrony;
+        let is_calm = is_calm || self.declared.is_calm || needs_synchrony;
+        let latency = if self.declared.is_calm {
+            json!(CALM_NETWORK_LATENCY)
+        } else if is_calm || chance(&mut rng, 1, 2) {
             json!({ "uniform": [Nanos(mean / 5), Nanos(2 * mean)] })
         } else {
             json!({ "exponential": { "mean": Nanos(mean), "min": Nanos(mean / 5) } })
@@ -147,6 +157,15 @@ impl Draft<'_> {
         let mut network = self.declared.network.clone().unwrap_or_else(|| json!({}));
         merge_missing(&mut network, generated);
         network
+    }
+
+    /// Fits a generated `network` to the streams that the scenario has asked for.
+    pub(super) fn adapt_to_streams(&self, network: &mut Value) {
+        network.as_object_mut().and_then(|network| network.remove("duplicate"));
+        // The network still loses messages after the heal. If each loss stalled its stream for
+        // longer than the protocol's timeouts, no leader would last.
+        let retransmit = Nanos((self.pace.shortest / 5).clamp(1, 2 * LATENCY_MAX));
+        merge_missing(network, json!({ "retransmit": retransmit }));
     }
 
     /// Streams never duplicate a message.

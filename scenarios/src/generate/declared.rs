@@ -24,6 +24,7 @@ pub(super) struct ChosenFields {
     pub(super) without_faults: Vec<RandomKind>,
     pub(super) warm_up: Option<Nanos>,
     pub(super) core_only: bool,
+    pub(super) is_calm: bool,
 }
 
 impl ChosenFields {
@@ -47,6 +48,11 @@ impl ChosenFields {
                 self.add(chosen, &format!("{stream}?"), streams);
             }
             Declaration::Fields(fields) => {
+                // A calm run has its own latencies, in place of those of the service.
+                if fields.is_calm {
+                    self.network = None;
+                    self.hosts.clear();
+                }
                 for DeclaredValue { field, json, .. } in &fields.values {
                     let mut value = json.clone();
                     resolve_choices(&mut value, &format!("{stream}.{}", field.key()), streams);
@@ -55,6 +61,7 @@ impl ChosenFields {
                 self.without_faults.extend(&fields.without_faults);
                 self.warm_up = fields.warm_up.or(self.warm_up);
                 self.core_only |= fields.core_only;
+                self.is_calm |= fields.is_calm;
             }
         }
     }

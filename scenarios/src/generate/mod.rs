@@ -35,7 +35,7 @@ use seedbed_sim::Rng;
 use serde_json::{Value, json};
 
 use crate::format::generate::{GenerateError, GenerateRequest, GeneratedField, GeneratorStreams};
-use crate::format::{Nanos, Nodes, RandomKind};
+use crate::format::{Nanos, Nodes, RandomKind, Silence};
 use declared::ChosenFields;
 use options::OptionTree;
 use pace::Pace;
@@ -80,20 +80,35 @@ struct GivenFields {
     has_own_workloads: bool,
     /// Whether it sets `checks`, `network`, `hosts`, `buggify` or `end`.
     has_own_settings: bool,
+    /// Whether it leaves the whole run to the seed, apart from `params`.
+    is_bare: bool,
 }
+
+/// The other fields of a scenario that can delay an operation.
+const TIMING_FIELDS: [&str; 7] =
+    ["silences", "boot_spread", "script", "actions", "faults_after", "zones", "spare"];
 
 impl GivenFields {
     /// Treats an invalid value as absent. Decoding the complete scenario reports it later.
-    fn read(scenario: &Value, request: &GenerateRequest<'_>) -> GivenFields {
+    fn read(scenario: &Value, request: &GenerateRequest<'_>, has_own_nodes: bool) -> GivenFields {
+        use GeneratedField::{End, Hosts, Network};
         let wants = |field| request.fields.contains(&field);
         let has = |key: &str| scenario.get(key).is_some();
+        let has_own_faults = !wants(GeneratedField::Faults) || has("faults");
+        let has_own_workloads = !wants(GeneratedField::Workloads) || has("workloads");
+        let has_own_settings =
+            ["checks", "network", "hosts", "buggify", "end"].into_iter().any(has);
+        let has_own_timing =
+            ![Hosts, Network, End].into_iter().all(wants) || TIMING_FIELDS.into_iter().any(has);
+        let has_own_load = has_own_faults || has_own_workloads;
         GivenFields {
             spare: scenario["spare"].as_u64().unwrap_or(0),
             heal_at: scenario["end"]["heal_at"].as_str().and_then(|text| Nanos::parse(text).ok()),
             is_stream: is_stream(&scenario["network"]),
-            has_own_faults: !wants(GeneratedField::Faults) || has("faults"),
-            has_own_workloads: !wants(GeneratedField::Workloads) || has("workloads"),
-            has_own_settings: ["checks", "network", "hosts", "buggify", "end"].into_iter().any(has),
+            has_own_faults,
+            has_own_workloads,
+            has_own_settings,
+            is_bare: !(has_own_load || has_own_settings || has_own_timing || has_own_nodes),
         }
     }
 }
@@ -148,11 +163,12 @@ impl Generator {
         self.validate(&of_service, Declarer::Service, request.catalog)?;
         self.validate(&of_protocol, Declarer::Protocol, request.catalog)?;
         let declared = ChosenFields::new(&of_service, &of_protocol, streams);
+        let has_own_nodes = scenario.get("nodes").is_some();
         if wants(GeneratedField::Nodes) {
             cluster::add_nodes(scenario, self, &*params, &declared, streams);
         }
 
-        let given = GivenFields::read(scenario, request);
+        let given = GivenFields::read(scenario, request, has_own_nodes);
         let hosts = self.member_names(&scenario["nodes"], given.spare)?;
         let times = self.params.times(&scenario["params"]);
         let mut pace =
@@ -166,7 +182,10 @@ impl Generator {
 
         let has_generated_clients = !given.has_own_workloads && !self.workloads.is_empty();
         if has_generated_clients && wants(GeneratedField::End) && given.heal_at.is_none() {
-            let silences = silences::generate(&mut pace, &times, &mut streams.open("silences"));
+            let silences = match declared.warm_up {
+                Some(duration) if declared.is_calm => vec![Silence { at: Nanos::ZERO, duration }],
+                _ => silences::generate(&mut pace, &times, &mut streams.open("silences")),
+            };
             if !silences.is_empty() {
                 merge_missing(scenario, json!({ "silences": silences }));
             }
@@ -275,7 +294,8 @@ impl Draft<'_> {
         without.extend(&self.declared.without_faults);
         // Any field of the scenario's own could give a leader a good reason to step down.
         let may_generate_all = !has_own_faults && !has_own_workloads && !has_own_settings;
-        let tests_leader = may_generate_all && without.is_empty() && self.tests_stable_leader();
+        let allows_all_faults = without.is_empty() && !self.declared.is_calm;
+        let tests_leader = may_generate_all && allows_all_faults && self.tests_stable_leader();
 
         let mut generated = json!({ "limits": { "events": EVENTS_MAX } });
         if wants(GeneratedField::End) {
@@ -293,12 +313,17 @@ impl Draft<'_> {
         }
         if wants(GeneratedField::Checks) {
             // The declared checks may rely on the declared workloads, and on the absence of faults.
-            let has_declared_world =
-                !has_own_workloads && (!has_own_faults || self.declared.without_faults.is_empty());
+            let has_declared_world = if self.declared.is_calm {
+                given.is_bare
+            } else {
+                !has_own_workloads && (!has_own_faults || self.declared.without_faults.is_empty())
+            };
             generated["checks"] = self.checks(has_declared_world, tests_leader);
         }
         if tests_leader {
             generated["faults"] = self.follower_faults();
+        } else if !has_own_faults && self.declared.is_calm {
+            generated["faults"] = json!([]);
         } else if !has_own_faults {
             generated["faults"] = self.faults(&without, given.spare, given.is_stream);
             if self.is_core_only() && wants(GeneratedField::End) {
@@ -308,8 +333,8 @@ impl Draft<'_> {
                 generated["buggify"] = json!(true);
             }
         }
-        if given.is_stream {
-            generated["network"].as_object_mut().and_then(|network| network.remove("duplicate"));
+        if given.is_stream && wants(GeneratedField::Network) {
+            self.adapt_to_streams(&mut generated["network"]);
         }
         generated
     }
@@ -324,7 +349,7 @@ impl Draft<'_> {
 pub(crate) fn excludes_crashes(params: &dyn AnyParams, seed: u64) -> bool {
     let (service, protocol) = (params.generated_fields_of_service(), params.generated_fields());
     let declared = ChosenFields::new(&service, &protocol, GeneratorStreams::new(seed));
-    declared.without_faults.contains(&RandomKind::Crash)
+    declared.is_calm || declared.without_faults.contains(&RandomKind::Crash)
 }
 
 /// Whether the value of `network` asks for streams.

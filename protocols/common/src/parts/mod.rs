@@ -7,7 +7,7 @@
 //! | comparing sets | [`key_cursor`] |
 //! | hosts | [`roles`], [`host_map`], [`host_set`] |
 //! | failure detection | [`detector`], [`heartbeat`] |
-//! | selectors and measures | [`leader`], [`failover`], [`tally`] |
+//! | selectors and measures | [`leader`], [`failover`], [`repeats`], [`tally`] |
 //! | invariants | [`monitor`] (the steps of each host) |
 //! | arithmetic without floats | [`logarithm`] |
 
@@ -26,6 +26,7 @@ pub mod lsm;
 pub mod monitor;
 mod monitor_group;
 pub mod numbering;
+pub mod repeats;
 pub mod roles;
 pub mod sstable;
 pub mod tally;

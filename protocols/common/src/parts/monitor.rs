@@ -3,13 +3,16 @@
 //! Gossip is redundant: if one mechanism is broken, another one still delivers the values, later
 //! and at a higher cost. Clients cannot see that, so each mechanism has an invariant of its own.
 //!
-//! The node must not sync its disk, because its messages must leave before its next step. It must
-//! not have a `state_fingerprint`, which hides steps, and must not send messages to itself.
+//! The node must not have a `state_fingerprint`, which hides steps. [`Step::expect`] is only for
+//! messages that never wait for a sync, because they must leave before the host's next step.
 
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use seedbed_sim::{Invariant, InvariantError, InvariantResult, Item, Node, NodeId, View};
+use seedbed_sim::Observation::Sent;
+use seedbed_sim::{
+    Invariant, InvariantError, InvariantResult, Item, Node, NodeId, View, invariant,
+};
 
 pub use super::monitor_group::{MonitorGroup, NamedMonitor};
 
@@ -134,12 +137,27 @@ pub(super) fn blame(host: NodeId, problem: &dyn Display) -> Box<InvariantError> 
     Box::new(InvariantError::new(format!("{host} {problem}")).hosts(&[host]))
 }
 
-/// An invariant that gives each host a copy of `initial` at each boot. Several monitors of one
-/// protocol cost less in a [`MonitorGroup`].
+/// An invariant that gives each host a copy of `initial` at each boot. A message of a host to
+/// itself violates it. Several monitors of one protocol cost less in a [`MonitorGroup`].
 pub fn monitor_hosts<N: Node, M: HostMonitor<N>>(
     name: &'static str,
     about: &'static str,
     initial: M,
 ) -> Box<dyn Invariant<N>> {
     MonitorGroup::new().with(NamedMonitor { name, about, initial }).into_invariants().remove(0)
+}
+
+/// Like [`monitor_hosts`], for a host with several roles. The monitor does not see the host send a
+/// message to itself if `is_between_roles` accepts it.
+pub fn monitor_roles<N: Node>(
+    name: &'static str,
+    about: &'static str,
+    initial: impl HostMonitor<N>,
+    is_between_roles: fn(&N::Message) -> bool,
+) -> Box<dyn Invariant<N>> {
+    let mut hosts = monitor_hosts(name, about, initial);
+    invariant::<N>(name, about, hosts.watches(), move |seen, world| match *seen {
+        Sent { from, to, message } if from == to && is_between_roles(message) => Ok(()),
+        _ => hosts.observe(seen, world),
+    })
 }

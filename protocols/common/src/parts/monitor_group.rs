@@ -314,7 +314,7 @@ impl<N: Node, L: MonitorList<N>> Invariant<N> for GroupMember<N, L> {
     }
 
     fn join(&mut self, next: &mut dyn Invariant<N>) -> bool {
-        let Some(next) = next.as_lifted().and_then(|next| next.downcast_mut::<Self>()) else {
+        let Some(next) = next.as_joinable().and_then(|next| next.downcast_mut::<Self>()) else {
             return false;
         };
         let is_same_group = Rc::ptr_eq(&self.group, &next.group);
@@ -325,7 +325,7 @@ impl<N: Node, L: MonitorList<N>> Invariant<N> for GroupMember<N, L> {
         is_same_group
     }
 
-    fn as_lifted(&mut self) -> Option<&mut dyn Any> {
+    fn as_joinable(&mut self) -> Option<&mut dyn Any> {
         Some(self)
     }
 }

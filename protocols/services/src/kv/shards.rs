@@ -59,6 +59,9 @@ impl fmt::Display for ShardConfig {
     }
 }
 
+/// Operators ask for the numbers below this one. In a short run, some of them do not exist yet.
+const QUERIED_CONFIGS: u64 = 8;
+
 options! {
     /// The options of the workload `reshard`.
     struct ReshardOptions {
@@ -75,6 +78,9 @@ options! {
         /// The mean pause of an operator between two requests.
         #[range("1ns..1000h", usual = "10ms..10s")]
         pause: Nanos = Nanos::from_millis(500),
+        /// Whether the operators also ask for configurations by number, and move a shard that does
+        /// not exist.
+        rare_requests: bool = false,
     }
 }
 
@@ -107,13 +113,16 @@ impl Workload<Kv> for Resharder {
         }
         let group = 1 + rng.below(self.options.groups.into()) as u32;
         let other = 1 + rng.below(self.options.groups.into()) as u32;
-        let op = match rng.below(12) {
+        let kinds = if self.options.rare_requests { 15 } else { 12 };
+        let op = match rng.below(kinds) {
             0..3 => ShardOp::Join(vec![group]),
             3 => ShardOp::Join(vec![group, other]),
             4..8 => ShardOp::Leave(vec![group]),
             8..10 => ShardOp::Move(rng.below(self.options.shards.into()) as u32, group),
             10 => ShardOp::Query(None),
-            _ => ShardOp::Settle,
+            11 => ShardOp::Settle,
+            12..14 => ShardOp::Query(Some(rng.below(QUERIED_CONFIGS))),
+            _ => ShardOp::Move(self.options.shards, group),
         };
         Next::Invoke(KvOp::Configure(Box::new(op)), Target::Any)
     }

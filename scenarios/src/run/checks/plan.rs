@@ -17,8 +17,8 @@ const BEYOND_CONTRACT: &str = "not promised beyond the contract";
 const NOT_STICKY: &str =
     "the protocol promises its checks only to sticky clients: set `sticky` in the workload";
 const NO_PROMISE: &str = "with these options, the protocol promises no check: name the checks";
-const INVARIANT_OFF: &str = "the protocol does not check this invariant with these options: \
-     set the option that enables it, such as `check_rules`";
+const INVARIANT_OFF: &str = "this invariant is off: set the option that enables it, such as \
+     `check_rules`, and do not name it in `without`";
 
 /// The reason why a run makes a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
