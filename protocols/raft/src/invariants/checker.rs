@@ -214,14 +214,14 @@ impl Invariant<Raft> for NamedChecker {
     }
 
     fn join(&mut self, next: &mut dyn Invariant<Raft>) -> bool {
-        let Some(next) = next.as_lifted().and_then(|next| next.downcast_mut::<Self>()) else {
+        let Some(next) = next.as_joinable().and_then(|next| next.downcast_mut::<Self>()) else {
             return false;
         };
         self.checker.checks.take_from(&mut next.checker.checks);
         true
     }
 
-    fn as_lifted(&mut self) -> Option<&mut dyn Any> {
+    fn as_joinable(&mut self) -> Option<&mut dyn Any> {
         Some(self)
     }
 }

@@ -122,6 +122,11 @@ impl PersistBeforeSend {
             );
             InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
         })?;
+        // A paused host sends the message long after its sync. A later leader may have replaced the
+        // entries by then, as it may while the message is in flight.
+        if durable_term > term {
+            return Ok(());
+        }
         let len = history.durable_log(host, world).len();
         ensure(len >= index, || {
             let message = format!(

@@ -42,7 +42,7 @@
 //! | every operation is answered, on every member | `clients-finished` |
 //! | all members have the same log, all of it committed | milestone `logs-agree` |
 //! | a change of members is completed | `clients-finished`, with the workload `operator` |
-//! | a lagging follower catches up, by entries or snapshot | `clients-finished`; `snapshot-transfer` |
+//! | a follower catches up, by entries or snapshot | `clients-finished`; `snapshot-transfer` |
 //! | a leadership transfer completes or is aborted | scenario `raft/handover` |
 //! | a connected majority makes progress | scenarios with `core_only` |
 //!

@@ -204,6 +204,16 @@ impl<M: GroupMachine> Groups<M> {
         self.run(ctx, group, |raft, ctx| raft.on_timer(ctx, timer));
     }
 
+    /// Makes a leader step down if a failed transfer has ended its lease for good. Call it after
+    /// each timer if the protocol cannot work without [`Raft::lease_until`].
+    pub fn resign_if_lease_is_lost<N: Embeds<Raft>>(
+        &mut self,
+        ctx: &mut Context<'_, N>,
+        group: GroupId,
+    ) {
+        self.run(ctx, group, Raft::resign_if_lease_is_lost);
+    }
+
     /// Appends a command to the log. Returns false if this replica cannot append. An appended
     /// command is applied in a later step, unless the leader changes first.
     pub fn propose<N: Embeds<Raft>>(

@@ -55,6 +55,8 @@ struct Campaigner {
     /// Whether that message obliges the host to report an unreachable leader.
     must_report: bool,
     has_reported: bool,
+    /// Whether a stream was blocked at that message. A report may then leave in a later step.
+    is_blocked: bool,
 }
 
 /// The facts about a follower's election timer that follow from messages.
@@ -99,7 +101,7 @@ impl Campaigner {
         ensure_of(host, !self.has_synced || !node.is_disk_stalled, || {
             "still refuses to campaign, although its stalled sync has completed".to_owned()
         })?;
-        ensure_of(host, self.has_reported || !self.must_report, || {
+        ensure_of(host, self.has_reported || self.is_blocked || !self.must_report, || {
             "does not report the leader that has left a read unanswered".to_owned()
         })
     }
@@ -113,6 +115,7 @@ impl Campaigner {
     ) {
         self.has_synced = matches!(message, Message::Persisted { .. }) && !node.is_leader();
         self.has_reported = false;
+        self.is_blocked = world.has_blocked_stream(host);
         self.must_report = must_report(host, node, message, world.monotonic_clock(host));
         let may_reset_timer = match *message {
             Message::Persisted { .. } | Message::SnapshotSaved { .. } => true,
@@ -161,7 +164,7 @@ impl Campaigner {
         }
         // A host that campaigns has no leader, so this pre-vote is a report.
         let Message::PreVote { is_cut_off_from_leader, .. } = *message else { return Ok(()) };
-        let Some(leader) = node.leader() else { return Ok(()) };
+        let Some(leader) = node.leader().filter(|_| !self.is_blocked) else { return Ok(()) };
         self.has_reported = true;
         ensure_of(host, self.must_report, || {
             format!("reports {leader} as unreachable, although no read is overdue")

@@ -20,6 +20,8 @@ use crate::pipelining::{Flow, Progress};
 pub(super) fn flow_control() -> Box<dyn Invariant<Raft>> {
     // The message that each host must send in its current step.
     let mut due: Vec<Option<DueMessage>> = Vec::new();
+    // Whether each host had a blocked stream at its latest message. Its messages then leave late.
+    let mut is_blocked: Vec<bool> = Vec::new();
     let about = "a leader sends missing entries at once, within the limits of its options";
     let watches = Watch::BOOTED | Watch::RECEIVED | Watch::SENT;
     invariant::<Raft>("flow-control", about, watches, move |seen, world| {
@@ -30,17 +32,20 @@ pub(super) fn flow_control() -> Box<dyn Invariant<Raft>> {
                 if let Some(missed) = due.take() {
                     return ensure_of(host, false, || missed.describe());
                 }
+                *slot_for(&mut is_blocked, host) = world.has_blocked_stream(host);
                 let Some(node) = world.node(host) else { return Ok(()) };
                 let Some(leader) = node.as_leader() else { return Ok(()) };
                 let Some(progress) = leader.progress_of(from) else { return Ok(()) };
-                if message.term() == node.term() {
+                if message.term() == node.term() && !is_blocked[host.index()] {
                     *due = DueMessage::after(message, node, leader, progress);
                 }
                 return check_window(host, node, leader, progress);
             }
             Sent { from: host, to, message } => {
                 slot_for(&mut due, host).take_if(|due| Some(*due) == DueMessage::of(to, message));
-                if let Some(node) = world.node(host).filter(|node| node.term() == message.term()) {
+                if let Some(node) = world.node(host).filter(|node| node.term() == message.term())
+                    && !*slot_for(&mut is_blocked, host)
+                {
                     return check_sent(host, node, message);
                 }
             }

@@ -18,7 +18,8 @@
 //! | `snapshot-transfer` | figure 13 |
 //!
 //! A step that leaves the node's fingerprint unchanged is not observed. Several of the invariants
-//! therefore check the result of a step when the host receives its next message.
+//! therefore check the result of a step when the host receives its next message. A rule that
+//! expects a message in that step must allow for [`seedbed_sim::View::has_blocked_stream`].
 
 mod campaigns;
 mod damage;

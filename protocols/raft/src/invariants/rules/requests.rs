@@ -82,6 +82,8 @@ struct LeaderReads {
     new_read: Option<Reader>,
     /// The term and the number of the latest round that has left the host.
     round: (Term, u64),
+    /// Whether a stream was blocked at the latest message. A round may then leave in a later step.
+    is_blocked: bool,
 }
 
 impl LeaderReads {
@@ -95,7 +97,9 @@ impl LeaderReads {
         ensure_of(host, self.new_read.is_none(), || {
             "ignores the request of a follower for a read index".to_owned()
         })?;
+        self.is_blocked = world.has_blocked_stream(host);
         if let Message::ReadIndex { term, read_id } = *message
+            && !self.is_blocked
             && let Some(node) = world.node(host).filter(|node| node.term() == term)
             && let Some(leader) = node.as_leader()
         {
@@ -127,9 +131,11 @@ impl LeaderReads {
             return Ok(());
         };
         self.new_read.take_if(|reader| *reader == read.reader);
-        ensure_of(host, !has_lease(node, leader, world.monotonic_clock(host)), || {
-            format!("starts round {} for a read, although it has a lease", append.round)
-        })
+        ensure_of(
+            host,
+            self.is_blocked || !has_lease(node, leader, world.monotonic_clock(host)),
+            || format!("starts round {} for a read, although it has a lease", append.round),
+        )
     }
 }
 

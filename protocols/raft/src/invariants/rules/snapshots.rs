@@ -28,7 +28,12 @@ pub(super) fn snapshot_transfer() -> Box<dyn Invariant<Raft>> {
                 let Some(node) = world.node(host) else { return Ok(()) };
                 let download = slot_for(&mut hosts, host);
                 download.check_last_step(host, node)?;
-                download.on_message(node, message);
+                if world.has_blocked_stream(host) {
+                    download.wanted = None;
+                    download.is_blocked = true;
+                } else {
+                    download.on_message(node, message);
+                }
             }
             _ => {}
         }
@@ -51,6 +56,8 @@ struct Download {
     wanted: Option<u64>,
     /// The reaction that the follower owes in its current step.
     due: Option<DueReaction>,
+    /// Whether a stream was blocked at the latest message. A reply may then be out of date.
+    is_blocked: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -62,7 +69,7 @@ enum DueReaction {
 impl Download {
     fn on_message(&mut self, node: &Raft, message: &Message) {
         // A follower drops its chunks when it loses its leader.
-        if node.leader().is_none() {
+        if std::mem::take(&mut self.is_blocked) || node.leader().is_none() {
             self.wanted = None;
         }
         if let Message::InstallSnapshot(chunk) = message
@@ -78,7 +85,7 @@ impl Download {
             return;
         }
         if snapshot != self.snapshot {
-            *self = Download { snapshot, wanted: Some(0), due: None };
+            *self = Download { snapshot, wanted: Some(0), ..Download::default() };
         }
         // In a new term, the follower first writes to its disk, which may fail.
         if self.wanted.take() == Some(chunk.offset) && chunk.term == node.term() {
