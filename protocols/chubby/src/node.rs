@@ -5,7 +5,7 @@ use std::time::Duration;
 use seedbed_common::parts::roles::hosts_for;
 use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, group_host};
 use seedbed_raft::{Raft, RaftParams, Reads};
-use seedbed_sim::{Node, NodeId, OpId};
+use seedbed_sim::{DiskError, Node, NodeId, OpId};
 use serde::Serialize;
 
 use crate::cell::Cell;
@@ -100,6 +100,8 @@ impl Node for Chubby {
         match timer {
             GroupTimer::Raft(group, timer) => {
                 self.groups.on_timer(ctx, group, timer);
+                // Without the master lease, the master could never extend a session.
+                self.groups.resign_if_lease_is_lost(ctx, group);
                 self.after_raft(ctx);
             }
             GroupTimer::Retry => {
@@ -109,6 +111,15 @@ impl Node for Chubby {
                 self.as_master(ctx, |master, ctx| master.on_tick(ctx));
             }
         }
+    }
+
+    fn on_disconnect(&mut self, _: &mut ChubbyCtx<'_>, _: NodeId) {
+        self.begin_step();
+    }
+
+    fn on_disk_error(&mut self, ctx: &mut ChubbyCtx<'_>, _: DiskError) {
+        self.begin_step();
+        ctx.reboot();
     }
 
     fn describe_timer(timer: GroupTimer) -> String {
