@@ -46,9 +46,10 @@
 //! |---|---|
 //! | `key.rs`, `metadata.rs`, `cell.rs`, `message.rs` | the data types |
 //! | `node.rs`, `calls.rs` | the dispatch of events, and procedures that wait for GFS or Chubby |
-//! | `router.rs` | how a request finds its tablet |
+//! | `router/` | how a request finds its tablet |
 //! | `server/`, `sstable.rs` | reads, writes, the commit log, loads, compactions and splits |
 //! | `master/` | startup, assignment, and the recovery of a dead server |
+//! | `invariants/`, and each `invariants.rs` | the checks |
 //!
 //! # Differences from the paper
 //!
@@ -175,6 +176,10 @@ options! {
         /// The options of the file system. `gfs.chunk` must be at least 64KiB.
         #[nested(GfsParams::schema)]
         pub gfs: GfsParams = GfsParams::default(),
+        /// Whether the run also checks the rules of the master, the tablet servers and the routers,
+        /// and in Colossus those of requests and repairs. A bug then fails at its first wrong step,
+        /// even if a retry would hide it. It does not change the hosts' behaviour.
+        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -199,7 +204,7 @@ impl Protocol for Bigtable {
     const OPTIONS: fn() -> Schema = BigtableParams::schema;
 
     fn invariants(params: &BigtableParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all();
+        let mut all = invariants::all(params);
         // The sweeps of Chubby and GFS check their rules. Here they would only cost time.
         let chubby = ChubbyParams { check_rules: false, ..params.chubby.clone() };
         for invariant in Chubby::invariants(&chubby) {
@@ -209,6 +214,10 @@ impl Protocol for Bigtable {
             all.push(lift(invariant, GFS, Self::gfs));
         }
         all
+    }
+
+    fn params_with_all_invariants() -> BigtableParams {
+        BigtableParams { check_rules: true, ..BigtableParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -344,12 +353,24 @@ impl Protocol for Bigtable {
         one_row["kv"]["keys"] = json!(1);
         let mut loads = vec![generated_load(&operations); 7];
         loads.push(one_row);
-        Declaration::new()
-            .params(generated_params())
+        let common = Declaration::new()
             .warm_up(Nanos::from_secs(8))
             .nodes(generated_nodes())
-            .workloads([one_of(loads)])
-            .checks(["promised"])
+            .checks(["promised"]);
+        let usual = common.clone().params(generated_params()).workloads([one_of(loads)]);
+        let mut alternatives = vec![usual; 9];
+
+        // Three of these values exceed the largest append, so group commit must divide its batches.
+        let mut params = relaxed_params();
+        params["gfs"]["chunk"] = json!("64KiB");
+        let mut large = generated_load(&["get"]);
+        large["kv"]["clients"] = between(6, 10);
+        large["kv"]["rate"] = between("5/s", "10/s");
+        large["kv"]["keys"] = json!(1);
+        large["kv"]["mix"]["put_large"] = json!(20);
+        large["kv"]["large_size"] = between("6KiB", "7KiB");
+        alternatives.push(common.params(params).workloads([large]));
+        Declaration::one_of(alternatives)
     }
 
     fn check_usual_params(params: &BigtableParams) -> Result<(), OptionsError> {
@@ -372,9 +393,10 @@ fn unused_parts(prefix: &str) -> Vec<Exemption> {
     all
 }
 
-/// The options of generated scenarios.
-fn generated_params() -> Json {
-    let usual = json!({
+/// Options of generated scenarios that leave most limits to the seed.
+fn relaxed_params() -> Json {
+    json!({
+        "check_rules": true,
         // Each tablet and each chunk has its own traffic.
         "tablets": between(1, 4),
         "gfs": { "replicas": between(2, 3), "lease": between("2s", "5s") },
@@ -387,10 +409,16 @@ fn generated_params() -> Json {
                 "noop": true,
             },
         },
-    });
+    })
+}
 
+/// The options of generated scenarios.
+fn generated_params() -> Json {
     // Compactions and splits need small limits, because a run has few keys and mutations.
-    let mut eager = usual.clone();
+    let mut eager = relaxed_params();
+    eager["sstables"] = between(1, 4);
+    eager["block"] = one_of([between("16B", "128B"), json!("64KiB")]);
+    eager["bloom_filter"] = one_of([false, true]);
     eager["memtable"] = between(1, 4);
     eager["split_keys"] = between(2, 3);
     // The log of a server that is cut off is then sealed before the fault ends. Afterwards, the
@@ -402,7 +430,7 @@ fn generated_params() -> Json {
     eager["chubby"]["retry"] = json!("200ms");
     eager["chubby"]["grace"] = json!("1min");
     eager["chubby"]["lock_delay"] = json!("0s");
-    one_of([usual, eager.clone(), eager])
+    one_of([relaxed_params(), eager.clone(), eager])
 }
 
 /// The hosts of generated scenarios.

@@ -70,9 +70,9 @@ pub enum BigtableMessage {
 }
 
 impl BigtableMessage {
-    /// GFS counts blank bytes, which are not encoded. The variant's index takes one byte.
+    /// Blank bytes in GFS are not encoded, but they count on the wire.
     pub(crate) fn wire_size(&self, encoded: u64) -> u64 {
-        if let Self::Gfs(inner) = self { 1 + inner.size() } else { encoded }
+        if let Self::Gfs(inner) = self { encoded + inner.blank_bytes() } else { encoded }
     }
 }
 

@@ -10,7 +10,7 @@ use seedbed_common::parts::roles::hosts_for;
 use seedbed_gfs::{Gfs, GfsTimer};
 use seedbed_raft::multi::GroupTimer;
 use seedbed_services::kv::{Kv, KvOp};
-use seedbed_sim::{Embedded, Node, NodeId, OpId};
+use seedbed_sim::{DiskError, Embedded, Node, NodeId, OpId};
 use serde::Serialize;
 
 use crate::calls::OpenCalls;
@@ -142,6 +142,7 @@ impl Node for Bigtable {
             }
             BigtableTimer::Retry => {
                 ctx.set_timer(timer, self.params.retry.duration());
+                self.events.push(TabletEvent::RetryFired);
                 self.retry_routes(ctx);
                 self.assign_tablets(ctx);
             }
@@ -152,6 +153,15 @@ impl Node for Bigtable {
             }
         }
         self.run_next_steps(ctx);
+    }
+
+    fn on_disconnect(&mut self, _: &mut BigtableCtx<'_>, _: NodeId) {
+        self.begin_step();
+    }
+
+    fn on_disk_error(&mut self, ctx: &mut BigtableCtx<'_>, _: DiskError) {
+        self.begin_step();
+        ctx.reboot();
     }
 
     fn describe_timer(timer: BigtableTimer) -> String {

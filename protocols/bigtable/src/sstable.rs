@@ -35,7 +35,7 @@ impl OpenSsTable {
     }
 
     /// The part of the file that may contain these keys. `None` if it surely has none of them.
-    fn blocks_of(&self, keys: &KeyRange) -> Option<BlockAddress> {
+    pub fn blocks_of(&self, keys: &KeyRange) -> Option<BlockAddress> {
         // Section 6, Bloom filters: most reads of a missing key need no block.
         if keys.is_one_key() && !self.index.summary.may_contain(&keys.first) {
             return None;
@@ -86,7 +86,7 @@ impl BloomFilter {
 
 /// One block of an SSTable, or several consecutive ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct BlockAddress {
+pub(crate) struct BlockAddress {
     file: Text,
     bytes: Range<u64>,
 }

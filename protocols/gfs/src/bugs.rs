@@ -79,6 +79,14 @@ bugs! {
         about: "The master places no chunk while fewer chunkservers than `replicas` are alive.",
         source: "a mutant that generated sweeps once missed",
     }
+    ClonesUnlimited = "clones-unlimited" breaks "clones-limited" {
+        about: "The master starts all due clones at once, regardless of `clones`.",
+        source: "a mutant that generated sweeps once missed",
+    }
+    CacheNeverExpires = "cache-never-expires" breaks "master-spared" {
+        about: "A client keeps a chunk's location for ever, and may always read a stale replica.",
+        source: "the paper, section 2.7.1, omitting the timeout of the cache",
+    }
     CloneNotReported = "clone-not-reported" breaks "replicas-known" {
         about: "Heartbeats omit a cloned replica, so a restarted master does not find it.",
         source: "a mutant that generated sweeps once missed",

@@ -18,7 +18,7 @@ use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
 use crate::chunkserver::{CHUNK_PREFIX, chunk_at, path_of};
-use crate::client::invariants::{reads_exact, reads_rerouted};
+use crate::client::invariants::{master_spared, reads_exact, reads_rerouted};
 use crate::invariants;
 use crate::master::invariants::is_garbage_collected;
 use crate::master::log::CHECKPOINT_PREFIX;
@@ -46,7 +46,7 @@ impl Protocol for Gfs {
         let mut all = invariants::all();
         if params.check_rules {
             all.extend(master::invariants::all());
-            all.extend([reads_exact(params), reads_rerouted()]);
+            all.extend([reads_exact(params), reads_rerouted(), master_spared()]);
         }
         all
     }
@@ -222,6 +222,12 @@ impl Protocol for Gfs {
         // Priorities ignore the warm-up, and often let no write succeed. Few seeds may have them.
         let mut alternatives = vec![declaration.clone().network(json!({ "priorities": null })); 4];
         alternatives.push(declaration.clone());
+        // A run has few and short chunks, so its clones seldom reach the usual limits.
+        alternatives[0] = alternatives[0].clone().params(json!({
+            "clones": between(1, 2),
+            "piece": between("64B", "512B"),
+            "clone_rate": one_of([json!(null), between("2kB/s", "50kB/s")]),
+        }));
         // Clients cannot see whether lost replicas are replaced, and needless ones deleted.
         let repaired = declaration.checks(["fully-replicated", "garbage-collected"]);
         // Regions of two sizes leave holes in their file. Only `reads-exact` can judge that file.

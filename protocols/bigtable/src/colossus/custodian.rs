@@ -9,14 +9,16 @@
 
 use std::time::Duration;
 
+use seedbed_common::planted;
 use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{NodeId, VecMap};
 use serde::Serialize;
 
 use super::extent::{self, FileExtent, name_of};
+use super::invariants::JobEvent;
 use super::job::FileJob;
 use super::stripe::Stripe;
-use super::{Colossus, ColossusCtx, ColossusMessage};
+use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
 
 /// The state of the custodian. It is empty unless this host is Bigtable's master.
 #[derive(Debug, Default, Serialize)]
@@ -53,6 +55,7 @@ impl Colossus {
             |hosts: &[NodeId]| hosts.iter().filter(|host| !self.is_dead(**host)).count();
         let survivors = count_alive(&extent.holders);
         let is_damaged = survivors < extent.holders.len();
+        planted!(self, RepairsTooLate => let is_damaged = survivors == usize::from(extent.data));
         let is_decodable = survivors >= usize::from(extent.data);
         is_damaged && is_decodable && count_alive(&self.d_servers) > survivors
     }
@@ -92,6 +95,7 @@ impl Colossus {
         }
         // A file that cannot be repaired must not always come first.
         ctx.rng().shuffle(&mut damaged);
+        self.events.push(JobEvent::Scanned { rows, damaged: damaged.clone() });
         self.custodian.damaged = damaged;
         self.custodian.next_scan = ctx.monotonic_clock() + self.params.dead_after.duration();
         self.repair_next_file(ctx);

@@ -1,10 +1,13 @@
 //! A D server: a network disk. It knows nothing of files, stripes or other servers.
 
+use std::time::Duration;
+
 use seedbed_common::parts::journal;
 use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId, OpId};
 
 use super::message::{Fragment, FragmentId};
+use super::node::ColossusTimer;
 use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
 
 /// The prefix of a D server's files.
@@ -13,6 +16,14 @@ pub(super) const FRAGMENTS: &str = "fragments/";
 /// The file of a fragment on its D server.
 pub(super) fn path_of(id: FragmentId) -> String {
     format!("{FRAGMENTS}{}-{}", id.stripe, id.index)
+}
+
+/// A `Fetch` that waits for the disk.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct QueuedRead {
+    from: NodeId,
+    op: OpId,
+    id: FragmentId,
 }
 
 impl Colossus {
@@ -43,7 +54,10 @@ impl Colossus {
         Ok(())
     }
 
-    /// Sends a fragment. A missing or damaged one gets no reply, so the reader uses another.
+    /// Queues the read of a fragment.
+    ///
+    /// A read keeps the host busy. If the server read at once, repeated and abandoned requests
+    /// would fill its inbox, and every reply would come after its client has given up.
     pub(super) fn on_fetch(
         &mut self,
         ctx: &mut ColossusCtx<'_>,
@@ -51,14 +65,31 @@ impl Colossus {
         op: OpId,
         id: FragmentId,
     ) {
+        let newest = self.newest_reads.entry(op.client).or_default();
+        *newest = op.number.max(*newest);
+
+        let read = QueuedRead { from, op, id };
+        if self.queued_reads.is_empty() {
+            ctx.set_timer(ColossusTimer::Read, Duration::ZERO);
+        }
+        if !self.queued_reads.contains(&read) {
+            self.queued_reads.push_back(read);
+        }
+    }
+
+    /// Sends a fragment. A missing or damaged one gets no reply, so the reader uses another.
+    pub(super) fn read_next_fragment(&mut self, ctx: &mut ColossusCtx<'_>) {
+        let Some(QueuedRead { from, op, id }) = self.queued_reads.pop_front() else { return };
+        // The timer lets the server handle the messages that arrive between two reads.
+        if !self.queued_reads.is_empty() {
+            ctx.set_timer(ColossusTimer::Read, Duration::ZERO);
+        }
         // A client that times out reads again through another host. The job on its previous host
         // goes on, and must not take the disk's time from the new one.
         let client = op.client;
-        let newest = self.newest_reads.entry(client).or_default();
-        if op.number < *newest {
+        if op.number < self.newest_reads[&client] {
             return ctx.send(from, ColossusMessage::Superseded { op });
         }
-        *newest = op.number;
 
         let mut found =
             journal::open::<Fragment>(&mut ctx.disk(), &path_of(id)).unwrap_or_default();

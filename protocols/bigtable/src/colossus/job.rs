@@ -18,8 +18,8 @@ use seedbed_sim::{Answer, NodeId, OpId, VecMap};
 use serde::Serialize;
 
 use super::bugs::first_missing_index;
+use super::invariants::JobEvent;
 use super::message::{Fragment, FragmentId};
-use super::node::FragmentLocation;
 use super::stripe::Stripe;
 use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
 
@@ -27,15 +27,15 @@ use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
 const STEP_BITS: u32 = 16;
 
 /// A write gives up on a D server after this many requests, and chooses another.
-const ATTEMPTS_PER_HOLDER: u32 = 2;
+pub(super) const ATTEMPTS_PER_HOLDER: u32 = 2;
 
 /// The time between the retries of a read doubles this many times.
-const BACKOFF_DOUBLINGS: u32 = 4;
+pub(super) const BACKOFF_DOUBLINGS: u32 = 4;
 
 /// A job waits for the fragments of at most this many stripes at a time. Without a limit, a few
 /// reads of a file with many small stripes fill the queues of the D servers. Every reply then comes
 /// after its client has given up.
-const FETCH_WINDOW: usize = 8;
+pub(super) const FETCH_WINDOW: usize = 8;
 
 /// The state that a job carries from one step to the next.
 #[derive(Debug, Serialize)]
@@ -44,7 +44,7 @@ pub(super) struct FileJob {
     pub id: OpId,
     /// The id of the current step's call to Bigtable. It follows from `id`, so Bigtable recognises
     /// a repeated call even if the client has retried at another host.
-    call: OpId,
+    pub call: OpId,
     pub stripes: Vec<Stripe>,
     /// The start of the job, or the arrival of its last fragment. On the monotonic clock.
     last_progress: Duration,
@@ -66,7 +66,7 @@ impl FileJob {
 #[derive(Debug, Serialize)]
 pub(super) struct WaitingJob {
     pub job: FileJob,
-    wait: JobWait,
+    pub wait: JobWait,
     /// The start of the wait, or the last retry or reply of a fetch. On the monotonic clock.
     since: Duration,
     /// How often the job has repeated its requests during this wait.
@@ -78,7 +78,7 @@ type AfterFragments = Box<dyn FnOnce(&mut Colossus, &mut ColossusCtx<'_>, FileJo
 
 /// The event for which a job waits, and its next step.
 #[derive(Serialize)]
-enum JobWait {
+pub(super) enum JobWait {
     Bigtable(KvOp, #[serde(skip)] AfterCall),
     Fetch(#[serde(skip)] AfterFragments),
     Store(#[serde(skip)] AfterFragments),
@@ -177,6 +177,7 @@ impl Colossus {
             JobWait::Fetch(_) => 1 << waiting.repeats.min(BACKOFF_DOUBLINGS),
             JobWait::Bigtable(..) | JobWait::Store(_) => 1,
         };
+        planted!(self, ReadsWithoutBackoff => let factor = 1);
         self.params.retry.duration() * factor
     }
 
@@ -202,20 +203,29 @@ impl Colossus {
 
     /// The first attempt asks for as few fragments as possible, and prefers the data fragments. A
     /// retry does not know which holders are down, so it asks all of them.
-    fn send_fetches(&self, ctx: &mut ColossusCtx<'_>, op: OpId, stripe: &mut Stripe, repeats: u32) {
+    fn send_fetches(
+        &mut self,
+        ctx: &mut ColossusCtx<'_>,
+        op: OpId,
+        stripe: &mut Stripe,
+        repeats: u32,
+    ) {
         stripe.is_requested = true;
         let is_retry = repeats > 0;
         let wanted = if is_retry { stripe.extent.holders.len() } else { stripe.missing_count() };
         let candidates = (0..).zip(&stripe.extent.holders).filter(|(index, holder)| {
             !stripe.knows(*index) && (is_retry || !self.is_dead(**holder))
         });
-        for (index, holder) in candidates.take(wanted) {
-            ctx.send(*holder, ColossusMessage::Fetch { op, id: stripe.fragment_id(index) });
+        let chosen: Vec<_> = candidates.take(wanted).collect();
+        for (index, holder) in chosen {
+            let id = stripe.fragment_id(index);
+            self.events.push(JobEvent::Requested { client: op.client, id });
+            ctx.send(*holder, ColossusMessage::Fetch { op, id });
         }
     }
 
     fn send_stores(
-        &self,
+        &mut self,
         ctx: &mut ColossusCtx<'_>,
         client: NodeId,
         stripe: &mut Stripe,
@@ -230,6 +240,7 @@ impl Colossus {
                 stripe.extent.holders[position] = spare;
             }
             let fragment = stripe.fragment(index);
+            self.events.push(JobEvent::Requested { client, id: fragment.id });
             ctx.send(stripe.extent.holders[position], ColossusMessage::Store { client, fragment });
         }
     }
@@ -362,7 +373,7 @@ impl Colossus {
     fn record_acknowledged(&mut self, job: &FileJob) {
         for stripe in &job.stripes {
             for (index, &holder) in (0..).zip(&stripe.extent.holders) {
-                self.acknowledged.push(FragmentLocation { holder, id: stripe.fragment_id(index) });
+                self.events.push(JobEvent::Acknowledged { holder, id: stripe.fragment_id(index) });
             }
         }
     }

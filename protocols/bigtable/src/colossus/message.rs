@@ -11,7 +11,7 @@ use super::extent::{StripeId, name_of};
 use crate::BigtableMessage;
 
 /// Identifies a fragment.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FragmentId {
     pub(super) stripe: StripeId,
     /// The data fragments come first, from 0.

@@ -32,6 +32,7 @@
 //! | `library.rs`, `custodian.rs` | the steps of file operations, and of repairs |
 //! | `job.rs` | how these steps wait for Bigtable and for D servers |
 //! | `d_server.rs` | the storage of fragments |
+//! | `invariants/` | the checks |
 //!
 //! # Left out
 //!
@@ -44,6 +45,7 @@ mod code;
 mod custodian;
 mod d_server;
 mod extent;
+mod invariants;
 mod job;
 mod library;
 mod message;
@@ -52,7 +54,7 @@ mod stripe;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, between, json};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::units::Nanos;
@@ -61,17 +63,14 @@ use seedbed_common::{
     Status, TestableService, Tolerance, options,
 };
 use seedbed_services::files::{Files, StorageCosts, StoredPiece, cost_measures};
-use seedbed_sim::{
-    Context, Invariant, InvariantError, Milestone, NodeId, View, ensure, lift, state_invariant,
-};
+use seedbed_sim::{Context, Invariant, Milestone, NodeId, View, lift};
 
 use crate::{self as bigtable, Bigtable, BigtableParams};
 pub use bugs::{BUGS, Bug};
-use d_server::{FRAGMENTS, path_of};
+use d_server::FRAGMENTS;
 pub use message::ColossusMessage;
 use message::Fragment;
 pub use node::Colossus;
-use node::FragmentLocation;
 
 type ColossusCtx<'a> = Context<'a, Colossus>;
 
@@ -108,11 +107,16 @@ impl Protocol for Colossus {
     const OPTIONS: fn() -> Schema = ColossusParams::schema;
 
     fn invariants(params: &ColossusParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = vec![fragments_durable()];
+        let mut all = invariants::all(params);
         for invariant in Bigtable::invariants(&params.bigtable) {
             all.push(lift(invariant, BIGTABLE, Self::bigtable));
         }
         all
+    }
+
+    fn params_with_all_invariants() -> ColossusParams {
+        let bigtable = Bigtable::params_with_all_invariants();
+        ColossusParams { bigtable, ..ColossusParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -200,14 +204,15 @@ impl Protocol for Colossus {
     fn generated_fields(params: &ColossusParams) -> Declaration {
         let fragments = params.data + params.parity;
         let mut nodes = crate::generated_nodes();
-        nodes[D_SERVER] = between(fragments, fragments + 2);
+        // A repair needs a spare D server.
+        nodes[D_SERVER] = one_of([0, 1, 1, 2, 2].map(|spares| fragments + spares));
         Declaration::new()
             .params(json!({
                 "bigtable": crate::generated_params(),
                 "data": between(1, 4),
                 "parity": between(1, 3),
                 // The custodian rebuilds only if a fault outlasts this time.
-                "dead_after": between("500ms", "2s"),
+                "dead_after": between("500ms", "1s"),
             }))
             .warm_up(Nanos::from_secs(12))
             // Priorities ignore the warm-up. The stack then starts too late for any checked write.
@@ -218,20 +223,6 @@ impl Protocol for Colossus {
     fn check_usual_params(params: &ColossusParams) -> Result<(), OptionsError> {
         Bigtable::check_usual_params(&params.bigtable).map_err(|error| error.inside("bigtable"))
     }
-}
-
-fn fragments_durable() -> Box<dyn Invariant<Colossus>> {
-    let about = "a fragment is durable before a file's row names it";
-    state_invariant("fragments-durable", about, |host, node: &Colossus, world| {
-        for &FragmentLocation { holder, id } in &node.acknowledged {
-            let found = journal::inspect::<Fragment>(&world.durable(holder), &path_of(id));
-            ensure(!found.is_empty() || world.disk_has_lost_writes(holder), || {
-                let text = format!("{host} relies on {id}, which is not durable on {holder}");
-                InvariantError::new(text).hosts(&[host, holder])
-            })?;
-        }
-        Ok(())
-    })
 }
 
 impl StorageCosts for Colossus {

@@ -1,14 +1,20 @@
 //! A host: it runs Bigtable and the library, and perhaps a D server or the custodian.
 
+use std::collections::VecDeque;
+
 use seedbed_common::parts::numbering::first_number;
 use seedbed_common::parts::roles::hosts_for;
 use seedbed_services::files::{FileOp, Files};
-use seedbed_sim::{Answer, Context, Embedded, EmbeddedOutput, Node, NodeId, OpId, VecMap};
+use seedbed_sim::{
+    Answer, Context, DiskError, Embedded, EmbeddedOutput, Node, NodeId, OpId, VecMap,
+};
 use serde::Serialize;
 
 use super::custodian::Custodian;
+use super::d_server::QueuedRead;
+use super::invariants::JobEvent;
 use super::job::WaitingJob;
-use super::message::{ColossusMessage, FragmentId};
+use super::message::ColossusMessage;
 use super::{BIGTABLE, ColossusCtx, ColossusParams, D_SERVER};
 use crate::{Bigtable, embeds};
 
@@ -18,6 +24,8 @@ pub enum ColossusTimer {
     Bigtable(<Bigtable as Node>::Timer),
     /// Jobs repeat their requests, and the custodian pings the D servers.
     Retry,
+    /// A D server reads the next queued fragment.
+    Read,
 }
 
 /// A host of Colossus.
@@ -33,17 +41,13 @@ pub struct Colossus {
     pub(super) custodian: Custodian,
     /// On a D server: the number of each client's newest operation that has fetched a fragment.
     pub(super) newest_reads: VecMap<NodeId, u64>,
-    last_number: u64,
-    /// For the invariant: the fragments that this step is about to name in a row.
+    /// On a D server: the fetches that wait for the disk.
     #[serde(skip)]
-    pub(super) acknowledged: Vec<FragmentLocation>,
-}
-
-/// A fragment, and the D server that has it.
-#[derive(Debug)]
-pub(super) struct FragmentLocation {
-    pub holder: NodeId,
-    pub id: FragmentId,
+    pub(super) queued_reads: VecDeque<QueuedRead>,
+    last_number: u64,
+    /// The events of the current step. Only invariants read them.
+    #[serde(skip)]
+    pub(super) events: Vec<JobEvent>,
 }
 
 embeds!(Colossus, Bigtable, ColossusMessage, ColossusTimer);
@@ -64,8 +68,9 @@ impl Node for Colossus {
             jobs: VecMap::new(),
             custodian: Custodian::default(),
             newest_reads: VecMap::new(),
+            queued_reads: VecDeque::new(),
             last_number: first_number(ctx),
-            acknowledged: Vec::new(),
+            events: Vec::new(),
         }
     }
 
@@ -106,16 +111,28 @@ impl Node for Colossus {
             }
             ColossusTimer::Retry => {
                 ctx.set_timer(timer, self.params.retry.duration());
+                self.events.push(JobEvent::RetryFired);
                 self.retry_jobs(ctx);
                 self.check_d_servers(ctx);
             }
+            ColossusTimer::Read => self.read_next_fragment(ctx),
         }
+    }
+
+    fn on_disconnect(&mut self, _: &mut ColossusCtx<'_>, _: NodeId) {
+        self.begin_step();
+    }
+
+    fn on_disk_error(&mut self, ctx: &mut ColossusCtx<'_>, _: DiskError) {
+        self.begin_step();
+        ctx.reboot();
     }
 
     fn describe_timer(timer: ColossusTimer) -> String {
         match timer {
             ColossusTimer::Bigtable(inner) => Bigtable::describe_timer(inner),
             ColossusTimer::Retry => "retry of file operations".to_owned(),
+            ColossusTimer::Read => "next read".to_owned(),
         }
     }
 }
@@ -123,7 +140,7 @@ impl Node for Colossus {
 impl Colossus {
     /// Forgets the events of the last step, which only invariants and measures read.
     fn begin_step(&mut self) {
-        self.acknowledged.clear();
+        self.events.clear();
         self.bigtable.node_mut().begin_step();
     }
 

@@ -12,6 +12,7 @@
 //! tablets. `recovery.rs` deals with a server that has become silent.
 
 mod assignment;
+pub(crate) mod invariants;
 mod recovery;
 
 use std::time::Duration;
@@ -20,6 +21,7 @@ use seedbed_chubby::locks::{LocksOp, LocksRet};
 use seedbed_sim::VecMap;
 use serde::Serialize;
 
+use crate::invariants::TabletEvent;
 use crate::key::TableKey;
 use crate::metadata::{Locations, SERVERS_DIRECTORY, ServerId, SsTableFile, TabletRow};
 use crate::{Bigtable, BigtableCtx, BigtableMessage};
@@ -148,8 +150,9 @@ impl Bigtable {
     /// Section 5.2: the master periodically asks each server for its status.
     pub(crate) fn poll_servers(&mut self, ctx: &mut BigtableCtx<'_>) {
         let own_server = self.server.as_ref().map(|server| server.id);
+        let bug = self.params.bug;
         let Some(master) = self.acting_master(ctx) else { return };
-        master.balance_load(ctx);
+        let unloading = master.balance_load(ctx, bug);
 
         let mut silent = Vec::new();
         for (server, state) in &mut master.servers {
@@ -162,6 +165,7 @@ impl Bigtable {
                 silent.push(*server);
             }
         }
+        self.events.push(TabletEvent::Polled { unloading });
         for server in silent {
             self.try_lock_of(ctx, server);
         }

@@ -14,6 +14,7 @@ use serde::Serialize;
 
 use crate::cell::{KeyChange, LogEntry};
 use crate::invariants::TabletEvent;
+use crate::key::Level;
 use crate::{Bigtable, BigtableCtx, BigtableMessage};
 
 /// The server's side of its log. Mutations have sequence numbers from 1.
@@ -94,6 +95,7 @@ impl Bigtable {
     /// Sends the replies whose mutations are committed, and starts the next append if it can.
     pub(super) fn flush_log(&mut self, ctx: &mut BigtableCtx<'_>) {
         let bytes_wanted = self.params.mutation_bytes_max() / 2;
+        let gfs_limit = self.params.gfs.chunk.0 / 4;
         let server = self.running_server();
         server.log.send_committed_replies(ctx);
         if server.log.is_appending {
@@ -106,7 +108,14 @@ impl Bigtable {
         let Some(last) = batch.last().map(|entry| entry.sequence) else { return };
         assert!(last > server.log.committed, "an append must contain a new mutation");
         server.log.is_appending = true;
-        let append = FileOp::Append(server.id.log_file(), journal::encoded(&batch).into());
+        let record = journal::encoded(&batch);
+        // Only the rows in METADATA have no limit of their own.
+        assert!(
+            record.len() as u64 <= gfs_limit
+                || batch.iter().any(|entry| entry.key.level() != Level::User),
+            "a batch of clients' mutations must fit into one append of GFS"
+        );
+        let append = FileOp::Append(server.id.log_file(), record.into());
         self.call_gfs(ctx, append, move |node, ctx, ret| node.on_appended(ctx, last, ret));
     }
 

@@ -17,6 +17,7 @@ use seedbed_common::planted;
 use seedbed_services::files::FileOp;
 use seedbed_services::kv::Sessions;
 
+use super::invariants::{RowChange, SplitChoice};
 use super::{Tablet, TabletState};
 use crate::calls::ignore_result;
 use crate::cell::Cells;
@@ -165,6 +166,11 @@ impl Bigtable {
             cells.retain(|_, cell| !cell.is_deletion_entry());
         }
         job.split_key = self.choose_split_key(&job.row, &cells);
+        self.events.push(TabletEvent::SplitConsidered(Box::new(SplitChoice {
+            end: job.row.end.clone(),
+            keys: cells.keys().cloned().collect(),
+            split_key: job.split_key.clone(),
+        })));
         self.write_sstable(ctx, cells, sessions, |node, ctx, written| {
             node.on_sstable_written(ctx, job, written);
         });
@@ -222,8 +228,10 @@ impl Bigtable {
             tablet.sstables.push(Rc::new(sstable));
         }
         tablet.frozen_memtable = Cells::new();
-        tablet.row = row.clone();
+        let old = std::mem::replace(&mut tablet.row, row.clone());
         tablet.is_busy = false;
+        let change = RowChange { started_in, old, new: row.clone() };
+        self.events.push(TabletEvent::Compacted(Box::new(change)));
         self.events.push(TabletEvent::RowCommitted(row));
 
         match (started_in, split_key) {

@@ -101,6 +101,7 @@ impl Bigtable {
 
     /// Step 4: `logged` has all changes of this tablet's keys that the dead server has logged.
     fn replay(&mut self, ctx: &mut BigtableCtx<'_>, row: &TabletRow, logged: Cells) {
+        let bug = self.params.bug;
         let initial_rows = row.initial_rows(&self.params);
         let tablet = self.busy_tablet(&row.end);
         // The very first loads create the table.
@@ -115,7 +116,9 @@ impl Bigtable {
             let StoredCell::Logged(changes) = cell else { continue };
             for (sequence, change) in changes {
                 // Section 5.3: the SSTables already reflect the entries up to the redo point.
-                if sequence > row.redo_point {
+                let is_new = sequence > row.redo_point;
+                planted!(in bug, RedoPointReplayed => let is_new = sequence >= row.redo_point);
+                if is_new {
                     tablet.apply(&key, change);
                 }
             }

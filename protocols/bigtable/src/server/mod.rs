@@ -26,6 +26,7 @@
 
 mod commit_log;
 mod compaction;
+pub(crate) mod invariants;
 mod load;
 mod requests;
 mod split;

@@ -73,8 +73,8 @@ fn a_lost_fragment_is_decoded_and_rebuilt() {
  3106 n2 -> n2: bigtable/row (o1#131073, get a)
  3106 n2 -> n4: fetch (fragment 0 of stripe n2#1)
  3106 n2 -> n3: fetch (fragment 1 of stripe n2#1)
- 3107 n4 -> n2: fetched (fragment 0 of stripe n2#1, 3 bytes)
  3107 n3 misses the fetch of n2
+ 3107 n4 -> n2: fetched (fragment 0 of stripe n2#1, 3 bytes)
  3404 n2 -> n3: fetch (fragment 1 of stripe n2#1)
  3404 n2 -> n5: fetch (fragment 2 of stripe n2#1)
  3405 n3 misses the fetch of n2

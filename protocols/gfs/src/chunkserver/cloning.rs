@@ -21,17 +21,17 @@ const PIECE_TIMEOUT_FACTOR: u32 = 4;
 
 /// A replica that is being copied to this chunkserver.
 #[derive(Debug, Serialize)]
-pub(super) struct IncomingClone {
+pub(crate) struct IncomingClone {
     version: Version,
     source: NodeId,
     /// The data so far. Invariant: it has [`NO_VERSION`].
-    file: Extents,
+    pub(crate) file: Extents,
     /// When the last piece was requested.
-    requested: Duration,
+    pub(crate) requested: Duration,
     /// The time that the last piece took. `None` while a request is in flight.
-    round_trip: Option<Duration>,
+    pub(crate) round_trip: Option<Duration>,
     /// Whether the option `clone_rate` applies.
-    is_throttled: bool,
+    pub(crate) is_throttled: bool,
 }
 
 impl Chunkserver {

@@ -55,7 +55,7 @@ pub(crate) struct Chunkserver {
     /// The outcomes of finished mutations, for answering duplicates.
     #[serde(skip)]
     finished_mutations: RecentCalls<Outcome>,
-    clones: VecMap<ChunkId, IncomingClone>,
+    pub(crate) clones: VecMap<ChunkId, IncomingClone>,
     /// Whether the next heartbeat must list all replicas.
     #[serde(skip)]
     owes_full_report: bool,

@@ -1,6 +1,7 @@
-//! The rules of reads. The option `check_rules` enables them.
+//! The rules of the client library. The option `check_rules` enables them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use seedbed_common::Content;
 use seedbed_directory::extents::{Extents, Integrity};
@@ -10,12 +11,95 @@ use seedbed_sim::{
     View, Watch, ensure, invariant,
 };
 
-use super::{Operation, Stage};
+use super::{CacheKey, Client, MAX_RESENDS, Operation, Stage};
 use crate::chunkserver::path_of;
+use crate::master::invariants::{HostRule, RuleHost, of_hosts};
 use crate::message::{CallId, ChunkData, GfsMessage, Outcome, Reply};
 use crate::namespace::{ChunkId, NO_VERSION};
 use crate::node::Gfs;
 use crate::params::GfsParams;
+
+/// Sections 2.4 and 3.1: otherwise the single master gets needless requests, or reads stay stale.
+pub(crate) fn master_spared() -> Box<dyn Invariant<Gfs>> {
+    let about = "a client caches locations for `cache`, and resends a write before it starts over";
+    of_hosts::<ClientSteps>("master-spared", about)
+}
+
+#[derive(Default)]
+struct ClientSteps {
+    /// The current step of each operation, by the operation's number.
+    steps: VecMap<u64, SeenStep>,
+    /// Whether the host is handling a message.
+    has_message: bool,
+}
+
+struct SeenStep {
+    number: u32,
+    begun: Duration,
+    is_writing: bool,
+}
+
+impl HostRule for ClientSteps {
+    fn on_received(&mut self, _: &RuleHost<'_>, _: NodeId, _: &GfsMessage) {
+        self.has_message = true;
+    }
+
+    fn on_handled(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+        let has_message = std::mem::take(&mut self.has_message);
+        let client = &host.node.client;
+        self.steps.retain(|number, _| client.operations.contains_key(number));
+        for (&number, operation) in &client.operations {
+            let is_writing =
+                matches!(operation.stage, Stage::Pushing { .. } | Stage::Writing { .. });
+            match self.steps.get_mut(&number) {
+                Some(step) if step.number == operation.step => {
+                    step.is_writing = is_writing;
+                    continue;
+                }
+                Some(step) if step.is_writing && !has_message => {
+                    let resends_end = step.begun + MAX_RESENDS * host.params.retry.duration();
+                    host.ensure(host.now >= resends_end, || {
+                        format!("starts `{}` over before it has resent it", operation.op)
+                    })?;
+                }
+                Some(_) => {}
+                None => check_earlier_reads(host, client, operation)?,
+            }
+            check_cache_use(host, client, operation)?;
+            let step = SeenStep { number: operation.step, begun: host.now, is_writing };
+            self.steps.insert(number, step);
+        }
+        Ok(())
+    }
+}
+
+/// A new operation of a workload's client ends the reads that this client has given up.
+fn check_earlier_reads(host: &RuleHost<'_>, client: &Client, new: &Operation) -> InvariantResult {
+    let OpId { client: caller, number } = new.id;
+    let reads = client.operations.values().filter(|other| matches!(other.op, FileOp::Read(..)));
+    for OpId { number: other, .. } in reads.map(|read| read.id).filter(|id| id.client == caller) {
+        host.ensure(other >= number || !caller.is_client(), || {
+            format!("goes on with a read that {caller} has given up")
+        })?;
+    }
+    Ok(())
+}
+
+/// A step of a read begins at a replica exactly if the cached location has not expired.
+fn check_cache_use(host: &RuleHost<'_>, client: &Client, operation: &Operation) -> InvariantResult {
+    let FileOp::Read(file, start, _) = &operation.op else { return Ok(()) };
+    let Ok(index) = u32::try_from(operation.chunk_index(*start, host.params)) else {
+        return Ok(());
+    };
+    let cached = client.cache.get(&CacheKey { file: file.clone(), index });
+    let Some(cached) = cached.filter(|cached| !cached.location.replicas.is_empty()) else {
+        return Ok(());
+    };
+    let has_expired = cached.received + host.params.cache.duration() <= host.now;
+    host.ensure(has_expired == (operation.stage == Stage::AskingMaster), || {
+        format!("must ask the master for `{file}` exactly if its cached location has expired")
+    })
+}
 
 /// Sections 2.7.1 and 5.2: otherwise one dead or stale replica blocks a reader until the heal, or
 /// until its cached location expires.

@@ -11,12 +11,13 @@ mod write;
 
 use std::time::Duration;
 
-use seedbed_common::Content;
+use seedbed_common::{Content, planted};
 use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
+use crate::bugs::Bug;
 use crate::message::{CallId, ChunkLocation, GfsMessage, Reply, Request};
 use crate::namespace::{ChunkId, NO_VERSION, Version};
 use crate::node::{Ctx, GfsTimer};
@@ -189,12 +190,15 @@ impl Client {
         operation.timeouts = 0;
         ctx.set_timer(GfsTimer::Operation(number), self.params.retry.duration());
 
+        let lifetime = self.params.cache.duration();
+        planted!(self, CacheNeverExpires => let lifetime = Duration::MAX);
+
         // Section 2.4: further reads of a chunk do not involve the master until the cached location
         // expires. This keeps the single master from becoming a bottleneck.
         if let FileOp::Read(file, start, _) = &operation.op
             && let Ok(index) = u32::try_from(operation.chunk_index(*start, &self.params))
             && let Some(cached) = self.cache.get(&CacheKey { file: file.clone(), index })
-            && ctx.monotonic_clock() - cached.received < self.params.cache.duration()
+            && ctx.monotonic_clock() - cached.received < lifetime
         {
             let location = cached.location.clone();
             return self.read_chunk(ctx, number, location, true);

@@ -410,7 +410,8 @@ impl Master {
             && state.clone_is_waiting
         {
             state.clone_is_waiting = false;
-            if self.try_start_clone(ctx, chunk, None) {
+            // Other clones may have started while this one waited for the end of the lease.
+            if self.is_below_clone_limit() && self.try_start_clone(ctx, chunk, None) {
                 return Ok(());
             }
         }

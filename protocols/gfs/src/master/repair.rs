@@ -23,7 +23,7 @@ pub(super) const REBALANCE_THRESHOLD: usize = 3;
 
 /// A clone in progress.
 pub(super) struct ActiveClone {
-    chunk: ChunkId,
+    pub(super) chunk: ChunkId,
     since: Duration,
     target: NodeId,
 }
@@ -49,6 +49,7 @@ impl Master {
             }
             // Section 4.3: the limit keeps cloning from crowding out the clients' traffic.
             let is_below_limit = active_clones < self.params.clones as usize;
+            planted!(self, ClonesUnlimited => let is_below_limit = true);
             if replica_count > 0 && is_below_limit && self.try_start_clone(ctx, chunk, None) {
                 active_clones += 1;
             }
@@ -155,6 +156,10 @@ impl Master {
         })
     }
 
+    pub(super) fn is_below_clone_limit(&self) -> bool {
+        self.clones().count() < self.params.clones as usize
+    }
+
     /// Handles the timeouts of clones, and speeds up those that block writers.
     fn check_clones(&mut self, ctx: &mut Ctx<'_>) {
         let now = ctx.monotonic_clock();
@@ -233,7 +238,9 @@ impl Master {
             return;
         }
         let movable = fullest.chunks.iter().copied().find(|chunk| !emptiest.chunks.contains(chunk));
-        if let Some(chunk) = movable {
+        if let Some(chunk) = movable
+            && self.is_below_clone_limit()
+        {
             self.try_start_clone(ctx, chunk, Some(target));
         }
     }

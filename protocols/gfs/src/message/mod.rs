@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use seedbed_common::Content;
 use seedbed_services::files::{FileOp, FileRet};
-use seedbed_sim::{NodeId, codec};
+use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::namespace::{ChunkId, LogRecord, Namespace, Version};
 
 /// A GFS message. The steps are those of a write in section 3.1.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-#[message(display, size = GfsMessage::wire_size)]
+#[message(display, adjust_size = GfsMessage::wire_size)]
 pub enum GfsMessage {
     /// Step 1, client to master: a request for metadata.
     Ask {
@@ -218,15 +218,18 @@ pub enum GfsMessage {
 }
 
 impl GfsMessage {
-    /// The encoded size, plus the size of any blank content.
-    fn wire_size(&self) -> u64 {
-        let blank_bytes = match self {
+    /// The size of the blank content, which counts on the wire but is not encoded.
+    pub fn blank_bytes(&self) -> u64 {
+        match self {
             GfsMessage::Found { data: Some(data), .. }
             | GfsMessage::Copied { data: Some(data), .. } => data.content.weight(),
             GfsMessage::Push { piece, .. } => piece.content.weight(),
             _ => 0,
-        };
-        codec::size_of(self) + blank_bytes
+        }
+    }
+
+    fn wire_size(&self, encoded: u64) -> u64 {
+        encoded + self.blank_bytes()
     }
 }
 

@@ -116,7 +116,7 @@ fn can_place(master: &Master, chunk: ChunkId, state: &ChunkState, now: Duration)
 }
 
 /// The difference between the numbers of replicas on the fullest and the emptiest chunkserver.
-fn imbalance(master: &Master) -> usize {
+pub(super) fn imbalance(master: &Master) -> usize {
     let load = |host| master.chunks.values().filter(|state| state.replicas.contains(host)).count();
     let loads: Vec<usize> = master.chunkservers.keys().map(load).collect();
     loads.iter().max().unwrap_or(&0) - loads.iter().min().unwrap_or(&0)

@@ -39,7 +39,7 @@ struct Omission {
 impl HostRule for Locations {
     fn on_received(&mut self, _: &RuleHost<'_>, from: NodeId, message: &GfsMessage) {
         if let GfsMessage::Beat(heartbeat) = message
-            && self.newest.get(&from).is_none_or(|newest| *newest < heartbeat.id())
+            && self.newest.get(&from).is_none_or(|newest| *newest <= heartbeat.id())
         {
             self.newest.insert(from, heartbeat.id());
             self.current = Some((from, (**heartbeat).clone()));

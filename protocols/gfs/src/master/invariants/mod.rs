@@ -5,6 +5,7 @@
 //!
 //! A *round* is one run of the master's background work.
 
+mod clones;
 mod duties;
 mod leases;
 mod locations;
@@ -34,6 +35,10 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
             "work-started",
             "the master starts each lease, clone and deletion within a round of its being due",
         ),
+        of_hosts::<clones::Clones>(
+            "clones-limited",
+            "each clone has a reason, and clones keep to `clones` and `clone_rate`",
+        ),
         of_hosts::<locations::Locations>(
             "replicas-known",
             "heartbeats report each durable replica, and the master lists those of live hosts",
@@ -51,7 +56,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
 
 /// Follows one incarnation of one host. Unlike a `HostMonitor`, it allows for syncs: a message may
 /// leave after later steps of its sender.
-trait HostRule: Default + 'static {
+pub(crate) trait HostRule: Default + 'static {
     /// The host is about to handle a message, and still has its old state.
     fn on_received(&mut self, _host: &RuleHost<'_>, _from: NodeId, _message: &GfsMessage) {}
 
@@ -63,21 +68,21 @@ trait HostRule: Default + 'static {
 }
 
 /// A host at the moment of an observation.
-struct RuleHost<'a> {
+pub(crate) struct RuleHost<'a> {
     id: NodeId,
-    node: &'a Gfs,
+    pub(crate) node: &'a Gfs,
     /// The host's monotonic clock.
-    now: Duration,
+    pub(crate) now: Duration,
     /// Whether the step that has just ended was a complete round.
     has_ended_round: bool,
     /// The host's own options.
-    params: &'a GfsParams,
+    pub(crate) params: &'a GfsParams,
     world: &'a View<'a, Gfs>,
 }
 
 impl RuleHost<'_> {
     /// The message of a violation is the host's name, followed by `problem`.
-    fn ensure(&self, holds: bool, problem: impl FnOnce() -> String) -> InvariantResult {
+    pub(crate) fn ensure(&self, holds: bool, problem: impl FnOnce() -> String) -> InvariantResult {
         let id = self.id;
         ensure(holds, || InvariantError::new(format!("{id} {}", problem())).hosts(&[id]))
     }
@@ -90,7 +95,10 @@ struct RuleState<R> {
     rounds: u64,
 }
 
-fn of_hosts<R: HostRule>(name: &'static str, about: &'static str) -> Box<dyn Invariant<Gfs>> {
+pub(crate) fn of_hosts<R: HostRule>(
+    name: &'static str,
+    about: &'static str,
+) -> Box<dyn Invariant<Gfs>> {
     let mut states: HostMap<RuleState<R>> = HostMap::default();
     let watches = Watch::CRASHED | Watch::RECEIVED | Watch::HANDLED | Watch::SENT;
     invariant::<Gfs>(name, about, watches, move |seen, world| {

@@ -6,10 +6,12 @@
 //! The router serves the clients. The tablet server and the master on its host also read and change
 //! METADATA through it.
 
+pub(crate) mod invariants;
+
 use std::time::Duration;
 
 use seedbed_chubby::locks::{LocksOp, LocksRet};
-use seedbed_common::Content;
+use seedbed_common::{Content, planted};
 use seedbed_raft::multi::REQUEST_TIMEOUT;
 use seedbed_services::kv::{Keys, KvOp, KvRet, Text};
 use seedbed_sim::{Answer, OpId, VecMap, codec};
@@ -20,7 +22,7 @@ use crate::invariants::TabletEvent;
 use crate::key::{Level, TableKey};
 use crate::message::{TabletReply, TabletRequest};
 use crate::metadata::{Locations, ROOT_FILE, TabletRow};
-use crate::{Bigtable, BigtableCtx, BigtableMessage};
+use crate::{Bigtable, BigtableCtx, BigtableMessage, Bug};
 
 /// After this many round trips, probably no server has the tablet. A refused route then waits for
 /// the retry timer instead of starting another lookup at once.
@@ -183,6 +185,7 @@ impl Bigtable {
     fn send_route(&mut self, ctx: &mut BigtableCtx<'_>, number: u64) {
         let Some(route) = self.router.routes.get_mut(&number) else { return };
         route.last_sent = ctx.monotonic_clock();
+        self.events.push(TabletEvent::RouteSent { number });
 
         // Section 5.1: if the cache lacks the key's tablet, the router moves up the hierarchy: to
         // the METADATA tablet, then to the root tablet, and finally to Chubby. With an empty cache
@@ -274,6 +277,7 @@ impl Bigtable {
             // Section 5.1: the router discovers a stale location only by using it. It drops the
             // location, and so moves up one level. Three stale levels cost six round trips.
             TabletReply::NotServing if is_awaited && route.trips < TRIPS_WITHOUT_PAUSE => {
+                planted!(self, RefusalIgnored => return);
                 route.trips += 1;
                 self.router.locations.forget_tablet_of(&key);
                 self.send_route(ctx, number);

@@ -1,13 +1,16 @@
 //! The invariants of Bigtable. They follow the events that each step reports.
 
+pub(crate) mod rules;
+
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, VecMap, ensure, state_invariant,
 };
 
-use crate::Bigtable;
 use crate::key::TableKey;
 use crate::metadata::{Locations, ServerId, TabletRow};
 use crate::server::Tablet;
+use crate::server::invariants::{RowChange, SplitChoice};
+use crate::{Bigtable, BigtableParams, master, router, server};
 
 /// An event of the current step, for invariants and measures. It has no effect on the protocol.
 #[derive(Debug)]
@@ -28,10 +31,29 @@ pub(crate) enum TabletEvent {
     Routed { trips: u32 },
     /// The server has read a block of an SSTable from GFS.
     BlockRead,
+    /// The server has added a change of this key to its log.
+    Logged { key: TableKey, sequence: u64 },
+    /// A compaction has decided whether its tablet will split.
+    SplitConsidered(Box<SplitChoice>),
+    /// METADATA has accepted the result of a compaction.
+    Compacted(Box<RowChange>),
+    /// The master has polled the servers. It may have asked one to give up the tablet with this
+    /// last key.
+    Polled { unloading: Option<TableKey> },
+    /// The retry timer has fired.
+    RetryFired,
+    /// The router has taken the next step of the route with this number.
+    RouteSent { number: u64 },
 }
 
-pub(crate) fn all() -> Vec<Box<dyn Invariant<Bigtable>>> {
-    vec![one_server(), log_fenced(), no_gaps()]
+pub(crate) fn all(params: &BigtableParams) -> Vec<Box<dyn Invariant<Bigtable>>> {
+    let mut all = vec![one_server(), log_fenced(), no_gaps()];
+    if params.check_rules {
+        all.push(master::invariants::master_rule());
+        all.push(server::invariants::tablet_rule());
+        all.push(router::invariants::router_rule());
+    }
+    all
 }
 
 /// Section 5.2: each tablet is assigned to one tablet server at a time.
