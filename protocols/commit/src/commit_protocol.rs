@@ -39,6 +39,10 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
     /// The most coordinators that a generated cluster has.
     const COORDINATORS_MAX: u32 = 1;
 
+    /// The most that a commit over `n` participants may cost in a generated run without faults.
+    /// The cluster has [`COORDINATORS_MAX`](Self::COORDINATORS_MAX) coordinators.
+    fn generated_cost(params: &Self::Params, n: u32) -> Cost;
+
     /// The tolerated faults. Crashes may block transactions, but every host keeps its log.
     fn tolerance(hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
@@ -94,6 +98,18 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
         ctx: &mut Ctx<'_, Self>,
         id: OpId,
     ) -> DiskResult;
+}
+
+/// The cost of one transaction whose origin is a coordinator, including acknowledgements. A
+/// participant as the origin needs fewer messages.
+#[derive(Clone, Copy, Debug)]
+pub struct Cost {
+    /// The messages between different hosts, if all participants vote yes.
+    pub messages: u32,
+    /// The synced writes, if all participants vote yes.
+    pub syncs: u32,
+    /// The synced writes, if all participants vote no.
+    pub syncs_to_abort: u32,
 }
 
 /// The meaning of a message for invariants and measures.

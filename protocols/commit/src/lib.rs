@@ -33,6 +33,7 @@ mod acceptor_quorum;
 mod bugs;
 mod commit_protocol;
 mod coordinator;
+mod generated;
 mod invariants;
 mod measures;
 mod participant;
@@ -46,7 +47,7 @@ pub mod two_phase;
 use seedbed_common::{AnyProtocol, entry};
 
 pub use bugs::Bug;
-pub use commit_protocol::{CommitProtocol, Meaning};
+pub use commit_protocol::{CommitProtocol, Cost, Meaning};
 pub use site::{Site, Timer};
 pub use transaction::{CommitMessage, Record, Transaction};
 

@@ -45,7 +45,7 @@ use serde::{Deserialize, Serialize};
 use crate::acceptor_quorum::acceptor_quorum;
 use crate::coordinator::{coordinators, order};
 use crate::site::{Ctx, Site, Timer, send, write};
-use crate::{Bug, CommitProtocol, Meaning, Record, Transaction, bugs};
+use crate::{Bug, CommitProtocol, Cost, Meaning, Record, Transaction, bugs};
 
 /// A participant in doubt goes through the coordinators this many times before it slows down.
 const QUICK_ROUNDS: usize = 2;
@@ -175,6 +175,12 @@ impl CommitProtocol for PaxosCommit {
 
     fn invariants() -> Vec<Box<dyn Invariant<Site<Self>>>> {
         vec![acceptor_quorum()]
+    }
+
+    fn generated_cost(params: &PaxosCommitParams, n: u32) -> Cost {
+        let f = Self::COORDINATORS_MAX / 2;
+        let messages = if params.faster { n * (2 * f + 3) + f } else { n * (f + 3) + f };
+        Cost { messages, syncs: n + f + 1, syncs_to_abort: n * (f + 1) }
     }
 
     fn meaning(body: &PaxosCommitMessage) -> Meaning {

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, between, json};
+use seedbed_common::generate::Declaration;
 use seedbed_common::options::Options;
 use seedbed_common::{
     BugInfo, Measure, OPERATIONS_RESUME, Picture, Protocol, RoleKind, Schema, Status, Tile,
@@ -13,7 +13,7 @@ use seedbed_sim::{Invariant, Milestone, NodeId, Rng};
 
 use crate::coordinator::COORDINATOR;
 use crate::participant::Stage;
-use crate::{CommitProtocol, Site, invariants, measures};
+use crate::{CommitProtocol, Site, generated, invariants, measures};
 
 /// The milestones of all commit protocols, and their descriptions.
 const MILESTONES: [(&str, &str); 4] = [
@@ -113,18 +113,7 @@ impl<P: CommitProtocol> Protocol for Site<P> {
         P::timeout(params) * TIMEOUTS_UNTIL_LIVE
     }
 
-    fn generated_fields(_: &P::Params) -> Declaration {
-        let coordinators = between(1, P::COORDINATORS_MAX);
-        let with = |coordinators| {
-            Declaration::new()
-                .nodes(json!({ COORDINATOR: coordinators, "participant": between(1, 4) }))
-        };
-        let usual = with(coordinators);
-        if P::COORDINATORS_MAX == 1 {
-            return usual;
-        }
-        // No transaction may block if a coordinator never returns.
-        let one_lost = with(json!(P::COORDINATORS_MAX)).core_only();
-        Declaration::one_of([usual.clone(), usual, one_lost])
+    fn generated_fields(params: &P::Params) -> Declaration {
+        generated::declaration::<P>(params)
     }
 }

@@ -39,7 +39,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::participant::Stage;
 use crate::site::{Ctx, Site, Timer, send, write};
-use crate::{Bug, CommitProtocol, Meaning, Record, Transaction, bugs};
+use crate::{Bug, CommitProtocol, Cost, Meaning, Record, Transaction, bugs};
 
 options! {
     /// The options of three-phase commit.
@@ -172,6 +172,10 @@ impl CommitProtocol for ThreePhase {
 
     fn tolerance(hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, needs_synchrony: true, ..Tolerance::default() }
+    }
+
+    fn generated_cost(_: &ThreePhaseParams, n: u32) -> Cost {
+        Cost { messages: 5 * n, syncs: 1 + 2 * n, syncs_to_abort: 1 }
     }
 
     fn meaning(body: &ThreePhaseMessage) -> Meaning {

@@ -47,7 +47,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::coordinator::order;
 use crate::site::{Ctx, IDLE_TIMEOUTS, Site, Timer, send, write};
-use crate::{Bug, CommitProtocol, Meaning, Record, Transaction, bugs};
+use crate::{Bug, CommitProtocol, Cost, Meaning, Record, Transaction, bugs};
 
 options! {
     /// The options of two-phase commit.
@@ -188,6 +188,14 @@ impl CommitProtocol for TwoPhase {
 
     fn bug(params: &TwoPhaseParams) -> Option<Bug> {
         params.bug
+    }
+
+    fn generated_cost(params: &TwoPhaseParams, n: u32) -> Cost {
+        match params.presumption {
+            Presumption::Nothing => Cost { messages: 4 * n, syncs: 1 + 2 * n, syncs_to_abort: 1 },
+            Presumption::Abort => Cost { messages: 4 * n, syncs: 1 + 2 * n, syncs_to_abort: 0 },
+            Presumption::Commit => Cost { messages: 3 * n, syncs: 2 + n, syncs_to_abort: 1 },
+        }
     }
 
     fn meaning(body: &TwoPhaseMessage) -> Meaning {

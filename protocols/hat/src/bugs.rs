@@ -14,6 +14,10 @@ seedbed_common::bugs! {
         about: "A read does not ask for the siblings of the writes that it has seen.",
         source: "Bailis et al., VLDB 2014, appendix B, omitting `required`",
     }
+    StampFromBegin = "stamp-from-begin" breaks "stamps-ordered" {
+        about: "A transaction commits with the stamp from its start, so older writes can hide it.",
+        source: "last writer wins, with a timestamp that precedes the reads",
+    }
     CutOnlyForValues = "cut-only-for-values" breaks "item-cut" {
         about: "A transaction remembers the values that it has read, but not missing keys.",
         source: "a cache that does not store negative results",

@@ -1,7 +1,10 @@
-//! The invariant that both protocols share. Isolation levels cannot detect a lost write: a read of
+//! The invariants that both protocols share. Isolation levels cannot detect a lost write: a read of
 //! an older value satisfies them all.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use seedbed_services::kv::Text;
+use seedbed_services_transactions::{ReadValues, Transactions};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, InvariantResult, Node, NodeId, Observation, OpId, VecMap,
     VecSet, View, Watch, ensure, invariant,
@@ -10,7 +13,7 @@ use seedbed_sim::{
 use crate::Stamp;
 
 /// A store in which the write with the highest stamp wins.
-pub(crate) trait StampedStore: Node {
+pub(crate) trait StampedStore: Node<Service = Transactions> {
     /// The writes that a coordinator's message asks its receiver to store.
     fn writes_in(message: &Self::Message) -> Option<SentWrites<'_>>;
 
@@ -23,6 +26,8 @@ pub(crate) struct SentWrites<'m> {
     /// The client request that they belong to.
     pub(crate) request: OpId,
     pub(crate) stamp: Stamp,
+    /// Whether the transaction takes its stamp after its reads, and not when it begins.
+    pub(crate) is_stamped_at_commit: bool,
     pub(crate) values: &'m VecMap<Text, u64>,
 }
 
@@ -96,4 +101,75 @@ fn check_write<N: StampedStore>(
         let message = format!("{host} lacks the acknowledged write {stamp} of {key}");
         InvariantError::new(message).hosts(&[host])
     })
+}
+
+/// The last writer wins only if the stamps follow time and causality. Otherwise a write is stored
+/// and acknowledged, but an older one hides it.
+pub(crate) fn stamps_ordered<N: StampedStore>() -> Box<dyn Invariant<N>> {
+    let mut stamps = TrackedStamps::default();
+    let about = "a commit's stamp is not behind the wall clock, or behind a write that it has read";
+    let watches = Watch::HANDLED | Watch::SENT | Watch::REPLIED;
+    invariant("stamps-ordered", about, watches, move |seen, world: &View<'_, N>| match *seen {
+        Observation::Handled { host, .. } => {
+            let (earliest, _) = world.wall_clock_interval(host);
+            let now_us = earliest.nanos().div_euclid(1000);
+            let time_us = stamps.step_times_us.entry(host).or_insert(now_us);
+            *time_us = if world.has_blocked_stream(host) { now_us.min(*time_us) } else { now_us };
+            Ok(())
+        }
+        Observation::Sent { from, message, .. } => {
+            N::writes_in(message).map_or(Ok(()), |writes| stamps.on_sent(from, &writes))
+        }
+        Observation::Replied { host, op, answer: Answer::Done(reads) } => {
+            stamps.on_replied(host, op, reads)
+        }
+        _ => Ok(()),
+    })
+}
+
+#[derive(Default)]
+struct TrackedStamps {
+    /// The lowest wall clock of each host in the steps whose messages may still have to leave.
+    step_times_us: VecMap<NodeId, i64>,
+    /// The stamp with which each coordinator commits each request, until it replies.
+    commits: VecMap<(NodeId, OpId), Stamp>,
+    /// The stamps of all commits so far. A retry may leave even after the reply.
+    sent: BTreeSet<Stamp>,
+    /// The lowest stamp with which each value was written.
+    of_values: BTreeMap<u64, Stamp>,
+}
+
+impl TrackedStamps {
+    fn on_sent(&mut self, host: NodeId, writes: &SentWrites<'_>) -> InvariantResult {
+        let SentWrites { request, stamp, is_stamped_at_commit, values } = *writes;
+        for value in values.values() {
+            let lowest = self.of_values.entry(*value).or_insert(stamp);
+            *lowest = stamp.min(*lowest);
+        }
+        if !is_stamped_at_commit {
+            return Ok(());
+        }
+        // Only the first copy comes from the step that takes the stamp.
+        if !self.sent.insert(stamp) {
+            return Ok(());
+        }
+        self.commits.insert((host, request), stamp);
+        let now_us = self.step_times_us[&host];
+        ensure(stamp.time_us() >= now_us, || {
+            let text = format!("{host} gives {request} the stamp {stamp} at {now_us} µs");
+            InvariantError::new(text).hosts(&[host]).item(request)
+        })
+    }
+
+    fn on_replied(&mut self, host: NodeId, request: OpId, reads: &ReadValues) -> InvariantResult {
+        let Some(stamp) = self.commits.remove(&(host, request)) else { return Ok(()) };
+        for read in reads.iter().flatten().filter_map(|value| self.of_values.get(value)) {
+            ensure(*read <= stamp, || {
+                let text =
+                    format!("{request} has read the write {read}, but has the stamp {stamp}");
+                InvariantError::new(text).hosts(&[host]).item(request)
+            })?;
+        }
+        Ok(())
+    }
 }

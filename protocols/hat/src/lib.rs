@@ -47,8 +47,10 @@
 //! updates or write skew: that needs coordination (Bailis et al., VLDB 2014, section 5.2).
 
 mod bugs;
+mod generated;
 mod invariants;
 mod keys;
+mod measures;
 mod message;
 mod node;
 pub mod ramp;
@@ -56,15 +58,17 @@ mod replica;
 mod session;
 mod stamp;
 
-use seedbed_common::generate::{Declaration, between, json};
+use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
-use seedbed_common::{AnyProtocol, OPERATIONS_RESUME, Protocol, Schema, Tolerance, entry, options};
+use seedbed_common::{
+    AnyProtocol, Measure, OPERATIONS_RESUME, Protocol, Schema, Tolerance, entry, options,
+};
 use seedbed_services::kv::Text;
 use seedbed_sim::{Context, Invariant, Milestone};
 use serde::{Deserialize, Serialize};
 
 pub use bugs::Bug;
-use invariants::{SentWrites, StampedStore, writes_kept};
+use invariants::{SentWrites, StampedStore, stamps_ordered, writes_kept};
 pub use message::HatMessage;
 pub use node::Hat;
 pub use stamp::Stamp;
@@ -109,7 +113,12 @@ pub enum Isolation {
 impl StampedStore for Hat {
     fn writes_in(message: &HatMessage) -> Option<SentWrites<'_>> {
         let HatMessage::Put { step, writes } = message else { return None };
-        Some(SentWrites { request: step.request, stamp: writes.id.stamp, values: &writes.values })
+        Some(SentWrites {
+            request: step.request,
+            stamp: writes.id.stamp,
+            is_stamped_at_commit: writes.id.number == 0,
+            values: &writes.values,
+        })
     }
 
     fn has_write(&self, key: &Text, stamp: Stamp) -> bool {
@@ -123,7 +132,7 @@ impl Protocol for Hat {
     const OPTIONS: fn() -> Schema = HatParams::schema;
 
     fn invariants(_: &HatParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![writes_kept()]
+        vec![writes_kept(), stamps_ordered()]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -136,6 +145,10 @@ impl Protocol for Hat {
                 |world, _, hat: &Hat| hat.is_stable(world),
             ),
         ]
+    }
+
+    fn measures() -> Vec<Box<dyn Measure<Self>>> {
+        measures::all()
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {
@@ -162,8 +175,8 @@ impl Protocol for Hat {
     }
 
     /// Each zone is a region with a copy of every key.
-    fn generated_fields(_: &HatParams) -> Declaration {
-        Declaration::one_of([
+    fn generated_fields(params: &HatParams) -> Declaration {
+        let usual = Declaration::one_of([
             Declaration::new().nodes(between(1, 3)).zones(json!({})),
             Declaration::new().nodes(2).zones(json!({ "east": ["n1"], "west": ["n2"] })),
             Declaration::new()
@@ -173,6 +186,14 @@ impl Protocol for Hat {
                 .nodes(5)
                 .zones(json!({ "east": ["n1", "n2", "n3"], "west": ["n4", "n5"] })),
         ])
-        .checks(["promised", "all-stable"])
+        .checks(["promised", "all-stable"]);
+
+        let options = json!({ "interactive": one_of([false, true]), "timeout": "1s" });
+        let routes = if params.master {
+            json!({ "read_replicas": { "at_most": 1 } })
+        } else {
+            json!({ "remote_requests": { "at_most": 0 } })
+        };
+        generated::with_calm_runs(usual, params.retry, json!({ "transactions": options }), routes)
     }
 }

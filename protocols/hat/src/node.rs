@@ -19,7 +19,7 @@ pub struct Hat {
     pub(crate) params: HatParams,
     /// The hosts of each region.
     #[serde(skip)]
-    regions: Vec<Vec<NodeId>>,
+    pub(crate) regions: Vec<Vec<NodeId>>,
     pub(crate) clock: StampClock,
     pub(crate) replica: HatReplica,
     /// The latest transaction of each client that has contacted this host.

@@ -199,6 +199,7 @@ impl Hat {
         }
         // A new stamp is above those of all writes that the transaction has read.
         let id = WriteId { stamp: self.clock.next(ctx), number: 0 };
+        planted!(self, StampFromBegin => let id = session.last_write);
         let writes = WriteSet { id, values: session.buffer.clone() };
         self.put(ctx, session, writes);
     }

@@ -15,6 +15,12 @@ pub struct Stamp {
     incarnation: u32,
 }
 
+impl Stamp {
+    pub(crate) fn time_us(self) -> i64 {
+        self.time_us
+    }
+}
+
 impl fmt::Display for Stamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.time_us, self.host)

@@ -10,13 +10,22 @@ use crate::{CleanupPolicy, Kafka, KafkaParams};
 /// The first election and the registration of the brokers take up to this many election timeouts.
 const TIMEOUTS_UNTIL_STARTED: u64 = 3;
 
+/// In a calm run, a write or a read takes at most this long. It needs a few round trips for each of
+/// its batches.
+const PROMPT: Nanos = Nanos::from_millis(8);
+
 /// Kafka detects a failed broker only by its missing heartbeats. With these faults, a broker that
 /// cannot serve may still send them, and so keep its leaderships.
 ///
-/// This is inherent in Kafka, and not a bug of this model. A leader that reaches the controller but
-/// not its followers removes *them* from the ISR, and then refuses writes below the minimum. No
-/// follower can start an election, and the leader never resigns. Raft's `check_quorum` has no
-/// counterpart, so only an operator can end such an outage.
+/// Kafka is designed this way. Its documentation (Design, section Replication) asks a leader only
+/// to keep its session with the controller. It promises availability after failures of nodes, but
+/// not during network partitions.
+///
+/// A leader that reaches the controller but not its followers removes *them* from the ISR, and then
+/// refuses writes below the minimum. No follower can start an election, and the leader never
+/// resigns. Raft's `check_quorum` has no counterpart, so only an operator can end such an outage.
+///
+/// Only the seeds that heal just a core omit these faults, because there they could last for ever.
 const PARTIAL_FAILURES: [RandomKind; 10] = [
     RandomKind::Partition,
     RandomKind::PartialPartition,
@@ -41,7 +50,12 @@ pub(crate) fn declaration(params: &KafkaParams) -> Declaration {
     // Faults before the first election often keep the cluster from storing anything.
     let start = Nanos(TIMEOUTS_UNTIL_STARTED * params.controller_quorum_election_timeout.0);
     let warm = cold.clone().warm_up(start);
-    let usual = Declaration::one_of([warm.clone(), warm.clone(), warm, cold]);
+    let mut alternatives = vec![warm; 6];
+    alternatives.extend([cold.clone(), cold]);
+    if can_be_calm(params) {
+        alternatives.push(calm(params));
+    }
+    let usual = Declaration::one_of(alternatives);
     if !survives_loss_of_broker(params) {
         return usual;
     }
@@ -55,6 +69,37 @@ pub(crate) fn declaration(params: &KafkaParams) -> Declaration {
         .warm_up(start)
         .core_only();
     Declaration::one_of([usual, one_broker_lost.clone(), one_broker_lost])
+}
+
+/// Whether no timeout expires without a fault. Kafka's documentation of `replica.fetch.wait.max.ms`
+/// warns that the ISR of an idle partition shrinks if a fetch waits for longer than the lag.
+fn can_be_calm(params: &KafkaParams) -> bool {
+    let longest_fetch = params.replica_fetch_wait_max.0 + 2 * params.retry_backoff.0;
+    let timeouts = [params.retry_backoff, params.request_timeout, params.metadata_refresh_after];
+    longest_fetch < params.replica_lag_time_max.0 && timeouts.iter().all(|time| *time > PROMPT)
+}
+
+/// Without faults, no host suspects another one, and no write or read waits for a tick.
+fn calm(params: &KafkaParams) -> Declaration {
+    let election = TIMEOUTS_UNTIL_STARTED * params.controller_quorum_election_timeout.0;
+    let registration = TIMEOUTS_UNTIL_STARTED * params.retry_backoff.0;
+    let partitions = params.num_partitions;
+    let replicas = params.replication_factor;
+    settings()
+        .calm(Nanos(2 * (election + registration)))
+        // With the role `client`, brokers would redirect the clients, which then pause.
+        .nodes(json!({ "broker": between(replicas, replicas + 2) }))
+        .workloads(json!([
+            { "produce": { "clients": 1, "partitions": partitions, "length": between(1, 6) } },
+            { "consume": { "clients": between(1, 2) } },
+        ]))
+        .checks(json!([
+            "promised",
+            { "service_time_p99_ns": { "at_most": PROMPT } },
+            { "leader_changes": { "at_most": 0 } },
+            { "metadata_requests": { "at_most": 0 } },
+            { "early_heartbeats": { "at_most": 0 } },
+        ]))
 }
 
 /// Each weaker setting turns some checks off, so most seeds keep all guarantees.

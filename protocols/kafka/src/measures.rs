@@ -1,14 +1,68 @@
 //! The measures that need the state of brokers. `messages/measures.rs` has those of the history.
 
+use std::time::Duration;
+
+use seedbed_common::parts::tally::{Formula, tallied};
 use seedbed_common::{Measure, RunTotals};
-use seedbed_sim::{Observation, SimTime, VecSet, View, Watch};
+use seedbed_sim::{NodeId, Observation, SimTime, VecMap, VecSet, View, Watch};
 
 use crate::Kafka;
-use crate::record::Partition;
+use crate::controller::FIRST_LEADER_EPOCH;
+use crate::record::{Epoch, Partition};
 use crate::wire::{KafkaMessage, Reply};
 
 pub fn all() -> Vec<Box<dyn Measure<Kafka>>> {
-    vec![Box::<AckedAlone>::default(), Box::<ElectionSpan>::default()]
+    let formulas: Vec<Formula<Upkeep>> = vec![
+        Formula::new("leader_changes", "the most leader epochs that a partition ended", |upkeep| {
+            Some(upkeep.highest_epoch.saturating_sub(FIRST_LEADER_EPOCH).into())
+        }),
+        Formula::new("metadata_requests", "how often clients asked for the leaders", |upkeep| {
+            Some(upkeep.metadata_requests as f64)
+        }),
+        Formula::new(
+            "early_heartbeats",
+            "the heartbeats that registered brokers sent before their interval had passed",
+            |upkeep| Some(upkeep.early_heartbeats as f64),
+        ),
+    ];
+    let mut all: Vec<Box<dyn Measure<Kafka>>> =
+        vec![Box::<AckedAlone>::default(), Box::<ElectionSpan>::default()];
+    all.extend(tallied(Watch::SENT, Upkeep::observe, formulas));
+    all
+}
+
+/// The work of detecting failures and of recovering from them.
+#[derive(Default)]
+struct Upkeep {
+    highest_epoch: Epoch,
+    metadata_requests: u64,
+    early_heartbeats: u64,
+    /// When each registered broker last sent a heartbeat to each controller, on its own clock.
+    heartbeat_times: VecMap<(NodeId, NodeId), Duration>,
+}
+
+impl Upkeep {
+    fn observe(&mut self, seen: &Observation<'_, Kafka>, world: &View<'_, Kafka>) {
+        let Observation::Sent { from, to, message } = *seen else { return };
+        match message {
+            KafkaMessage::Metadata { changes, .. } => {
+                for state in changes.partitions.values() {
+                    self.highest_epoch = self.highest_epoch.max(state.leader_epoch);
+                }
+            }
+            KafkaMessage::MetadataRequest => self.metadata_requests += 1,
+            KafkaMessage::BrokerHeartbeat(_) => {
+                let Some(node) = world.node(from).filter(|node| node.is_registered) else { return };
+                let interval = node.cluster.params.broker_heartbeat_interval.duration();
+                let now = world.monotonic_clock(from);
+                let previous = self.heartbeat_times.insert((from, to), now);
+                if previous.is_some_and(|previous| now < previous + interval) {
+                    self.early_heartbeats += 1;
+                }
+            }
+            _ => {}
+        }
+    }
 }
 
 /// Counts the acknowledged messages, and those among them that had a single copy.

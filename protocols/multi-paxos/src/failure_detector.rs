@@ -61,11 +61,6 @@ impl<M: StateMachine> MultiPaxos<M> {
         let doublings = self.attempts.saturating_sub(1).min(TIMEOUT_DOUBLINGS_MAX);
         let first_spread = self.params.longest_timeout() - self.params.shortest_timeout();
         let spread = first_spread * 2_u32.pow(doublings);
-        assert!(spread >= first_spread, "a failed ballot must not narrow the range");
-        assert!(
-            doublings > 0 || earliest + spread <= self.params.longest_timeout(),
-            "the first timeout must respect `election_timeout`"
-        );
 
         let wait = ctx.rng().duration(earliest, earliest + spread);
         ctx.set_timer(Timer::Election, wait);

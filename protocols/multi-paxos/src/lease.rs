@@ -33,9 +33,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// arrival. The lease therefore ends at the leader first, however long the messages take.
     pub(crate) fn lease_end(&self, sent: Duration) -> Duration {
         let lease = self.params.shortest_timeout();
-        let end = sent + lease - lease / DRIFT_DIVISOR;
-        assert!(end - sent <= lease, "a lease must not outlast the follower's wait");
-        end
+        sent + lease - lease / DRIFT_DIVISOR
     }
 
     /// Starts the election timer of a host that has just booted. With leases, a restarted host

@@ -6,6 +6,7 @@
 //! | [`spanner`] | any groups, with two-phase commit | strictly serializable |
 //! | [`outbox`] | any groups, with reservations and messages | no lost updates |
 
+mod generated;
 pub mod outbox;
 pub mod sharded;
 pub mod spanner;

@@ -25,6 +25,16 @@ fn assert_generated_seeds_pass(settings: &Value) {
     assert!(vacuous <= 7, "{vacuous} runs are vacuous");
 }
 
+/// On a stream, a message may leave after its host's next step, and a break is a step of its own.
+#[test]
+fn healthy_protocols_keep_their_rules_on_streams() {
+    let on_streams = |protocol| json!({ "protocol": protocol, "network.transport": "stream" });
+    for protocol in ["raft", "hat", "multi-paxos"] {
+        assert_generated_seeds_pass(&on_streams(protocol));
+    }
+    passing("suites/generated.base", on_streams("bigtable"), 0);
+}
+
 #[test]
 fn a_heartbeat_must_be_shorter_than_its_timeout() {
     for (protocol, option) in [
@@ -222,4 +232,26 @@ fn a_lease_leaves_out_a_dead_chunkserver() {
 #[test]
 fn a_restarted_master_confirms_replicas_before_it_trims_one() {
     passing_saved("bigtable", 3_100_137);
+}
+
+/// Such a master once stayed in office, and let all sessions expire.
+#[test]
+fn a_chubby_master_resigns_after_a_failed_transfer() {
+    passing_saved("chubby", 8_200_471);
+}
+
+#[test]
+fn an_acknowledgement_may_leave_after_its_entries_are_replaced() {
+    passing_saved("bigtable", 8_200_212);
+}
+
+#[test]
+fn rules_do_not_see_old_events_at_a_disk_error() {
+    passing_saved("bigtable", 8_200_613);
+}
+
+/// This seed once lost all replies to reads, on a link that a heal of the core does not repair.
+#[test]
+fn the_loss_of_one_kind_ends_before_a_heal_of_the_core() {
+    passing("suites/generated.base", json!({ "protocol": "kv" }), 9_300_986);
 }

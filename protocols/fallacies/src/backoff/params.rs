@@ -37,7 +37,6 @@ options! {
 impl BackoffParams {
     /// The sleep after this number of conflicts. `previous` is the sleep before it.
     pub(super) fn next_sleep(&self, conflicts: u32, previous: Duration, rng: &mut Rng) -> Duration {
-        assert!(conflicts > 0, "a writer sleeps only after a conflict");
         let base = self.base.duration();
         let cap = self.cap.duration();
         let limit = base.saturating_mul(2u32.saturating_pow(conflicts)).min(cap);
@@ -49,11 +48,7 @@ impl BackoffParams {
             Backoff::EqualJitter => rng.duration(limit / 2, limit),
             Backoff::FullJitter => rng.duration(Duration::ZERO, limit),
             // This rule grows with the writer's own last sleep, not with its number of conflicts.
-            Backoff::Decorrelated => {
-                let longest = base.max(previous * 3);
-                assert!(longest > previous, "the sleep must be able to grow");
-                rng.duration(base, longest).min(cap)
-            }
+            Backoff::Decorrelated => rng.duration(base, base.max(previous * 3)).min(cap),
         }
     }
 }

@@ -14,6 +14,10 @@ seedbed_common::bugs! {
         about: "A partition acknowledges `prepare` before the versions are on disk.",
         source: "RAMP, section 4.6, omitting the durable prepare",
     }
+    ReadStampsIgnored = "read-stamps-ignored" breaks "stamps-ordered" {
+        about: "A coordinator with a slow clock stamps a write below the version that it has read.",
+        source: "Lamport 1978, omitting rule IR2",
+    }
     TerminatesAlone = "terminates-alone" breaks "read-atomic" {
         about: "A partition commits a stalled write without asking the other partitions.",
         source: "RAMP, section 4.6, omitting cooperative termination",

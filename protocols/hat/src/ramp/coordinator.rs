@@ -162,6 +162,7 @@ impl Ramp {
     fn plan_prepare(&mut self, ctx: &RampCtx<'_>, transaction: &mut RampTransaction) {
         // The new versions must win over those that the transaction has read.
         for version in transaction.versions.values() {
+            planted!(self, ReadStampsIgnored => continue);
             self.clock.observe(version.stamp);
         }
         let stamp = self.clock.next(ctx);

@@ -1,6 +1,7 @@
 //! The measures of RAMP: the round trips of a transaction, as in table 1 of the paper.
 
 use seedbed_common::Measure;
+use seedbed_common::parts::repeats::repeated_requests;
 use seedbed_common::parts::tally::{Formula, tallied};
 use seedbed_sim::{Observation, VecSet, View, Watch};
 
@@ -27,6 +28,10 @@ pub(super) fn all() -> Vec<Box<dyn Measure<Ramp>>> {
     )];
     let mut measures = tallied(Watch::SENT, Rounds::observe_reads, of_reads);
     measures.extend(tallied(Watch::SENT, Rounds::observe_writes, of_writes));
+    measures.push(repeated_requests(|message| {
+        use RampMessage::{Commit, Get, Prepare};
+        matches!(message, Get { .. } | Prepare { .. } | Commit { .. })
+    }));
     measures
 }
 

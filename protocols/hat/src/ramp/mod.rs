@@ -49,7 +49,8 @@ use seedbed_sim::{Context, Invariant, Milestone};
 use serde::{Deserialize, Serialize};
 
 use crate::Stamp;
-use crate::invariants::{SentWrites, StampedStore, writes_kept};
+use crate::generated::with_calm_runs;
+use crate::invariants::{SentWrites, StampedStore, stamps_ordered, writes_kept};
 pub use bugs::Bug;
 pub use message::RampMessage;
 pub use node::Ramp;
@@ -85,7 +86,12 @@ pub enum RampVariant {
 impl StampedStore for Ramp {
     fn writes_in(message: &RampMessage) -> Option<SentWrites<'_>> {
         let RampMessage::Prepare { round, write } = message else { return None };
-        Some(SentWrites { request: round.request, stamp: write.stamp, values: &write.values })
+        Some(SentWrites {
+            request: round.request,
+            stamp: write.stamp,
+            is_stamped_at_commit: true,
+            values: &write.values,
+        })
     }
 
     fn has_write(&self, key: &Text, stamp: Stamp) -> bool {
@@ -99,7 +105,7 @@ impl Protocol for Ramp {
     const OPTIONS: fn() -> Schema = RampParams::schema;
 
     fn invariants(_: &RampParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![writes_kept()]
+        vec![writes_kept(), stamps_ordered()]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -136,7 +142,7 @@ impl Protocol for Ramp {
     }
 
     /// RAMP rejects interactive transactions.
-    fn generated_fields(_: &RampParams) -> Declaration {
+    fn generated_fields(params: &RampParams) -> Declaration {
         let options = json!({
             "interactive": false,
             "shape": one_of(["mixed", "separate"]),
@@ -144,8 +150,14 @@ impl Protocol for Ramp {
             "length": between(1, 5),
             "sticky": one_of([false, true]),
         });
-        Declaration::new()
+        let usual = Declaration::new()
             .workloads(json!([{ "transactions": options }]))
-            .checks(["promised", "all-decided"])
+            .checks(["promised", "all-decided"]);
+
+        // Table 1: without a race, RAMP-Fast reads in one round. A single client has no race.
+        let alone = json!({ "clients": 1, "interactive": false, "sticky": false, "timeout": "1s" });
+        let rounds = if params.variant == RampVariant::Fast { 1 } else { 2 };
+        let bound = json!({ "read_rounds": { "at_most": rounds } });
+        with_calm_runs(usual, params.retry, json!({ "transactions": alone }), bound)
     }
 }

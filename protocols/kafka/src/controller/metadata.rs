@@ -217,6 +217,8 @@ impl Metadata {
             };
             self.partitions.insert(partition, state);
         }
+        let leaders: Vec<NodeId> = self.leaders().values().map(|leader| leader.host).collect();
+        cluster.racks.assert_leaders_spread(&leaders);
     }
 
     fn register_broker(

@@ -169,6 +169,8 @@ impl Kafka {
         let applied = self.groups.effects();
         let Some((_, first)) = applied.first() else { return };
         let since = first.offset - 1;
+        let count = applied.len() as u64;
+        assert_eq!(since + count, metadata.offset, "a push covers exactly the new records");
         let changes = metadata.changes_since(since);
         for &broker in &self.cluster.brokers {
             ctx.send(broker, KafkaMessage::Metadata { since, changes: changes.clone() });

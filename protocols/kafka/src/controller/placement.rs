@@ -45,6 +45,22 @@ impl Racks {
         assert_eq!(distinct.len(), expected, "a broker must have only one replica of a partition");
         replicas
     }
+
+    /// Each rack leads its share of the partitions, and so does each broker within its rack.
+    pub fn assert_leaders_spread(&self, leaders: &[NodeId]) {
+        let led_by =
+            |brokers: &[NodeId]| leaders.iter().filter(|host| brokers.contains(host)).count();
+        let is_even = |counts: Vec<usize>| {
+            let least = counts.iter().min().copied().unwrap_or(0);
+            counts.iter().all(|count| *count <= least + 1)
+        };
+        let by_rack = self.0.iter().map(|rack| led_by(rack)).collect();
+        assert!(is_even(by_rack), "the leaders must spread over the racks");
+        for rack in &self.0 {
+            let by_broker = rack.iter().map(|broker| led_by(&[*broker])).collect();
+            assert!(is_even(by_broker), "the leaders must spread over the brokers of a rack");
+        }
+    }
 }
 
 #[cfg(test)]

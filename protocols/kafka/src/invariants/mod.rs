@@ -13,7 +13,7 @@ mod timeouts;
 
 use seedbed_raft::multi::raft_safety;
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, View, Watch,
+    Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, VecSet, View, Watch,
     invariant, violation,
 };
 
@@ -59,6 +59,7 @@ pub fn newest_metadata<'a>(world: &View<'a, Kafka>) -> Option<&'a Metadata> {
 
 /// An invariant that checks each replica that a step has changed.
 fn of_replicas(name: &'static str, about: &'static str, mut check: ReplicaCheck) -> KafkaInvariant {
+    let mut awaiting_sync = VecSet::<(NodeId, Partition)>::new();
     invariant::<Kafka>(name, about, Watch::HANDLED | Watch::DURABLE, move |seen, world| {
         let (host, node) = match *seen {
             Observation::Handled { host, node } if !node.touched.is_empty() => (host, Some(node)),
@@ -69,13 +70,19 @@ fn of_replicas(name: &'static str, about: &'static str, mut check: ReplicaCheck)
         let is_step = matches!(seen, Observation::Handled { .. });
         for (partition, replica) in &node.replicas {
             // A sole replica that always syncs raises its high watermark at once, but tells no
-            // other host before its sync completes. Its records count as committed only then.
-            let is_whole_isr = *replica.state.isr == [host];
-            let is_due = if is_whole_isr && node.cluster.params.always_syncs() {
+            // other host before its sync completes. Its records count as committed only then, even
+            // if the ISR changes meanwhile.
+            if *replica.state.isr == [host] && node.cluster.params.always_syncs() {
+                awaiting_sync.insert((host, *partition));
+            }
+            let is_due = if awaiting_sync.contains(&(host, *partition)) {
                 !world.disk_has_unsynced_writes(host)
             } else {
                 is_step && node.touched.contains(partition)
             };
+            if is_due {
+                awaiting_sync.remove(&(host, *partition));
+            }
             if is_due && let Err(error) = check(host, replica, world) {
                 let text = format!("{partition}: {}", error.message);
                 return violation(InvariantError::new(text).hosts(&[host]));

@@ -148,10 +148,7 @@ impl Swim {
         // timeout.
         if self.params.lifeguard.probe {
             let timer = SwimTimer::IndirectPingTimeout { requester, sequence };
-            let timeout = self.ping_timeout();
-            let delay = timeout * 4 / 5;
-            assert!((timeout / 2..=timeout).contains(&delay), "a nack comes late, but in time");
-            ctx.set_timer(timer, delay);
+            ctx.set_timer(timer, self.ping_timeout() * 4 / 5);
         }
     }
 
@@ -172,9 +169,7 @@ impl Swim {
     }
 
     fn scaled_by_health(&self, timeout: Duration) -> Duration {
-        let scaled = timeout * (1 + self.health_multiplier);
-        assert!(scaled >= timeout, "poor health must not shorten a timeout");
-        scaled
+        timeout * (1 + self.health_multiplier)
     }
 
     fn ping_timeout(&self) -> Duration {

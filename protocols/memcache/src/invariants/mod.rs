@@ -8,7 +8,7 @@ mod routes;
 
 use std::time::Duration;
 
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
+use seedbed_common::parts::monitor::{HostMonitor, monitor_roles};
 use seedbed_common::words::duration;
 use seedbed_services::kv::Text;
 use seedbed_sim::Observation::{Crashed, Received, Sent};
@@ -32,7 +32,7 @@ pub(crate) fn all(params: &MemcacheParams) -> Vec<Box<dyn Invariant<Memcache>>> 
     all
 }
 
-/// Like [`monitor_hosts`], but the master may send to itself, as it does for a `read-all`.
+/// The master may send to itself, as it does for a `read-all`.
 ///
 /// A database's messages wait for its disk, so these monitors expect none of them in a given step.
 fn monitor_rule(
@@ -40,11 +40,7 @@ fn monitor_rule(
     about: &'static str,
     initial: impl HostMonitor<Memcache>,
 ) -> Box<dyn Invariant<Memcache>> {
-    let mut hosts = monitor_hosts(name, about, initial);
-    invariant::<Memcache>(name, about, hosts.watches(), move |seen, world| match *seen {
-        Sent { from, to, .. } if from == to => Ok(()),
-        _ => hosts.observe(seen, world),
-    })
+    monitor_roles(name, about, initial, |_| true)
 }
 
 /// The deletes and markers that one cache server has received since its start.

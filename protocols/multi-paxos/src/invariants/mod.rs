@@ -18,7 +18,7 @@ mod snapshots;
 use std::time::Duration;
 
 use seedbed_common::parts::journal::Tail;
-use seedbed_common::parts::monitor::{HostMonitor, monitor_hosts};
+use seedbed_common::parts::monitor::{HostMonitor, monitor_roles};
 use seedbed_common::words;
 use seedbed_paxos::Ballot;
 use seedbed_paxos::safety::{self, Claim, Fact, Synod, Value};
@@ -55,8 +55,7 @@ pub(crate) fn all<M: StateMachine>(params: &Params) -> Vec<BoxedInvariant<M>> {
     all
 }
 
-/// Like [`monitor_hosts`], but the roles of one host may exchange messages. Only `p1a` must never
-/// go to its own sender.
+/// The roles of one host may exchange messages. Only `p1a` must never go to its own sender.
 ///
 /// A message may wait for a sync, so these monitors cannot use `Step::expect`.
 fn monitor_rule<M: StateMachine>(
@@ -64,11 +63,7 @@ fn monitor_rule<M: StateMachine>(
     about: &'static str,
     initial: impl HostMonitor<MultiPaxos<M>>,
 ) -> BoxedInvariant<M> {
-    let mut hosts = monitor_hosts(name, about, initial);
-    invariant::<MultiPaxos<M>>(name, about, hosts.watches(), move |seen, world| match *seen {
-        Sent { from, to, message } if from == to && !matches!(message, P1a { .. }) => Ok(()),
-        _ => hosts.observe(seen, world),
-    })
+    monitor_roles(name, about, initial, |message| !matches!(message, P1a { .. }))
 }
 
 /// Each slot is one instance of Paxos, so the invariants of Paxos apply to it.

@@ -51,6 +51,7 @@ use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
 use seedbed_sim::{Context, Invariant, Milestone, View};
 
+use crate::generated::{PROMPT, calm, prompt_checks};
 pub use bugs::{BUGS, Bug};
 pub use message::OutboxMessage;
 pub use node::Outbox;
@@ -155,8 +156,17 @@ impl Protocol for Outbox {
             .clone()
             .workloads(json!([{ "transactions": one_of([transfers, writes]) }]))
             .checks(["promised", "all-settled", OPERATIONS_RESUME]);
-        let mut alternatives = vec![fields; 4];
+        let mut alternatives = vec![fields.clone(); 4];
         alternatives.push(resuming);
+
+        // No operation waits for another one, so even conflicts need no retry and no timeout.
+        if params.retry > PROMPT && params.timeout > params.retry {
+            let mut checks = prompt_checks(PROMPT);
+            checks.push(json!({ "timed_out_transactions": { "at_most": 0 } }));
+            let load = json!({ "keys": between(2, 20), "sticky": false, "timeout": "1s" });
+            let fields = fields.workloads([json!({ "transactions": load })]).checks(checks);
+            alternatives.push(calm(fields, &params.groups, params.retry));
+        }
         Declaration::one_of(alternatives)
     }
 }

@@ -6,7 +6,7 @@ use std::mem;
 use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, group_host};
 use seedbed_services::kv::Text;
 use seedbed_services_transactions::{TransactionRequest, Transactions};
-use seedbed_sim::{Node, NodeId, OpId, VecMap, VecSet};
+use seedbed_sim::{DiskError, Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
 use super::entity::{Entity, EntityEffect, LoggedMessage, OutboxAddress, Outgoing};
@@ -90,6 +90,15 @@ impl Node for Outbox {
                 }
             }
         }
+    }
+
+    fn on_disconnect(&mut self, _: &mut OutboxCtx<'_>, _: NodeId) {
+        self.groups.begin_step();
+    }
+
+    fn on_disk_error(&mut self, ctx: &mut OutboxCtx<'_>, _: DiskError) {
+        self.groups.begin_step();
+        ctx.reboot();
     }
 
     fn describe_timer(timer: GroupTimer) -> String {

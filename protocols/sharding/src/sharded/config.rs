@@ -50,16 +50,25 @@ pub(super) fn execute(
         }
         ShardOp::Move(shard, to) => with_owner(latest, *shard, *to),
         ShardOp::Query(Some(number)) if *number < latest.number => {
-            return KvRet::Config(Box::new(history[*number as usize].clone()));
+            return answer_query(op, &history[*number as usize], history);
         }
         // For `settle`, the router then waits until all groups have completed this configuration.
-        ShardOp::Query(_) | ShardOp::Settle => return KvRet::Config(Box::new(latest.clone())),
+        ShardOp::Query(_) | ShardOp::Settle => return answer_query(op, latest, history),
     };
     assert_fulfilled(op, next.as_ref().unwrap_or(latest));
     let Some(next) = next else { return KvRet::Refused };
     assert_eq!(next.number, history.len() as u64, "configurations are numbered without gaps");
     history.push(next);
     KvRet::Done
+}
+
+fn answer_query(op: &ShardOp, answer: &ShardConfig, history: &[ShardConfig]) -> KvRet {
+    if let ShardOp::Query(Some(number)) = *op
+        && let Some(wanted) = history.get(number as usize)
+    {
+        assert_eq!(answer, wanted, "a query returns the configuration that it names");
+    }
+    KvRet::Config(Box::new(answer.clone()))
 }
 
 /// After a request, the latest configuration has the change, unless that is impossible.

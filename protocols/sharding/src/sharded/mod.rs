@@ -53,17 +53,20 @@ mod router;
 use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
+use seedbed_common::parts::repeats::repeated_requests;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, Exemption, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector, Status,
-    Tolerance, options,
+    Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector,
+    Status, Tolerance, options,
 };
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
 use seedbed_services::kv::generated_load;
 use seedbed_sim::{Context, Invariant, Milestone, View};
 
+use crate::generated::{PROMPT, all_succeed, calm, prompt_checks};
 pub use bugs::{BUGS, Bug};
+use message::ShardRequest;
 pub use message::ShardedMessage;
 pub use node::ShardedKv;
 
@@ -111,6 +114,13 @@ impl Protocol for ShardedKv {
             ),
         ];
         own.into_iter().chain(reported_milestones()).collect()
+    }
+
+    fn measures() -> Vec<Box<dyn Measure<Self>>> {
+        vec![repeated_requests(|message| {
+            let ShardedMessage::ToGroup(envelope) = message else { return false };
+            matches!(envelope.request, ShardRequest::Call(_))
+        })]
     }
 
     fn selectors() -> Vec<Selector<Self>> {
@@ -170,6 +180,7 @@ impl Protocol for ShardedKv {
             "groups": params.groups.count - 1,
             "shards": params.shards,
             "pause": between("50ms", "1s"),
+            "rare_requests": one_of([false, true]),
         }});
         let options = json!({
             // Without a group, clients wait until the operator succeeds, which may be never.
@@ -194,8 +205,31 @@ impl Protocol for ShardedKv {
         if params.shards <= 3 {
             alternatives.push(with(json!({ "bank": { "accounts": between(6, 10) } }), "bank"));
         }
+        if params.joined > 0 && params.retry > PROMPT {
+            alternatives.push(calm_scenarios(params, fields));
+        }
         Declaration::one_of(alternatives)
     }
+}
+
+/// With a longer `retry`, the moves of a few configurations can outlast an operator's timeout.
+const CALM_RESHARD_RETRY_MAX: Nanos = Nanos::from_millis(150);
+
+/// Without faults, every operation succeeds. Without moves, it also needs no retry.
+fn calm_scenarios(params: &ShardedParams, fields: Declaration) -> Declaration {
+    let fields = calm(fields, &params.groups, params.retry);
+    let load = json!({ "kv": { "keys": 10, "timeout": "5s" } });
+    let mut checks = prompt_checks(PROMPT);
+    checks.push(all_succeed());
+    let without_moves = fields.clone().workloads([load.clone()]).checks(checks);
+    if params.retry > CALM_RESHARD_RETRY_MAX {
+        return without_moves;
+    }
+    let reshard = json!({ "reshard": {
+        "clients": 1, "groups": params.groups.count - 1, "shards": params.shards, "pause": "300ms",
+    }});
+    let with_moves = fields.workloads([load, reshard]).checks([json!("promised"), all_succeed()]);
+    Declaration::one_of([without_moves, with_moves])
 }
 
 const SINGLE_KEY_OPERATIONS: [&str; 7] =

@@ -2,7 +2,7 @@
 
 use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, group_host};
 use seedbed_services::kv::{Kv, KvOp, ShardConfig};
-use seedbed_sim::{Node, NodeId, OpId, VecMap};
+use seedbed_sim::{DiskError, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 
 use super::config::CONFIG_SERVICE;
@@ -89,6 +89,15 @@ impl Node for ShardedKv {
                 self.retry_reconfiguration(ctx);
             }
         }
+    }
+
+    fn on_disconnect(&mut self, _: &mut ShardedCtx<'_>, _: NodeId) {
+        self.groups.begin_step();
+    }
+
+    fn on_disk_error(&mut self, ctx: &mut ShardedCtx<'_>, _: DiskError) {
+        self.groups.begin_step();
+        ctx.reboot();
     }
 
     fn describe_timer(timer: GroupTimer) -> String {

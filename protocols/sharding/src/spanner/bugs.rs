@@ -44,6 +44,10 @@ seedbed_common::bugs! {
         about: "A new leader assigns timestamps within the lease of its predecessor.",
         source: "Spanner, section 4.1.1, omitting disjoint leases",
     }
+    LeaseRenewedEarly = "lease-renewed-early" breaks "leases-timed" {
+        about: "A leader logs a new lease in every `retry` period.",
+        source: "Spanner, section 4.1.1, omitting that a leader renews a lease only near its end",
+    }
     SafeTimeIgnoresPrepared = "safe-time-ignores-prepared" breaks "snapshots-exact" {
         about: "A replica serves a snapshot although a prepared transaction may commit below it.",
         source: "Spanner, section 4.1.3, omitting the transaction manager's safe time",

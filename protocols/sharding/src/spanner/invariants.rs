@@ -4,17 +4,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use seedbed_common::units::Nanos;
+use seedbed_raft::Term;
 use seedbed_raft::multi::GroupId;
 use seedbed_services::kv::Text;
 use seedbed_sim::Observation::{Handled, Received, Sent};
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, VecMap, VecSet, View, Watch, ensure,
-    invariant, violation,
+    invariant, state_invariant, violation,
 };
 
+use super::leader::Leadership;
 use super::message::{Decision, GroupRequest};
 use super::tablet::TabletEffect;
-use super::true_time::describe_timestamp;
+use super::true_time::{TimeInterval, describe_timestamp};
 use super::{Spanner, SpannerMessage};
 use crate::transaction::{Share, Timestamp, TxId};
 
@@ -252,4 +254,68 @@ impl ExternalOrder {
         let error = InvariantError::new(text).hosts(&[earlier.tx.host, tx.host]);
         violation(error.item(earlier.tx.op).item(tx.op))
     }
+}
+
+/// Section 4.1.1. The commit wait and the retries hide a lease with wrong times from the clients.
+pub(super) fn leases_timed() -> Box<dyn Invariant<Spanner>> {
+    // The end of the latest lease that the leader of each term has logged.
+    let mut ends = VecMap::<(GroupId, Term), Timestamp>::new();
+    let about = "leases are disjoint, last as long as `lease` says, and are renewed near their end";
+    state_invariant("leases-timed", about, move |host, node: &Spanner, world| {
+        for (&group, leadership) in &node.leaders {
+            let until = leadership.lease_requested_until;
+            let previous_end = ends.get(&(group, leadership.term)).copied();
+            if until == previous_end.unwrap_or(0) {
+                continue;
+            }
+            ends.insert((group, leadership.term), until);
+            let (earliest, latest) = world.wall_clock_interval(host);
+            let now = TimeInterval { earliest: earliest.nanos(), latest: latest.nanos() };
+            if let Some(problem) = problem_of_lease(node, group, leadership, previous_end, now) {
+                let text = format!(
+                    "{host} logs a lease of group {group} until {}, {problem}",
+                    describe_timestamp(until)
+                );
+                return violation(InvariantError::new(text).hosts(&[host]));
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Judges the lease that a leader has just logged. `previous_end` is that of its previous one.
+fn problem_of_lease(
+    node: &Spanner,
+    group: GroupId,
+    leadership: &Leadership,
+    previous_end: Option<Timestamp>,
+    now: TimeInterval,
+) -> Option<&'static str> {
+    let params = &node.params;
+    let from_now = |time: Nanos| now.latest.saturating_add_unsigned(time.0);
+    let until = leadership.lease_requested_until;
+    let applied = node.tablet(group).lease;
+    let is_first_of_group = applied.term == 0;
+
+    let has_predecessor = !is_first_of_group && applied.term != leadership.term;
+    if has_predecessor && applied.until >= now.earliest {
+        return Some("although its predecessor's may not have ended");
+    }
+    if previous_end.is_some_and(|end| end > from_now(Nanos(params.lease.0 / 2))) {
+        return Some("although more than half of its previous one is left");
+    }
+    // A group's first lease may be shorter, but must last until the leader can renew it.
+    let shortest = if is_first_of_group { params.retry } else { params.lease };
+    if until < from_now(shortest) {
+        return Some("which is too short");
+    }
+    if until > from_now(params.lease).max(leadership.max_timestamp) {
+        return Some("which is longer than `lease`");
+    }
+    // Section 4.2.4: the step that renews a lease also keeps the followers' safe time recent.
+    let oldest_safe_time = now.latest.saturating_sub_unsigned(params.advance.0);
+    if leadership.max_appended_timestamp < oldest_safe_time {
+        return Some("but no timestamp within `advance`");
+    }
+    None
 }

@@ -86,6 +86,7 @@ impl GroupLeader<'_> {
         let margin_ns = RENEWAL_MARGIN_NS.max(2 * params.retry.0).min(length_ns / 2);
         let ends_soon =
             now.latest.saturating_add_unsigned(margin_ns) > self.state.lease_requested_until;
+        planted!(in self.bug(), LeaseRenewedEarly => let ends_soon = true);
         if !ends_soon {
             return;
         }

@@ -1,8 +1,10 @@
-//! The measures of Spanner: the cost of a commit, and the time for which failures block a group.
+//! The measures of Spanner: the cost of a commit, the replicas that serve snapshots, and the time
+//! for which failures block a group.
 
 use std::time::Duration;
 
 use seedbed_common::Measure;
+use seedbed_common::parts::repeats::repeated_requests;
 use seedbed_common::parts::tally::{Formula, tallied};
 use seedbed_raft::multi::GroupId;
 use seedbed_sim::Observation::{self, Crashed, Handled, Sent};
@@ -40,8 +42,18 @@ pub(super) fn all() -> Vec<Box<dyn Measure<Spanner>>> {
             "the mean time from a leader's crash to a new lease",
             Tally::mean_outage_ns,
         ),
+        Formula::new("follower_reads", "the snapshot reads that a follower served", |tally| {
+            Some(tally.follower_reads as f64)
+        }),
+        Formula::new(
+            "remote_reads",
+            "the snapshot reads that another host served, although the session's had a replica",
+            |tally| Some(tally.remote_reads as f64),
+        ),
     ];
-    tallied(Watch::HANDLED | Watch::SENT | Watch::CRASHED, Tally::observe, formulas)
+    let mut all = tallied(Watch::HANDLED | Watch::SENT | Watch::CRASHED, Tally::observe, formulas);
+    all.push(repeated_requests(awaits_reply_to_session));
+    all
 }
 
 /// Everything that the measures count. Each measure keeps its own copy.
@@ -58,6 +70,8 @@ struct Tally {
     /// The leader that has last held the lease of each group.
     servers: VecMap<GroupId, Server>,
     outages: Vec<Duration>,
+    follower_reads: u64,
+    remote_reads: u64,
 }
 
 #[derive(Default)]
@@ -86,6 +100,19 @@ impl Tally {
                 }
             }
             Sent { message, .. } if is_part_of_commit(message) => self.messages += 1,
+            Sent {
+                from,
+                to,
+                message: &SpannerMessage::Versions { group, read_timestamp: Some(_), .. },
+            } => {
+                if world.node(from).is_some_and(|node| !node.leaders.contains_key(&group)) {
+                    self.follower_reads += 1;
+                }
+                let has_replica = |node: &Spanner| node.groups.replicas().contains_key(&group);
+                if from != to && world.node(to).is_some_and(has_replica) {
+                    self.remote_reads += 1;
+                }
+            }
             _ => {}
         }
     }
@@ -143,6 +170,14 @@ impl Tally {
         let total: Duration = self.outages.iter().sum();
         Some(total.as_nanos() as f64 / self.outages.len() as f64)
     }
+}
+
+fn awaits_reply_to_session(message: &SpannerMessage) -> bool {
+    let SpannerMessage::ToGroup(envelope) = message else { return false };
+    matches!(
+        envelope.request,
+        GroupRequest::Read { .. } | GroupRequest::SnapshotRead { .. } | GroupRequest::Prepare(_)
+    )
 }
 
 fn is_part_of_commit(message: &SpannerMessage) -> bool {

@@ -72,6 +72,7 @@
 
 mod bugs;
 mod coordinator;
+mod generated;
 mod invariants;
 mod leader;
 mod lease;
@@ -87,7 +88,7 @@ mod true_time;
 
 use std::time::Duration;
 
-use seedbed_common::generate::{Declaration, between, json};
+use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     Backlog, Exemption, FaultClass, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema,
@@ -133,6 +134,9 @@ options! {
         /// How often a host repeats its unanswered messages, and checks its leases and locks.
         #[range("1ms..1000h", usual = "10ms..1s")]
         pub retry: Nanos = Nanos::from_millis(50),
+        /// Whether the run also checks the times of leases. A bug then fails at its first wrong
+        /// step, even if a retry would hide it. It does not change the hosts' behaviour.
+        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -172,7 +176,14 @@ impl Protocol for Spanner {
             all.push(invariants::snapshots_exact());
             all.push(invariants::external_consistency(params.staleness));
         }
+        if params.true_time && params.check_rules {
+            all.push(invariants::leases_timed());
+        }
         all
+    }
+
+    fn params_with_all_invariants() -> SpannerParams {
+        SpannerParams { check_rules: true, ..SpannerParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -273,12 +284,6 @@ impl Protocol for Spanner {
     }
 
     fn generated_fields(params: &SpannerParams) -> Declaration {
-        let uncertainty =
-            json!({ "poll": between("100ms", "2s"), "error": between("100us", "30ms") });
-        params
-            .groups
-            .generated_fields()
-            .hosts(json!([{ "select": "all", "clock": { "uncertainty": uncertainty } }]))
-            .checks(["promised", "all-resolved"])
+        generated::declaration(params)
     }
 }

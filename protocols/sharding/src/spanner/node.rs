@@ -3,7 +3,7 @@
 use seedbed_raft as raft;
 use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, group_host};
 use seedbed_services_transactions::{TransactionRequest, Transactions};
-use seedbed_sim::{Node, NodeId, OpId, VecMap};
+use seedbed_sim::{DiskError, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 
 use super::leader::Leadership;
@@ -117,6 +117,15 @@ impl Node for Spanner {
             }
             SpannerTimer::CommitWait => self.end_commit_waits(ctx),
         }
+    }
+
+    fn on_disconnect(&mut self, _: &mut SpannerCtx<'_>, _: NodeId) {
+        self.groups.begin_step();
+    }
+
+    fn on_disk_error(&mut self, ctx: &mut SpannerCtx<'_>, _: DiskError) {
+        self.groups.begin_step();
+        ctx.reboot();
     }
 
     fn describe_timer(timer: SpannerTimer) -> String {
