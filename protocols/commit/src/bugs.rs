@@ -87,6 +87,10 @@ bugs! {
         about: "A restarted participant commits because it was pre-committed.",
         source: "Skeen 1981, omitting the recovery protocol",
     }
+    VoteCountedAsAck = "vote-counted-as-ack" breaks "acks-awaited" {
+        about: "A duplicate yes vote counts as the acknowledgement of `pre-commit`.",
+        source: "a mutant that generated sweeps once missed",
+    }
     BackupAlwaysAborts = "backup-always-aborts" breaks "agreement" {
         about: "A backup coordinator aborts although a participant is pre-committed.",
         source: "Skeen 1981, omitting the termination rule",

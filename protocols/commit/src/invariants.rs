@@ -3,12 +3,13 @@
 use seedbed_common::parts::journal::Tail;
 use seedbed_common::words;
 use seedbed_services_extra::atomic_commit::{CommitEvent, CommitRet, CommitStep, Decision};
-use seedbed_sim::Observation::{self, Crashed, Delivered, Replied, Sent};
+use seedbed_sim::Observation::{self, Crashed, Delivered, Handled, Received, Replied, Sent};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, Message, NodeId, OpId, VecMap, VecSet, Watch, ensure,
     invariant,
 };
 
+use crate::three_phase::{ThreePhase, ThreePhaseMessage};
 use crate::transaction::{CommitMessage, LOG, Phase, Record};
 use crate::{CommitProtocol, Meaning, Site};
 
@@ -213,5 +214,48 @@ fn agreement<P: CommitProtocol>() -> SiteInvariant<P> {
             );
             InvariantError::new(text).hosts(&[host, first.host]).item(id)
         })
+    })
+}
+
+/// Three-phase commit does not block, because no host commits while a running participant is
+/// uncertain (Skeen 1981). Only a timeout may therefore end phase 2 without all acknowledgements.
+pub(crate) fn acks_awaited() -> SiteInvariant<ThreePhase> {
+    // For each host and transaction, the receivers of `pre-commit` that have not answered.
+    let mut silent = VecMap::<(NodeId, OpId), VecSet<NodeId>>::new();
+    // The undecided transaction whose message the current step handles.
+    let mut current: Option<OpId> = None;
+    let about = "a commit follows the acknowledgements of all participants, or a timeout";
+    let watches = Watch::SENT | Watch::RECEIVED | Watch::HANDLED | Watch::CRASHED;
+    invariant::<Site<ThreePhase>>("acks-awaited", about, watches, move |seen, world| {
+        match *seen {
+            Crashed { host } => silent.retain(|(sender, _), _| *sender != host),
+            Sent { from, to, message } => {
+                let id = message.transaction.id;
+                if let Phase::Commit(ThreePhaseMessage::PreCommit) = message.phase {
+                    silent.entry((from, id)).or_default().insert(to);
+                } else if let Phase::Commit(ThreePhaseMessage::Ack) = message.phase {
+                    silent.entry((to, id)).or_default().remove(&from);
+                }
+            }
+            Received { to, message, .. } => {
+                let id = message.transaction.id;
+                let site = world.node(to).filter(|site| !site.protocol.decisions.contains_key(&id));
+                current = site.map(|_| id);
+            }
+            Handled { host, node } => {
+                if let Some(id) = current.take()
+                    && node.protocol.decisions.get(&id) == Some(&Decision::Commit)
+                    && let Some(missing) = silent.remove(&(host, id))
+                {
+                    ensure(missing.is_empty(), || {
+                        let missing = words::bracketed(&missing);
+                        let text = format!("{host} commits {id} without the acks of {missing}");
+                        InvariantError::new(text).hosts(&[host]).item(id)
+                    })?;
+                }
+            }
+            _ => {}
+        }
+        Ok(())
     })
 }

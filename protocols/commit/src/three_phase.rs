@@ -34,9 +34,10 @@ use std::time::Duration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{BugInfo, RoleKind, Status, Tolerance, options, planted, words};
 use seedbed_services_extra::atomic_commit::{Decision, Vote};
-use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
+use seedbed_sim::{DiskResult, Invariant, Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
+use crate::invariants::acks_awaited;
 use crate::participant::Stage;
 use crate::site::{Ctx, Site, Timer, send, write};
 use crate::{Bug, CommitProtocol, Cost, Meaning, Record, Transaction, bugs};
@@ -111,7 +112,7 @@ impl fmt::Display for ThreePhaseMessage {
 pub struct ThreePhase {
     rounds: VecMap<OpId, Round>,
     /// The decisions in this host's log.
-    decisions: VecMap<OpId, Decision>,
+    pub(crate) decisions: VecMap<OpId, Decision>,
 }
 
 /// One round of requests. It ends with the last reply or after a timeout.
@@ -174,6 +175,10 @@ impl CommitProtocol for ThreePhase {
         Tolerance { crashes: hosts, needs_synchrony: true, ..Tolerance::default() }
     }
 
+    fn invariants() -> Vec<Box<dyn Invariant<Site<Self>>>> {
+        vec![acks_awaited()]
+    }
+
     fn generated_cost(_: &ThreePhaseParams, n: u32) -> Cost {
         Cost { messages: 5 * n, syncs: 1 + 2 * n, syncs_to_abort: 1 }
     }
@@ -234,6 +239,8 @@ impl CommitProtocol for ThreePhase {
         let awaits_votes = round == Some(RoundKind::Voting);
         let awaits_acks = round == Some(RoundKind::PreCommit);
         let awaits_states = matches!(round, Some(RoundKind::Election | RoundKind::Termination));
+        planted!(site, VoteCountedAsAck if awaits_acks && matches!(body, Yes)
+            => return site.count_reply(ctx, id, from, None));
         match body {
             CanCommit => site.on_can_commit(ctx, from, &transaction),
             PreCommit => site.on_pre_commit(ctx, from, &transaction),

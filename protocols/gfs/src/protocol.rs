@@ -234,7 +234,10 @@ impl Protocol for Gfs {
         let small_regions = json!({ "writes": { "region": between("24B", "64B") } });
         let large_regions = json!({ "writes": { "region": between("256B", "1KiB") } });
         let sparse = repaired.clone().workloads([small_regions, large_regions]);
-        alternatives.push(Declaration::one_of([repaired.clone(), repaired, sparse]));
+        // The first records are the largest that fit, and the client library rejects the others.
+        let appends = ["64B", "65B"].map(|size| json!({ "appends": { "record": size } }));
+        let at_limit = repaired.clone().params(json!({ "chunk": "256B" })).workloads(appends);
+        alternatives.push(Declaration::one_of([repaired.clone(), repaired, sparse, at_limit]));
         Declaration::one_of(alternatives)
     }
 }

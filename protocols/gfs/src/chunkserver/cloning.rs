@@ -56,10 +56,8 @@ impl Chunkserver {
             return Ok(());
         }
         // Any existing data belongs to another version.
-        let stale_replica = self.replicas.remove(&chunk);
-        if stale_replica.is_some() || self.clones.contains_key(&chunk) {
-            remove_file_if_present(ctx, chunk)?;
-        }
+        self.replicas.remove(&chunk);
+        remove_file_if_present(ctx, chunk)?;
         let file = Extents::default();
         let requested = ctx.monotonic_clock();
         let clone = IncomingClone {

@@ -63,7 +63,10 @@ impl HostRule for ClientSteps {
                     })?;
                 }
                 Some(_) => {}
-                None => check_earlier_reads(host, client, operation)?,
+                None => {
+                    check_record_size(host, operation)?;
+                    check_earlier_reads(host, client, operation)?;
+                }
             }
             check_cache_use(host, client, operation)?;
             let step = SeenStep { number: operation.step, begun: host.now, is_writing };
@@ -71,6 +74,14 @@ impl HostRule for ClientSteps {
         }
         Ok(())
     }
+}
+
+/// Section 3.3: a larger record could waste more than a quarter of a chunk as padding.
+fn check_record_size(host: &RuleHost<'_>, new: &Operation) -> InvariantResult {
+    let FileOp::Append(_, record) = &new.op else { return Ok(()) };
+    host.ensure(4 * record.len() <= host.params.chunk.0, || {
+        format!("accepts a record of {} bytes, which exceeds a quarter of a chunk", record.len())
+    })
 }
 
 /// A new operation of a workload's client ends the reads that this client has given up.

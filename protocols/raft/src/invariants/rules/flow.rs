@@ -14,6 +14,7 @@ use crate::pipelining::{Flow, Progress};
 /// Flow control (end of section 5.3; thesis, sections 10.2.1 and 10.2.2):
 ///
 /// - a leader fills the window of each follower, and exceeds neither it nor `batch_max`;
+/// - it commits an entry of its term as soon as a quorum has acknowledged it;
 /// - without `parallel_write`, it sends only durable entries;
 /// - a rejection skips the whole conflicting term, and the leader sends the next probe at once;
 /// - the leader sends the next chunk of a snapshot as soon as the previous one is acknowledged.
@@ -35,6 +36,7 @@ pub(super) fn flow_control() -> Box<dyn Invariant<Raft>> {
                 *slot_for(&mut is_blocked, host) = world.has_blocked_stream(host);
                 let Some(node) = world.node(host) else { return Ok(()) };
                 let Some(leader) = node.as_leader() else { return Ok(()) };
+                check_commit(host, node, leader)?;
                 let Some(progress) = leader.progress_of(from) else { return Ok(()) };
                 if message.term() == node.term() && !is_blocked[host.index()] {
                     *due = DueMessage::after(message, node, leader, progress);
@@ -118,6 +120,23 @@ fn last_index_of(log: &Log, term: Term) -> Option<Index> {
 
 fn last_sendable(node: &Raft, leader: &Leader) -> Index {
     if node.params.parallel_write { node.log().last_index() } else { leader.persisted }
+}
+
+/// A repeated acknowledgement would commit the entry too, but up to a heartbeat interval later.
+fn check_commit(host: NodeId, node: &Raft, leader: &Leader) -> InvariantResult {
+    let last = node.log().last_index();
+    // A new configuration counts only from the next acknowledgement on.
+    if node.commit() == last || node.configs().latest_index() > node.commit() {
+        return Ok(());
+    }
+    let index = node.members().quorum_value(|voter| {
+        leader.progress_of(voter).map_or(leader.persisted, |progress| progress.matched)
+    });
+    ensure_of(
+        host,
+        index <= node.commit() || node.log().term_at(index) != Some(node.term()),
+        || format!("has not committed index {index}, although a quorum has acknowledged it"),
+    )
 }
 
 fn check_window(
