@@ -255,3 +255,9 @@ fn rules_do_not_see_old_events_at_a_disk_error() {
 fn the_loss_of_one_kind_ends_before_a_heal_of_the_core() {
     passing("suites/generated.base", json!({ "protocol": "kv" }), 9_300_986);
 }
+
+/// The library once dropped an abandoned read silently, so its client's timeout hardly grew.
+#[test]
+fn gfs_finishes_reads_that_outlast_their_first_timeouts() {
+    passing_saved("gfs", 2_102_927_243);
+}

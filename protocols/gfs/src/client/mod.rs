@@ -14,7 +14,7 @@ use std::time::Duration;
 use seedbed_common::{Content, planted};
 use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::rng::mix;
-use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
+use seedbed_sim::{Answer, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
 use crate::bugs::Bug;
@@ -161,7 +161,12 @@ impl Client {
         if id.client.is_client() {
             self.operations.retain(|_, other| {
                 let is_earlier = other.id.client == id.client && other.id.number < id.number;
-                !(is_earlier && matches!(other.op, FileOp::Read(..)))
+                let is_given_up = is_earlier && matches!(other.op, FileOp::Read(..));
+                if is_given_up {
+                    // The late answer shows the client that its timeout is too short.
+                    ctx.answer(other.id, Answer::Unknown);
+                }
+                !is_given_up
             });
         }
         let operation = Operation {
