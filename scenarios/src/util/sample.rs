@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::util::histogram::Histogram;
 use crate::util::quantile::nearest_rank;
 
-/// Larger samples switch to a histogram, so the page of a long sweep needs no more memory. Its
+/// Larger samples switch to a histogram, which bounds the memory of a long sweep. Its
 /// error of up to 0.4 % is then about as large as the sampling error of a median.
 const EXACT_MAX: usize = 10_000;
 

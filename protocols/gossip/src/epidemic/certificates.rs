@@ -36,7 +36,7 @@ impl Certificates {
         self.0.contains_key(&value)
     }
 
-    /// Whether there are no certificates, active or dormant.
+    /// Whether this host has neither active nor dormant certificates.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

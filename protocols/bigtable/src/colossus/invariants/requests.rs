@@ -196,7 +196,7 @@ impl SeenWait {
                 !stripe.knows(*index) && (has_timed_out || !is_dead)
             };
             for id in requests_of(step, job).filter(|id| id.stripe == stripe.extent.stripe) {
-                step.ensure(is_useful(&id.index), || format!("asks for {id} in vain"))?;
+                step.ensure(is_useful(&id.index), || format!("needlessly asks for {id}"))?;
             }
             if is_new || is_repetition {
                 let useful = (0..holders.len() as u8).filter(is_useful).count();

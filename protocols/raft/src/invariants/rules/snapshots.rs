@@ -121,7 +121,7 @@ impl Download {
     }
 }
 
-/// Whether the node needs no more chunks of the snapshot up to `index`.
+/// Whether the node is saving the snapshot up to `index`, or has committed that index.
 fn is_saving_or_past(node: &Raft, index: Index) -> bool {
     let pending = node.pending_snapshot.as_ref().map(|pending| pending.snapshot.index);
     pending == Some(index) || node.commit() >= index
