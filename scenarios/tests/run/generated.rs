@@ -35,6 +35,13 @@ fn healthy_protocols_keep_their_rules_on_streams() {
     passing("suites/generated.base", on_streams("bigtable"), 0);
 }
 
+/// Rounds of equal length paused this seed's transactions before each commit, so all were aborted.
+#[test]
+fn resumed_clients_get_to_run_a_transaction_without_a_pause() {
+    let record = passing("../tests/samples/short-lock-timeout", json!({}), 15);
+    assert!(record.checks.is_some_and(|checks| checks.checked.contains("operations-resume")));
+}
+
 #[test]
 fn a_heartbeat_must_be_shorter_than_its_timeout() {
     for (protocol, option) in [

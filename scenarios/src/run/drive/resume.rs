@@ -11,10 +11,13 @@ use seedbed_interface::{OPERATIONS_RESUME, OperationTally};
 use super::driver::{Driver, RunEnd};
 use super::liveness::{PATIENCE, approximate};
 
-/// The operations of one round, summed over all clients.
+/// The operations of the first round, summed over all clients.
 const STEPS_PER_ROUND: u32 = 16;
 /// Some operations only follow others, so each client takes at least this many steps in a round.
 const STEPS_MIN: u32 = 4;
+/// Each round is twice as long as the previous one, up to this factor. The clients pause between
+/// rounds, and a server may abort a transaction that pauses. So whole ones must fit into a round.
+const GROWTH_MAX: u32 = 8;
 /// Fewer failures of one kind can be chance.
 const FAILURES_MIN: u64 = 10;
 const ROUNDS_MAX: u32 = 40;
@@ -35,8 +38,9 @@ impl Driver<'_> {
         let start = self.world.records().len();
         let bound = self.client_bound();
         let mut timeout = bound / 32;
+        let mut growth = 1;
         for _ in 0..ROUNDS_MAX {
-            self.run_round(timeout)?;
+            self.run_round(growth, timeout)?;
             let service = self.world.service;
             let mut tallies = service.tally_operations(&self.world.records()[start..]);
             tallies.retain(|tally| !service.refusable_operations().contains(&tally.kind));
@@ -56,15 +60,16 @@ impl Driver<'_> {
             // The system may only be slow.
             self.extend(self.world.now().saturating_add(timeout / 2))?;
             timeout = timeout.saturating_mul(2).min(bound);
+            growth = (2 * growth).min(GROWTH_MAX);
         }
         Ok(Some("a kind of operation that failed was too rare to judge"))
     }
 
-    fn run_round(&mut self, timeout: Duration) -> Result<(), RunEnd> {
+    fn run_round(&mut self, growth: u32, timeout: Duration) -> Result<(), RunEnd> {
         let clients = self.world.clients_without_cleanup();
         for &client in &clients {
             let steps = (STEPS_PER_ROUND / clients.len() as u32).max(STEPS_MIN);
-            self.world.resume_client(client, steps, timeout);
+            self.world.resume_client(client, steps * growth, timeout);
         }
         while self.world.has_resumed_clients() {
             self.extend(self.world.now().saturating_add(timeout.max(Duration::from_millis(1))))?;
