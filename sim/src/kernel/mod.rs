@@ -355,7 +355,7 @@ impl Kernel {
                 }
                 return Stop::Until;
             }
-            self.core.queue.pop();
+            self.core.queue.remove_next(key);
             if self.core.queue.take_refilled() {
                 self.prefetch();
             }

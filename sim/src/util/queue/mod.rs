@@ -1,8 +1,10 @@
 //! The pending events, smallest key first.
 //!
-//! A binary heap is fastest for up to about 2,000 events. Beyond that, cache misses dominate. So
-//! the heap (`near`) holds only the keys up to `bound`, and the rest wait unsorted in radix
-//! buckets.
+//! A timing wheel takes the events of the next milliseconds, unless there are very few or very many.
+//! All other events go to a binary heap. The place of an event never changes the order.
+//!
+//! Beyond about 2,000 events, a heap suffers from cache misses. So the heap (`near`) holds only the
+//! keys up to `bound`, and the rest wait unsorted in radix buckets.
 //!
 //! A key is in bucket `b` if `b` is the highest bit in which it differs from `bound`. Lower buckets
 //! have smaller keys, so the lowest bucket refills an empty heap. A key moves at most once per bit,
@@ -11,15 +13,20 @@
 //! Most events cause another one. So a popped key stays on top of the heap until the next push
 //! replaces it, which takes one pass through the heap instead of three.
 
+mod wheel;
+
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use self::wheel::Wheel;
 use crate::util::limit::Limit;
 use crate::util::time::SimTime;
 
 const SLOT_BITS: u32 = 24;
 const SEQUENCE_BITS: u32 = 40;
 
+/// Up to this size, the heap alone is faster than the wheel.
+const SMALL_MAX: usize = 2;
 /// Above this size, the heap spills half of its keys to the buckets.
 const NEAR_MAX: usize = 2048;
 /// The maximum number of keys that a refill moves to the heap.
@@ -65,8 +72,9 @@ impl Key {
 /// The pending events of a run.
 #[derive(Clone, Debug)]
 pub struct Queue {
-    /// The keys up to `bound`, and perhaps a popped one. Invariant: this heap is empty only if the
-    /// whole queue is empty.
+    wheel: Wheel,
+    /// The other keys up to `bound`, and perhaps a popped one. Invariant: this heap is empty only
+    /// if `far` is empty.
     near: BinaryHeap<Reverse<u128>>,
     /// Whether the smallest key in `near` has been popped, and no longer counts.
     is_top_popped: bool,
@@ -83,6 +91,7 @@ pub struct Queue {
 impl Default for Queue {
     fn default() -> Queue {
         Queue {
+            wheel: Wheel::default(),
             near: BinaryHeap::new(),
             is_top_popped: false,
             bound: u128::MAX,
@@ -98,6 +107,10 @@ impl Queue {
     /// Adds an event, which may be earlier than all others. Keys must be unique.
     #[inline(always)]
     pub fn push(&mut self, key: Key) {
+        let is_small = self.near.len() <= SMALL_MAX && self.wheel.first().is_none();
+        if !is_small && self.far_count == 0 && self.wheel.try_push(key) {
+            return;
+        }
         if key.0 > self.bound {
             self.push_far(key.0);
         } else if self.is_top_popped {
@@ -127,15 +140,20 @@ impl Queue {
         if self.is_top_popped {
             self.remove_top();
         }
-        self.near.peek().map(|Reverse(key)| Key(*key))
+        let in_heap = self.near.peek().map(|Reverse(key)| Key(*key));
+        let Some(in_wheel) = self.wheel.first() else { return in_heap };
+        Some(in_heap.map_or(in_wheel, |in_heap| in_heap.min(in_wheel)))
     }
 
-    /// Removes and returns the next event.
+    /// Removes the next event. `key` must be the result of [`Queue::peek`].
     #[inline(always)]
-    pub fn pop(&mut self) -> Option<Key> {
-        let key = self.peek()?;
-        self.is_top_popped = true;
-        Some(key)
+    pub fn remove_next(&mut self, key: Key) {
+        self.wheel.advance_to(key);
+        if self.wheel.first() == Some(key) {
+            self.wheel.remove_first(key);
+        } else {
+            self.is_top_popped = true;
+        }
     }
 
     #[inline(never)]
@@ -164,7 +182,8 @@ impl Queue {
 
     /// All keys, in arbitrary order.
     pub fn keys(&self) -> impl Iterator<Item = Key> + '_ {
-        self.near_keys().chain(self.far.iter().flatten().map(|key| Key(*key)))
+        let far = self.far.iter().flatten().map(|key| Key(*key));
+        self.wheel.keys().chain(self.near_keys()).chain(far)
     }
 
     /// Removes the event in this slot. It rebuilds the queue, so it must be rare.
@@ -177,8 +196,9 @@ impl Queue {
         found.pop()
     }
 
-    /// Removes all events and keeps the allocations.
+    /// Removes all events.
     pub fn clear(&mut self) {
+        self.wheel = Wheel::default();
         self.near.clear();
         self.is_top_popped = false;
         self.far.iter_mut().for_each(Vec::clear);

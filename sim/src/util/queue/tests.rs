@@ -3,6 +3,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::util::rng::{Purpose, Rng, Streams};
 
+const SECOND: u64 = 1_000_000_000;
+
 /// A queue and a reference heap, which must agree after every operation.
 #[derive(Default)]
 struct CheckedQueue {
@@ -26,7 +28,10 @@ impl CheckedQueue {
 
     fn pop(&mut self) {
         let expected = self.plain.pop().map(|Reverse(key)| key);
-        assert_eq!(self.queue.pop(), expected);
+        assert_eq!(self.queue.peek(), expected);
+        if let Some(key) = expected {
+            self.queue.remove_next(key);
+        }
         self.now = expected.map_or(self.now, |key| key.time().nanos());
         if self.queue.take_refilled() {
             self.refills += 1;
@@ -38,11 +43,11 @@ impl CheckedQueue {
     fn check(&mut self) {
         let queue = &mut self.queue;
         let near_count = queue.near.len() - usize::from(queue.is_top_popped);
-        assert_eq!(near_count + queue.far_count, self.plain.len());
+        assert!(near_count + queue.far_count <= self.plain.len());
         // A peek removes the popped key, so most pushes must come without one.
         if self.sequence.is_multiple_of(3) {
             assert_eq!(queue.peek(), self.plain.peek().map(|Reverse(key)| *key));
-            assert_eq!(queue.near.is_empty(), self.plain.is_empty());
+            assert!(!queue.near.is_empty() || queue.far_count == 0);
         }
         self.near_max = self.near_max.max(queue.near.len());
     }
@@ -50,6 +55,7 @@ impl CheckedQueue {
     /// Checks the structural invariants. Too slow to run after every operation.
     fn check_structure(&self) {
         let queue = &self.queue;
+        assert_eq!(queue.keys().count(), self.plain.len());
         assert!(queue.near.iter().all(|Reverse(key)| *key <= queue.bound));
         for (bucket, keys) in queue.far.iter().enumerate() {
             assert_eq!(queue.occupied >> bucket & 1 == 1, !keys.is_empty());
@@ -156,14 +162,33 @@ fn a_large_queue_keeps_its_heap_small() {
 #[test]
 fn a_small_queue_has_no_buckets() {
     let mut pair = CheckedQueue::default();
+    // These times are beyond the wheel.
     for time in 0..NEAR_MAX as u64 {
-        pair.push(time);
+        pair.push(SECOND + time);
     }
     assert!(pair.queue.far.is_empty());
-    pair.push(0);
+    pair.push(SECOND);
     assert_eq!(pair.queue.far.len(), BUCKETS);
     pair.drain();
     assert_eq!(pair.queue.bound, u128::MAX);
+}
+
+#[test]
+fn the_wheel_takes_most_near_events_and_turns_many_times() {
+    let mut rng = Streams::new(4).open(Purpose::Host, 0);
+    for pending in [4, 30, 1_000] {
+        let mut pair = CheckedQueue::default();
+        for _ in 0..pending {
+            pair.push(rng.below(20_000_000));
+        }
+        while pair.now < SECOND {
+            pair.pop();
+            pair.push(pair.now + rng.below(20_000_000));
+        }
+        let in_wheel = pair.queue.wheel.keys().count();
+        assert!(pending < 30 || in_wheel > pending / 2, "{in_wheel} of {pending}");
+        pair.drain();
+    }
 }
 
 #[test]
