@@ -6,6 +6,7 @@ use bitflags::bitflags;
 use serde::{Deserialize, Serialize};
 
 use crate::check::view::View;
+use crate::node::effects::InnerOutput;
 use crate::node::{Answer, Item, Node, Ret};
 use crate::util::id::{NodeId, OpId};
 
@@ -215,21 +216,21 @@ bitflags! {
         const HANDLED = 1 << 0;
         /// A message leaves its host.
         const SENT = 1 << 1;
+        /// A message has arrived and is about to be handled.
+        const RECEIVED = 1 << 2;
         /// A client's operation is answered.
-        const REPLIED = 1 << 2;
+        const REPLIED = 1 << 3;
         /// An item is delivered upward.
-        const DELIVERED = 1 << 3;
+        const DELIVERED = 1 << 4;
         /// A sync completed.
-        const DURABLE = 1 << 4;
+        const DURABLE = 1 << 5;
         /// A host booted.
-        const BOOTED = 1 << 5;
+        const BOOTED = 1 << 6;
         /// A host crashed.
-        const CRASHED = 1 << 6;
+        const CRASHED = 1 << 7;
         /// Outputs of an embedded protocol, used by [`crate::lift`].
         #[doc(hidden)]
-        const INNER = 1 << 7;
-        /// A message has arrived and is about to be handled.
-        const RECEIVED = 1 << 8;
+        const INNER = 1 << 8;
     }
 }
 
@@ -312,16 +313,8 @@ pub enum Observation<'a, N: Node> {
         /// The host.
         host: NodeId,
         /// The reply or delivery.
-        inner: InnerRef<'a>,
+        inner: &'a InnerOutput,
     },
-}
-
-/// A type-erased output of an embedded protocol.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug)]
-pub enum InnerRef<'a> {
-    Delivered(u64, &'a dyn Any),
-    Replied(u64, OpId, &'a dyn Any),
 }
 
 impl<N: Node> Observation<'_, N> {

@@ -3,12 +3,10 @@
 use std::any::Any;
 
 use crate::check::dispatch::InvariantDispatcher;
-use crate::check::invariant::{
-    InnerRef, Invariant, InvariantError, InvariantResult, Observation, Watch,
-};
+use crate::check::invariant::{Invariant, InvariantError, InvariantResult, Observation, Watch};
 use crate::check::view::{NodeTable, View};
-use crate::node::embedded::Embeds;
-use crate::node::{Answer, Item, Node, Ret};
+use crate::node::Node;
+use crate::node::embedded::{EmbeddedOutput, Embeds};
 use crate::util::id::NodeId;
 use crate::util::rng::hash_name;
 
@@ -45,6 +43,27 @@ struct Lifted<N: Node, S: Node> {
     project: fn(&N) -> &S,
 }
 
+impl<N: Node, S: Node> Lifted<N, S> {
+    #[inline]
+    fn show(&mut self, seen: &Observation<'_, S>, world: &View<'_, N>) -> InvariantResult {
+        let projected = Projected { nodes: world.nodes, project: self.project };
+        world.of_embedded(&projected, &self.directory, |view| self.invariants.show(seen, view));
+        if !self.invariants.has_violations() {
+            return Ok(());
+        }
+        Err(Box::new(InvariantError::of_joined(self.invariants.take_violations())))
+    }
+
+    /// The hash of the embedded protocol's whole path.
+    #[inline(never)]
+    fn nest_in(&self, world: &View<'_, N>) -> u64 {
+        match world.directory {
+            None => self.nest,
+            Some(outer) => hash_name(&[outer.path(), &self.directory].concat()),
+        }
+    }
+}
+
 impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
     fn name(&self) -> &'static str {
         self.invariants.first().name()
@@ -64,23 +83,14 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
     }
 
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> InvariantResult {
-        let here = || match world.directory {
-            None => self.nest,
-            Some(outer) => hash_name(&[outer.path(), &self.directory].concat()),
-        };
-        let Some(seen) = project_observation(seen, self.project, here) else {
+        let Some(seen) = project_observation(seen, self.project, || self.nest_in(world)) else {
             return Ok(());
         };
         // `Watch::INNER` covers both replies and deliveries, so filter again.
         if !self.invariants.watched(seen.watch()) {
             return Ok(());
         }
-        let projected = Projected { nodes: world.nodes, project: self.project };
-        world.of_embedded(&projected, &self.directory, |view| self.invariants.show(&seen, view));
-        if !self.invariants.has_violations() {
-            return Ok(());
-        }
-        Err(Box::new(InvariantError::of_joined(self.invariants.take_violations())))
+        self.show(&seen, world)
     }
 
     fn join(&mut self, next: &mut dyn Invariant<N>) -> bool {
@@ -118,14 +128,14 @@ fn project_observation<'a, N: Embeds<S>, S: Node>(
         }
         Observation::Durable { host } => Observation::Durable { host },
         Observation::Crashed { host } => Observation::Crashed { host },
-        Observation::Inner { host, inner: InnerRef::Delivered(nest, item) } if nest == here() => {
-            Observation::Delivered { host, item: item.downcast_ref::<Item<S>>()? }
-        }
-        Observation::Inner { host, inner: InnerRef::Replied(nest, op, answer) }
-            if nest == here() =>
-        {
-            let answer = answer.downcast_ref::<Answer<Ret<S>>>()?;
-            Observation::Replied { host, op, answer }
+        Observation::Inner { host, inner } if inner.nest == here() => {
+            match inner.output.downcast_ref::<EmbeddedOutput<S>>()? {
+                EmbeddedOutput::Delivered(item) => Observation::Delivered { host, item },
+                EmbeddedOutput::Replied(op, answer) => {
+                    Observation::Replied { host, op: *op, answer }
+                }
+                EmbeddedOutput::Accepted(..) => return None,
+            }
         }
         // The output belongs to a sibling or a more deeply nested protocol.
         Observation::Inner { host, inner } => Observation::Inner { host, inner },

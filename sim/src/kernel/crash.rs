@@ -141,7 +141,7 @@ impl Kernel {
         }
     }
 
-    /// Frees the messages of effects that will not be applied.
+    /// Frees the messages and items of effects that will not be applied.
     pub(super) fn drop_effects(&mut self, effects: Vec<RawEffect>) {
         for effect in effects {
             match effect {
@@ -149,6 +149,7 @@ impl Kernel {
                     self.nodes.discard(message.payload);
                 }
                 RawEffect::Network(call) => self.drop_network_call(*call),
+                RawEffect::Deliver { item } => self.nodes.discard_item(item),
                 // The handler has already changed the shared memory.
                 RawEffect::Hosted(event) => self.schedule_peer_wake(&event),
                 RawEffect::Reply { answer } => drop(self.core.client_messages.remove(answer)),

@@ -11,7 +11,7 @@ use crate::network::ConnectionId;
 use crate::network::PacketPorts;
 use crate::node::Answer;
 use crate::node::connections::ConnectionEvent;
-use crate::node::effects::{Inner, MessageInfo, RawEffect};
+use crate::node::effects::{InnerOutput, MessageInfo, RawEffect};
 use crate::util::id::{NodeId, OpId};
 use crate::util::value::Value;
 
@@ -76,6 +76,11 @@ pub(crate) trait Nodes {
     /// A return value as text, for traces.
     fn ret_text(&self, ret: &Value) -> String;
 
+    /// Passes a delivered item to the trace, the invariants and the observers, and drops it.
+    fn deliver(&mut self, host: NodeId, item: u32, core: &mut Core);
+    /// Drops an item whose step a crash has cut short.
+    fn discard_item(&mut self, item: u32);
+
     /// Passes an event to the invariants. The handler methods report the end of a step themselves.
     fn observe(&mut self, event: Event<'_>, core: &mut Core);
     /// Like [`Nodes::observe`], for a message that leaves. Such events are the most frequent.
@@ -101,8 +106,7 @@ pub(crate) trait Nodes {
 #[derive(Debug)]
 pub(crate) enum Event<'a> {
     Replied { host: NodeId, op: OpId, answer: &'a Answer<Value> },
-    Delivered { host: NodeId, item: &'a dyn Any },
-    Inner { host: NodeId, inner: &'a Inner },
+    Inner { host: NodeId, inner: &'a InnerOutput },
     Unblocked { host: NodeId },
     Durable { host: NodeId },
     Crashed { host: NodeId },

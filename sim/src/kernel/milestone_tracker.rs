@@ -40,14 +40,15 @@ impl DigestCounts {
     }
 
     /// Updates the value of a host. Spare hosts are ignored.
+    #[inline]
     fn set(&mut self, host: NodeId, value: HostValue) {
-        let Some(held) = self.of.get_mut(host.index()) else {
-            return;
-        };
-        if *held == value {
-            return;
+        if self.of.get(host.index()).is_some_and(|held| *held != value) {
+            self.replace(host, value);
         }
-        match std::mem::replace(held, value) {
+    }
+
+    fn replace(&mut self, host: NodeId, value: HostValue) {
+        match std::mem::replace(&mut self.of[host.index()], value) {
             HostValue::Nothing => {}
             HostValue::Digest(before) => {
                 let count = self.groups.get_mut(&before).expect("counted when it was set");
@@ -66,6 +67,7 @@ impl DigestCounts {
     }
 
     /// Returns the common digest if all hosts agree. `hosts` is the number of hosts.
+    #[inline]
     fn common(&self, hosts: usize) -> Option<u64> {
         // Fast path: the hosts usually disagree.
         if self.groups.len() != 1 {
@@ -137,20 +139,17 @@ impl<N: Node> MilestoneTracker<N> {
     /// Evaluates the pending milestones after a step or crash of `host`.
     #[inline(always)]
     pub(crate) fn evaluate(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
-        let mut position = 0;
-        while position < self.pending.len() {
-            position = self.find_reached(position, host, &core.view(nodes), core.up);
-            if position < self.pending.len() {
-                self.reach(position, core);
-            }
+        if !self.pending.is_empty()
+            && let Some(position) = self.find_reached(0, host, &core.view(nodes), core.up)
+        {
+            self.reach_from(position, host, nodes, core);
         }
         if !self.pending_by_host.is_empty() {
             self.evaluate_by_host(host, nodes, core);
         }
     }
 
-    /// The first position in `pending`, from `start` on, whose milestone holds. Returns the length
-    /// of `pending` if there is none.
+    /// The first position in `pending`, from `start` on, whose milestone holds.
     #[inline(always)]
     fn find_reached(
         &mut self,
@@ -158,15 +157,29 @@ impl<N: Node> MilestoneTracker<N> {
         host: NodeId,
         world: &View<'_, N>,
         up: usize,
-    ) -> usize {
+    ) -> Option<usize> {
         let node = world.node(host);
         let holds = |index: &usize| self.entries[*index].holds_after(world, (host, node), up);
-        let found = self.pending[start..].iter().position(holds);
-        found.map_or(self.pending.len(), |offset| start + offset)
+        Some(start + self.pending[start..].iter().position(holds)?)
+    }
+
+    /// Reaches the milestone at `position`, and all later pending ones that hold.
+    #[cold]
+    fn reach_from(
+        &mut self,
+        position: usize,
+        host: NodeId,
+        nodes: &dyn NodeTable<N>,
+        core: &mut Core,
+    ) {
+        let mut next = Some(position);
+        while let Some(position) = next {
+            self.reach(position, core);
+            next = self.find_reached(position, host, &core.view(nodes), core.up);
+        }
     }
 
     /// A reached milestone is not evaluated again.
-    #[cold]
     fn reach(&mut self, position: usize, core: &mut Core) {
         let index = self.pending.remove(position);
         let milestone = &self.entries[index].milestone;

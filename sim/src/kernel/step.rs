@@ -330,13 +330,11 @@ impl Kernel {
             }
             RawEffect::Reply { answer } => self.send_reply(id, answer, *gate),
             RawEffect::Accepted { id: op, position } => self.accepted(op, position),
-            RawEffect::Deliver(item) => {
+            RawEffect::Deliver { item } => {
                 if !self.core.has_begun_final_operations {
                     self.core.record_activity();
                 }
-                let event = Event::Delivered { host: id, item: &*item };
-                self.nodes.observe(event, &mut self.core);
-                self.core.show(&ObserverEvent::Delivered { host: id, item: &*item });
+                self.nodes.deliver(id, item, &mut self.core);
             }
             RawEffect::Inner(inner) => {
                 let event = Event::Inner { host: id, inner: &inner };

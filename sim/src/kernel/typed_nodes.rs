@@ -7,7 +7,8 @@ use std::rc::Rc;
 use serde::Serialize;
 
 use crate::check::dispatch::InvariantDispatcher;
-use crate::check::invariant::{InnerRef, Observation, Watch};
+use crate::check::invariant::{Observation, Watch};
+use crate::check::observer::ObserverEvent;
 use crate::check::view::NodeTable;
 use crate::kernel::blocking::DiskNotice;
 use crate::kernel::erased_nodes::{Event, Nodes};
@@ -18,9 +19,9 @@ use crate::network::ConnectionId;
 use crate::network::PacketPorts;
 use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
-use crate::node::effects::{Effects, Inner, MessageInfo, RawEffect};
+use crate::node::effects::{Effects, MessageInfo, RawEffect};
 use crate::node::payloads::Payloads;
-use crate::node::{Answer, Item, Message, Node, Op, Ret, Service};
+use crate::node::{Answer, Message, Node, Op, Ret, Service};
 use crate::util::codec;
 use crate::util::id::{NodeId, OpId};
 use crate::util::value::Value;
@@ -111,11 +112,11 @@ impl<N: Node> TypedNodes<N> {
             self.show_handled(host, core);
         }
         self.milestones.evaluate(host, &self.hosts, core);
-        if let [RawEffect::Send { message, .. }] = &mut self.effects.list[..] {
+        match &mut self.effects.list[..] {
+            [] => return,
             // Most steps send one message.
-            measure(&self.effects.payloads, message);
-        } else if !self.effects.list.is_empty() {
-            self.finish_effects(host, core);
+            [RawEffect::Send { message, .. }] => measure(&self.effects.payloads, message),
+            _ => self.finish_effects(host, core),
         }
         std::mem::swap(&mut self.effects.list, &mut core.effects);
     }
@@ -123,7 +124,7 @@ impl<N: Node> TypedNodes<N> {
     /// Converts the protocol-typed values of effects to the kernel's type-erased form.
     #[inline(never)]
     fn finish_effects(&mut self, host: NodeId, core: &mut Core) {
-        let Effects { list, payloads, timers: tags, answers } = &mut self.effects;
+        let Effects { list, payloads, timers: tags, answers, .. } = &mut self.effects;
         let timers = &mut self.hosts[host.index()].timers;
         for effect in list {
             match effect {
@@ -158,7 +159,7 @@ impl<N: Node> TypedNodes<N> {
                     *slot = core.keep_reply(ClientMessage::reply(id, answer, digest, size));
                 }
                 RawEffect::Accepted { .. }
-                | RawEffect::Deliver(_)
+                | RawEffect::Deliver { .. }
                 | RawEffect::Inner(_)
                 | RawEffect::Sync(_)
                 | RawEffect::Block { .. }
@@ -427,6 +428,20 @@ impl<N: Node> Nodes for TypedNodes<N> {
         show(&mut self.invariants, &seen, &self.hosts, core);
     }
 
+    fn deliver(&mut self, host: NodeId, item: u32, core: &mut Core) {
+        let item = &self.effects.items.remove(item);
+        if core.shared.tracing {
+            let text = format_truncated(format_args!("{}", N::Service::describe_item(item)));
+            core.trace(Some(host), TraceEvent::Delivered, &text);
+        }
+        show(&mut self.invariants, &Observation::Delivered { host, item }, &self.hosts, core);
+        core.show(&ObserverEvent::Delivered { host, item });
+    }
+
+    fn discard_item(&mut self, item: u32) {
+        self.effects.items.remove(item);
+    }
+
     fn observe(&mut self, event: Event<'_>, core: &mut Core) {
         match event {
             Event::Replied { host, op, answer } => {
@@ -434,22 +449,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
                     &answer.clone().map(|ret| ret.get::<Ret<N>>().clone());
                 self.show(&Observation::Replied { host, op, answer }, core);
             }
-            Event::Delivered { host, item } => {
-                let item = item.downcast_ref::<Item<N>>().expect("an item of the protocol");
-                if core.shared.tracing {
-                    let text =
-                        format_truncated(format_args!("{}", N::Service::describe_item(item)));
-                    core.trace(Some(host), TraceEvent::Delivered, &text);
-                }
-                self.show(&Observation::Delivered { host, item }, core);
-            }
-            Event::Inner { host, inner } => {
-                let inner = match inner {
-                    Inner::Delivered(nest, item) => InnerRef::Delivered(*nest, &**item),
-                    Inner::Replied(nest, op, answer) => InnerRef::Replied(*nest, *op, &**answer),
-                };
-                self.show(&Observation::Inner { host, inner }, core);
-            }
+            Event::Inner { host, inner } => self.show(&Observation::Inner { host, inner }, core),
             Event::Unblocked { host } => self.show_handled(host, core),
             Event::Durable { host } => self.show(&Observation::Durable { host }, core),
             Event::Crashed { host } => {

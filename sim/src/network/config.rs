@@ -84,7 +84,12 @@ impl LinkConfig {
 
     /// Whether the link has no correlated loss, corruption or misdirection.
     pub(crate) fn is_simple(&self) -> bool {
-        [self.loss_correlation, self.corrupt, self.misdirect] == [Probability::NEVER; 3]
+        self.loss_correlation == Probability::NEVER && !self.tampers()
+    }
+
+    /// Whether the link corrupts or misdirects messages.
+    pub(crate) fn tampers(&self) -> bool {
+        [self.corrupt, self.misdirect] != [Probability::NEVER; 2]
     }
 }
 

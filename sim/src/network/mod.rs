@@ -325,7 +325,9 @@ impl Network {
         });
         let lost = self.losses.hits((from, to), class.loss, class.loss_correlation, word as u32);
         let mut route = base_route(class, lost, word, now);
-        if let Delivery::Arrives(_) = route.fate {
+        if class.tampers()
+            && let Delivery::Arrives(_) = route.fate
+        {
             route.tampering = Tampering::sample(class.corrupt, class.misdirect, word);
             route.copy_tampering =
                 Tampering::sample(class.corrupt, class.misdirect, copy_word(word));

@@ -316,7 +316,7 @@ impl<N: Node> Context<'_, N> {
     /// Delivers an item to the enclosing protocol. If there is no enclosing protocol, invariants
     /// and observers receive the item.
     pub fn deliver(&mut self, item: Item<N>) {
-        self.effects().list.push(RawEffect::Deliver(Box::new(item)));
+        self.effects().deliver(item);
     }
 
     /// Adds `time` to the duration of this step. Until the step ends, its outputs wait and the host

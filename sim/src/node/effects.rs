@@ -11,10 +11,11 @@ use crate::util::id::{HoldId, NodeId, OpId};
 
 use crate::node::connections::NetworkCall;
 use crate::node::payloads::Payloads;
-use crate::node::{Answer, Node, Ret};
+use crate::node::{Answer, Item, Node, Ret};
+use crate::util::slots::Slots;
 
-/// One effect of a step. Messages, timers and answers stay in [`Effects`] until the step ends, so
-/// this type does not depend on the protocol.
+/// One effect of a step. Messages, timers, answers and items stay in [`Effects`], so this type does
+/// not depend on the protocol.
 #[derive(Debug)]
 pub(crate) enum RawEffect {
     Send {
@@ -54,11 +55,13 @@ pub(crate) enum RawEffect {
         id: OpId,
         position: u64,
     },
-    /// An `Item` of the protocol's service.
-    Deliver(Box<dyn Any>),
+    /// `item` is a slot in [`Effects::items`].
+    Deliver {
+        item: u32,
+    },
     /// An embedded protocol's reply or delivery to the enclosing node. Only lifted invariants see
     /// it.
-    Inner(Box<Inner>),
+    Inner(InnerOutput),
     /// Later outputs wait until this sync completes.
     Sync(SyncRequest),
     /// All later effects wait until this sync completes. So do the disk operations from the number
@@ -133,14 +136,14 @@ impl MessageInfo {
     }
 }
 
-/// A type-erased output of an embedded protocol. The `u64` is the hash of the protocol's directory.
-/// It distinguishes embedded protocols that use the same types.
+/// A type-erased reply or delivery of an embedded protocol.
+#[doc(hidden)]
 #[derive(Debug)]
-pub(crate) enum Inner {
-    /// An `Item` of the embedded protocol.
-    Delivered(u64, Box<dyn Any>),
-    /// An `Answer` of the embedded protocol.
-    Replied(u64, OpId, Box<dyn Any>),
+pub struct InnerOutput {
+    /// The hash of the protocol's directory. It distinguishes protocols that use the same types.
+    pub(crate) nest: u64,
+    /// An [`EmbeddedOutput`](crate::EmbeddedOutput).
+    pub(crate) output: Box<dyn Any>,
 }
 
 /// The effects of the running step, with their protocol-typed values.
@@ -150,6 +153,8 @@ pub(crate) struct Effects<N: Node> {
     pub(crate) payloads: Payloads<N::Message>,
     pub(crate) timers: Vec<N::Timer>,
     pub(crate) answers: Vec<(OpId, Answer<Ret<N>>)>,
+    /// The items whose delivery the kernel has not applied yet.
+    pub(crate) items: Slots<Item<N>>,
 }
 
 impl<N: Node> Default for Effects<N> {
@@ -159,6 +164,7 @@ impl<N: Node> Default for Effects<N> {
             payloads: Payloads::default(),
             timers: Vec::new(),
             answers: Vec::new(),
+            items: Slots::default(),
         }
     }
 }
@@ -200,6 +206,12 @@ impl<N: Node> Effects<N> {
     pub(crate) fn keep_timer(&mut self, timer: N::Timer) -> u32 {
         self.timers.push(timer);
         (self.timers.len() - 1) as u32
+    }
+
+    #[inline]
+    pub(crate) fn deliver(&mut self, item: Item<N>) {
+        let item = self.items.insert(item);
+        self.add(|| RawEffect::Deliver { item });
     }
 
     pub(crate) fn reply(&mut self, id: OpId, answer: Answer<Ret<N>>) {

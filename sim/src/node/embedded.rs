@@ -13,7 +13,7 @@ use crate::disk::{DiskError, DiskResult};
 use crate::network::ConnectionId;
 use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
-use crate::node::effects::{Effects, Inner, RawEffect};
+use crate::node::effects::{Effects, InnerOutput, RawEffect};
 use crate::node::files::SyncToken;
 use crate::node::{Answer, Item, Message, Node, Ret};
 use crate::util::id::OpId;
@@ -256,6 +256,9 @@ fn within<N: Embeds<S>, S: Node, T>(
     let result = handle(&mut inner);
     // The last calls of owned handles must follow the protocol's other effects.
     inner.effects();
+    if scratch.list.is_empty() {
+        return (result, Vec::new());
+    }
     (result, translate(namespace, scratch, ctx))
 }
 
@@ -267,7 +270,7 @@ fn translate<S: Node, N: Embeds<S>>(
 ) -> Vec<EmbeddedOutput<S>> {
     let mut upward = Vec::new();
     let watched = ctx.shared.watches_inner;
-    let Effects { list, payloads, timers, answers } = scratch;
+    let Effects { list, payloads, timers, answers, items } = scratch;
     for mut effect in list.drain(..) {
         let outer = &mut *ctx.effects;
         match &mut effect {
@@ -293,8 +296,8 @@ fn translate<S: Node, N: Embeds<S>>(
             RawEffect::Reply { .. } => {
                 let (id, answer) = answers.remove(0);
                 if watched {
-                    let seen = Inner::Replied(nest, id, Box::new(answer.clone()));
-                    outer.list.push(RawEffect::Inner(Box::new(seen)));
+                    let output = Box::new(EmbeddedOutput::<S>::Replied(id, answer.clone()));
+                    outer.add(|| RawEffect::Inner(InnerOutput { nest, output }));
                 }
                 upward.push(EmbeddedOutput::Replied(id, answer));
                 continue;
@@ -303,14 +306,13 @@ fn translate<S: Node, N: Embeds<S>>(
                 upward.push(EmbeddedOutput::Accepted(*id, *position));
                 continue;
             }
-            RawEffect::Deliver(_) => {
-                let RawEffect::Deliver(item) = effect else { unreachable!("matched above") };
-                let item = item.downcast::<Item<S>>().expect("an item of the embedded protocol");
+            RawEffect::Deliver { item } => {
+                let item = items.remove(*item);
                 if watched {
-                    let seen = Inner::Delivered(nest, item.clone());
-                    outer.list.push(RawEffect::Inner(Box::new(seen)));
+                    let output = Box::new(EmbeddedOutput::<S>::Delivered(item.clone()));
+                    outer.add(|| RawEffect::Inner(InnerOutput { nest, output }));
                 }
-                upward.push(EmbeddedOutput::Delivered(*item));
+                upward.push(EmbeddedOutput::Delivered(item));
                 continue;
             }
             RawEffect::Inner(_)

@@ -343,9 +343,7 @@ impl<N: Node> NodeHarness<N> {
                 Effect::Reply { id, answer }
             }
             RawEffect::Accepted { id, position } => Effect::Accepted { id, position },
-            RawEffect::Deliver(item) => {
-                Effect::Deliver(*item.downcast().expect("an item of the protocol"))
-            }
+            RawEffect::Deliver { item } => Effect::Deliver(self.effects.items.remove(item)),
             RawEffect::Sync(SyncRequest::Nothing) => Effect::Sync { waits: false },
             RawEffect::Sync(SyncRequest::Joins(sync) | SyncRequest::Starts(sync)) => {
                 self.sync = self.sync.max(Some(sync));
