@@ -77,10 +77,11 @@ pub(super) fn check_entries<'a, V: Ord + fmt::Debug>(
     let mut acks: Vec<&Ack<'a, V>> = survey.acks.iter().collect();
     acks.sort_by_key(|ack| (ack.value, ack.index, ack.invoked_ns));
     let mut free = Vec::new();
+    // Both lists have the same order.
+    let mut later = acks.iter().peekable();
     for place in places {
-        let position =
-            acks.partition_point(|ack| (ack.value, ack.index) < (place.value, place.index));
-        match acks.get(position) {
+        while later.next_if(|ack| (ack.value, ack.index) < (place.value, place.index)).is_some() {}
+        match later.peek() {
             Some(ack) if (ack.value, ack.index) == (place.value, place.index) => {
                 if place.seen_ns < ack.invoked_ns {
                     record_early_read(&place, ack.id, findings);

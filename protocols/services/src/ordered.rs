@@ -48,13 +48,22 @@ struct FirstDeliveries(VecMap<u64, (NodeId, EntryContent)>);
 impl FirstDeliveries {
     fn compare(&mut self, host: NodeId, content: EntryContent) -> InvariantResult {
         let index = content.index;
-        let (other, first) = *self.0.entry(index).or_insert((host, content));
+        let known = recent(&self.0, index, |(index, _)| *index).map(|(_, first)| *first);
+        let (other, first) =
+            known.unwrap_or_else(|| *self.0.entry(index).or_insert((host, content)));
         let has_same_term = first.term.zip(content.term).is_none_or(|(one, two)| one == two);
         ensure(first.digest == content.digest && has_same_term, || {
             let message = format!("{other} and {host} applied different entries at index {index}");
             InvariantError::new(message).hosts(&[host, other]).item(format!("index {index}"))
         })
     }
+}
+
+/// Finds an index in a sorted list without a search. Returns `None` if a later index is missing.
+fn recent<T>(sorted: &[T], index: u64, index_of: impl Fn(&T) -> u64) -> Option<&T> {
+    let lag = index_of(sorted.last()?).checked_sub(index)?;
+    let found = sorted.iter().nth_back(usize::try_from(lag).ok()?)?;
+    (index_of(found) == index).then_some(found)
 }
 
 /// Within an incarnation, a host applies operations at rising indices. It skips no index at which
@@ -146,6 +155,9 @@ impl DeliveryOrder {
                 return wrong(host, index, format!(", but not {skipped}"));
             }
             self.gaps.push(Gap { host, last, next: index });
+        }
+        if recent(&self.applied, index, |index| *index).is_some() {
+            return Ok(());
         }
         // Only an index below the highest one can lie in an earlier gap.
         let is_highest = self.applied.last().is_none_or(|highest| *highest < index);

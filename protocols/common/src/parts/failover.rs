@@ -125,6 +125,7 @@ impl Failovers {
         }
     }
 
+    #[inline]
     fn on_message(&mut self, from: NodeId, to: NodeId, time: SimTime) {
         self.messages += 1;
         let Some(leader) = &mut self.leader else { return };

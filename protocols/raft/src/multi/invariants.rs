@@ -1,5 +1,8 @@
 //! Checks Raft's invariants in each group.
 
+use std::mem::take;
+
+use seedbed_common::parts::host_map::HostMap;
 use seedbed_sim::Observation::{self, Booted, Crashed, Durable, Handled, Sent};
 use seedbed_sim::{
     Invariant, InvariantResult, Node, NodeId, VecMap, VecSet, View, Watch, invariant, violation,
@@ -15,7 +18,7 @@ struct GroupChecks {
     directory: String,
     checker: Checker,
     /// The fingerprint of each replica at its last check. Most heartbeats do not change it.
-    fingerprints: VecMap<NodeId, Option<u64>>,
+    fingerprints: HostMap<Option<u64>>,
 }
 
 #[derive(Default)]
@@ -24,7 +27,7 @@ struct RaftSafety {
     /// The groups of each host that has booted.
     placement: VecMap<NodeId, Vec<GroupId>>,
     /// The groups that may have unsynced writes on each host. A sync concerns only them.
-    unsynced: VecMap<NodeId, VecSet<GroupId>>,
+    unsynced: HostMap<VecSet<GroupId>>,
 }
 
 /// The invariant `raft-safety`. Its message names the group and Raft's violated invariant.
@@ -73,7 +76,7 @@ impl RaftSafety {
             let fingerprint = raft.state_fingerprint();
             let previous = self.checks_of(group).fingerprints.insert(host, fingerprint);
             if previous != Some(fingerprint) {
-                self.unsynced.entry(host).or_default().insert(group);
+                self.unsynced.get_or_insert_with(host, VecSet::new).insert(group);
                 let step = Handled { host, node: raft };
                 self.checks_of(group).observe(&step, world)?;
             }
@@ -84,14 +87,14 @@ impl RaftSafety {
     fn on_crash<N: GroupHost>(&mut self, host: NodeId, world: &View<'_, N>) -> InvariantResult {
         for group in self.placement.get(&host).cloned().unwrap_or_default() {
             let checks = self.checks_of(group);
-            checks.fingerprints.remove(&host);
+            checks.fingerprints.remove(host);
             checks.observe(&Crashed { host }, world)?;
         }
         Ok(())
     }
 
     fn on_sync<N: GroupHost>(&mut self, host: NodeId, world: &View<'_, N>) -> InvariantResult {
-        let mut groups = self.unsynced.remove(&host).unwrap_or_default();
+        let mut groups = take(self.unsynced.get_or_insert_with(host, VecSet::new));
         // A disk without latency completes a sync before its step is observed.
         if let Some(node) = world.node(host) {
             groups.extend(node.groups().active.iter().copied());
@@ -99,9 +102,10 @@ impl RaftSafety {
         for &group in &groups {
             self.checks_of(group).observe(&Durable { host }, world)?;
         }
-        if world.disk_has_unsynced_writes(host) {
-            self.unsynced.insert(host, groups);
+        if !world.disk_has_unsynced_writes(host) {
+            groups.clear();
         }
+        self.unsynced.insert(host, groups);
         Ok(())
     }
 
@@ -117,7 +121,7 @@ impl GroupChecks {
     fn new(group: GroupId) -> GroupChecks {
         let checker = Checker::with_all_invariants();
         let directory = directory(group);
-        GroupChecks { group, directory, checker, fingerprints: VecMap::new() }
+        GroupChecks { group, directory, checker, fingerprints: HostMap::default() }
     }
 
     /// Shows an observation to the group's invariants. They see only the replicas and the directory
@@ -133,9 +137,10 @@ impl GroupChecks {
             &|node| node.groups().replicas.get(&group).map(|replica| &*replica.raft),
             |view| self.checker.observe(seen, view),
         );
-        let Some((name, mut error)) = self.checker.violations.drain(..).next() else {
+        if self.checker.violations.is_empty() {
             return Ok(());
-        };
+        }
+        let (name, mut error) = take(&mut self.checker.violations).remove(0);
         error.message = format!("group {group}, {name}: {}", error.message);
         violation(error)
     }

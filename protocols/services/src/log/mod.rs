@@ -69,6 +69,7 @@ mod applied;
 mod operator;
 mod properties;
 
+use std::convert::identity;
 use std::fmt;
 use std::sync::Arc;
 
@@ -277,7 +278,7 @@ impl TestableService for Log {
         vec![CheckKind::new(
             checkers::log::NAME,
             "acknowledged appends keep their index and respect real-time order",
-            |records| log_consistent(&checked_history(records, Command::clone)),
+            |records| log_consistent(&checked_history(records, identity)),
         )]
     }
 
@@ -363,9 +364,9 @@ pub fn generated_operator() -> Value {
 
 /// Converts a history for the log checker, and drops barriers and operator requests. Marks every
 /// read as final, because each read must include all previously committed entries.
-fn checked_history<V>(
-    records: &[HistoryRecord<Log>],
-    value: impl Fn(&Command) -> V,
+fn checked_history<'a, V>(
+    records: &'a [HistoryRecord<Log>],
+    value: impl Fn(&'a Command) -> V,
 ) -> LogHistory<V> {
     let mut history = LogHistory::new();
     let mut open = VecMap::new();
@@ -407,7 +408,7 @@ fn plain(command: &Command) -> Value {
 
 /// Returns every clause of the log check that the history violates, with evidence.
 pub fn log_violations(records: &[HistoryRecord<Log>]) -> Vec<Explanation> {
-    checkers::log_violations(&checked_history(records, Command::clone))
+    checkers::log_violations(&checked_history(records, identity))
 }
 
 options! {
