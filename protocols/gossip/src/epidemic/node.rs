@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::certificates::Certificates;
 use super::rumors::{IncomingContacts, Rumor};
-use super::{Bug, EpidemicMessage, EpidemicParams, Update};
+use super::{Bug, EpidemicMessage, EpidemicParams, Rumors, Update};
 
 pub(super) type EpidemicCtx<'a> = Context<'a, Epidemic>;
 
@@ -21,6 +21,9 @@ pub(super) type EpidemicCtx<'a> = Context<'a, Epidemic>;
 pub struct Epidemic {
     #[serde(skip)]
     pub(super) params: EpidemicParams,
+    /// `params.rumors`, or the defaults. A host without rumors still answers those of its peers.
+    #[serde(skip)]
+    pub(super) rumor_options: Rumors,
     /// The known values, each with the cycle in which it arrived.
     pub(super) known: VecMap<u64, u64>,
     /// An order-independent checksum of the known values.
@@ -56,6 +59,7 @@ impl Node for Epidemic {
     fn boot(ctx: &mut EpidemicCtx<'_>, params: &EpidemicParams) -> Self {
         let mut host = Epidemic {
             params: params.clone(),
+            rumor_options: params.rumors.unwrap_or_default(),
             known: VecMap::new(),
             checksum: 0,
             certificates: Certificates::default(),

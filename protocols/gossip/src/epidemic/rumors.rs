@@ -33,10 +33,6 @@ pub(super) struct IncomingContacts {
 
 /// The host that starts a contact.
 impl Epidemic {
-    pub(super) fn rumor_options(&self) -> Rumors {
-        self.params.rumors.unwrap_or_default()
-    }
-
     /// Starts to spread the update about `value`. It replaces an earlier rumor about that value.
     pub(super) fn make_hot(&mut self, ctx: &mut EpidemicCtx<'_>, value: u64) {
         if self.params.rumors.is_none() {
@@ -64,7 +60,7 @@ impl Epidemic {
 
     pub(super) fn begin_cycle(&mut self, ctx: &mut EpidemicCtx<'_>) {
         assert!(self.is_cycle_scheduled, "a cycle begins only when its timer was set");
-        let options = self.rumor_options();
+        let options = self.rumor_options;
         self.cycles_begun += 1;
         self.lose_interest(ctx);
         self.hunts_left = options.hunt;
@@ -81,7 +77,7 @@ impl Epidemic {
 
     /// Section 1.4, *counter* and *coin*: decides which rumors stay hot after the last cycle.
     fn lose_interest(&mut self, ctx: &mut EpidemicCtx<'_>) {
-        let Rumors { lost_by, k, .. } = self.rumor_options();
+        let Rumors { lost_by, k, .. } = self.rumor_options;
         self.hot_rumors.retain_mut(|rumor| {
             let was_shared = std::mem::take(&mut rumor.was_shared);
             let was_needed = std::mem::take(&mut rumor.was_needed);
@@ -112,7 +108,7 @@ impl Epidemic {
         let nearness = self.params.nearness;
         planted!(self, IgnoresDistance => let nearness = None);
         let Some(partner) = partners::choose(ctx, nearness) else { return };
-        let exchange = self.rumor_options().exchange;
+        let exchange = self.rumor_options.exchange;
         let mut has_pushed = false;
         if exchange.pushes() {
             has_pushed = self.send_rumors(ctx, partner, exchange.pulls());
@@ -124,12 +120,12 @@ impl Epidemic {
 
     /// Sends the hot rumors, and returns whether there were any.
     fn send_rumors(&mut self, ctx: &mut EpidemicCtx<'_>, to: NodeId, wants_reply: bool) -> bool {
-        let is_blind = !self.rumor_options().feedback;
+        let is_blind = !self.rumor_options.feedback;
         let mut updates = Vec::with_capacity(self.hot_rumors.len());
         for index in 0..self.hot_rumors.len() {
             // In lockstep, a rumor spreads only from the cycle after its arrival.
             let update = self.update_about(ctx, self.hot_rumors[index].value);
-            if self.counts_as_new(ctx, update) {
+            if self.params.synchronous && self.counts_as_new(ctx, update) {
                 continue;
             }
             updates.push(update);
@@ -159,7 +155,7 @@ impl Epidemic {
     /// Section 1.4, *hunting*: after a refusal, the host may try another partner.
     pub(super) fn on_refused(&mut self, ctx: &mut EpidemicCtx<'_>) {
         // A refused contact does not count, but a blind host has counted it when it sent.
-        if !self.rumor_options().feedback {
+        if !self.rumor_options.feedback {
             for rumor in &mut self.hot_rumors {
                 rumor.was_shared = false;
             }
@@ -181,7 +177,7 @@ impl Epidemic {
         wants_reply: bool,
     ) {
         // The reply to this host's own pull is not an incoming contact.
-        let options = self.rumor_options();
+        let options = self.rumor_options;
         let is_reply = options.exchange.pulls() && !wants_reply;
         if !is_reply && !self.admit_contact(ctx) {
             return ctx.send(from, EpidemicMessage::Refused);
@@ -214,7 +210,7 @@ impl Epidemic {
 
     /// Section 1.4, *connection limit*: counts a contact, and returns whether it is allowed.
     fn admit_contact(&mut self, ctx: &EpidemicCtx<'_>) -> bool {
-        let Some(limit) = self.rumor_options().connections else { return true };
+        let Some(limit) = self.rumor_options.connections else { return true };
         let cycle = self.current_cycle(ctx);
         planted!(self, LimitNeverResets => let cycle = 0);
         if self.incoming_contacts.cycle != cycle {

@@ -52,7 +52,7 @@ impl ContactMonitor {
 
     fn expect_contact(&mut self, step: &mut EpidemicStep<'_>, is_due: bool) {
         let is_due = is_due && step.world.members().len() > 1;
-        let exchange = step.node.rumor_options().exchange;
+        let exchange = step.node.rumor_options.exchange;
         let pushes = exchange != Exchange::Pull && self.count_ready_rumors(step);
         let pulls = exchange != Exchange::Push;
         step.expect(RUMORS, is_due && pushes && !pulls);
@@ -62,7 +62,7 @@ impl ContactMonitor {
 
     /// Counts an incoming contact, and returns whether it exceeds the connection limit.
     fn exceeds_limit(&mut self, step: &EpidemicStep<'_>) -> bool {
-        let Some(limit) = step.node.rumor_options().connections else { return false };
+        let Some(limit) = step.node.rumor_options.connections else { return false };
         let cycle = cycle_of(step);
         self.incoming = if cycle == self.incoming_cycle { self.incoming + 1 } else { 1 };
         self.incoming_cycle = cycle;
@@ -104,7 +104,7 @@ impl HostMonitor<Epidemic> for ContactMonitor {
         from: NodeId,
         message: &EpidemicMessage,
     ) {
-        let options = step.node.rumor_options();
+        let options = step.node.rumor_options;
         let wants_rumors = match *message {
             EpidemicMessage::Ask => true,
             EpidemicMessage::Rumors { wants_reply, .. } => wants_reply,

@@ -30,7 +30,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Epidemic>>> {
 /// Whether the message starts a contact of rumor mongering, and is not a reply.
 fn starts_contact(node: &Epidemic, message: &EpidemicMessage) -> bool {
     if let EpidemicMessage::Rumors { wants_reply, .. } = message {
-        return *wants_reply || node.rumor_options().exchange == Exchange::Push;
+        return *wants_reply || node.rumor_options.exchange == Exchange::Push;
     }
     matches!(message, EpidemicMessage::Ask)
 }
@@ -63,7 +63,7 @@ fn wall_clock_ns(step: &EpidemicStep<'_>) -> u64 {
 #[inline(always)]
 fn accepted_updates<'m>(step: &EpidemicStep<'_>, message: &'m EpidemicMessage) -> &'m [Update] {
     let contacts = step.node.incoming_contacts;
-    let limit = step.node.rumor_options().connections;
+    let limit = step.node.rumor_options.connections;
     let is_busy = limit
         .is_some_and(|limit| contacts.count >= limit.get() && contacts.cycle == cycle_of(step));
     if is_busy && starts_contact(step.node, message) { &[] } else { updates_in(message) }

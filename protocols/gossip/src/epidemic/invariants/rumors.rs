@@ -53,8 +53,8 @@ impl RumorMonitor {
 
     fn check_lifetimes(&mut self, step: &EpidemicStep<'_>) -> InvariantResult {
         let node = step.node;
-        let k = node.rumor_options().k.get();
-        let (least, most) = match node.rumor_options().lost_by {
+        let k = node.rumor_options.k.get();
+        let (least, most) = match node.rumor_options.lost_by {
             StopRule::Counter => (k, k),
             StopRule::Coin => (1, COIN_PATIENCE * k),
         };
@@ -94,7 +94,7 @@ impl RumorMonitor {
 impl HostMonitor<Epidemic> for RumorMonitor {
     #[inline(always)]
     fn on_received(&mut self, step: &mut EpidemicStep<'_>, _: NodeId, message: &EpidemicMessage) {
-        let is_blind = !step.node.rumor_options().feedback;
+        let is_blind = !step.node.rumor_options.feedback;
         match message {
             EpidemicMessage::Mail(_) | EpidemicMessage::Rumors { .. } => {
                 for &update in accepted_updates(step, message) {
@@ -146,7 +146,7 @@ impl HostMonitor<Epidemic> for RumorMonitor {
         message: &EpidemicMessage,
     ) -> InvariantResult {
         if let EpidemicMessage::Rumors { updates, .. } = message
-            && !step.node.rumor_options().feedback
+            && !step.node.rumor_options.feedback
         {
             for update in updates {
                 self.count_contact(update.value, false);
