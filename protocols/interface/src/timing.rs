@@ -46,7 +46,7 @@ pub fn timings<O, R>(
     end: SimTime,
     select: &dyn Fn(&O) -> bool,
 ) -> Vec<Timing> {
-    let mut timings: Vec<Timing> = Vec::new();
+    let mut timings: Vec<Timing> = Vec::with_capacity(records.len() / 2);
     let mut pending = BTreeMap::new();
     for record in records.iter().filter(|record| !record.last) {
         let ending = match &record.event {
@@ -109,7 +109,9 @@ pub fn latencies(timings: &[Timing]) -> Vec<Latency> {
         }
         Some(Latency { ended: timing.ended, total, service_time })
     };
-    timings.iter().filter_map(latency_of).collect()
+    let mut latencies = Vec::with_capacity(timings.len());
+    latencies.extend(timings.iter().filter_map(latency_of));
+    latencies
 }
 
 #[cfg(test)]

@@ -119,6 +119,9 @@ impl From<Histogram> for Vec<(u64, u64)> {
 
 impl FromIterator<u64> for Histogram {
     fn from_iter<I: IntoIterator<Item = u64>>(numbers: I) -> Histogram {
+        // A `VecMap` fills quickly only in key order.
+        let mut numbers = Vec::from_iter(numbers);
+        numbers.sort_unstable();
         let mut histogram = Histogram::default();
         for number in numbers {
             histogram.record(number);
