@@ -1,7 +1,7 @@
 //! The pending events, smallest key first.
 //!
-//! A timing wheel takes the events of the next milliseconds, unless there are very few or very many.
-//! All other events go to a binary heap. The place of an event never changes the order.
+//! A timing wheel takes the events of the next milliseconds, unless there are very few or very
+//! many. All other events go to a binary heap. The place of an event never changes the order.
 //!
 //! Beyond about 2,000 events, a heap suffers from cache misses. So the heap (`near`) holds only the
 //! keys up to `bound`, and the rest wait unsorted in radix buckets.

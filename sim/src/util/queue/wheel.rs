@@ -110,7 +110,7 @@ impl Wheel {
     }
 }
 
-/// One bit for each position of the wheel. Its methods avoid branches, which would be unpredictable.
+/// One bit for each position of the wheel. The methods avoid unpredictable branches.
 #[derive(Clone, Debug)]
 struct Bitmap {
     words: [u64; WORD_BITS],
