@@ -1,13 +1,18 @@
 //! The directories of one tree, and an index of its files by path.
 
+use std::cell::Cell;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use super::inode::InodeId;
+use crate::util::digest::Digest;
 
 /// Up to this many files, lookups use linear search. The length or last character rules out most
 /// paths cheaply.
 const LINEAR_SEARCH_MAX: usize = 8;
+
+/// The number of hints of a larger tree. Most nodes use only a few files at a time.
+const HINT_COUNT: usize = 64;
 
 /// A name in a directory. It identifies the directory by id, so it survives a rename of that
 /// directory.
@@ -33,13 +38,20 @@ pub(super) struct Names {
     /// Every file that a path leads to, sorted by that path. Most calls name a file by its whole
     /// path, and this index spares them the walk.
     paths: Vec<(Box<str>, InodeId)>,
+    /// The indices in `paths` that recent lookups have found. A lookup verifies its hint, so an
+    /// outdated one costs only time. Empty until the tree is too large for linear search.
+    hints: Vec<Cell<usize>>,
     /// The number of names of each inode that has any, including those to which no path leads.
     counts: BTreeMap<InodeId, u32>,
 }
 
 impl Names {
-    pub(super) const EMPTY: Names =
-        Names { directories: BTreeMap::new(), paths: Vec::new(), counts: BTreeMap::new() };
+    pub(super) const EMPTY: Names = Names {
+        directories: BTreeMap::new(),
+        paths: Vec::new(),
+        hints: Vec::new(),
+        counts: BTreeMap::new(),
+    };
 
     /// The file at `directory` followed by `path`.
     #[inline]
@@ -47,9 +59,18 @@ impl Names {
         let place = if self.paths.len() <= LINEAR_SEARCH_MAX {
             self.paths.iter().position(|(name, _)| is_path(name, directory, path))?
         } else {
-            self.place(directory, path).ok()?
+            self.search_with_hint(directory, path)?
         };
         Some(self.paths[place].1)
+    }
+
+    fn search_with_hint(&self, directory: &str, path: &str) -> Option<usize> {
+        let hint = &self.hints[hint_index(directory, path)];
+        let hinted = self.paths.get(hint.get());
+        if !hinted.is_some_and(|(name, _)| is_path(name, directory, path)) {
+            hint.set(self.place(directory, path).ok()?);
+        }
+        Some(hint.get())
     }
 
     /// The directory at `path`. The root is `""`.
@@ -159,7 +180,11 @@ impl Names {
     fn add_to_index(&mut self, path: String, inode: InodeId) {
         if !inode.is_directory() {
             let place = self.place("", &path).expect_err("the path is not in use");
-            return self.paths.insert(place, (path.into(), inode));
+            self.paths.insert(place, (path.into(), inode));
+            if self.paths.len() > LINEAR_SEARCH_MAX {
+                self.hints.resize(HINT_COUNT, Cell::new(0));
+            }
+            return;
         }
         let prefix = path + "/";
         let directory = self.directory_mut(inode);
@@ -187,6 +212,15 @@ impl Names {
     }
 }
 
+/// Chooses the hint of a file. Paths usually differ in their last characters.
+fn hint_index(directory: &str, path: &str) -> usize {
+    let mut digest = Digest::new();
+    for part in [directory, path] {
+        digest.fold_bytes(&part.as_bytes()[part.len().saturating_sub(8)..]);
+    }
+    digest.value() as usize % HINT_COUNT
+}
+
 /// Whether `name` is `directory` followed by `path`.
 #[inline]
 fn is_path(name: &str, directory: &str, path: &str) -> bool {
@@ -201,4 +235,27 @@ fn is_path(name: &str, directory: &str, path: &str) -> bool {
 fn compare(name: &str, directory: &str, path: &str) -> Ordering {
     let (head, tail) = name.as_bytes().split_at(directory.len().min(name.len()));
     head.cmp(directory.as_bytes()).then_with(|| tail.cmp(path.as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outdated_hint_never_finds_the_wrong_file() {
+        let name = |number: u64| format!("file-{number}");
+        let entry = |number| EntryName { directory: InodeId::ROOT, name: name(number).into() };
+        let mut names = Names::EMPTY;
+        // Each change moves other files in the index, and several files share a hint.
+        for newest in 1..200 {
+            names.link(&entry(newest), InodeId(newest));
+            if newest % 3 == 0 {
+                names.unlink(&entry(newest / 3));
+            }
+            for number in 1..200 {
+                let exists = newest / 3 < number && number <= newest;
+                assert_eq!(names.find_file("", &name(number)), exists.then_some(InodeId(number)));
+            }
+        }
+    }
 }
