@@ -199,17 +199,15 @@ impl DurableReplicas {
             return RecordPresence::DiskFault;
         }
         let disk = world.durable(host);
-        let path = path_of(record.chunk);
-        let inspector = self.inspectors.entry((record.chunk, host)).or_default();
-        let Some((file, integrity)) = inspector.inspect(&disk, &path) else {
-            return RecordPresence::NoReplica;
-        };
+        let new_inspector = || ExtentsInspector::new(path_of(record.chunk));
+        let inspector = self.inspectors.entry((record.chunk, host)).or_insert_with(new_inspector);
+        let Some(integrity) = inspector.refresh(&disk) else { return RecordPresence::NoReplica };
         if integrity == Integrity::Corrupt {
             return RecordPresence::DiskFault;
         }
-        match file.peek(&disk, &path, record.offset..record.offset + record.content.len()) {
+        match inspector.peek(&disk, record.offset..record.offset + record.content.len()) {
             Ok(content) if content == record.content => RecordPresence::Present,
-            _ if file.version() == NO_VERSION => RecordPresence::UnfinishedClone,
+            _ if inspector.version() == NO_VERSION => RecordPresence::UnfinishedClone,
             _ => RecordPresence::Absent,
         }
     }

@@ -155,21 +155,43 @@ impl Extents {
 
 /// Like [`Extents::inspect`], for an invariant that inspects one file again and again. It verifies
 /// only the records that are new, unless earlier bytes have changed.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct ExtentsInspector {
+    path: String,
     extents: Extents,
     cursor: Cursor,
 }
 
 impl ExtentsInspector {
-    /// Loads the index. Every call must pass the same path, and the durable view of the same disk.
-    pub fn inspect(&mut self, disk: &DiskView<'_>, path: &str) -> Option<(&Extents, Integrity)> {
-        if disk.changed_since(path, &mut self.cursor).keep < self.extents.log_len {
+    /// Inspects the file at `path`. Every call must pass the durable view of the same disk.
+    pub fn new(path: String) -> ExtentsInspector {
+        ExtentsInspector { path, extents: Extents::default(), cursor: Cursor::default() }
+    }
+
+    /// Updates the index. Returns `None` if the file is missing.
+    pub fn refresh(&mut self, disk: &DiskView<'_>) -> Option<Integrity> {
+        let changes = disk.changed_since(&self.path, &mut self.cursor);
+        if changes.keep < self.extents.log_len {
             self.extents = Extents::default();
         }
-        let rest = disk.read_at(path, self.extents.log_len, u64::MAX).ok()?;
-        let integrity = self.extents.scan_more(&rest);
-        Some((&self.extents, integrity))
+        let indexed = self.extents.log_len;
+        // Usually the file has only grown. A missing file has no changes either.
+        let rest = if indexed > 0 && changes.keep == indexed {
+            changes.new
+        } else {
+            disk.read_at(&self.path, indexed, u64::MAX).ok()?
+        };
+        Some(self.extents.scan_more(&rest))
+    }
+
+    /// The version at the last refresh.
+    pub fn version(&self) -> Version {
+        self.extents.version
+    }
+
+    /// Like [`Extents::peek`]. The disk must not have changed since the last refresh.
+    pub fn peek(&self, disk: &DiskView<'_>, range: Range<u64>) -> Result<Content, ChecksumError> {
+        self.extents.peek(disk, &self.path, range)
     }
 }
 
@@ -258,7 +280,12 @@ impl Extents {
         let block = self.blocks.len();
         let end = new.start.saturating_add(new.len);
         self.blocks.push(new);
+        let is_append = self.len <= new.start && new.start < end;
         self.len = self.len.max(end);
+        if is_append {
+            self.extents.insert(new.start, Extent { end, block });
+            return;
+        }
 
         // After the splits, each extent lies entirely inside or outside the new range.
         self.split_extent_at(new.start);
@@ -331,11 +358,10 @@ impl Extents {
     }
 
     /// The extents that overlap a range of the file, with their starts.
-    fn overlapping(&self, range: Range<u64>) -> impl Iterator<Item = (&u64, &Extent)> {
-        // The first extent may begin before the range.
-        let before = self.extents.range(..=range.start).next_back();
-        let first = before.map_or(range.start, |(first, _)| *first);
-        self.extents.range(first..range.end).filter(move |(_, extent)| extent.end > range.start)
+    fn overlapping(&self, range: Range<u64>) -> &[(u64, Extent)] {
+        let before = self.extents.partition_point(|(_, extent)| extent.end <= range.start);
+        let (_, rest) = self.extents.split_at(before);
+        &rest[..rest.partition_point(|(start, _)| *start < range.end)]
     }
 
     /// The part of the log with the payloads of a range of the file. It is empty for blank content.
@@ -359,14 +385,14 @@ impl Extents {
     ) -> Result<Content, ChecksumError> {
         let start = range.start.min(self.len);
         let end = range.end.min(self.len);
-        let overlapping = || self.overlapping(start..end);
+        let overlapping = self.overlapping(start..end);
 
         // Content is either real or blank, so one blank extent makes the whole result blank.
-        if overlapping().any(|(_, extent)| self.blocks[extent.block].log_offset.is_none()) {
+        if overlapping.iter().any(|(_, extent)| self.blocks[extent.block].log_offset.is_none()) {
             return Ok(Content::Blank(end - start));
         }
         let mut content = vec![0; (end - start) as usize];
-        for (&extent_start, extent) in overlapping() {
+        for &(extent_start, extent) in overlapping {
             // A checksum covers a whole block, even if only a part of it is needed.
             let block = self.blocks[extent.block];
             let offset = (block.log_offset.expect("no block is blank") - log_start) as usize;
