@@ -293,12 +293,11 @@ impl Chunkserver {
         // take turns, so the master eventually sees every orphaned or stale replica.
         let previous = if self.owes_full_report { None } else { self.last_reported };
         let limit = if self.owes_full_report { usize::MAX } else { REPORTS_PER_HEARTBEAT };
-        let reports: Vec<ChunkVersion> = self
-            .replicas_after(previous)
-            .filter(|(_, replica)| !replica.awaits_sync)
-            .take(limit)
-            .map(|(chunk, replica)| ChunkVersion { chunk: *chunk, version: replica.version() })
-            .collect();
+        let mut reports = Vec::with_capacity(limit.min(self.replicas.len()));
+        let durable = self.replicas_after(previous).filter(|(_, replica)| !replica.awaits_sync);
+        for (chunk, replica) in durable.take(limit) {
+            reports.push(ChunkVersion { chunk: *chunk, version: replica.version() });
+        }
         self.last_reported = reports.last().map(|report| report.chunk);
 
         let now = ctx.monotonic_clock();
@@ -310,8 +309,9 @@ impl Chunkserver {
             replica_count: self.replicas.len() as u64,
             leases_to_extend: self.take_leases_to_extend(now),
         };
-        for master in &self.masters {
-            ctx.send(*master, GfsMessage::Beat(Box::new(heartbeat.clone())));
+        let copies = std::iter::repeat_n(Box::new(heartbeat), self.masters.len());
+        for (master, copy) in self.masters.iter().zip(copies) {
+            ctx.send(*master, GfsMessage::Beat(copy));
         }
         if std::mem::take(&mut self.owes_full_report) {
             self.offered_at = now;
