@@ -171,11 +171,8 @@ impl Cell {
     ) -> LocksRet {
         match op {
             LocksOp::Acquire(name) | LocksOp::AcquireShared(name) => {
-                if !self.files.contains_key(name) {
-                    changed.push(name.clone());
-                }
                 let wants_shared = matches!(op, LocksOp::AcquireShared(_));
-                self.acquire(session, name, wants_shared, bug)
+                self.acquire(session, name, wants_shared, bug, changed)
             }
             LocksOp::Release(name, token) => self.release(session, name, *token),
             LocksOp::Write(name, content) => {
@@ -210,8 +207,15 @@ impl Cell {
         name: &str,
         wants_shared: bool,
         bug: Option<Bug>,
+        changed: &mut Vec<String>,
     ) -> LocksRet {
-        let file = self.files.entry(name.to_owned()).or_default();
+        let file = match self.files.get_mut(name) {
+            Some(file) => file,
+            None => {
+                changed.push(name.to_owned());
+                self.files.entry(name.to_owned()).or_default()
+            }
+        };
         // The holder asks again if it has missed the reply.
         if file.is_shared == wants_shared
             && let Some(token) = file.holders.get(&session)
