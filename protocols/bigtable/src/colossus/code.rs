@@ -28,28 +28,44 @@ fn serialize_content<S: Serializer>(content: &Content, serializer: S) -> Result<
     }
 }
 
-/// Multiplies in GF(256), by shifting and adding. Addition and subtraction are both XOR.
-fn multiply(mut factor: u8, other: u8) -> u8 {
-    let mut product = 0;
-    for position in 0..8 {
-        let bit = (other >> position) & 1;
-        product ^= factor * bit;
-        let carry = factor >> 7;
-        factor = (factor << 1) ^ (POLYNOMIAL * carry);
+/// The number of elements other than 0. Each of them is a power of 2.
+const ORDER: usize = 255;
+
+/// The powers of 2. They repeat once, so that the sum of two logarithms is a valid index.
+const POWERS: [u8; 2 * ORDER] = {
+    let mut powers = [1; 2 * ORDER];
+    let mut exponent = 1;
+    while exponent < powers.len() {
+        let half = powers[exponent - 1];
+        powers[exponent] = (half << 1) ^ (POLYNOMIAL * (half >> 7));
+        exponent += 1;
     }
-    product
+    powers
+};
+
+/// The inverse of [`POWERS`]. 0 has no logarithm.
+const LOGARITHMS: [u8; 256] = {
+    let mut logarithms = [0; 256];
+    let mut exponent = 0;
+    while exponent < ORDER {
+        logarithms[POWERS[exponent] as usize] = exponent as u8;
+        exponent += 1;
+    }
+    logarithms
+};
+
+fn logarithm(value: u8) -> usize {
+    LOGARITHMS[usize::from(value)].into()
 }
 
-/// Every element but 0 has the 255th power 1, so its inverse is its 254th power.
+/// Multiplies in GF(256). Addition and subtraction are both XOR.
+fn multiply(factor: u8, other: u8) -> u8 {
+    if factor == 0 || other == 0 { 0 } else { POWERS[logarithm(factor) + logarithm(other)] }
+}
+
+/// `value` must not be 0.
 fn invert(value: u8) -> u8 {
-    // 254 = 2 + 4 + ... + 128
-    let mut square = value;
-    let mut inverse = 1;
-    for _ in 0..7 {
-        square = multiply(square, square);
-        inverse = multiply(inverse, square);
-    }
-    inverse
+    POWERS[ORDER - logarithm(value)]
 }
 
 /// Computes the fragment with the index `wanted` from any `k` fragments of its stripe.

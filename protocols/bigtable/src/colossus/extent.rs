@@ -60,7 +60,7 @@ impl FileExtent {
     /// The inverse of [`FileExtent::encode`], without the semicolon. An append starts at
     /// `file_size`.
     fn decode(text: &str, file_size: u64) -> Option<FileExtent> {
-        let mut words = text.split(' ');
+        let mut words = text.split_ascii_whitespace();
         let offset = match words.next()? {
             "end" => file_size,
             number => number.parse().ok()?,
@@ -69,8 +69,10 @@ impl FileExtent {
         let writer = NodeId::host(words.next()?.parse().ok()?);
         let stripe = OpId { client: writer, number: words.next()?.parse().ok()? };
         let data = words.next()?.parse().ok()?;
-        let holders =
-            words.map(|word| word.parse().ok().map(NodeId::host)).collect::<Option<_>>()?;
+        let mut holders = Vec::with_capacity(2 * usize::from(data));
+        for word in words {
+            holders.push(NodeId::host(word.parse().ok()?));
+        }
         Some(FileExtent { offset: Some(offset), len, stripe, data, holders })
     }
 }
