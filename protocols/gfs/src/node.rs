@@ -150,6 +150,11 @@ impl Role {
 }
 
 impl Gfs {
+    /// The host's own options.
+    pub(crate) fn params(&self) -> &GfsParams {
+        &self.client.params
+    }
+
     /// The master's state. Returns `None` on a shadow too, whose namespace may be stale.
     pub(crate) fn master(&self) -> Option<&Master> {
         self.master_or_shadow().filter(|master| !master.is_shadow)

@@ -8,7 +8,7 @@
 //! | hosts | [`roles`], [`host_map`], [`host_set`] |
 //! | failure detection | [`detector`], [`heartbeat`] |
 //! | selectors and measures | [`leader`], [`failover`], [`repeats`], [`tally`] |
-//! | invariants | [`monitor`] (the steps of each host) |
+//! | invariants | [`monitor`] and [`host_rule`] (the steps of each host), [`step_events`] |
 //! | arithmetic without floats | [`logarithm`] |
 
 pub mod causality;
@@ -16,6 +16,7 @@ pub mod detector;
 pub mod failover;
 pub mod heartbeat;
 pub mod host_map;
+pub mod host_rule;
 pub mod host_set;
 pub mod journal;
 pub mod key_cursor;
@@ -28,5 +29,8 @@ mod monitor_group;
 pub mod numbering;
 pub mod repeats;
 pub mod roles;
+#[cfg(test)]
+mod rule_tests;
 pub mod sstable;
+pub mod step_events;
 pub mod tally;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use seedbed_common::Content;
+use seedbed_common::parts::host_rule::{HostRule, of_each_host};
 use seedbed_directory::extents::{Extents, Integrity};
 use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{
@@ -13,7 +14,7 @@ use seedbed_sim::{
 
 use super::{CacheKey, Client, MAX_RESENDS, Operation, Stage};
 use crate::chunkserver::path_of;
-use crate::master::invariants::{HostRule, RuleHost, of_hosts};
+use crate::master::invariants::GfsHost;
 use crate::message::{CallId, ChunkData, GfsMessage, Outcome, Reply};
 use crate::namespace::{ChunkId, NO_VERSION};
 use crate::node::Gfs;
@@ -22,7 +23,7 @@ use crate::params::GfsParams;
 /// Sections 2.4 and 3.1: otherwise the single master gets needless requests, or reads stay stale.
 pub(crate) fn master_spared() -> Box<dyn Invariant<Gfs>> {
     let about = "a client caches locations for `cache`, and resends a write before it starts over";
-    of_hosts::<ClientSteps>("master-spared", about)
+    of_each_host::<Gfs, ClientSteps>("master-spared", about)
 }
 
 #[derive(Default)]
@@ -39,12 +40,12 @@ struct SeenStep {
     is_writing: bool,
 }
 
-impl HostRule for ClientSteps {
-    fn on_received(&mut self, _: &RuleHost<'_>, _: NodeId, _: &GfsMessage) {
+impl HostRule<Gfs> for ClientSteps {
+    fn on_received(&mut self, _: &GfsHost<'_>, _: NodeId, _: &GfsMessage) {
         self.has_message = true;
     }
 
-    fn on_handled(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+    fn on_handled(&mut self, host: &GfsHost<'_>) -> InvariantResult {
         let has_message = std::mem::take(&mut self.has_message);
         let client = &host.node.client;
         self.steps.retain(|number, _| client.operations.contains_key(number));
@@ -57,7 +58,8 @@ impl HostRule for ClientSteps {
                     continue;
                 }
                 Some(step) if step.is_writing && !has_message => {
-                    let resends_end = step.begun + MAX_RESENDS * host.params.retry.duration();
+                    let resends_end =
+                        step.begun + MAX_RESENDS * host.node.params().retry.duration();
                     host.ensure(host.now >= resends_end, || {
                         format!("starts `{}` over before it has resent it", operation.op)
                     })?;
@@ -77,15 +79,15 @@ impl HostRule for ClientSteps {
 }
 
 /// Section 3.3: a larger record could waste more than a quarter of a chunk as padding.
-fn check_record_size(host: &RuleHost<'_>, new: &Operation) -> InvariantResult {
+fn check_record_size(host: &GfsHost<'_>, new: &Operation) -> InvariantResult {
     let FileOp::Append(_, record) = &new.op else { return Ok(()) };
-    host.ensure(4 * record.len() <= host.params.chunk.0, || {
+    host.ensure(4 * record.len() <= host.node.params().chunk.0, || {
         format!("accepts a record of {} bytes, which exceeds a quarter of a chunk", record.len())
     })
 }
 
 /// A new operation of a workload's client ends the reads that this client has given up.
-fn check_earlier_reads(host: &RuleHost<'_>, client: &Client, new: &Operation) -> InvariantResult {
+fn check_earlier_reads(host: &GfsHost<'_>, client: &Client, new: &Operation) -> InvariantResult {
     let OpId { client: caller, number } = new.id;
     let reads = client.operations.values().filter(|other| matches!(other.op, FileOp::Read(..)));
     for OpId { number: other, .. } in reads.map(|read| read.id).filter(|id| id.client == caller) {
@@ -97,16 +99,16 @@ fn check_earlier_reads(host: &RuleHost<'_>, client: &Client, new: &Operation) ->
 }
 
 /// A step of a read begins at a replica exactly if the cached location has not expired.
-fn check_cache_use(host: &RuleHost<'_>, client: &Client, operation: &Operation) -> InvariantResult {
+fn check_cache_use(host: &GfsHost<'_>, client: &Client, operation: &Operation) -> InvariantResult {
     let FileOp::Read(file, start, _) = &operation.op else { return Ok(()) };
-    let Ok(index) = u32::try_from(operation.chunk_index(*start, host.params)) else {
+    let Ok(index) = u32::try_from(operation.chunk_index(*start, host.node.params())) else {
         return Ok(());
     };
     let cached = client.cache.get(&CacheKey { file: file.clone(), index });
     let Some(cached) = cached.filter(|cached| !cached.location.replicas.is_empty()) else {
         return Ok(());
     };
-    let has_expired = cached.received + host.params.cache.duration() <= host.now;
+    let has_expired = cached.received + host.node.params().cache.duration() <= host.now;
     host.ensure(has_expired == (operation.stage == Stage::AskingMaster), || {
         format!("must ask the master for `{file}` exactly if its cached location has expired")
     })

@@ -4,13 +4,15 @@
 use std::fmt;
 use std::time::Duration;
 
+use seedbed_common::parts::host_rule::HostRule;
 use seedbed_sim::InvariantResult;
 
-use super::{HostRule, RuleHost};
+use super::{GfsHost, RoundWatch};
 use crate::master::Master;
 use crate::master::chunks::{Activity, ChunkState};
 use crate::master::repair::REBALANCE_THRESHOLD;
 use crate::namespace::{ChunkId, NO_VERSION};
+use crate::node::Gfs;
 
 /// Work that the master can start now.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -38,17 +40,19 @@ impl fmt::Display for Duty {
 pub(super) struct Duties {
     /// The duties that have been due ever since the end of the last round.
     neglected: Vec<Duty>,
+    rounds: RoundWatch,
 }
 
-impl HostRule for Duties {
-    fn on_handled(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+impl HostRule<Gfs> for Duties {
+    fn on_handled(&mut self, host: &GfsHost<'_>) -> InvariantResult {
         let Some(master) = host.node.master() else { return Ok(()) };
-        if self.neglected.is_empty() && !host.has_ended_round {
+        let has_ended_round = self.rounds.has_ended_round(master);
+        if self.neglected.is_empty() && !has_ended_round {
             return Ok(());
         }
         let due = due_duties(master, host.now);
         self.neglected.retain(|duty| due.contains(duty));
-        if host.has_ended_round {
+        if has_ended_round {
             host.ensure(self.neglected.is_empty(), || {
                 format!("has let a whole round pass, and did not start to {}", self.neglected[0])
             })?;

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use seedbed_common::parts::host_rule::HostRule;
 use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{InvariantResult, NodeId, VecMap, VecSet};
 
-use super::{HostRule, RuleHost};
+use super::{GfsHost, RoundWatch};
 use crate::master::Master;
 use crate::master::chunks::Activity;
 use crate::message::{CallId, ChunkVersion, GfsMessage, Heartbeat, Reply, Request};
@@ -25,6 +26,7 @@ pub(super) struct Leases {
     extensions: VecMap<ChunkId, Duration>,
     /// The leased chunk for which the current step gets a writer's request.
     requested: Option<RequestedLease>,
+    rounds: RoundWatch,
 }
 
 struct RequestedLease {
@@ -33,9 +35,9 @@ struct RequestedLease {
     has_failed: bool,
 }
 
-impl HostRule for Leases {
-    fn on_received(&mut self, host: &RuleHost<'_>, from: NodeId, message: &GfsMessage) {
-        let duration = host.params.lease.duration();
+impl HostRule<Gfs> for Leases {
+    fn on_received(&mut self, host: &GfsHost<'_>, from: NodeId, message: &GfsMessage) {
+        let duration = host.node.params().lease.duration();
         match message {
             GfsMessage::Ask { call, request: Request::Namespace(FileOp::Seal(file)) } => {
                 self.seal_requests.insert(*call, file.clone());
@@ -68,7 +70,7 @@ impl HostRule for Leases {
         }
     }
 
-    fn on_handled(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+    fn on_handled(&mut self, host: &GfsHost<'_>) -> InvariantResult {
         while let Some((chunk, end)) = self.extensions.pop_first() {
             host.ensure(lease_end(host.node, chunk) >= Some(end), || {
                 format!("has not extended the lease on chunk {chunk}, which is in use")
@@ -83,13 +85,15 @@ impl HostRule for Leases {
                 format!("must revoke the lease on chunk {chunk} exactly if a write has failed")
             })?;
         }
-        if std::mem::take(&mut self.is_changing) || host.has_ended_round {
+        let master = host.node.master_or_shadow();
+        let has_ended_round = master.is_some_and(|master| self.rounds.has_ended_round(master));
+        if std::mem::take(&mut self.is_changing) || has_ended_round {
             self.check_valid_leases(host)?;
         }
         Ok(())
     }
 
-    fn on_sent(&mut self, host: &RuleHost<'_>, _: NodeId, message: &GfsMessage) -> InvariantResult {
+    fn on_sent(&mut self, host: &GfsHost<'_>, _: NodeId, message: &GfsMessage) -> InvariantResult {
         match message {
             GfsMessage::Told { call, reply: Reply::Done(FileRet::Done) } => {
                 if let Some(file) = self.seal_requests.remove(call) {
@@ -107,7 +111,7 @@ impl HostRule for Leases {
 
 impl Leases {
     /// The holder's clock decides whether a lease is valid.
-    fn check_valid_leases(&self, host: &RuleHost<'_>) -> InvariantResult {
+    fn check_valid_leases(&self, host: &GfsHost<'_>) -> InvariantResult {
         let Some(master) = host.node.master() else { return Ok(()) };
         for (holder, node) in host.world.nodes() {
             let Some(chunkserver) = node.chunkserver() else { continue };
@@ -123,7 +127,7 @@ impl Leases {
 
     fn check_valid_lease(
         &self,
-        host: &RuleHost<'_>,
+        host: &GfsHost<'_>,
         master: &Master,
         holder: NodeId,
         chunk: ChunkId,

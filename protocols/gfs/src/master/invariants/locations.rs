@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use seedbed_common::parts::host_rule::HostRule;
 use seedbed_sim::{InvariantResult, NodeId, VecMap, View};
 
-use super::{HostRule, RuleHost};
+use super::{GfsHost, RoundWatch};
 use crate::chunkserver::{Chunkserver, REPORTS_PER_HEARTBEAT};
 use crate::master::Master;
 use crate::master::chunks::Activity;
@@ -27,6 +28,7 @@ pub(super) struct Locations {
     omitted: VecMap<ChunkId, Omission>,
     /// On a chunkserver: the highest number of replicas so far.
     most_replicas: usize,
+    rounds: RoundWatch,
 }
 
 #[derive(Clone, Copy)]
@@ -36,8 +38,8 @@ struct Omission {
     heartbeats: usize,
 }
 
-impl HostRule for Locations {
-    fn on_received(&mut self, _: &RuleHost<'_>, from: NodeId, message: &GfsMessage) {
+impl HostRule<Gfs> for Locations {
+    fn on_received(&mut self, _: &GfsHost<'_>, from: NodeId, message: &GfsMessage) {
         if let GfsMessage::Beat(heartbeat) = message
             && self.newest.get(&from).is_none_or(|newest| *newest <= heartbeat.id())
         {
@@ -46,12 +48,12 @@ impl HostRule for Locations {
         }
     }
 
-    fn on_handled(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+    fn on_handled(&mut self, host: &GfsHost<'_>) -> InvariantResult {
         let Some(master) = host.node.master_or_shadow() else { return Ok(()) };
         if let Some((from, heartbeat)) = self.current.take() {
             check_heartbeat_counted(host, master, from, &heartbeat)?;
         }
-        if host.has_ended_round {
+        if self.rounds.has_ended_round(master) {
             // The chunk would seem to have enough replicas, and would not be repaired.
             for (chunk, state) in &master.chunks {
                 for holder in &state.replicas {
@@ -64,7 +66,7 @@ impl HostRule for Locations {
         Ok(())
     }
 
-    fn on_sent(&mut self, host: &RuleHost<'_>, _: NodeId, message: &GfsMessage) -> InvariantResult {
+    fn on_sent(&mut self, host: &GfsHost<'_>, _: NodeId, message: &GfsMessage) -> InvariantResult {
         let GfsMessage::Beat(heartbeat) = message else { return Ok(()) };
         let Some(chunkserver) = host.node.chunkserver() else { return Ok(()) };
         self.most_replicas = self.most_replicas.max(chunkserver.replicas.len());
@@ -93,7 +95,7 @@ impl HostRule for Locations {
 }
 
 fn check_heartbeat_counted(
-    host: &RuleHost<'_>,
+    host: &GfsHost<'_>,
     master: &Master,
     from: NodeId,
     heartbeat: &Heartbeat,

@@ -3,11 +3,13 @@
 
 use std::time::Duration;
 
+use seedbed_common::parts::host_rule::HostRule;
 use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{InvariantResult, NodeId, VecMap};
 
-use super::{HostRule, RuleHost};
+use super::GfsHost;
 use crate::message::{CallId, GfsMessage, Reply, Request};
+use crate::node::Gfs;
 use crate::params::GfsRole;
 
 /// A client turns to a shadow after at most this many unanswered requests to the master.
@@ -37,14 +39,14 @@ struct Execution {
     position: u64,
 }
 
-impl HostRule for Shadows {
-    fn on_received(&mut self, host: &RuleHost<'_>, from: NodeId, message: &GfsMessage) {
+impl HostRule<Gfs> for Shadows {
+    fn on_received(&mut self, host: &GfsHost<'_>, from: NodeId, message: &GfsMessage) {
         let now = host.now;
         match *message {
             GfsMessage::Followed { position } if from != host.id => {
                 let first = ShadowReports { live_since: now, last_heard: now, highest_position: 0 };
                 let reports = self.reports.entry(from).or_insert(first);
-                if now - reports.last_heard >= host.params.dead_after.duration() {
+                if now - reports.last_heard >= host.node.params().dead_after.duration() {
                     reports.live_since = now;
                 }
                 reports.last_heard = now;
@@ -58,7 +60,7 @@ impl HostRule for Shadows {
         }
     }
 
-    fn on_handled(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+    fn on_handled(&mut self, host: &GfsHost<'_>) -> InvariantResult {
         if let Some(call) = self.current.take()
             && let Some(master) = host.node.master()
         {
@@ -68,7 +70,7 @@ impl HostRule for Shadows {
         Ok(())
     }
 
-    fn on_sent(&mut self, host: &RuleHost<'_>, to: NodeId, sent: &GfsMessage) -> InvariantResult {
+    fn on_sent(&mut self, host: &GfsHost<'_>, to: NodeId, sent: &GfsMessage) -> InvariantResult {
         match sent {
             GfsMessage::Told { call, reply: Reply::Done(FileRet::Done) } => {
                 self.check_replicated(host, *call)
@@ -84,11 +86,11 @@ impl HostRule for Shadows {
 }
 
 impl Shadows {
-    fn check_replicated(&self, host: &RuleHost<'_>, call: CallId) -> InvariantResult {
+    fn check_replicated(&self, host: &GfsHost<'_>, call: CallId) -> InvariantResult {
         let Some(&Execution { time, position }) = self.executed.get(&call) else { return Ok(()) };
         for (shadow, reports) in &self.reports {
             let is_live = reports.live_since < time
-                && host.now - reports.last_heard < host.params.dead_after.duration();
+                && host.now - reports.last_heard < host.node.params().dead_after.duration();
             host.ensure(!is_live || reports.highest_position >= position, || {
                 format!("acknowledges log position {position}, which the shadow {shadow} lacks")
             })?;
@@ -98,12 +100,13 @@ impl Shadows {
 
     fn check_receiver(
         &mut self,
-        host: &RuleHost<'_>,
+        host: &GfsHost<'_>,
         to: NodeId,
         call: CallId,
         request: &Request,
     ) -> InvariantResult {
-        let is_shadow = |other| host.params.role_kind(host.world.role_of(other)) == GfsRole::Shadow;
+        let is_shadow =
+            |other| host.node.params().role_kind(host.world.role_of(other)) == GfsRole::Shadow;
         let is_read_only =
             matches!(request, Request::Locate { .. } | Request::Namespace(FileOp::List(_)));
         if is_shadow(to) {

@@ -4,14 +4,16 @@
 use std::fmt;
 use std::time::Duration;
 
+use seedbed_common::parts::host_rule::HostRule;
 use seedbed_sim::{InvariantResult, NodeId, VecMap};
 
-use super::{HostRule, RuleHost};
+use super::{GfsHost, RoundWatch};
 use crate::master::Master;
 use crate::master::chunks::Activity;
 use crate::master::repair::CLONE_TIMEOUT_HEARTBEATS;
 use crate::message::{CallId, ChunkVersion, GfsMessage};
 use crate::namespace::{ChunkId, Version};
+use crate::node::Gfs;
 
 /// An event that the master waits for.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,11 +57,12 @@ pub(super) struct Waits {
     mutations: VecMap<CallId, Duration>,
     /// Whether the current step handles a message.
     has_message: bool,
+    rounds: RoundWatch,
 }
 
 impl Waits {
     /// Without a reply, a primary fails a mutation only after `answer_timeout`.
-    fn check_mutations(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+    fn check_mutations(&mut self, host: &GfsHost<'_>) -> InvariantResult {
         let has_message = std::mem::take(&mut self.has_message);
         let Some(chunkserver) = host.node.chunkserver() else { return Ok(()) };
         let mut earlier = std::mem::take(&mut self.mutations);
@@ -67,7 +70,7 @@ impl Waits {
             self.mutations.insert(call, earlier.remove(&call).unwrap_or(host.now));
         }
         for since in earlier.values() {
-            let has_timed_out = host.now - *since >= host.params.answer_timeout.duration();
+            let has_timed_out = host.now - *since >= host.node.params().answer_timeout.duration();
             host.ensure(has_message || has_timed_out, || {
                 "has stopped waiting for its secondaries too early".to_owned()
             })?;
@@ -76,8 +79,8 @@ impl Waits {
     }
 }
 
-impl HostRule for Waits {
-    fn on_received(&mut self, receiver: &RuleHost<'_>, host: NodeId, message: &GfsMessage) {
+impl HostRule<Gfs> for Waits {
+    fn on_received(&mut self, receiver: &GfsHost<'_>, host: NodeId, message: &GfsMessage) {
         self.has_message = true;
         let Some(master) = receiver.node.master() else { return };
         self.answered = match *message {
@@ -101,7 +104,7 @@ impl HostRule for Waits {
         }
     }
 
-    fn on_handled(&mut self, host: &RuleHost<'_>) -> InvariantResult {
+    fn on_handled(&mut self, host: &GfsHost<'_>) -> InvariantResult {
         self.check_mutations(host)?;
         let Some(master) = host.node.master_or_shadow() else { return Ok(()) };
         let answered = self.answered.take();
@@ -116,7 +119,7 @@ impl HostRule for Waits {
                 host.ensure(may_end, || format!("has stopped waiting for {wait} too early"))?;
             }
         }
-        if host.has_ended_round {
+        if self.rounds.has_ended_round(master) {
             for TimedWait { wait, deadline } in &self.open {
                 host.ensure(host.now < *deadline, || format!("waits too long for {wait}"))?;
             }
