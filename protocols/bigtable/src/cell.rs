@@ -1,5 +1,7 @@
 //! The contents of memtables, SSTables and commit logs.
 
+use std::rc::Rc;
+
 use seedbed_services::kv::{KvRet, Text};
 use seedbed_sim::{OpId, VecMap};
 use serde::{Deserialize, Serialize};
@@ -16,7 +18,7 @@ pub(crate) enum StoredCell {
     /// In the user's table. The empty string is a *deletion entry*.
     Value(Text),
     /// In the root tablet and in METADATA.
-    Tablet(Box<TabletRow>),
+    Tablet(Rc<TabletRow>),
     /// In the sorted log of a dead server: the changes of this key, by sequence number.
     Logged(VecMap<u64, Change>),
 }
@@ -57,7 +59,7 @@ impl KeyChange {
     /// Stores a tablet's row one level up. `None` for the root tablet, whose row is in Chubby.
     pub fn storing(row: TabletRow) -> Option<KeyChange> {
         let key = row.end.parent()?;
-        let cell = Some(StoredCell::Tablet(Box::new(row)));
+        let cell = Some(StoredCell::Tablet(Rc::new(row)));
         Some(KeyChange { key, change: Change { cell, result: None } })
     }
 }

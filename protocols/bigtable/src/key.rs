@@ -14,7 +14,9 @@
 //! it reads the first row at or after `0:k5`.
 
 use std::borrow::Cow;
+use std::cmp::Ordering;
 use std::fmt;
+use std::rc::Rc;
 
 use seedbed_services::kv::Text;
 use serde::{Deserialize, Serialize, Serializer};
@@ -24,6 +26,9 @@ const END: &str = "\u{10FFFF}";
 
 /// The length of a level's prefix.
 const PREFIX_BYTES: usize = 2;
+
+/// A key of at most this many bytes is compared as one number.
+const HEAD_BYTES: usize = 7;
 
 /// A level of the hierarchy of tablets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +46,7 @@ impl Level {
             Level::Metadata => "1:",
             Level::User => "2:",
         };
-        TableKey([prefix, key].concat().into())
+        TableKey::joined(prefix, key)
     }
 
     /// The last key of this level's last tablet.
@@ -51,12 +56,66 @@ impl Level {
 }
 
 /// A key with the prefix of its level. The default is the position before all keys.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-pub struct TableKey(Text);
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "Text")]
+pub struct TableKey {
+    /// The first seven bytes of `text`, padded with zeros, and then its length up to eight. It
+    /// sorts like the text, and so decides most comparisons.
+    head: u64,
+    text: Rc<str>,
+}
+
+impl From<Text> for TableKey {
+    fn from(text: Text) -> TableKey {
+        TableKey::new(&text)
+    }
+}
+
+impl Ord for TableKey {
+    #[inline]
+    fn cmp(&self, other: &TableKey) -> Ordering {
+        match self.head.cmp(&other.head) {
+            Ordering::Equal if self.text.len() > HEAD_BYTES => self.text.cmp(&other.text),
+            order => order,
+        }
+    }
+}
+
+impl PartialOrd for TableKey {
+    #[inline]
+    fn partial_cmp(&self, other: &TableKey) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for TableKey {
+    #[inline]
+    fn eq(&self, other: &TableKey) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for TableKey {}
 
 impl TableKey {
+    fn new(text: &str) -> TableKey {
+        let mut head = [0; HEAD_BYTES + 1];
+        for (slot, byte) in head.iter_mut().zip(text.bytes()) {
+            *slot = byte;
+        }
+        head[HEAD_BYTES] = text.len().min(HEAD_BYTES + 1) as u8;
+        TableKey { head: u64::from_be_bytes(head), text: text.into() }
+    }
+
+    fn joined(first: &str, second: &str) -> TableKey {
+        let mut text = String::with_capacity(first.len() + second.len());
+        text.push_str(first);
+        text.push_str(second);
+        TableKey::new(&text)
+    }
+
     pub(crate) fn level(&self) -> Level {
-        match self.0.as_bytes().first() {
+        match self.text.as_bytes().first() {
             Some(b'2') => Level::User,
             Some(b'1') => Level::Metadata,
             _ => Level::Root,
@@ -64,12 +123,12 @@ impl TableKey {
     }
 
     pub(crate) fn as_bytes(&self) -> &[u8] {
-        self.0.as_bytes()
+        self.text.as_bytes()
     }
 
     /// The key as a client knows it.
     pub(crate) fn without_level(&self) -> &str {
-        self.0.get(PREFIX_BYTES..).unwrap_or_default()
+        self.text.get(PREFIX_BYTES..).unwrap_or_default()
     }
 
     /// Whether this is the last key of its level.
@@ -90,10 +149,10 @@ impl TableKey {
     /// The smallest key after this one.
     pub(crate) fn successor(&self) -> TableKey {
         match self.level() {
-            _ if self.0.is_empty() => Level::Root.key(""),
+            _ if self.text.is_empty() => Level::Root.key(""),
             Level::Root if self.is_end() => Level::Metadata.key(""),
             Level::Metadata if self.is_end() => Level::User.key(""),
-            _ => TableKey([self.0.as_str(), "\0"].concat().into()),
+            _ => TableKey::joined(&self.text, "\0"),
         }
     }
 
@@ -148,7 +207,7 @@ impl Serialize for TableKey {
         if serializer.is_human_readable() {
             serializer.collect_str(self)
         } else {
-            self.0.serialize(serializer)
+            self.text.serialize(serializer)
         }
     }
 }
@@ -179,6 +238,21 @@ mod tests {
         let keys = std::iter::successors(Some(Level::User.key("k5")), TableKey::parent);
         let names: Vec<_> = keys.map(|key| key.to_string()).collect();
         assert_eq!(names, ["k5", "METADATA:k5", "root:k5"]);
+    }
+
+    #[test]
+    fn keys_sort_like_their_text() {
+        let mut texts = vec![String::new(), END.to_owned()];
+        for start in ["2:", "2:k123", "2:k1234", "2:k12345"] {
+            texts.extend(["", "\0", "\0\0", "a", "b", END].map(|end| format!("{start}{end}")));
+        }
+        for one in &texts {
+            for other in &texts {
+                let order = TableKey::new(one).cmp(&TableKey::new(other));
+                assert_eq!(order, one.cmp(other), "{one:?} and {other:?}");
+            }
+        }
+        assert_eq!(TableKey::default(), TableKey::new(""));
     }
 
     #[test]

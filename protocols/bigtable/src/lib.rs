@@ -49,7 +49,7 @@
 //! | `router/` | how a request finds its tablet |
 //! | `server/`, `sstable.rs` | reads, writes, the commit log, loads, compactions and splits |
 //! | `master/` | startup, assignment, and the recovery of a dead server |
-//! | `invariants/`, and each `invariants.rs` | the checks |
+//! | each `invariants.rs` | the checks |
 //!
 //! # Differences from the paper
 //!

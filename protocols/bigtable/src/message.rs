@@ -1,6 +1,7 @@
 //! The messages between routers, tablet servers and the master.
 
 use std::fmt;
+use std::rc::Rc;
 
 use seedbed_chubby::ChubbyMessage;
 use seedbed_common::words::{bracketed, count};
@@ -46,14 +47,14 @@ pub enum BigtableMessage {
         /// The sender's name.
         server: ServerId,
         /// The tablets that it serves.
-        tablets: Vec<TabletRow>,
+        tablets: Vec<Rc<TabletRow>>,
     },
     /// Master to tablet server: assigns a tablet.
     Load {
         /// The receiver's name. A later server on the same host ignores the message.
         server: ServerId,
         /// The tablet's row, as far as the master knows.
-        row: Box<TabletRow>,
+        row: Rc<TabletRow>,
         /// The log of the tablet's previous server, if that server has died.
         sorted_log: Option<SsTableFile>,
     },
@@ -100,7 +101,7 @@ pub enum TabletReply {
     /// Answers `Scan`. The router continues after `tablet_end` if the scan goes further.
     Scanned { found: Keys, tablet_end: TableKey },
     /// Answers `Locate`.
-    Locations(Vec<TabletRow>),
+    Locations(Vec<Rc<TabletRow>>),
     /// Answers `Update`: whether METADATA now has the new rows.
     Updated(bool),
 }

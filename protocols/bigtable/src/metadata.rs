@@ -6,6 +6,8 @@
 //! A tablet's row is the only durable record of the tablet. It says which keys the tablet has,
 //! which server has it, and where its data is in GFS. `key.rs` explains where the row is stored.
 
+use std::rc::Rc;
+
 use seedbed_services::files::INPUT;
 use seedbed_services::kv::Text;
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
@@ -54,7 +56,8 @@ impl std::fmt::Display for ServerId {
     }
 }
 
-/// The description of a tablet (sections 5.1 and 5.3).
+/// The description of a tablet (sections 5.1 and 5.3). A change creates a new row, so messages and
+/// caches can share the old one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TabletRow {
     /// The tablet has the keys after `start`, up to and including `end`.
@@ -148,27 +151,27 @@ impl TabletRow {
 ///
 /// Invariant: no two rows overlap.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Locations(VecMap<TableKey, TabletRow>);
+pub(crate) struct Locations(VecMap<TableKey, Rc<TabletRow>>);
 
 impl Locations {
     /// The rows in the order of their keys.
-    pub fn rows(&self) -> impl DoubleEndedIterator<Item = &TabletRow> + ExactSizeIterator {
+    pub fn rows(&self) -> impl DoubleEndedIterator<Item = &Rc<TabletRow>> + ExactSizeIterator {
         self.0.values()
     }
 
     /// The row of the tablet that has this key.
     pub fn find(&self, key: &TableKey) -> Option<&TabletRow> {
-        let (_, row) = self.0.range(key.clone()..).next()?;
+        let (_, row) = self.0.range(key..).next()?;
         row.contains(key).then_some(row)
     }
 
     /// The row of the tablet that ends at this key.
     pub fn ending_at(&self, end: &TableKey) -> Option<&TabletRow> {
-        self.0.get(end)
+        self.0.get(end).map(Rc::as_ref)
     }
 
     /// Replaces the rows that overlap `row`, unless one of them is newer.
-    pub fn learn(&mut self, row: TabletRow) {
+    pub fn learn(&mut self, row: Rc<TabletRow>) {
         // Usually the cache knows a tablet with the same keys, and so no other row overlaps.
         if let Some(known) = self.0.get_mut(&row.end)
             && known.start == row.start

@@ -122,7 +122,7 @@ impl Node for Bigtable {
             }
             BigtableMessage::Poll => self.on_poll(ctx, from),
             BigtableMessage::Load { server, row, sorted_log } => {
-                self.on_load(ctx, server, *row, sorted_log);
+                self.on_load(ctx, server, row, sorted_log);
             }
             BigtableMessage::Unload { end } => self.on_unload(ctx, &end),
 
@@ -191,6 +191,10 @@ impl Bigtable {
     pub(crate) fn submit(&mut self, ctx: &mut BigtableCtx<'_>, id: OpId, op: KvOp) {
         self.route_operation(ctx, id, op.plain());
         self.run_next_steps(ctx);
+    }
+
+    pub(crate) fn events(&self) -> &[TabletEvent] {
+        &self.events
     }
 
     pub(crate) fn gfs(&self) -> &Gfs {

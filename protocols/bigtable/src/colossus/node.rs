@@ -144,6 +144,10 @@ impl Colossus {
         self.bigtable.node_mut().begin_step();
     }
 
+    pub(super) fn events(&self) -> &[JobEvent] {
+        &self.events
+    }
+
     pub(super) fn bigtable(&self) -> &Bigtable {
         &self.bigtable
     }

@@ -3,6 +3,7 @@
 //! An assignment is only a request. It takes effect when the server writes its name into the
 //! tablet's row. That compare-and-set fails if the master's copy of the row was outdated.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_common::planted;
@@ -111,7 +112,7 @@ impl TabletMaster {
             };
             if let Some(server) = chosen {
                 self.loads.insert(row.end.clone(), PendingLoad { server, last_sent: now });
-                let row = Box::new(row.clone());
+                let row = Rc::clone(row);
                 ctx.send(server.host(), BigtableMessage::Load { server, row, sorted_log });
             }
         }
@@ -130,7 +131,7 @@ impl TabletMaster {
     pub(super) fn forget_unreported_tablets(
         &mut self,
         server: ServerId,
-        reported: &[TabletRow],
+        reported: &[Rc<TabletRow>],
     ) -> bool {
         let count_before = self.tablets.rows().len();
         // A server reports its tablets in the order of their keys.
@@ -179,7 +180,7 @@ impl TabletMaster {
     }
 
     fn are_all_tablets_served(&self) -> bool {
-        let is_served = |row: &TabletRow| {
+        let is_served = |row: &Rc<TabletRow>| {
             let state = row.server.and_then(|server| self.servers.get(&server));
             state.is_some_and(ServerState::is_responsive)
         };

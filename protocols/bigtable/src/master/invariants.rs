@@ -1,13 +1,14 @@
 //! `master-rule`: the master's polls, assignments and moves (section 5.2).
 
+use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_common::parts::host_rule::{HostRule, of_each_host};
 use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap};
 
 use super::assignment::PendingLoad;
 use super::{MISSES_MAX, STARTUP_PERIODS, ServerState, TabletMaster};
-use crate::invariants::TabletEvent;
-use crate::invariants::rules::{EndedStep, StepRule, of_each_host};
+use crate::invariants::{BigtableHost, TabletEvent};
 use crate::key::TableKey;
 use crate::metadata::{ServerId, TabletRow};
 use crate::{Bigtable, BigtableMessage};
@@ -35,15 +36,15 @@ struct MasterRule {
 /// The status that the current step handles.
 struct ReceivedStatus {
     server: ServerId,
-    reported: Vec<TabletRow>,
+    reported: Vec<Rc<TabletRow>>,
     /// The master's rows before the step.
-    known: Vec<TabletRow>,
+    known: Vec<Rc<TabletRow>>,
 }
 
-impl StepRule<Bigtable> for MasterRule {
-    fn on_received(&mut self, node: &Bigtable, _: NodeId, message: &BigtableMessage) {
+impl HostRule<Bigtable> for MasterRule {
+    fn on_received(&mut self, host: &BigtableHost<'_>, _: NodeId, message: &BigtableMessage) {
         if let BigtableMessage::Status { server, tablets } = message
-            && let Some(master) = &node.master
+            && let Some(master) = &host.node.master
         {
             self.unanswered.remove(server);
             let known = rows_below_root(master).cloned().collect();
@@ -52,36 +53,36 @@ impl StepRule<Bigtable> for MasterRule {
         }
     }
 
-    fn on_handled(&mut self, step: &EndedStep<'_>) -> InvariantResult {
-        let Some(master) = &step.node.master else {
+    fn on_handled(&mut self, host: &BigtableHost<'_>) -> InvariantResult {
+        let Some(master) = &host.node.master else {
             if self.elected.is_some() {
                 *self = MasterRule::default();
             }
             return Ok(());
         };
-        let elected = *self.elected.get_or_insert(step.now);
-        let is_starting = step.now < elected + STARTUP_PERIODS * step.node.params.retry.duration();
-        step.ensure(!is_starting || master.loads.is_empty(), || {
+        let elected = *self.elected.get_or_insert(host.now);
+        let is_starting = host.now < elected + STARTUP_PERIODS * host.node.params.retry.duration();
+        host.ensure(!is_starting || master.loads.is_empty(), || {
             "assigns a tablet before the servers have had time to answer".to_owned()
         })?;
 
         if let Some(status) = self.status.take() {
-            status.check_rows(step, master)?;
+            status.check_rows(host, master)?;
         }
-        for event in &step.node.events {
+        for event in &host.node.events {
             match event {
                 TabletEvent::Polled { unloading } => {
-                    self.check_suspects(step, master)?;
-                    self.check_move(step, master, unloading.as_ref())?;
+                    self.check_suspects(host, master)?;
+                    self.check_move(host, master, unloading.as_ref())?;
                 }
-                TabletEvent::RetryFired if !is_starting => self.check_loads(step, master)?,
+                TabletEvent::RetryFired if !is_starting => self.check_loads(host, master)?,
                 _ => {}
             }
         }
 
         let had_loads = !self.loads.is_empty();
         self.remember(master);
-        if had_loads { Ok(()) } else { self.check_spread(step, master) }
+        if had_loads { Ok(()) } else { self.check_spread(host, master) }
     }
 }
 
@@ -101,13 +102,17 @@ impl MasterRule {
     }
 
     /// An early suspicion keeps tablets from a healthy server. A late one prolongs an outage.
-    fn check_suspects(&mut self, step: &EndedStep<'_>, master: &TabletMaster) -> InvariantResult {
-        let own_server = step.node.server.as_ref().map(|server| server.id);
+    fn check_suspects(
+        &mut self,
+        host: &BigtableHost<'_>,
+        master: &TabletMaster,
+    ) -> InvariantResult {
+        let own_server = host.node.server.as_ref().map(|server| server.id);
         for &server in &self.polled {
             let polls = self.unanswered.entry(server).or_default();
             let is_silent = *polls >= MISSES_MAX && Some(server) != own_server;
             let is_suspected = !matches!(master.servers[&server], ServerState::Polled { .. });
-            step.ensure(is_suspected == is_silent, || {
+            host.ensure(is_suspected == is_silent, || {
                 let verb = if is_suspected { "tries" } else { "does not try" };
                 format!("{verb} the lock of {server}, which has missed {polls} polls")
             })?;
@@ -119,7 +124,7 @@ impl MasterRule {
     /// The master moves a tablet exactly if that makes the load more even, and one at a time.
     fn check_move(
         &self,
-        step: &EndedStep<'_>,
+        host: &BigtableHost<'_>,
         master: &TabletMaster,
         unloading: Option<&TableKey>,
     ) -> InvariantResult {
@@ -127,23 +132,23 @@ impl MasterRule {
         let (fewest, most) = (counts().min().unwrap_or(0), counts().max().unwrap_or(0));
         let is_due = self.loads.is_empty() && most - fewest > 1;
         let Some(end) = unloading else {
-            return step.ensure(!is_due, || {
+            return host.ensure(!is_due, || {
                 format!("moves no tablet, although its servers have from {fewest} to {most}")
             });
         };
         let owner = master.tablets.ending_at(end).and_then(|row| row.server);
-        step.ensure(is_due && owner.is_some_and(|owner| tablets_of(master, owner) == most), || {
+        host.ensure(is_due && owner.is_some_and(|owner| tablets_of(master, owner) == most), || {
             format!("moves the {} without a reason", end.tablet_name())
         })
     }
 
     /// After the retry timer, each free tablet has a recent `Load`, and none was repeated early.
-    fn check_loads(&self, step: &EndedStep<'_>, master: &TabletMaster) -> InvariantResult {
-        if self.responsive.is_empty() || !step.node.chubby.has_lease(step.host, step.now) {
+    fn check_loads(&self, host: &BigtableHost<'_>, master: &TabletMaster) -> InvariantResult {
+        if self.responsive.is_empty() || !host.node.chubby.has_lease(host.id, host.now) {
             return Ok(());
         }
         let is_recent = |load: &PendingLoad| {
-            let has_timed_out = load.last_sent + step.node.params.retry.duration() <= step.now;
+            let has_timed_out = load.last_sent + host.node.params.retry.duration() <= host.now;
             !has_timed_out && self.responsive.contains(&load.server)
         };
         let is_dead =
@@ -151,9 +156,9 @@ impl MasterRule {
         for row in rows_below_root(master).filter(|row| row.server.is_none_or(is_dead)) {
             let name = || row.end.tablet_name();
             let load = master.loads.get(&row.end).filter(|load| is_recent(load));
-            step.ensure(load.is_some(), || format!("asks no server to load the {}", name()))?;
+            host.ensure(load.is_some(), || format!("asks no server to load the {}", name()))?;
             let earlier = self.loads.get(&row.end).filter(|load| is_recent(load));
-            step.ensure(earlier.is_none() || earlier == load, || {
+            host.ensure(earlier.is_none() || earlier == load, || {
                 format!("assigns the {} again before its timeout", name())
             })?;
         }
@@ -162,11 +167,11 @@ impl MasterRule {
 
     /// New tablets go to the emptiest servers. The root tablet's row may arrive later in the same
     /// step, so the counts may differ by one more.
-    fn check_spread(&self, step: &EndedStep<'_>, master: &TabletMaster) -> InvariantResult {
+    fn check_spread(&self, host: &BigtableHost<'_>, master: &TabletMaster) -> InvariantResult {
         for (end, PendingLoad { server, .. }) in &self.loads {
             let count = tablets_of(master, *server);
             let is_even = |other: &ServerId| count <= tablets_of(master, *other) + 2;
-            step.ensure(self.responsive.iter().all(is_even), || {
+            host.ensure(self.responsive.iter().all(is_even), || {
                 format!("assigns the {} to {server}, not to an emptier server", end.tablet_name())
             })?;
         }
@@ -177,13 +182,13 @@ impl MasterRule {
 impl ReceivedStatus {
     /// The master forgets exactly the tablets that the server has given up, and never goes back to
     /// an older row.
-    fn check_rows(&self, step: &EndedStep<'_>, master: &TabletMaster) -> InvariantResult {
+    fn check_rows(&self, host: &BigtableHost<'_>, master: &TabletMaster) -> InvariantResult {
         for old in &self.known {
             let is_given_up = old.server == Some(self.server)
                 && !self.reported.iter().any(|row| row.overlaps(old));
             let is_known =
                 master.tablets.rows().any(|row| row.overlaps(old) && row.version >= old.version);
-            step.ensure(is_known != is_given_up, || {
+            host.ensure(is_known != is_given_up, || {
                 let verb = if is_known { "keeps" } else { "loses" };
                 format!("{verb} the row of the {old} after a status of {}", self.server)
             })?;
@@ -193,7 +198,7 @@ impl ReceivedStatus {
 }
 
 /// The cache of Chubby can change the root tablet's row in the middle of any step.
-fn rows_below_root(master: &TabletMaster) -> impl Iterator<Item = &TabletRow> {
+fn rows_below_root(master: &TabletMaster) -> impl Iterator<Item = &Rc<TabletRow>> {
     master.tablets.rows().filter(|row| !row.is_root())
 }
 

@@ -15,6 +15,7 @@ mod assignment;
 pub(crate) mod invariants;
 mod recovery;
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_chubby::locks::{LocksOp, LocksRet};
@@ -176,7 +177,7 @@ impl Bigtable {
         &mut self,
         ctx: &mut BigtableCtx<'_>,
         server: ServerId,
-        rows: Vec<TabletRow>,
+        rows: Vec<Rc<TabletRow>>,
     ) {
         let Some(master) = &mut self.master else { return };
         let state = master.servers.entry(server).or_insert(ServerState::NEW);

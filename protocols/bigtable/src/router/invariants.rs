@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use seedbed_common::parts::host_rule::{HostRule, of_each_host};
 use seedbed_raft::multi::REQUEST_TIMEOUT;
 use seedbed_sim::{Invariant, InvariantResult, NodeId, VecMap};
 
 use super::TRIPS_WITHOUT_PAUSE;
-use crate::invariants::TabletEvent;
-use crate::invariants::rules::{EndedStep, StepRule, of_each_host};
+use crate::invariants::{BigtableHost, TabletEvent};
 use crate::key::TableKey;
 use crate::message::TabletReply;
 use crate::{Bigtable, BigtableMessage};
@@ -45,10 +45,10 @@ enum ReplyKind {
     Refusal,
 }
 
-impl StepRule<Bigtable> for RouterRule {
-    fn on_received(&mut self, node: &Bigtable, _: NodeId, message: &BigtableMessage) {
+impl HostRule<Bigtable> for RouterRule {
+    fn on_received(&mut self, host: &BigtableHost<'_>, _: NodeId, message: &BigtableMessage) {
         let BigtableMessage::Reply { route: number, key, reply } = message else { return };
-        let Some(route) = node.router.routes.get(number) else { return };
+        let Some(route) = host.node.router.routes.get(number) else { return };
         let kind = match reply {
             TabletReply::Scanned { .. } if *key != route.key => ReplyKind::Late,
             TabletReply::Scanned { .. } | TabletReply::Done(_) | TabletReply::Updated(_) => return,
@@ -59,24 +59,24 @@ impl StepRule<Bigtable> for RouterRule {
         self.reply = Some((*number, kind));
     }
 
-    fn on_handled(&mut self, step: &EndedStep<'_>) -> InvariantResult {
+    fn on_handled(&mut self, host: &BigtableHost<'_>) -> InvariantResult {
         if let Some((number, kind)) = self.reply.take()
             && let Some(route) = self.routes.get_mut(&number)
         {
-            route.check_reply(step, number, &kind)?;
+            route.check_reply(host, number, &kind)?;
         }
-        for event in &step.node.events {
+        for event in &host.node.events {
             match *event {
                 TabletEvent::RetryFired => {
                     for (number, route) in &self.routes {
-                        route.check_timeout(step, *number)?;
+                        route.check_timeout(host, *number)?;
                     }
                 }
-                TabletEvent::RouteSent { number } => self.count_send(step, number),
+                TabletEvent::RouteSent { number } => self.count_send(host, number),
                 _ => {}
             }
         }
-        let open = &step.node.router.routes;
+        let open = &host.node.router.routes;
         if self.routes.len() != open.len() {
             self.routes.retain(|number, _| open.contains_key(number));
         }
@@ -85,14 +85,14 @@ impl StepRule<Bigtable> for RouterRule {
 }
 
 impl RouterRule {
-    fn count_send(&mut self, step: &EndedStep<'_>, number: u64) {
-        let Some(route) = step.node.router.routes.get(&number) else { return };
+    fn count_send(&mut self, host: &BigtableHost<'_>, number: u64) {
+        let Some(route) = host.node.router.routes.get(&number) else { return };
         let seen = self.routes.entry(number).or_insert_with(|| SeenRoute {
             key: route.key.clone(),
             is_of_client: route.client_op.is_some(),
             awaits_chubby: false,
-            first_sent: step.now,
-            last_sent: step.now,
+            first_sent: host.now,
+            last_sent: host.now,
             sends: 0,
             refusals_followed: 0,
         });
@@ -102,7 +102,7 @@ impl RouterRule {
             seen.refusals_followed = 0;
         }
         seen.awaits_chubby = route.asked.is_none();
-        seen.last_sent = step.now;
+        seen.last_sent = host.now;
         seen.sends += 1;
     }
 }
@@ -110,50 +110,50 @@ impl RouterRule {
 impl SeenRoute {
     fn check_reply(
         &mut self,
-        step: &EndedStep<'_>,
+        host: &BigtableHost<'_>,
         number: u64,
         kind: &ReplyKind,
     ) -> InvariantResult {
-        let is_sent = is_sent(step, number);
+        let is_sent = is_sent(host, number);
         let key = &self.key;
         match kind {
-            ReplyKind::Late => step.ensure(!is_sent, || format!("follows a late reply for {key}")),
+            ReplyKind::Late => host.ensure(!is_sent, || format!("follows a late reply for {key}")),
             ReplyKind::Locations => {
-                step.ensure(is_sent, || format!("does not use the locations for {key}"))
+                host.ensure(is_sent, || format!("does not use the locations for {key}"))
             }
             ReplyKind::Refusal if is_sent => {
                 self.refusals_followed += 1;
-                step.ensure(self.refusals_followed <= TRIPS_WITHOUT_PAUSE, || {
+                host.ensure(self.refusals_followed <= TRIPS_WITHOUT_PAUSE, || {
                     format!("looks {key} up again and again without a pause")
                 })
             }
-            ReplyKind::Refusal => step.ensure(self.sends > TRIPS_WITHOUT_PAUSE, || {
+            ReplyKind::Refusal => host.ensure(self.sends > TRIPS_WITHOUT_PAUSE, || {
                 format!("does not look {key} up again after a refusal")
             }),
         }
     }
 
-    fn check_timeout(&self, step: &EndedStep<'_>, number: u64) -> InvariantResult {
+    fn check_timeout(&self, host: &BigtableHost<'_>, number: u64) -> InvariantResult {
         let key = &self.key;
-        let is_open = step.node.router.routes.contains_key(&number);
-        let is_given_up = self.first_sent + REQUEST_TIMEOUT <= step.now;
-        step.ensure(!self.is_of_client || is_open != is_given_up, || {
+        let is_open = host.node.router.routes.contains_key(&number);
+        let is_given_up = self.first_sent + REQUEST_TIMEOUT <= host.now;
+        host.ensure(!self.is_of_client || is_open != is_given_up, || {
             format!("must drop the request for {key} exactly if its client has given up")
         })?;
-        let has_timed_out = self.last_sent + step.node.params.retry.duration() <= step.now;
-        if is_sent(step, number) {
-            step.ensure(has_timed_out || self.awaits_chubby, || {
+        let has_timed_out = self.last_sent + host.node.params.retry.duration() <= host.now;
+        if is_sent(host, number) {
+            host.ensure(has_timed_out || self.awaits_chubby, || {
                 format!("repeats the request for {key} before its timeout")
             })
         } else {
-            step.ensure(!has_timed_out || !is_open, || {
+            host.ensure(!has_timed_out || !is_open, || {
                 format!("does not repeat the request for {key} after its timeout")
             })
         }
     }
 }
 
-fn is_sent(step: &EndedStep<'_>, route: u64) -> bool {
-    let mut events = step.node.events.iter();
+fn is_sent(host: &BigtableHost<'_>, route: u64) -> bool {
+    let mut events = host.node.events.iter();
     events.any(|event| matches!(event, TabletEvent::RouteSent { number } if *number == route))
 }

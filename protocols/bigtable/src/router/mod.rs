@@ -8,6 +8,7 @@
 
 pub(crate) mod invariants;
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_chubby::locks::{LocksOp, LocksRet};
@@ -226,7 +227,7 @@ impl Bigtable {
     fn on_root_location(&mut self, ctx: &mut BigtableCtx<'_>, ret: LocksRet) {
         let LocksRet::Content(content) = ret else { return };
         let stored = content.bytes().and_then(|bytes| codec::decode(bytes).ok());
-        self.learn_location(stored.unwrap_or_else(TabletRow::initial_root));
+        self.learn_location(Rc::new(stored.unwrap_or_else(TabletRow::initial_root)));
         self.router.is_reading_root = false;
 
         let mut waiting = Vec::new();
@@ -242,7 +243,7 @@ impl Bigtable {
     }
 
     /// Caches a row. If this host is the master, the master learns it too.
-    pub(crate) fn learn_location(&mut self, row: TabletRow) {
+    pub(crate) fn learn_location(&mut self, row: Rc<TabletRow>) {
         if let Some(master) = &mut self.master {
             master.tablets.learn(row.clone());
         }

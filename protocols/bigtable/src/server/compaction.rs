@@ -140,7 +140,12 @@ impl Bigtable {
         let tablet = self.busy_tablet(end);
         // The last compaction of a move leaves the tablet unassigned.
         let server = if tablet.state == TabletState::Stopped { None } else { Some(id) };
-        TabletRow { version: tablet.row.version + 1, server, redo_point, ..tablet.row.clone() }
+        TabletRow {
+            version: tablet.row.version + 1,
+            server,
+            redo_point,
+            ..TabletRow::clone(&tablet.row)
+        }
     }
 
     /// Step 2: writes the merged cells as one SSTable.
@@ -204,6 +209,7 @@ impl Bigtable {
         is_committed: bool,
     ) {
         let Compaction { row, started_in, kept, replaced, written, split_key } = job;
+        let row = Rc::new(row);
         let end = row.end.clone();
         if !is_committed {
             return self.abandon_tablet(ctx, &end);

@@ -22,7 +22,7 @@ use crate::{Bigtable, BigtableCtx, Bug};
 /// A load in progress.
 struct TabletLoad {
     /// The row that the master has sent.
-    row: TabletRow,
+    row: Rc<TabletRow>,
     /// `None` if the tablet is new, or if its previous server has given it up in good order.
     sorted_log: Option<Rc<OpenSsTable>>,
 }
@@ -33,7 +33,7 @@ impl Bigtable {
         &mut self,
         ctx: &mut BigtableCtx<'_>,
         assignee: ServerId,
-        row: TabletRow,
+        row: Rc<TabletRow>,
         sorted_log: Option<SsTableFile>,
     ) {
         let Some(server) = self.server.as_mut().filter(|server| server.id == assignee) else {
@@ -54,7 +54,7 @@ impl Bigtable {
     fn on_files_opened(
         &mut self,
         ctx: &mut BigtableCtx<'_>,
-        row: TabletRow,
+        row: Rc<TabletRow>,
         opened: Option<Vec<OpenedFile>>,
     ) {
         let Some(mut opened) = opened else { return self.abandon_tablet(ctx, &row.end) };

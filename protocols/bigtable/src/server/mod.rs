@@ -32,6 +32,8 @@ mod requests;
 mod split;
 mod tablet;
 
+use std::rc::Rc;
+
 use seedbed_chubby::locks::LocksOp;
 use seedbed_sim::{NodeId, VecMap, codec};
 use serde::Serialize;
@@ -59,14 +61,14 @@ pub(crate) struct TabletServer {
 
 impl TabletServer {
     /// The rows of the tablets that it serves or is giving up.
-    pub fn loaded_rows(&self) -> impl Iterator<Item = &TabletRow> {
+    pub fn loaded_rows(&self) -> impl Iterator<Item = &Rc<TabletRow>> {
         let loaded = self.tablets.values().filter(|tablet| tablet.state != TabletState::Loading);
         loaded.map(|tablet| &tablet.row)
     }
 
     /// The tablet that has this key, if it accepts requests.
     fn serving_tablet(&mut self, key: &TableKey) -> Option<&mut Tablet> {
-        let (_, tablet) = self.tablets.range_mut(key.clone()..).next()?;
+        let (_, tablet) = self.tablets.range_mut(key..).next()?;
         (tablet.accepts_requests() && tablet.row.contains(key)).then_some(tablet)
     }
 }

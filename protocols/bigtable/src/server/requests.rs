@@ -3,6 +3,8 @@
 //! A request first reads the cells that it needs, which may take several calls to GFS. The server
 //! then executes it in a single step. That makes each operation on a row atomic.
 
+use std::rc::Rc;
+
 use seedbed_common::planted;
 use seedbed_services::kv::{Keys, KvOp, KvRet, VersionedValue};
 use seedbed_sim::{NodeId, OpId, codec};
@@ -220,7 +222,7 @@ impl Tablet {
         expected_version: u64,
         rows: Vec<TabletRow>,
     ) -> Execution {
-        let current = self.rows_from(key).next();
+        let current = self.rows_from(key).next().map(Rc::as_ref);
         if current.is_some_and(|current| current.version == expected_version) {
             let mutation = rows.into_iter().filter_map(KeyChange::storing).collect();
             return Execution { reply: TabletReply::Updated(true), mutation };

@@ -8,6 +8,8 @@
 //! If it dies later, the halves are recovered separately. Both rows have the old SSTables, server
 //! and redo point, so each half replays its own keys from the same log.
 
+use std::rc::Rc;
+
 use seedbed_common::planted;
 
 use super::TabletState;
@@ -45,7 +47,7 @@ impl Bigtable {
         let old = tablet.row.clone();
 
         // Section 6: SSTables are immutable, so both halves can share them. A split copies no data.
-        let mut common = TabletRow { version: old.version + 1, ..old.clone() };
+        let mut common = TabletRow { version: old.version + 1, ..TabletRow::clone(&old) };
         for file in &mut common.sstables {
             file.is_shared = true;
         }
@@ -74,7 +76,7 @@ impl Bigtable {
         ctx.note(|| format!("has split the {} after {}", upper.end.tablet_name(), lower.end));
 
         let whole = self.busy_tablet(&upper.end).clone();
-        for row in [lower, upper] {
+        for row in [lower, upper].map(Rc::new) {
             let mut half = whole.clone();
             half.memtable.retain(|key, _| row.contains(key));
             half.metadata_cells.retain(|key, _| row.contains(key));

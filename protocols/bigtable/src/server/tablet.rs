@@ -33,7 +33,7 @@ pub(crate) enum TabletState {
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Tablet {
     /// The row that this server has last read from METADATA or written there.
-    pub row: TabletRow,
+    pub row: Rc<TabletRow>,
     pub state: TabletState,
     /// Whether a load, compaction or split is in progress.
     pub is_busy: bool,
@@ -57,7 +57,7 @@ pub(crate) struct Tablet {
 
 impl Tablet {
     /// A tablet whose load begins.
-    pub fn loading(row: TabletRow) -> Tablet {
+    pub fn loading(row: Rc<TabletRow>) -> Tablet {
         Tablet {
             row,
             state: TabletState::Loading,
@@ -109,16 +109,16 @@ impl Tablet {
     /// Adds the cells of both memtables within a range to `cells`, where they replace older ones.
     pub fn add_cells_in_memory(&self, keys: &KeyRange, cells: &mut Cells) {
         for memtable in [&self.frozen_memtable, &self.memtable] {
-            for (key, cell) in memtable.range(keys.first.clone()..=keys.last.clone()) {
+            for (key, cell) in memtable.range(&keys.first..=&keys.last) {
                 cells.insert(key.clone(), cell.clone());
             }
         }
     }
 
     /// The rows that this METADATA tablet stores at and after a key.
-    pub fn rows_from(&self, key: &TableKey) -> impl Iterator<Item = &TabletRow> {
-        self.metadata_cells.range(key.clone()..).filter_map(|(_, cell)| match cell {
-            StoredCell::Tablet(row) => Some(&**row),
+    pub fn rows_from(&self, key: &TableKey) -> impl Iterator<Item = &Rc<TabletRow>> {
+        self.metadata_cells.range(key..).filter_map(|(_, cell)| match cell {
+            StoredCell::Tablet(row) => Some(row),
             StoredCell::Value(_) | StoredCell::Logged(_) => None,
         })
     }

@@ -4,16 +4,17 @@
 mod repairs;
 mod requests;
 
+use seedbed_common::parts::host_rule::{RuleHost, of_each_host};
 use seedbed_common::parts::journal;
+use seedbed_common::parts::step_events::event_invariant;
 use seedbed_services::kv::{Keys, Text};
-use seedbed_sim::{Invariant, InvariantError, NodeId, ensure, state_invariant};
+use seedbed_sim::{Invariant, InvariantError, NodeId, ensure};
 
 use super::d_server::path_of;
 use super::message::{Fragment, FragmentId};
 use super::{Colossus, ColossusParams};
-use crate::invariants::rules::{EndedStep, of_each_host};
 
-type ColossusStep<'a> = EndedStep<'a, Colossus>;
+type ColossusHost<'a> = RuleHost<'a, Colossus>;
 
 /// An event of the current step, for invariants. It has no effect on the protocol.
 #[derive(Debug)]
@@ -45,19 +46,16 @@ pub(super) fn all(params: &ColossusParams) -> Vec<Box<dyn Invariant<Colossus>>> 
 
 fn fragments_durable() -> Box<dyn Invariant<Colossus>> {
     let about = "a fragment is durable before a file's row names it";
-    state_invariant("fragments-durable", about, |host, node: &Colossus, world| {
-        for event in &node.events {
-            let JobEvent::Acknowledged { holder, id } = *event else { continue };
-            let found = journal::inspect::<Fragment>(&world.durable(holder), &path_of(id));
-            ensure(!found.is_empty() || world.disk_has_lost_writes(holder), || {
-                let text = format!("{host} relies on {id}, which is not durable on {holder}");
-                InvariantError::new(text).hosts(&[host, holder])
-            })?;
-        }
-        Ok(())
+    event_invariant("fragments-durable", about, Colossus::events, |host, _, event, world| {
+        let JobEvent::Acknowledged { holder, id } = *event else { return Ok(()) };
+        let found = journal::inspect::<Fragment>(&world.durable(holder), &path_of(id));
+        ensure(!found.is_empty() || world.disk_has_lost_writes(holder), || {
+            let text = format!("{host} relies on {id}, which is not durable on {holder}");
+            InvariantError::new(text).hosts(&[host, holder])
+        })
     })
 }
 
-fn has_retry_fired(step: &ColossusStep<'_>) -> bool {
-    step.node.events.iter().any(|event| matches!(event, JobEvent::RetryFired))
+fn has_retry_fired(host: &ColossusHost<'_>) -> bool {
+    host.node.events.iter().any(|event| matches!(event, JobEvent::RetryFired))
 }

@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
+use seedbed_common::parts::host_rule::HostRule;
 use seedbed_services::kv::{Keys, KvOp, Text};
 use seedbed_sim::{InvariantResult, NodeId, OpId, VecMap};
 
-use super::{ColossusStep, JobEvent};
+use super::{ColossusHost, JobEvent};
 use crate::colossus::extent::{self, FileExtent, name_of};
 use crate::colossus::job::{FileJob, JobWait};
 use crate::colossus::{Colossus, ColossusMessage};
-use crate::invariants::rules::StepRule;
 
 #[derive(Default)]
 pub(super) struct RepairRule {
@@ -25,22 +25,22 @@ pub(super) struct RepairRule {
     checked_update: Option<OpId>,
 }
 
-impl StepRule<Colossus> for RepairRule {
-    fn on_received(&mut self, _: &Colossus, from: NodeId, message: &ColossusMessage) {
+impl HostRule<Colossus> for RepairRule {
+    fn on_received(&mut self, _: &ColossusHost<'_>, from: NodeId, message: &ColossusMessage) {
         if let ColossusMessage::Pong = message {
             self.silences.remove(&from);
         }
     }
 
-    fn on_handled(&mut self, step: &ColossusStep<'_>) -> InvariantResult {
-        let waiting = step.node.jobs.get(&step.host);
+    fn on_handled(&mut self, host: &ColossusHost<'_>) -> InvariantResult {
+        let waiting = host.node.jobs.get(&host.id);
         let job = waiting.map(|waiting| waiting.job.id);
-        for event in &step.node.events {
+        for event in &host.node.events {
             match event {
-                JobEvent::RetryFired => self.check_round(step, job)?,
+                JobEvent::RetryFired => self.check_round(host, job)?,
                 JobEvent::Scanned { rows, damaged } => {
-                    self.last_scan = Some(step.now);
-                    check_scan(step, rows, damaged)?;
+                    self.last_scan = Some(host.now);
+                    check_scan(host, rows, damaged)?;
                 }
                 JobEvent::Acknowledged { .. } | JobEvent::Requested { .. } => {}
             }
@@ -50,7 +50,7 @@ impl StepRule<Colossus> for RepairRule {
         let has_fetched = self.was_fetching && !is_fetching && job == self.job;
         if has_fetched && let Some(waiting) = waiting {
             for stripe in &waiting.job.stripes {
-                step.ensure(!can_gain_holder(step.node, &stripe.extent), || {
+                host.ensure(!can_gain_holder(host.node, &stripe.extent), || {
                     format!("leaves a fragment of stripe {} on a dead server", stripe.extent.stripe)
                 })?;
             }
@@ -59,7 +59,7 @@ impl StepRule<Colossus> for RepairRule {
             && let JobWait::Bigtable(KvOp::CompareAndSet(_, old, new), _) = &waiting.wait
             && self.checked_update.replace(waiting.job.call) != Some(waiting.job.call)
         {
-            check_row_update(step, &waiting.job, old, new)?;
+            check_row_update(host, &waiting.job, old, new)?;
         }
         self.job = job;
         self.was_fetching = is_fetching;
@@ -69,8 +69,8 @@ impl StepRule<Colossus> for RepairRule {
 
 impl RepairRule {
     /// While a D server is dead, an idle custodian scans once in each `dead_after`.
-    fn check_round(&mut self, step: &ColossusStep<'_>, job: Option<OpId>) -> InvariantResult {
-        let Colossus { params, d_servers, bigtable, .. } = step.node;
+    fn check_round(&mut self, host: &ColossusHost<'_>, job: Option<OpId>) -> InvariantResult {
+        let Colossus { params, d_servers, bigtable, .. } = host.node;
         if !bigtable.is_master() {
             self.silences.clear();
             self.last_scan = None;
@@ -82,31 +82,31 @@ impl RepairRule {
             let longer = self.silences.get(&d_server).map(|time| *time + params.retry.duration());
             let silence = longer.unwrap_or_default();
             self.silences.insert(d_server, silence);
-            let is_dead = step.node.is_dead(d_server);
-            step.ensure(is_dead == (silence >= dead_after), || {
+            let is_dead = host.node.is_dead(d_server);
+            host.ensure(is_dead == (silence >= dead_after), || {
                 let verdict = if is_dead { "dead" } else { "alive" };
                 format!("considers {d_server} {verdict} after a silence of {silence:?}")
             })?;
             is_any_dead |= is_dead;
         }
 
-        let is_due = is_any_dead && self.last_scan.is_none_or(|scan| scan + dead_after <= step.now);
-        step.ensure(job.is_some() || !is_due, || "does not scan for lost fragments".to_owned())?;
+        let is_due = is_any_dead && self.last_scan.is_none_or(|scan| scan + dead_after <= host.now);
+        host.ensure(job.is_some() || !is_due, || "does not scan for lost fragments".to_owned())?;
         let has_begun_scan = job.is_some() && job != self.job;
-        step.ensure(is_due || !has_begun_scan, || "scans all rows without a reason".to_owned())
+        host.ensure(is_due || !has_begun_scan, || "scans all rows without a reason".to_owned())
     }
 }
 
 /// The custodian takes up exactly the files that a repair can make safer.
-fn check_scan(step: &ColossusStep<'_>, rows: &Keys, damaged: &[Text]) -> InvariantResult {
+fn check_scan(host: &ColossusHost<'_>, rows: &Keys, damaged: &[Text]) -> InvariantResult {
     let can_repair = |extent: &FileExtent| {
-        let lost = extent.holders.iter().filter(|holder| step.node.is_dead(**holder)).count();
+        let lost = extent.holders.iter().filter(|holder| host.node.is_dead(**holder)).count();
         let parity = extent.holders.len().saturating_sub(extent.data.into());
-        lost <= parity && can_gain_holder(step.node, extent)
+        lost <= parity && can_gain_holder(host.node, extent)
     };
     for (key, row) in rows.iter() {
         let is_chosen = damaged.contains(key);
-        step.ensure(is_chosen == extent::parse(&row.value).iter().any(can_repair), || {
+        host.ensure(is_chosen == extent::parse(&row.value).iter().any(can_repair), || {
             let verb = if is_chosen { "needlessly repairs" } else { "overlooks the damage of" };
             format!("{verb} the file {}", name_of(key))
         })?;
@@ -116,18 +116,18 @@ fn check_scan(step: &ColossusStep<'_>, rows: &Keys, damaged: &[Text]) -> Invaria
 
 /// The new row names the new holders of the repaired stripes, and changes nothing else.
 fn check_row_update(
-    step: &ColossusStep<'_>,
+    host: &ColossusHost<'_>,
     job: &FileJob,
     old: &str,
     new: &str,
 ) -> InvariantResult {
     let old_extents = extent::parse(old);
     let new_extents = extent::parse(new);
-    step.ensure(old_extents.len() == new_extents.len(), || "drops a file's extent".to_owned())?;
+    host.ensure(old_extents.len() == new_extents.len(), || "drops a file's extent".to_owned())?;
     for (old, new) in old_extents.iter().zip(&new_extents) {
         let repaired = job.stripes.iter().map(|stripe| &stripe.extent);
         let mut known = repaired.chain([old]).filter(|extent| extent.stripe == new.stripe);
-        step.ensure(known.next().is_some_and(|known| known.holders == new.holders), || {
+        host.ensure(known.next().is_some_and(|known| known.holders == new.holders), || {
             format!("names the wrong holders of stripe {}", new.stripe)
         })?;
     }

@@ -3,17 +3,17 @@
 
 use std::time::Duration;
 
+use seedbed_common::parts::host_rule::HostRule;
 use seedbed_raft::multi::REQUEST_TIMEOUT;
 use seedbed_sim::{InvariantError, InvariantResult, NodeId, OpId, VecMap, VecSet};
 
-use super::{ColossusStep, JobEvent, has_retry_fired};
+use super::{ColossusHost, JobEvent, has_retry_fired};
 use crate::colossus::extent::StripeId;
 use crate::colossus::job::{
     ATTEMPTS_PER_HOLDER, BACKOFF_DOUBLINGS, FETCH_WINDOW, FileJob, JobWait, WaitingJob,
 };
 use crate::colossus::message::FragmentId;
 use crate::colossus::{Colossus, ColossusMessage};
-use crate::invariants::rules::StepRule;
 
 #[derive(Default)]
 pub(super) struct RequestRule {
@@ -59,12 +59,12 @@ struct SeenWait {
     holders: Vec<Vec<NodeId>>,
 }
 
-impl StepRule<Colossus> for RequestRule {
-    fn on_received(&mut self, node: &Colossus, _: NodeId, message: &ColossusMessage) {
+impl HostRule<Colossus> for RequestRule {
+    fn on_received(&mut self, host: &ColossusHost<'_>, _: NodeId, message: &ColossusMessage) {
         match message {
             ColossusMessage::Fetched { client, fragment } => {
                 let FragmentId { stripe: id, index } = fragment.id;
-                let stripes = node.jobs.get(client).map_or(&[][..], |open| &open.job.stripes);
+                let stripes = host.node.jobs.get(client).map_or(&[][..], |open| &open.job.stripes);
                 let stripe = stripes.iter().find(|stripe| stripe.extent.stripe == id);
                 if stripe.is_some_and(|stripe| !stripe.is_decodable() && !stripe.knows(index)) {
                     self.served = Some(*client);
@@ -75,18 +75,18 @@ impl StepRule<Colossus> for RequestRule {
         }
     }
 
-    fn on_handled(&mut self, step: &ColossusStep<'_>) -> InvariantResult {
+    fn on_handled(&mut self, host: &ColossusHost<'_>) -> InvariantResult {
         let served = self.served.take();
         let superseded = self.superseded.take();
-        let is_retry = has_retry_fired(step);
-        let open = &step.node.jobs;
+        let is_retry = has_retry_fired(host);
+        let open = &host.node.jobs;
         let is_open =
             |job: &SeenJob| open.get(&job.id.client).is_some_and(|open| open.job.id == job.id);
         if is_retry || superseded.is_some() {
             for job in self.jobs.values() {
-                let is_given_up = (is_retry && job.last_progress + REQUEST_TIMEOUT <= step.now)
+                let is_given_up = (is_retry && job.last_progress + REQUEST_TIMEOUT <= host.now)
                     || superseded == Some(job.id);
-                step.ensure(is_open(job) != is_given_up, || {
+                host.ensure(is_open(job) != is_given_up, || {
                     format!("must drop the job of {} exactly if its client has given up", job.id)
                 })?;
             }
@@ -94,26 +94,26 @@ impl StepRule<Colossus> for RequestRule {
         self.jobs.retain(|_, job| is_open(job));
 
         for (&client, waiting) in open {
-            let new = || SeenJob { id: waiting.job.id, last_progress: step.now, wait: None };
+            let new = || SeenJob { id: waiting.job.id, last_progress: host.now, wait: None };
             let seen = self.jobs.entry(client).or_insert_with(new);
             let is_served = served == Some(client);
             if is_served {
-                seen.last_progress = step.now;
+                seen.last_progress = host.now;
             }
             if let Some(wait) = seen.wait.as_mut().filter(|wait| wait.call == waiting.job.call) {
                 if is_retry {
-                    wait.check_retry(step, waiting)?;
+                    wait.check_retry(host, waiting)?;
                 } else if is_served {
                     // While fragments arrive, the others are probably queued and not lost.
-                    wait.deadline = step.now + wait.timeout;
-                    wait.check_requests(step, waiting, false)?;
+                    wait.deadline = host.now + wait.timeout;
+                    wait.check_requests(host, waiting, false)?;
                 }
             } else {
-                let wait = seen.wait.insert(SeenWait::new(step, &waiting.job));
-                wait.check_requests(step, waiting, false)?;
-                let is_write = matches!(waiting.wait, JobWait::Store(_)) && client != step.host;
+                let wait = seen.wait.insert(SeenWait::new(host, &waiting.job));
+                wait.check_requests(host, waiting, false)?;
+                let is_write = matches!(waiting.wait, JobWait::Store(_)) && client != host.id;
                 if is_write {
-                    self.streak.check_choice(step, waiting.job.stripes[0].extent.holders[0])?;
+                    self.streak.check_choice(host, waiting.job.stripes[0].extent.holders[0])?;
                 }
             }
         }
@@ -123,20 +123,20 @@ impl StepRule<Colossus> for RequestRule {
 
 impl Streak {
     /// Writes spread over all live D servers.
-    fn check_choice(&mut self, step: &ColossusStep<'_>, holder: NodeId) -> InvariantResult {
-        let live = step.node.d_servers.iter().filter(|host| !step.node.is_dead(**host)).count();
+    fn check_choice(&mut self, host: &ColossusHost<'_>, holder: NodeId) -> InvariantResult {
+        let live = host.node.d_servers.iter().filter(|server| !host.node.is_dead(**server)).count();
         let is_same = self.holder.replace(holder) == Some(holder);
         self.odds = if is_same { self.odds * live as u64 } else { 1 };
-        step.ensure(self.odds <= ODDS_MAX, || format!("starts every stripe on {holder}"))
+        host.ensure(self.odds <= ODDS_MAX, || format!("starts every stripe on {holder}"))
     }
 }
 
 impl SeenWait {
-    fn new(step: &ColossusStep<'_>, job: &FileJob) -> SeenWait {
-        let timeout = step.node.params.retry.duration();
+    fn new(host: &ColossusHost<'_>, job: &FileJob) -> SeenWait {
+        let timeout = host.node.params.retry.duration();
         SeenWait {
             call: job.call,
-            deadline: step.now + timeout,
+            deadline: host.now + timeout,
             timeout,
             repetitions: 0,
             requested: VecSet::new(),
@@ -145,9 +145,9 @@ impl SeenWait {
     }
 
     /// A read doubles its timeout. A write repeats its requests each time from its first timeout.
-    fn check_retry(&mut self, step: &ColossusStep<'_>, waiting: &WaitingJob) -> InvariantResult {
-        if step.now < self.deadline {
-            return step.ensure(requests_of(step, &waiting.job).next().is_none(), || {
+    fn check_retry(&mut self, host: &ColossusHost<'_>, waiting: &WaitingJob) -> InvariantResult {
+        if host.now < self.deadline {
+            return host.ensure(requests_of(host, &waiting.job).next().is_none(), || {
                 format!("repeats the requests of {} before their timeout", waiting.job.id)
             });
         }
@@ -156,24 +156,24 @@ impl SeenWait {
             if self.repetitions <= BACKOFF_DOUBLINGS {
                 self.timeout *= 2;
             }
-            self.deadline = step.now + self.timeout;
+            self.deadline = host.now + self.timeout;
         }
-        self.check_requests(step, waiting, true)
+        self.check_requests(host, waiting, true)
     }
 
     fn check_requests(
         &mut self,
-        step: &ColossusStep<'_>,
+        host: &ColossusHost<'_>,
         WaitingJob { job, wait, .. }: &WaitingJob,
         is_repetition: bool,
     ) -> InvariantResult {
         let needed = match wait {
             JobWait::Bigtable(..) => return Ok(()),
-            JobWait::Fetch(_) => self.needed_fetches(step, job, is_repetition)?,
-            JobWait::Store(_) => self.needed_stores(step, job)?,
+            JobWait::Fetch(_) => self.needed_fetches(host, job, is_repetition)?,
+            JobWait::Store(_) => self.needed_stores(host, job)?,
         };
-        let sent = requests_of(step, job).count();
-        step.ensure(sent == needed, || {
+        let sent = requests_of(host, job).count();
+        host.ensure(sent == needed, || {
             format!("sends {sent} requests for {} to D servers, but needs {needed}", job.id)
         })
     }
@@ -181,7 +181,7 @@ impl SeenWait {
     /// Until its first timeout, a read asks live holders for just enough fragments.
     fn needed_fetches(
         &mut self,
-        step: &ColossusStep<'_>,
+        host: &ColossusHost<'_>,
         job: &FileJob,
         is_repetition: bool,
     ) -> Result<usize, Box<InvariantError>> {
@@ -192,11 +192,11 @@ impl SeenWait {
             let is_new = self.requested.insert(stripe.extent.stripe);
             let holders = &stripe.extent.holders;
             let is_useful = |index: &u8| {
-                let is_dead = step.node.is_dead(holders[usize::from(*index)]);
+                let is_dead = host.node.is_dead(holders[usize::from(*index)]);
                 !stripe.knows(*index) && (has_timed_out || !is_dead)
             };
-            for id in requests_of(step, job).filter(|id| id.stripe == stripe.extent.stripe) {
-                step.ensure(is_useful(&id.index), || format!("needlessly asks for {id}"))?;
+            for id in requests_of(host, job).filter(|id| id.stripe == stripe.extent.stripe) {
+                host.ensure(is_useful(&id.index), || format!("needlessly asks for {id}"))?;
             }
             if is_new || is_repetition {
                 let useful = (0..holders.len() as u8).filter(is_useful).count();
@@ -209,16 +209,16 @@ impl SeenWait {
     /// A write gives a holder a few attempts, and then tries a spare one.
     fn needed_stores(
         &mut self,
-        step: &ColossusStep<'_>,
+        host: &ColossusHost<'_>,
         job: &FileJob,
     ) -> Result<usize, Box<InvariantError>> {
         let has_used_attempts = self.repetitions.is_multiple_of(ATTEMPTS_PER_HOLDER);
         for (stripe, earlier) in job.stripes.iter().zip(&self.holders) {
-            let has_spare = step.node.d_servers.len() > earlier.len();
+            let has_spare = host.node.d_servers.len() > earlier.len();
             for &index in stripe.unstored.iter() {
                 let position = usize::from(index);
                 let is_replaced = stripe.extent.holders[position] != earlier[position];
-                step.ensure(is_replaced == (has_used_attempts && has_spare), || {
+                host.ensure(is_replaced == (has_used_attempts && has_spare), || {
                     let verb = if is_replaced { "replaces" } else { "keeps" };
                     let id = stripe.fragment_id(index);
                     format!("{verb} the holder of {id} after {} requests", self.repetitions)
@@ -231,8 +231,8 @@ impl SeenWait {
 }
 
 /// The fragments that the job has asked for or sent in this step.
-fn requests_of(step: &ColossusStep<'_>, job: &FileJob) -> impl Iterator<Item = FragmentId> {
-    step.node.events.iter().filter_map(move |event| match *event {
+fn requests_of(host: &ColossusHost<'_>, job: &FileJob) -> impl Iterator<Item = FragmentId> {
+    host.node.events.iter().filter_map(move |event| match *event {
         JobEvent::Requested { client, id } if client == job.id.client => Some(id),
         _ => None,
     })

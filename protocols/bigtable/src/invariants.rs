@@ -1,10 +1,12 @@
 //! The invariants of Bigtable. They follow the events that each step reports.
+//!
+//! The option `check_rules` adds the rules of the master, the tablet servers and the routers.
 
-pub(crate) mod rules;
+use std::rc::Rc;
 
-use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, VecMap, ensure, state_invariant,
-};
+use seedbed_common::parts::host_rule::RuleHost;
+use seedbed_common::parts::step_events::event_invariant;
+use seedbed_sim::{Invariant, InvariantError, InvariantResult, NodeId, VecMap, ensure};
 
 use crate::key::TableKey;
 use crate::metadata::{Locations, ServerId, TabletRow};
@@ -12,11 +14,13 @@ use crate::server::Tablet;
 use crate::server::invariants::{RowChange, SplitChoice};
 use crate::{Bigtable, BigtableParams, master, router, server};
 
+pub(crate) type BigtableHost<'a> = RuleHost<'a, Bigtable>;
+
 /// An event of the current step, for invariants and measures. It has no effect on the protocol.
 #[derive(Debug)]
 pub(crate) enum TabletEvent {
     /// METADATA has accepted this row from this host.
-    RowCommitted(TabletRow),
+    RowCommitted(Rc<TabletRow>),
     /// The server has executed a read or write of this key.
     Executed { server: ServerId, key: TableKey },
     /// The server has stopped serving the tablet with this last key, to move it.
@@ -60,21 +64,19 @@ pub(crate) fn all(params: &BigtableParams) -> Vec<Box<dyn Invariant<Bigtable>>> 
 fn one_server() -> Box<dyn Invariant<Bigtable>> {
     let mut committed_rows = Locations::default();
     let about = "a server executes no request after another one has loaded the tablet";
-    state_invariant("one-server", about, move |host, node: &Bigtable, _| {
-        for event in &node.events {
-            match event {
-                TabletEvent::RowCommitted(row) => committed_rows.learn(row.clone()),
-                TabletEvent::Executed { server, key } => {
-                    let owner = committed_rows.find(key).and_then(|row| row.server);
-                    let Some(owner) = owner else { continue };
-                    ensure(owner == *server, || {
-                        let other = owner.host();
-                        let text = format!("{host} serves {key}, whose tablet {other} has loaded");
-                        InvariantError::new(text).hosts(&[host, other])
-                    })?;
-                }
-                _ => {}
+    event_invariant("one-server", about, Bigtable::events, move |host, _, event, _| {
+        match event {
+            TabletEvent::RowCommitted(row) => committed_rows.learn(row.clone()),
+            TabletEvent::Executed { server, key } => {
+                let owner = committed_rows.find(key).and_then(|row| row.server);
+                let Some(owner) = owner else { return Ok(()) };
+                ensure(owner == *server, || {
+                    let other = owner.host();
+                    let text = format!("{host} serves {key}, whose tablet {other} has loaded");
+                    InvariantError::new(text).hosts(&[host, other])
+                })?;
             }
+            _ => {}
         }
         Ok(())
     })
@@ -92,23 +94,21 @@ struct LogEnds {
 fn log_fenced() -> Box<dyn Invariant<Bigtable>> {
     let mut logs = VecMap::<ServerId, LogEnds>::new();
     let about = "recovery finds every log entry that the server ever acknowledges";
-    state_invariant("log-fenced", about, move |host, node: &Bigtable, _| {
-        for event in &node.events {
-            match *event {
-                TabletEvent::LogCommitted { server, sequence } => {
-                    let log = logs.entry(server).or_default();
-                    log.committed = log.committed.max(sequence);
-                    log.check(host, server)?;
-                }
-                TabletEvent::LogRead { server, last_sequence } => {
-                    let log = logs.entry(server).or_default();
-                    if log.recovered.is_none_or(|recovered| last_sequence < recovered) {
-                        log.recovered = Some(last_sequence);
-                    }
-                    log.check(host, server)?;
-                }
-                _ => {}
+    event_invariant("log-fenced", about, Bigtable::events, move |host, _, event, _| {
+        match *event {
+            TabletEvent::LogCommitted { server, sequence } => {
+                let log = logs.entry(server).or_default();
+                log.committed = log.committed.max(sequence);
+                log.check(host, server)?;
             }
+            TabletEvent::LogRead { server, last_sequence } => {
+                let log = logs.entry(server).or_default();
+                if log.recovered.is_none_or(|recovered| last_sequence < recovered) {
+                    log.recovered = Some(last_sequence);
+                }
+                log.check(host, server)?;
+            }
+            _ => {}
         }
         Ok(())
     })
@@ -134,19 +134,17 @@ const ROWS_PER_UPDATE: usize = 1000;
 fn no_gaps() -> Box<dyn Invariant<Bigtable>> {
     let about = "the rows of each METADATA tablet cover its keys without gaps or overlaps";
     let mut updates_skipped = 0;
-    state_invariant("no-gaps", about, move |host, node: &Bigtable, _| {
-        for event in &node.events {
-            if let TabletEvent::MetadataUpdated { end } = event
-                && let Some(server) = &node.server
-                && let Some(tablet) = server.tablets.get(end)
-            {
-                if updates_skipped < tablet.metadata_cells.len() / ROWS_PER_UPDATE {
-                    updates_skipped += 1;
-                    continue;
-                }
-                updates_skipped = 0;
-                check_coverage(host, tablet)?;
+    event_invariant("no-gaps", about, Bigtable::events, move |host, node, event, _| {
+        if let TabletEvent::MetadataUpdated { end } = event
+            && let Some(server) = &node.server
+            && let Some(tablet) = server.tablets.get(end)
+        {
+            if updates_skipped < tablet.metadata_cells.len() / ROWS_PER_UPDATE {
+                updates_skipped += 1;
+                return Ok(());
             }
+            updates_skipped = 0;
+            check_coverage(host, tablet)?;
         }
         Ok(())
     })
