@@ -12,27 +12,36 @@
 //! assert_eq!(bytes(&[0, 255]), "2 bytes");
 //! ```
 
-use std::fmt::Display;
+use std::fmt::{Display, Write as _};
 use std::time::Duration;
 
 use crate::units::Nanos;
 
 /// The longest text that [`bytes`] quotes.
 const QUOTED_MAX: usize = 40;
+/// Most items of a list fit into this many bytes, with their comma.
+const ITEM_BYTES_USUAL: usize = 8;
 
 /// The items with commas between them, or `none`.
 pub fn list(items: impl IntoIterator<Item: Display>) -> String {
-    let texts = texts(items);
-    if texts.is_empty() { "none".to_owned() } else { texts.join(", ") }
+    let mut items = items.into_iter().peekable();
+    if items.peek().is_none() { "none".to_owned() } else { append_items(String::new(), items) }
 }
 
 /// The items in square brackets. An explanation keeps such a list together.
 pub fn bracketed(items: impl IntoIterator<Item: Display>) -> String {
-    format!("[{}]", texts(items).join(", "))
+    append_items("[".to_owned(), items.into_iter()) + "]"
 }
 
-fn texts(items: impl IntoIterator<Item: Display>) -> Vec<String> {
-    items.into_iter().map(|item| item.to_string()).collect()
+fn append_items(mut text: String, items: impl Iterator<Item: Display>) -> String {
+    text.reserve(ITEM_BYTES_USUAL * items.size_hint().0);
+    for (index, item) in items.enumerate() {
+        if index > 0 {
+            text.push_str(", ");
+        }
+        write!(text, "{item}").expect("writing to a string cannot fail");
+    }
+    text
 }
 
 /// A number with the matching form of its noun.

@@ -317,7 +317,13 @@ impl Nanos {
             10_000_000..1_000_000_000 => return format!("{}ms", self.0 / 1_000_000),
             _ => ("s", self.0 / 1_000_000),
         };
-        format!("{}{unit}", thousandths as f64 / 1e3)
+        let whole = thousandths / 1_000;
+        match thousandths % 1_000 {
+            0 => format!("{whole}{unit}"),
+            fraction if fraction % 100 == 0 => format!("{whole}.{}{unit}", fraction / 100),
+            fraction if fraction % 10 == 0 => format!("{whole}.{:02}{unit}", fraction / 10),
+            fraction => format!("{whole}.{fraction:03}{unit}"),
+        }
     }
 }
 

@@ -302,10 +302,12 @@ impl OutcomeKind {
 /// The maximum length of an entry's text. A reply may contain a whole log, and a trace may have
 /// thousands of replies.
 const TEXT_BYTES_MAX: usize = 4096;
+/// Most texts fit into this many bytes.
+const TEXT_BYTES_USUAL: usize = 256;
 
 /// Formats the text of an entry, truncated to [`TEXT_BYTES_MAX`].
 pub(crate) fn format_truncated(details: fmt::Arguments<'_>) -> String {
-    let mut text = TruncatingWriter(String::new());
+    let mut text = TruncatingWriter(String::with_capacity(TEXT_BYTES_USUAL));
     // An error only signals truncation.
     let _ = text.write_fmt(details);
     text.0
