@@ -8,7 +8,7 @@
 
 use std::fmt::Display;
 use std::io::Write as _;
-use std::mem::{replace, take};
+use std::mem::take;
 
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::{Error, Value};
@@ -17,107 +17,123 @@ use crate::snapshot::{Cell, CellKind, Snapshot};
 
 /// A value as JSON. A part that fails to serialize becomes the text of its error.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Value {
-    to_json(Snapshot::default(), &writer(value))
-}
-
-fn to_json(mut snapshot: Snapshot, write: WritePart<'_>) -> Value {
-    snapshot.fill(write);
+    let mut snapshot = Snapshot::default();
+    snapshot.take(value);
     snapshot.to_json()
 }
 
 impl Snapshot {
     /// Replaces the content by a copy of `value`.
     pub fn take<T: Serialize + ?Sized>(&mut self, value: &T) {
-        self.fill(&writer(value));
+        self.fill(&|encoder| encoder.part("", value));
     }
 
-    fn fill(&mut self, write: WritePart<'_>) {
+    fn fill(&mut self, write: &dyn Fn(&mut Encoder)) {
         self.cells.clear();
         self.bytes.clear();
-        let mut encoder = Encoder { snapshot: take(self), current: 0, to_skip: 0 };
-        encoder.part("", write);
+        let mut encoder = Encoder { snapshot: take(self), name: "", open: Vec::new(), to_skip: 0 };
+        write(&mut encoder);
         *self = encoder.snapshot;
     }
 }
 
 type Name = &'static str;
 type EncodeResult<T = ()> = Result<T, Error>;
-type WritePart<'a> = &'a dyn Fn(&mut Encoder) -> EncodeResult;
 
 /// Appends the cells of a value to a snapshot.
 struct Encoder {
     snapshot: Snapshot,
-    /// The cell of the value that is being written.
-    current: usize,
+    /// The name of the next cell.
+    name: Name,
+    /// The cells whose parts are being written, outermost first.
+    open: Vec<usize>,
     /// The number of items, keys and values that are still to be skipped. Only the first ones of a
     /// collection are skipped, so this is 0 whenever a part is written.
     to_skip: usize,
 }
 
 impl Encoder {
-    /// Appends a cell that holds `null`, and returns its index.
-    #[inline(always)]
-    fn append(&mut self, name: Name) -> usize {
-        let Snapshot { cells, bytes, .. } = &mut self.snapshot;
-        let offset = bytes.len() as u32;
-        cells.push(Cell { name, kind: CellKind::Null, number: 0, size: 1, offset });
-        cells.len() - 1
-    }
-
-    /// Writes a field, an item, a key or the value of a key.
+    /// Writes a field, an item, a key or the value of a key. All uses of a type share this
+    /// function, so its `serialize` is compiled once.
     #[inline(never)]
-    fn part(&mut self, name: Name, write: WritePart<'_>) {
-        let index = self.append(name);
-        let outer = replace(&mut self.current, index);
-        if let Err(error) = write(self) {
-            self.replace_by_error(index, &error);
-        }
-        let innermost = replace(&mut self.current, outer);
-        let cells = &mut self.snapshot.cells;
-        let end = cells.len();
-        // The cells after the first are the variants that the value has opened.
-        for (position, cell) in (index..).zip(&mut cells[index..innermost + 1]) {
-            cell.size = (end - position) as u32;
+    fn part<T: Serialize + ?Sized>(&mut self, name: Name, value: &T) {
+        let index = self.snapshot.cells.len();
+        self.name = name;
+        if let Err(error) = value.serialize(&mut *self) {
+            self.replace_by_error(index, error);
         }
     }
 
+    /// Replaces the value that begins at the cell `index`.
     #[cold]
-    fn replace_by_error(&mut self, index: usize, error: &Error) {
+    fn replace_by_error(&mut self, index: usize, error: Error) {
         let Snapshot { cells, bytes, .. } = &mut self.snapshot;
-        bytes.truncate(cells[index].offset as usize);
-        cells.truncate(index + 1);
-        self.current = index;
+        if let Some(first) = cells.get(index) {
+            self.name = first.name;
+            bytes.truncate(first.offset as usize);
+        }
+        cells.truncate(index);
+        self.open.retain(|open| *open < index);
         self.to_skip = 0;
-        self.set_bytes(CellKind::Text, error.to_string().as_bytes());
+        self.append_bytes(CellKind::Text, error.to_string().as_bytes());
     }
 
     #[inline(always)]
-    fn set(&mut self, kind: CellKind, number: u64) {
-        let cell = &mut self.snapshot.cells[self.current];
-        cell.kind = kind;
-        cell.number = number;
+    fn append(&mut self, kind: CellKind, number: u64) {
+        let Snapshot { cells, bytes, .. } = &mut self.snapshot;
+        cells.push(Cell { name: self.name, kind, number, size: 1, offset: bytes.len() as u32 });
     }
 
     #[inline(never)]
-    fn set_bytes(&mut self, kind: CellKind, bytes: &[u8]) {
+    fn append_number(&mut self, kind: CellKind, number: u64) {
+        self.append(kind, number);
+    }
+
+    #[inline(never)]
+    fn append_bytes(&mut self, kind: CellKind, bytes: &[u8]) {
+        self.append(kind, bytes.len() as u64);
         self.snapshot.bytes.extend_from_slice(bytes);
-        self.set(kind, bytes.len() as u64);
     }
 
     #[inline(never)]
-    fn set_text(&mut self, text: &dyn Display) -> EncodeResult {
-        let start = self.snapshot.bytes.len();
-        write!(self.snapshot.bytes, "{text}").map_err(Error::io)?;
-        self.set(CellKind::Text, (self.snapshot.bytes.len() - start) as u64);
+    fn append_text(&mut self, text: &dyn Display) -> EncodeResult {
+        self.append(CellKind::Text, 0);
+        let Snapshot { cells, bytes, .. } = &mut self.snapshot;
+        write!(bytes, "{text}").map_err(Error::io)?;
+        let cell = cells.last_mut().expect("the new cell");
+        cell.number = bytes.len() as u64 - u64::from(cell.offset);
         Ok(())
     }
 
-    /// Makes the current value an enum, and continues with the content of its variant.
+    /// Starts a value that has parts.
     #[inline(never)]
-    fn open_variant(&mut self, variant: Name, kind: CellKind) {
-        self.set(CellKind::Fields, 0);
-        self.current = self.append(variant);
-        self.set(kind, 0);
+    fn open(&mut self, kind: CellKind, number: u64) {
+        self.open.push(self.snapshot.cells.len());
+        self.append(kind, number);
+    }
+
+    /// Ends the innermost value that has parts.
+    #[inline(never)]
+    fn close(&mut self) {
+        let cells = &mut self.snapshot.cells;
+        let index = self.open.pop().expect("serde ends only values that it has started");
+        cells[index].size = (cells.len() - index) as u32;
+        // A collection may have fewer items than it announced.
+        self.to_skip = 0;
+    }
+
+    /// Starts an enum. The next value is the content of its variant.
+    #[inline(never)]
+    fn open_enum(&mut self, variant: Name) {
+        self.open(CellKind::Fields, 0);
+        self.name = variant;
+    }
+
+    /// Ends the content of a variant, and its enum.
+    #[inline(never)]
+    fn close_variant(&mut self) {
+        self.close();
+        self.close();
     }
 
     #[inline(never)]
@@ -128,7 +144,7 @@ impl Encoder {
             "OpId" => CellKind::Operation,
             _ => CellKind::Fields,
         };
-        self.set(kind, 0);
+        self.open(kind, 0);
     }
 
     /// Starts a list or a map. Returns the number of items or entries to omit.
@@ -136,26 +152,26 @@ impl Encoder {
     fn open_collection(&mut self, kind: CellKind, length: Option<usize>) -> usize {
         let length = length.unwrap_or(0);
         let omitted = self.snapshot.items_max.map_or(0, |max| length.saturating_sub(max));
-        self.set(kind, omitted as u64);
+        self.open(kind, omitted as u64);
         if omitted > 0 {
-            self.part("length", &writer(&length));
+            self.part("length", &length);
         }
         omitted
     }
 
     /// Writes the next item, key or value, unless it is omitted.
     #[inline]
-    fn item(&mut self, write: WritePart<'_>) {
+    fn item<T: Serialize + ?Sized>(&mut self, value: &T) {
         match self.to_skip {
-            0 => self.part("", write),
+            0 => self.part("", value),
             _ => self.to_skip -= 1,
         }
     }
 
-    /// Marks the number that was just written as the id of a node.
+    /// Marks the number in the cell `index` as the id of a node.
     #[inline(never)]
-    fn mark_node_id(&mut self) {
-        let cell = &mut self.snapshot.cells[self.current];
+    fn mark_node_id(&mut self, index: usize) {
+        let cell = &mut self.snapshot.cells[index];
         if cell.kind == CellKind::Unsigned && self.snapshot.items_max.is_some() {
             cell.kind = CellKind::Node;
         }
@@ -164,10 +180,10 @@ impl Encoder {
 
 /// Methods for values without parts. Each passes its arguments to a method of the encoder.
 macro_rules! scalars {
-    ($($method:ident($($name:tt: $type:ty),*) => $set:ident($kind:ident, $content:expr),)+) => {$(
-        #[inline(never)]
+    ($($method:ident($($name:tt: $type:ty),*) => $add:ident($kind:ident, $content:expr),)+) => {$(
+        #[inline]
         fn $method(self $(, $name: $type)*) -> EncodeResult {
-            self.$set(CellKind::$kind, $content);
+            self.$add(CellKind::$kind, $content);
             Ok(())
         }
     )+};
@@ -196,26 +212,26 @@ impl Serializer for &mut Encoder {
     type SerializeStructVariant = Self;
 
     scalars! {
-        serialize_bool(value: bool) => set(Bool, value.into()),
-        serialize_i8(value: i8) => set(Signed, i64::from(value) as u64),
-        serialize_i16(value: i16) => set(Signed, i64::from(value) as u64),
-        serialize_i32(value: i32) => set(Signed, i64::from(value) as u64),
-        serialize_i64(value: i64) => set(Signed, value as u64),
-        serialize_u8(value: u8) => set(Unsigned, value.into()),
-        serialize_u16(value: u16) => set(Unsigned, value.into()),
-        serialize_u32(value: u32) => set(Unsigned, value.into()),
-        serialize_u64(value: u64) => set(Unsigned, value),
-        serialize_f32(value: f32) => set(Float, f64::from(value).to_bits()),
-        serialize_f64(value: f64) => set(Float, value.to_bits()),
-        serialize_none() => set(Null, 0),
-        serialize_unit() => set(Null, 0),
-        serialize_unit_struct(_: Name) => set(Null, 0),
-        serialize_i128(value: i128) => set_bytes(Text, value.to_string().as_bytes()),
-        serialize_u128(value: u128) => set_bytes(Text, value.to_string().as_bytes()),
-        serialize_char(value: char) => set_bytes(Text, value.to_string().as_bytes()),
-        serialize_str(value: &str) => set_bytes(Text, value.as_bytes()),
-        serialize_bytes(value: &[u8]) => set_bytes(Bytes, value),
-        serialize_unit_variant(_: Name, _: u32, name: Name) => set_bytes(Text, name.as_bytes()),
+        serialize_bool(value: bool) => append_number(Bool, value.into()),
+        serialize_i8(value: i8) => append_number(Signed, i64::from(value) as u64),
+        serialize_i16(value: i16) => append_number(Signed, i64::from(value) as u64),
+        serialize_i32(value: i32) => append_number(Signed, i64::from(value) as u64),
+        serialize_i64(value: i64) => append_number(Signed, value as u64),
+        serialize_u8(value: u8) => append_number(Unsigned, value.into()),
+        serialize_u16(value: u16) => append_number(Unsigned, value.into()),
+        serialize_u32(value: u32) => append_number(Unsigned, value.into()),
+        serialize_u64(value: u64) => append_number(Unsigned, value),
+        serialize_f32(value: f32) => append_number(Float, f64::from(value).to_bits()),
+        serialize_f64(value: f64) => append_number(Float, value.to_bits()),
+        serialize_none() => append_number(Null, 0),
+        serialize_unit() => append_number(Null, 0),
+        serialize_unit_struct(_: Name) => append_number(Null, 0),
+        serialize_i128(value: i128) => append_bytes(Text, value.to_string().as_bytes()),
+        serialize_u128(value: u128) => append_bytes(Text, value.to_string().as_bytes()),
+        serialize_char(value: char) => append_bytes(Text, value.to_string().as_bytes()),
+        serialize_str(value: &str) => append_bytes(Text, value.as_bytes()),
+        serialize_bytes(value: &[u8]) => append_bytes(Bytes, value),
+        serialize_unit_variant(_: Name, _: u32, tag: Name) => append_bytes(Text, tag.as_bytes()),
     }
 
     starts! { self:
@@ -225,14 +241,16 @@ impl Serializer for &mut Encoder {
         serialize_map(length: Option<usize>) {
             self.to_skip = 2 * self.open_collection(CellKind::Map, length);
         }
-        serialize_tuple(_: usize) { self.open_collection(CellKind::List, None); }
-        serialize_tuple_struct(_: Name, _: usize) { self.open_collection(CellKind::List, None); }
+        serialize_tuple(_: usize) { self.open(CellKind::List, 0); }
+        serialize_tuple_struct(_: Name, _: usize) { self.open(CellKind::List, 0); }
         serialize_struct(name: Name, _: usize) { self.open_struct(name); }
         serialize_tuple_variant(_: Name, _: u32, variant: Name, _: usize) {
-            self.open_variant(variant, CellKind::List);
+            self.open_enum(variant);
+            self.open(CellKind::List, 0);
         }
         serialize_struct_variant(_: Name, _: u32, variant: Name, _: usize) {
-            self.open_variant(variant, CellKind::Fields);
+            self.open_enum(variant);
+            self.open(CellKind::Fields, 0);
         }
     }
 
@@ -249,13 +267,14 @@ impl Serializer for &mut Encoder {
             items.nth(omitted - 1);
         }
         for item in items {
-            self.part("", &writer(&item));
+            self.part("", &item);
         }
+        self.close();
         Ok(())
     }
 
     fn collect_str<T: Display + ?Sized>(self, value: &T) -> EncodeResult {
-        self.set_text(&value)
+        self.append_text(&value)
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> EncodeResult {
@@ -267,9 +286,10 @@ impl Serializer for &mut Encoder {
         name: Name,
         value: &T,
     ) -> EncodeResult {
+        let index = self.snapshot.cells.len();
         value.serialize(&mut *self)?;
         if name == "NodeId" {
-            self.mark_node_id();
+            self.mark_node_id(index);
         }
         Ok(())
     }
@@ -281,19 +301,16 @@ impl Serializer for &mut Encoder {
         variant: Name,
         value: &T,
     ) -> EncodeResult {
-        self.open_variant(variant, CellKind::Null);
-        value.serialize(self)
+        self.open_enum(variant);
+        value.serialize(&mut *self)?;
+        self.close();
+        Ok(())
     }
 }
 
-/// All uses of a type share this closure, so its `serialize` is compiled once.
-fn writer<T: Serialize + ?Sized>(value: &T) -> impl Fn(&mut Encoder) -> EncodeResult {
-    move |encoder| value.serialize(encoder)
-}
-
-/// Implements serde's traits for compound values, such as `SerializeSeq`.
+/// Implements serde's traits for compound values. Each trait comes with the method that ends it.
 macro_rules! compounds {
-    ($($trait:ident: $($method:ident($($key:ident)?) => $add:ident),+;)+) => {$(
+    ($($trait:ident, $end:ident: $($method:ident($($key:ident)?) => $add:ident),+;)+) => {$(
         impl ser::$trait for &mut Encoder {
             type Ok = ();
             type Error = Error;
@@ -302,14 +319,13 @@ macro_rules! compounds {
             where
                 T: Serialize + ?Sized,
             {
-                self.$add($($key,)? &writer(value));
+                self.$add($($key,)? value);
                 Ok(())
             })+
 
             #[inline]
             fn end(self) -> EncodeResult {
-                // A collection may have fewer items than it announced.
-                self.to_skip = 0;
+                self.$end();
                 Ok(())
             }
         }
@@ -317,13 +333,13 @@ macro_rules! compounds {
 }
 
 compounds! {
-    SerializeSeq: serialize_element() => item;
-    SerializeTuple: serialize_element() => item;
-    SerializeTupleStruct: serialize_field() => item;
-    SerializeTupleVariant: serialize_field() => item;
-    SerializeMap: serialize_key() => item, serialize_value() => item;
-    SerializeStruct: serialize_field(key) => part;
-    SerializeStructVariant: serialize_field(key) => part;
+    SerializeSeq, close: serialize_element() => item;
+    SerializeTuple, close: serialize_element() => item;
+    SerializeTupleStruct, close: serialize_field() => item;
+    SerializeTupleVariant, close_variant: serialize_field() => item;
+    SerializeMap, close: serialize_key() => item, serialize_value() => item;
+    SerializeStruct, close: serialize_field(key) => part;
+    SerializeStructVariant, close_variant: serialize_field(key) => part;
 }
 
 #[cfg(test)]
@@ -343,8 +359,9 @@ mod tests {
         let value = (host, id, std::time::Duration::from_millis(1500), vec![5, 6, 7], map);
         let list = json!({ "1": 6, "2": 7, "length": 3 });
         let map = json!({ "2": "b", "3": "c", "length": 3 });
-        let readable = to_json(Snapshot::readable(2), &writer(&value));
-        assert_eq!(readable, json!(["n3", "c1#7", "1.5s", list, map]));
+        let mut readable = Snapshot::readable(2);
+        readable.take(&value);
+        assert_eq!(readable.to_json(), json!(["n3", "c1#7", "1.5s", list, map]));
         assert_eq!(encode(&value), json!(value));
     }
 
@@ -371,6 +388,9 @@ mod tests {
         let _borrowed = cell.borrow_mut();
         let value = ("before", &cell, "after");
         assert_eq!(encode(&value), json!(["before", "already mutably borrowed", "after"]));
+        let wrapped = BTreeMap::from([("a", Ok::<_, ()>(&cell)), ("b", Err(()))]);
+        let expected = json!({ "a": "already mutably borrowed", "b": { "Err": null } });
+        assert_eq!(encode(&wrapped), expected);
     }
 
     #[test]

@@ -2,7 +2,10 @@
 //!
 //! A trace copies the state of a node after every step, and compares it with the previous copy. A
 //! tree of JSON values would need one allocation per field, which costs a hundred times the step.
-//! A snapshot is two vectors, and it reuses them. Only the parts that differ become JSON.
+//! A snapshot is two vectors, and it reuses them. Only the parts that differ become text.
+
+use std::borrow::Cow;
+use std::fmt;
 
 use seedbed_sim::{NodeId, OpId};
 use serde_json::Value;
@@ -107,13 +110,13 @@ pub enum PartKey<'a> {
 impl PartKey<'_> {
     /// The key in a JSON object. A key that is not a text becomes its JSON text.
     #[must_use]
-    pub fn text(self) -> String {
+    pub fn text(self) -> Cow<'static, str> {
         match self {
-            PartKey::Name(name) => name.to_owned(),
-            PartKey::Index(index) => index.to_string(),
+            PartKey::Name(name) => name.into(),
+            PartKey::Index(index) => index.to_string().into(),
             PartKey::Key(key) => match key.to_json() {
-                Value::String(text) => text,
-                other => other.to_string(),
+                Value::String(text) => text.into(),
+                other => other.to_string().into(),
             },
         }
     }
@@ -141,18 +144,21 @@ impl<'a> Part<'a> {
 
     /// Whether the value is neither an array nor an object in JSON. This holds only in a snapshot
     /// for people, where bytes are a text.
+    #[inline]
     #[must_use]
     pub fn is_scalar(self) -> bool {
         !matches!(self.cell().kind, CellKind::List | CellKind::Map | CellKind::Fields)
     }
 
     /// Whether the value is a list from which no item was omitted.
+    #[inline]
     #[must_use]
     pub fn is_whole_list(self) -> bool {
         self.cell().kind == CellKind::List && self.cell().number == 0
     }
 
     /// The fields, items or entries of the value, in order.
+    #[inline]
     pub fn children(self) -> impl Iterator<Item = (PartKey<'a>, Part<'a>)> {
         let Cell { kind, number: omitted, .. } = *self.cell();
         let end = self.end();
@@ -205,7 +211,7 @@ impl<'a> Part<'a> {
     }
 
     fn to_object(self) -> Value {
-        self.children().map(|(key, part)| (key.text(), part.to_json())).collect()
+        self.children().map(|(key, part)| (key.text().into_owned(), part.to_json())).collect()
     }
 
     /// The number in a field of this kind. `None` if the struct only has the name of a known type.
@@ -224,6 +230,32 @@ impl<'a> Part<'a> {
     fn operation(self) -> Option<String> {
         let client = NodeId::from_number(self.number_in("client", CellKind::Node)? as u32);
         Some(OpId { client, number: self.number_in("number", CellKind::Unsigned)? }.to_string())
+    }
+}
+
+/// The value for people: `none`, a text without quotes, or a list such as `[n1 n3]`.
+impl fmt::Display for Part<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Cell { kind, number, .. } = *self.cell();
+        match kind {
+            CellKind::Unsigned => number.fmt(f),
+            CellKind::Node => NodeId::from_number(number as u32).fmt(f),
+            CellKind::List if self.is_whole_list() => {
+                f.write_str("[")?;
+                for (key, item) in self.children() {
+                    if key != PartKey::Index(0) {
+                        f.write_str(" ")?;
+                    }
+                    item.fmt(f)?;
+                }
+                f.write_str("]")
+            }
+            _ => match self.to_json() {
+                Value::Null => f.write_str("none"),
+                Value::String(text) if !text.is_empty() => f.write_str(&text),
+                other => other.fmt(f),
+            },
+        }
     }
 }
 

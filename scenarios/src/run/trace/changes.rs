@@ -1,7 +1,8 @@
 //! The differences between two states of a node.
 
+use std::borrow::Cow;
+
 use seedbed_interface::{Part, PartKey};
-use serde_json::Value;
 
 use super::recording::Change;
 use crate::util::text::{abridge, abridge_difference};
@@ -11,10 +12,13 @@ use crate::util::text::{abridge, abridge_difference};
 pub(crate) const ITEMS_MAX: usize = 32;
 /// The maximum number of characters in a value.
 const VALUE_MAX: usize = 160;
+/// Most paths fit into this many bytes.
+const PATH_BYTES_USUAL: usize = 128;
 
 /// A field whose old and new values differ. A missing value means that the field is new or gone.
 struct ChangedField<'a> {
     key: PartKey<'a>,
+    name: Cow<'static, str>,
     old: Option<Part<'a>>,
     new: Option<Part<'a>>,
 }
@@ -22,20 +26,17 @@ struct ChangedField<'a> {
 /// The fields that differ between two states.
 pub(crate) fn diff(old: Option<Part<'_>>, new: Option<Part<'_>>) -> Vec<Change> {
     let mut changes = Vec::new();
-    if old != new {
-        descend(&mut String::new(), old, new, &mut changes);
-    }
+    descend(&mut String::with_capacity(PATH_BYTES_USUAL), old, new, &mut changes);
     changes
 }
 
-/// Appends the changes at and below `path`, where `old` and `new` differ.
+/// Appends the changes at and below `path`.
 fn descend(path: &mut String, old: Option<Part<'_>>, new: Option<Part<'_>>, out: &mut Vec<Change>) {
     let (old_fields, new_fields) = (old.filter(has_fields), new.filter(has_fields));
-    let before = old.filter(|_| old_fields.is_none()).map(Part::to_json);
-    let after = new.filter(|_| new_fields.is_none()).map(Part::to_json);
+    let before = old.filter(|_| old_fields.is_none()).map(|part| part.to_string());
+    let after = new.filter(|_| new_fields.is_none()).map(|part| part.to_string());
     // Compare the whole values, because long ones may differ only in the part that is cut.
     if before != after {
-        let (before, after) = (before.map(text_of), after.map(text_of));
         let short_before = shorten(before.as_deref(), after.as_deref());
         let short_after = shorten(after.as_deref(), before.as_deref());
         let (before, after) = (short_before.or(before), short_after.or(after));
@@ -44,22 +45,21 @@ fn descend(path: &mut String, old: Option<Part<'_>>, new: Option<Part<'_>>, out:
     if old_fields.is_none() && new_fields.is_none() {
         return;
     }
-    let changed = changed_fields(old_fields, new_fields).into_iter();
-    let mut named: Vec<_> = changed.map(|field| (field.key.text(), field)).collect();
+    let mut changed = changed_fields(old_fields, new_fields);
     // Removed fields come last. A list stays in order, and other fields are sorted by name.
-    named.sort_by(|(one_name, one), (other_name, other)| {
+    changed.sort_by(|one, other| {
         let by_name = match (one.key, other.key) {
             (PartKey::Index(one), PartKey::Index(other)) => one.cmp(&other),
-            _ => one_name.cmp(other_name),
+            _ => one.name.cmp(&other.name),
         };
         one.new.is_none().cmp(&other.new.is_none()).then(by_name)
     });
     let length = path.len();
-    for (name, field) in named {
+    for field in changed {
         if length > 0 {
             path.push('.');
         }
-        path.push_str(&name);
+        path.push_str(&field.name);
         descend(path, field.old, field.new, out);
         path.truncate(length);
     }
@@ -73,14 +73,14 @@ fn has_fields(value: &Part<'_>) -> bool {
 
 /// Pairs the old and the new fields by their keys, and keeps the pairs that differ.
 fn changed_fields<'a>(old: Option<Part<'a>>, new: Option<Part<'a>>) -> Vec<ChangedField<'a>> {
-    let mut unread = old.into_iter().flat_map(Part::children);
+    let mut unread = old.map(Part::children);
     // Keys keep their order, so a search almost always ends at the next old field, and skips none.
     let mut skipped: Vec<(PartKey<'a>, Part<'a>)> = Vec::new();
     let mut take_old = |key| {
         if let Some(position) = skipped.iter().position(|(old_key, _)| *old_key == key) {
             return Some(skipped.remove(position).1);
         }
-        for (old_key, old) in &mut unread {
+        for (old_key, old) in unread.as_mut()? {
             if old_key == key {
                 return Some(old);
             }
@@ -89,27 +89,21 @@ fn changed_fields<'a>(old: Option<Part<'a>>, new: Option<Part<'a>>) -> Vec<Chang
         None
     };
     let mut changed = Vec::new();
-    for (key, new) in new.into_iter().flat_map(Part::children) {
-        let old = take_old(key);
-        if old != Some(new) {
-            changed.push(ChangedField { key, old, new: Some(new) });
+    let mut add = |key: PartKey<'a>, old, new| {
+        changed.push(ChangedField { key, name: key.text(), old, new });
+    };
+    if let Some(fields) = new {
+        for (key, new) in fields.children() {
+            let old = take_old(key);
+            if old != Some(new) {
+                add(key, old, Some(new));
+            }
         }
     }
-    for (key, old) in skipped.into_iter().chain(unread) {
-        changed.push(ChangedField { key, old: Some(old), new: None });
+    for (key, old) in skipped.into_iter().chain(unread.into_iter().flatten()) {
+        add(key, Some(old), None);
     }
     changed
-}
-
-fn text_of(value: Value) -> String {
-    match value {
-        Value::Null => "none".to_owned(),
-        Value::String(text) if !text.is_empty() => text,
-        Value::Array(items) => {
-            format!("[{}]", items.into_iter().map(text_of).collect::<Vec<_>>().join(" "))
-        }
-        other => other.to_string(),
-    }
 }
 
 /// Shortens a long value. If the field has or had another value, keeps the part that differs.
@@ -125,7 +119,7 @@ fn shorten(text: Option<&str>, other: Option<&str>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use seedbed_interface::Snapshot;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
