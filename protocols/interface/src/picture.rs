@@ -1,8 +1,10 @@
 //! The state of a node as a few general shapes. The playground and the failure page draw them.
 
 use std::fmt::{self, Display, Write as _};
+use std::mem::take;
 use std::ops::Range;
 
+use seedbed_sim::codec::digest_of;
 use serde::{Deserialize, Serialize};
 
 /// The most characters in a text.
@@ -25,9 +27,11 @@ const MARKS_MAX: usize = 16;
 /// picture.table("keys", [("x", Tile::new("a").note("version 3"))]);
 /// assert_eq!(picture.shapes().len(), 3);
 /// ```
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub struct Picture {
     shapes: Vec<Shape>,
+    /// The shapes before [`Picture::clear`], whose tiles may be reused.
+    earlier: Vec<Shape>,
 }
 
 impl Picture {
@@ -63,6 +67,47 @@ impl Picture {
         shape
     }
 
+    /// Like [`Picture::row`], but draws a tile again only if its source has changed. The result of
+    /// `tile_of` must therefore depend only on the serialized parts of its argument.
+    pub fn row_of<S: Serialize>(
+        &mut self,
+        name: &str,
+        indexes: Range<u64>,
+        mut source_at: impl FnMut(u64) -> Option<S>,
+        tile_of: impl Fn(S) -> Tile,
+    ) -> &mut Shape {
+        let first = first_shown(&indexes);
+        let sources = (first..indexes.end).filter_map(|index| Some((index, source_at(index)?)));
+        let shape = self.shape_of(name, ShapeKind::Row, sources, tile_of);
+        shape.is_cut = first > indexes.start;
+        shape
+    }
+
+    /// Like [`Picture::table`], but reuses tiles as [`Picture::row_of`] does.
+    pub fn table_of<S: Serialize>(
+        &mut self,
+        name: &str,
+        sources: impl IntoIterator<Item = (impl Display + Serialize, S)>,
+        tile_of: impl Fn(S) -> Tile,
+    ) {
+        self.shape_of(name, ShapeKind::Table, sources.into_iter(), tile_of);
+    }
+
+    /// Like [`Picture::ring`], but reuses tiles as [`Picture::row_of`] does.
+    pub fn ring_of<S: Serialize>(
+        &mut self,
+        name: &str,
+        sources: impl IntoIterator<Item = (u64, S)>,
+        tile_of: impl Fn(S) -> Tile,
+    ) -> &mut Shape {
+        self.shape_of(name, ShapeKind::Ring, sources.into_iter(), tile_of)
+    }
+
+    /// Removes all shapes, before the same node draws again.
+    pub fn clear(&mut self) {
+        self.earlier = take(&mut self.shapes);
+    }
+
     /// Finds or adds a shape, in order to change single tiles.
     pub fn shape(&mut self, name: &str, kind: ShapeKind) -> &mut Shape {
         let known = self.shapes.iter().position(|shape| shape.name == name && shape.kind == kind);
@@ -78,12 +123,64 @@ impl Picture {
         &self.shapes
     }
 
+    fn shape_of<S: Serialize>(
+        &mut self,
+        name: &str,
+        kind: ShapeKind,
+        mut sources: impl Iterator<Item = (impl Display + Serialize, S)>,
+        tile_of: impl Fn(S) -> Tile,
+    ) -> &mut Shape {
+        let mut earlier = self.take_earlier(name);
+        let shape = self.empty_shape(name, kind);
+        shape.tiles.reserve(earlier.tiles.len());
+        shape.digests.reserve(earlier.tiles.len());
+        for (key, source) in sources.by_ref().take(kind.tiles_max()) {
+            let digest = digest_of(&(&key, &source));
+            let known = earlier.take(digest);
+            shape.tiles.push(known.unwrap_or_else(|| (key.to_string(), tile_of(source))));
+            shape.digests.push(digest);
+        }
+        shape.is_cut = shape.tiles.len() == kind.tiles_max() && sources.next().is_some();
+        shape
+    }
+
+    fn take_earlier(&mut self, name: &str) -> EarlierTiles {
+        match self.earlier.iter_mut().find(|shape| shape.name == name) {
+            Some(Shape { tiles, digests, .. }) => {
+                EarlierTiles { tiles: take(tiles), digests: take(digests), next: 0 }
+            }
+            None => EarlierTiles::default(),
+        }
+    }
+
     /// Adds a shape, which replaces any other of its name.
     fn empty_shape(&mut self, name: &str, kind: ShapeKind) -> &mut Shape {
         self.shapes.retain(|shape| shape.name != name);
         self.shapes.push(Shape::empty(name, kind));
         self.shapes.last_mut().expect("the new shape")
     }
+}
+
+/// The tiles that a shape had in the previous picture.
+#[derive(Default)]
+struct EarlierTiles {
+    tiles: Vec<(String, Tile)>,
+    digests: Vec<u64>,
+    /// Tiles keep their order, so a search starts after the last tile that was taken.
+    next: usize,
+}
+
+impl EarlierTiles {
+    fn take(&mut self, digest: u64) -> Option<(String, Tile)> {
+        let skipped = self.digests[self.next..].iter().position(|known| *known == digest)?;
+        self.next += skipped + 1;
+        self.tiles.get_mut(self.next - 1).map(take)
+    }
+}
+
+/// The first index that a row shows.
+fn first_shown(indexes: &Range<u64>) -> u64 {
+    indexes.end.saturating_sub(ShapeKind::Row.tiles_max() as u64).max(indexes.start)
 }
 
 /// The layout of a shape.
@@ -114,7 +211,7 @@ impl ShapeKind {
 }
 
 /// A part of a [`Picture`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Eq, Serialize, Deserialize)]
 pub struct Shape {
     /// The heading.
     pub name: String,
@@ -126,13 +223,33 @@ pub struct Shape {
     pub marks: Vec<(String, u64)>,
     /// Whether tiles are missing because of [`ShapeKind::tiles_max`].
     pub is_cut: bool,
+    /// The digest of each tile's key and source. Empty if the tiles have no sources.
+    #[serde(skip)]
+    digests: Vec<u64>,
+}
+
+/// Shapes are equal if they look the same. Different sources may give equal tiles.
+impl PartialEq for Shape {
+    fn eq(&self, other: &Shape) -> bool {
+        let has_same_sources = !self.digests.is_empty() && self.digests == other.digests;
+        (&self.name, self.kind, self.is_cut) == (&other.name, other.kind, other.is_cut)
+            && self.marks == other.marks
+            && (has_same_sources || self.tiles == other.tiles)
+    }
 }
 
 impl Shape {
     /// A shape without tiles.
     #[must_use]
     pub fn empty(name: &str, kind: ShapeKind) -> Shape {
-        Shape { name: name.to_owned(), kind, tiles: Vec::new(), marks: Vec::new(), is_cut: false }
+        Shape {
+            name: name.to_owned(),
+            kind,
+            tiles: Vec::new(),
+            marks: Vec::new(),
+            is_cut: false,
+            digests: Vec::new(),
+        }
     }
 
     /// Names a position on a ring, or the boundary *before* an index of a row. Only the first 16
@@ -150,6 +267,7 @@ impl Shape {
     }
 
     fn set_by_text(&mut self, key: String, tile: Tile) {
+        self.digests.clear();
         if let Some((_, old)) = self.tiles.iter_mut().find(|(known, _)| *known == key) {
             *old = tile;
             return;
@@ -168,7 +286,7 @@ impl Shape {
     }
 
     fn fill_row(&mut self, indexes: Range<u64>, tile_at: &mut dyn FnMut(u64) -> Option<Tile>) {
-        let first = indexes.end.saturating_sub(self.kind.tiles_max() as u64).max(indexes.start);
+        let first = first_shown(&indexes);
         self.is_cut = first > indexes.start;
         for index in first..indexes.end {
             if let Some(tile) = tile_at(index) {
@@ -279,5 +397,31 @@ impl fmt::Write for ShortText {
             self.text.push(letter);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[test]
+    fn only_changed_sources_are_drawn_again() {
+        let drawn = Cell::new(0);
+        let tile_of = |value: u64| {
+            drawn.set(drawn.get() + 1);
+            Tile::new(value)
+        };
+        let mut picture = Picture::default();
+        // The row grows beyond its limit, and then one of its values changes.
+        for (length, tenth, count) in [(24, 0, 24), (24, 0, 0), (26, 0, 2), (26, 7, 1)] {
+            let value_at = |index| Some(if index == 10 { tenth } else { 0 });
+            picture.clear();
+            picture.row_of("log", 0..length, value_at, tile_of);
+            let mut plain = Picture::default();
+            plain.row("log", 0..length, |index| value_at(index).map(Tile::new));
+            assert_eq!((picture.shapes(), drawn.take()), (plain.shapes(), count));
+        }
     }
 }

@@ -26,16 +26,19 @@ pub(crate) fn draw(node: &Kafka, picture: &mut Picture) {
 
 fn draw_log(log: &PartitionLog, picture: &mut Picture) {
     let name = format!("{}: leader epoch and value", log.partition);
-    let row = picture.row(&name, log.start..log.end(), |offset| {
+    let record_at = |offset| {
         // Compaction leaves gaps.
         let batch = log.batches_from(offset).first()?;
         let record = batch.records.iter().find(|record| record.offset == offset)?;
-        let tile = Tile::new(batch.leader_epoch).color(batch.leader_epoch.into());
-        let tile = match &record.payload {
+        Some((batch.leader_epoch, &record.payload, offset < log.high_watermark))
+    };
+    let offsets = log.start..log.end();
+    let row = picture.row_of(&name, offsets, record_at, |(epoch, payload, is_committed)| {
+        let tile = Tile::new(epoch).color(epoch.into()).done_if(is_committed);
+        match payload {
             Payload::Message(message) => tile.note(message.value),
             other => tile.note(other),
-        };
-        Some(tile.done_if(offset < log.high_watermark))
+        }
     });
     row.mark("high watermark", log.high_watermark);
 }

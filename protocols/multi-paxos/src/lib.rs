@@ -94,6 +94,7 @@ mod recovery;
 mod replica;
 mod scout;
 mod storage;
+mod view;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::failover::{self, LogProgress};
@@ -105,7 +106,7 @@ use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Backlog, Exemption, Measure, OptionsError, Picture, Protocol, RoleKind, Schema,
-    Selector, Status, Tile, Tolerance, entry, options,
+    Selector, Status, Tolerance, entry, options,
 };
 use seedbed_common::{OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
@@ -291,20 +292,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     }
 
     fn view(&self, picture: &mut Picture) {
-        picture.badge("promised", self.promised.tile());
-        let applied = self.replica.applied;
-        let last = self.votes.keys().next_back().max(self.decisions.keys().next_back());
-        let slots = picture.row("slots", 1..last.unwrap_or(&applied) + 1, |slot| {
-            if let Some(command) = self.decisions.get(&slot) {
-                return Some(Tile::new("chosen").note(command).done());
-            }
-            if slot <= applied {
-                return Some(Tile::new("chosen").note("snapshot").done());
-            }
-            let vote = self.votes.get(&slot)?;
-            Some(vote.ballot.tile().note(&vote.value).pending())
-        });
-        slots.mark("applied", applied + 1);
+        view::draw(self, picture);
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {

@@ -9,20 +9,15 @@ pub(crate) fn draw(node: &Paxos, picture: &mut Picture) {
     let acceptors =
         || node.durable.iter().rev().map(|(instance, state)| (instance, &state.acceptor));
     let promises = acceptors().filter(|(_, acceptor)| acceptor.promised != Ballot::ZERO);
-    let promises = promises.map(|(instance, acceptor)| (instance, acceptor.promised.tile()));
-    picture.table("promised ballot", promises);
+    let promises = promises.map(|(instance, acceptor)| (instance, acceptor.promised));
+    picture.table_of("promised ballot", promises, Ballot::tile);
 
-    let votes = acceptors().filter_map(|(instance, acceptor)| {
-        let (ballot, value) = acceptor.accepted?;
-        Some((instance, ballot.tile().note(format_args!("value {value}"))))
+    let votes = acceptors().filter_map(|(instance, acceptor)| Some((instance, acceptor.accepted?)));
+    picture.table_of("accepted ballot", votes, |(ballot, value)| {
+        ballot.tile().note(format_args!("value {value}"))
     });
-    picture.table("accepted ballot", votes);
 
-    let learned = node.learned.iter().rev();
-    picture.table(
-        "learned value",
-        learned.map(|(instance, value)| (instance, Tile::new(value).done())),
-    );
+    picture.table_of("learned value", node.learned.iter().rev(), |value| Tile::new(value).done());
 
     let proposers = node.proposers.iter().rev();
     picture.table("proposer", proposers.map(|(instance, proposer)| (instance, phase_of(proposer))));

@@ -11,13 +11,17 @@ impl Raft {
         picture.badge("voted for", Tile::new(words::or_none(self.voted_for)));
         // The entry at the base stands for all that the snapshot has replaced.
         let indexes = self.log.base().max(1)..self.log.last_index() + 1;
-        let log = picture.row("log: term and command", indexes, |index| {
+        let slot_at = |index| {
             let term = self.log.term_at(index)?;
-            let tile = Tile::new(term).color(term).done_if(index <= self.commit);
-            Some(match self.log.get(index) {
+            Some((term, self.log.get(index), index <= self.commit))
+        };
+        let name = "log: term and command";
+        let log = picture.row_of(name, indexes, slot_at, |(term, entry, is_committed)| {
+            let tile = Tile::new(term).color(term).done_if(is_committed);
+            match entry {
                 Some(entry) => describe(tile, entry),
                 None => tile.note("snapshot"),
-            })
+            }
         });
         log.mark("commit index", self.commit + 1);
     }

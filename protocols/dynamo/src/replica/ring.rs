@@ -201,8 +201,8 @@ impl Ring {
             return;
         }
         let tile = |host: NodeId| Tile::new(host).color(host.index() as u64);
-        let ranges = self.tokens.iter().map(|token| (token.position, tile(token.host)));
-        let ring = picture.ring("ring", ranges);
+        let ranges = self.tokens.iter().map(|token| (token.position, token.host));
+        let ring = picture.ring_of("ring", ranges, tile);
         for key in keys.take(8) {
             ring.mark(key, position_of(key));
         }

@@ -9,11 +9,9 @@ impl<S: RingStore> Storage<S> {
     pub(crate) fn draw(&self, picture: &mut Picture, tile_of: fn(&S::Row) -> Tile) {
         let rows = self.rows.entries();
         self.ring.draw(picture, &mut rows.keys().map(|key| key.as_str()));
-        picture.table("keys", rows.iter().map(|(key, row)| (key, tile_of(row).color(digest(row)))));
-        let hints =
-            self.hints.entries().iter().map(|(hint, row)| {
-                (format!("{} for {}", hint.key, hint.home), tile_of(row).pending())
-            });
-        picture.table("hints", hints);
+        picture.table_of("keys", rows.iter(), |row| tile_of(row).color(digest(row)));
+        let hints = self.hints.entries().iter();
+        let hints = hints.map(|(hint, row)| (format!("{} for {}", hint.key, hint.home), row));
+        picture.table_of("hints", hints, |row| tile_of(row).pending());
     }
 }

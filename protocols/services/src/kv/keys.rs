@@ -136,9 +136,8 @@ impl Keys {
 
     /// Draws the keys as a table.
     pub fn draw(&self, picture: &mut Picture) {
-        let tile = |held: &VersionedValue| {
+        picture.table_of("keys: value and version", self.iter(), |held| {
             Tile::new(&held.value).note(format_args!("v{}", held.version)).color(held.version)
-        };
-        picture.table("keys: value and version", self.iter().map(|(key, held)| (key, tile(held))));
+        });
     }
 }

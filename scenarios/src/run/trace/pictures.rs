@@ -3,7 +3,6 @@
 //! The changes are not trace lines, so neither an explanation nor a comparison of runs sees them.
 
 use std::any::Any;
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -42,10 +41,14 @@ pub(super) struct PictureRecorder {
 
 #[derive(Default)]
 struct HostPictures {
+    /// The node's latest picture. The next one reuses its tiles.
+    own: Picture,
     /// The service's picture of the items that this incarnation has delivered.
     of_service: Picture,
     /// The sum of the recorded changes.
-    recorded: Picture,
+    recorded: Vec<Shape>,
+    /// Whether `recorded` is known to equal `of_service`.
+    is_service_recorded: bool,
 }
 
 impl PictureRecorder {
@@ -67,15 +70,21 @@ impl PictureRecorder {
     pub(super) fn observe(&mut self, seen: &ObserverEvent<'_>) {
         match *seen {
             ObserverEvent::Booted { host } => {
-                self.hosts.entry(host).or_default().of_service = Picture::default();
+                *self.change_service_picture(host) = Picture::default();
             }
             ObserverEvent::Delivered { host, item } => {
-                let picture = &mut self.hosts.entry(host).or_default().of_service;
-                draw(picture, &|picture| self.protocol.service().view(item, picture));
+                let service = self.protocol.service();
+                draw(self.change_service_picture(host), &|picture| service.view(item, picture));
                 self.mark_stale(host);
             }
             ObserverEvent::Sent { .. } => {}
         }
+    }
+
+    fn change_service_picture(&mut self, host: NodeId) -> &mut Picture {
+        let pictures = self.hosts.entry(host).or_default();
+        pictures.is_service_recorded = false;
+        &mut pictures.of_service
     }
 
     /// Records the changes since the last call.
@@ -86,14 +95,19 @@ impl PictureRecorder {
     ) {
         for host in take(&mut self.stale) {
             let Some(node) = node_of(host) else { continue };
-            let HostPictures { of_service, recorded } = self.hosts.entry(host).or_default();
-            let mut own = Picture::default();
-            draw(&mut own, &|picture| self.protocol.view(node, picture));
-            let current =
-                if own.shapes().is_empty() { Cow::Borrowed(&*of_service) } else { Cow::Owned(own) };
-            if *current != *recorded {
-                self.changes.extend(differences(event, host, recorded, &current));
-                *recorded = current.into_owned();
+            let HostPictures { own, of_service, recorded, is_service_recorded } =
+                self.hosts.entry(host).or_default();
+            own.clear();
+            draw(own, &|picture| self.protocol.view(node, picture));
+            let shows_service = own.shapes().is_empty();
+            if shows_service && *is_service_recorded {
+                continue;
+            }
+            *is_service_recorded = shows_service;
+            let current = if shows_service { of_service.shapes() } else { own.shapes() };
+            if current != recorded {
+                self.changes.extend(differences(event, host, recorded, current));
+                current.clone_into(recorded);
             }
         }
     }
@@ -106,16 +120,16 @@ fn draw(picture: &mut Picture, view: &dyn Fn(&mut Picture)) {
     }
 }
 
-fn differences(event: u64, host: NodeId, old: &Picture, new: &Picture) -> Vec<ShapeChange> {
+fn differences(event: u64, host: NodeId, old: &[Shape], new: &[Shape]) -> Vec<ShapeChange> {
     let change = |shape| ShapeChange { event, host, shape, removed: Vec::new(), is_gone: false };
     let mut changes = Vec::new();
-    for shape in old.shapes() {
+    for shape in old {
         if counterpart(new, shape).is_none() {
             let empty = Shape::empty(&shape.name, shape.kind);
             changes.push(ShapeChange { is_gone: true, ..change(empty) });
         }
     }
-    for shape in new.shapes() {
+    for shape in new {
         let before = counterpart(old, shape);
         if before == Some(shape) {
             continue;
@@ -123,18 +137,16 @@ fn differences(event: u64, host: NodeId, old: &Picture, new: &Picture) -> Vec<Sh
         let old_tiles = before.into_iter().flat_map(|before| &before.tiles);
         let mut unpaired: BTreeMap<_, _> = old_tiles.map(|(key, tile)| (key, tile)).collect();
         let changed = shape.tiles.iter().filter(|(key, tile)| unpaired.remove(key) != Some(tile));
-        let shape = Shape {
-            tiles: changed.cloned().collect(),
-            marks: shape.marks.clone(),
-            is_cut: shape.is_cut,
-            ..Shape::empty(&shape.name, shape.kind)
-        };
+        let mut part = Shape::empty(&shape.name, shape.kind);
+        part.tiles = changed.cloned().collect();
+        part.marks.clone_from(&shape.marks);
+        part.is_cut = shape.is_cut;
         let removed = unpaired.into_keys().cloned().collect();
-        changes.push(ShapeChange { removed, ..change(shape) });
+        changes.push(ShapeChange { removed, ..change(part) });
     }
     changes
 }
 
-fn counterpart<'a>(picture: &'a Picture, shape: &Shape) -> Option<&'a Shape> {
-    picture.shapes().iter().find(|other| other.name == shape.name && other.kind == shape.kind)
+fn counterpart<'a>(shapes: &'a [Shape], shape: &Shape) -> Option<&'a Shape> {
+    shapes.iter().find(|other| other.name == shape.name && other.kind == shape.kind)
 }
