@@ -113,6 +113,8 @@ pub struct RunOptions {
     pub states: std::ops::Range<u64>,
     /// The events whose messages, timers and states a full trace omits.
     pub omitted: std::ops::Range<u64>,
+    /// The number of events that a full trace is expected to have, or 0. It only saves memory.
+    pub expected_events: u64,
     /// Adds the system calls of external programs to a full trace.
     pub calls: bool,
     /// Continues after the first violation.

@@ -115,11 +115,12 @@ fn keep_words(words: &[&str], room: usize, wanted: &[usize]) -> String {
 }
 
 /// Truncates the durations in `Debug` output to three decimals. `Duration` prints up to nine.
-pub(crate) fn shorten_durations(text: &str) -> String {
+pub(crate) fn shorten_durations(text: String) -> String {
     // This fast path matters because every trace line passes through here. Few lines contain a
     // decimal number.
-    if !text.as_bytes().windows(2).any(|pair| pair[1] == b'.' && pair[0].is_ascii_digit()) {
-        return text.to_owned();
+    let ends_with_digit = |start: &str| start.ends_with(|letter: char| letter.is_ascii_digit());
+    if !text.match_indices('.').any(|(at, _)| ends_with_digit(&text[..at])) {
+        return text;
     }
     let mut short = String::with_capacity(text.len());
     for (index, part) in text.split_inclusive('.').enumerate() {
@@ -158,7 +159,7 @@ mod tests {
 
     #[test]
     fn only_durations_are_shortened() {
-        let short = shorten_durations("Grant(2.852980745s, 1.234567ms, 1.5s, n1#1.12345)");
+        let short = shorten_durations("Grant(2.852980745s, 1.234567ms, 1.5s, n1#1.12345)".into());
         assert_eq!(short, "Grant(2.852s, 1.234ms, 1.5s, n1#1.12345)");
     }
 }

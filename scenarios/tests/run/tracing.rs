@@ -150,6 +150,18 @@ fn each_message_and_duplicate_has_its_own_number_and_arrives_at_most_once() {
 }
 
 #[test]
+fn a_corrupted_message_is_handled_with_its_new_text() {
+    let output = traced(json!({ "workloads": [{ "adds": { "clients": 2 } }],
+        "network": { "latency": "1ms", "corrupt": "20%" } }));
+    let of_type = |what| lines(&output).iter().filter(move |line| line.what == what);
+    let sent: BTreeMap<_, _> =
+        of_type(TraceKind::Sent).map(|line| (line.message, &line.text)).collect();
+    let corrupted = Vec::from_iter(of_type(TraceKind::Corrupted).map(|line| line.message));
+    let mut handled = of_type(TraceKind::Handled).filter(|line| corrupted.contains(&line.message));
+    assert!(handled.any(|line| *sent[&line.message] != line.text));
+}
+
+#[test]
 fn a_timer_is_caused_by_the_handler_that_last_set_it() {
     for (line, before) in raft_lines(TraceKind::TimerFired) {
         let mut sets = before

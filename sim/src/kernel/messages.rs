@@ -5,6 +5,7 @@
 //! misdirected.
 
 use std::borrow::Cow;
+use std::fmt;
 
 use super::trace::MessageFate;
 use crate::check::invariant::Watch;
@@ -81,6 +82,18 @@ impl ClientMessage {
                 format!("{} {}", self.id, answer.clone().map(|ret| nodes.ret_text(&ret)))
             }
         }
+    }
+}
+
+/// Formats a node's message on demand. A tracer may omit the entry, or already have its text.
+struct PayloadText<'a> {
+    nodes: &'a dyn Nodes,
+    payload: u32,
+}
+
+impl fmt::Display for PayloadText<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.nodes.text(self.payload))
     }
 }
 
@@ -385,35 +398,32 @@ impl Kernel {
     pub(super) fn trace_sent(&mut self, slot: u32, fate: MessageFate, end: Option<EndId>) {
         self.number_message(slot);
         if self.core.tracer.is_some() {
-            let (InFlight { from, to, .. }, kind, text) = self.describe(slot);
-            let message_id = self.core.message_id(slot);
-            self.core.trace(
-                Some(from),
-                TraceEvent::Sent {
-                    to,
-                    kind: &kind,
-                    message_id,
-                    fate,
-                    ports: end.and_then(|end| self.core.socket_ports(end)),
-                    operation: self.core.operation_of(slot),
-                },
-                &text,
-            );
+            let InFlight { from, to, kind, .. } = *self.core.messages.get(slot);
+            let what = TraceEvent::Sent {
+                to,
+                kind: &self.core.kind_name(kind),
+                message_id: self.core.message_id(slot),
+                fate,
+                ports: end.and_then(|end| self.core.socket_ports(end)),
+                operation: self.core.operation_of(slot),
+            };
+            self.trace_message(from, what, slot);
         }
     }
 
-    /// The metadata, kind name and text of a message, for the trace.
+    /// Traces an entry whose text is the content of a message.
     #[cold]
-    pub(super) fn describe(&self, slot: u32) -> (InFlight, Cow<'static, str>, String) {
+    pub(super) fn trace_message(&mut self, host: NodeId, what: TraceEvent<'_>, slot: u32) {
         let message = *self.core.messages.get(slot);
-        let text = if !self.core.shared.tracing {
-            String::new()
+        let (nodes, payload) = (&*self.nodes, message.payload);
+        if !self.core.shared.tracing {
+            self.core.trace(Some(host), what, &"");
         } else if message.is_of_client() {
-            self.core.client_messages.get(message.payload).text(&*self.nodes)
+            let text = self.core.client_messages.get(payload).text(nodes);
+            self.core.trace(Some(host), what, &text);
         } else {
-            self.nodes.text(message.payload)
-        };
-        (message, self.core.kind_name(message.kind), text)
+            self.core.trace(Some(host), what, &PayloadText { nodes, payload });
+        }
     }
 
     /// Drops an event that cannot be delivered. Network messages are counted under `why`.

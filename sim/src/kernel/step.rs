@@ -86,12 +86,13 @@ impl Kernel {
     #[cold]
     #[inline(never)]
     pub(super) fn trace_handled(&mut self, slot: u32) {
-        let (InFlight { from, to, .. }, kind, text) = self.describe(slot);
+        let InFlight { from, to, kind, .. } = *self.core.messages.get(slot);
+        let kind = self.core.kind_name(kind);
         // The kernel has not counted this event yet, but the trace entry needs its number.
         self.core.events += 1;
         let (message_id, operation) = (self.core.message_id(slot), self.core.operation_of(slot));
         let what = TraceEvent::Handled { from, kind: &kind, message_id, operation };
-        self.core.trace(Some(to), what, &text);
+        self.trace_message(to, what, slot);
         self.core.events -= 1;
     }
 

@@ -71,7 +71,7 @@ use crate::run::{FaultSource, RunOutput, TraceWindow};
 /// A failing run and its causes.
 #[derive(Clone, Debug)]
 pub struct ExplainedRun {
-    /// The run, with its full trace.
+    /// The run. Its recording may lack the trace lines, because `graph` replaces them.
     pub output: RunOutput,
     /// All events of the run.
     pub graph: EventGraph,
@@ -214,8 +214,13 @@ pub fn explain_within(
     };
     let trace = |window: &TraceWindow| {
         let options = window.options();
-        let output = loader.run(unit, seed, &options);
-        (EventGraph::new(&output, &unit.scenario.nodes), output, options.states)
+        let mut output = loader.run(unit, seed, &options);
+        let graph = EventGraph::new(&output, &unit.scenario.nodes);
+        // The lines are the largest part of the memory, and the later work can reuse it.
+        if let Some(recording) = &mut output.recording {
+            recording.lines = Vec::new();
+        }
+        (graph, output, options.states)
     };
     let (mut graph, mut output, mut states) = trace(window);
     let message = output.record.message.clone().unwrap_or_default();

@@ -21,6 +21,8 @@ struct GraphBuilder {
     graph: EventGraph,
     /// The index of each lane. The first operator stands for all operators.
     lanes: BTreeMap<NodeId, usize>,
+    /// The numbers of each lane's events. A search here touches far less memory than the events.
+    numbers: Vec<Vec<u64>>,
     /// The index of each operation.
     operations: BTreeMap<OpId, usize>,
     /// The index of each message, by its number in the trace minus 1.
@@ -38,7 +40,11 @@ impl EventGraph {
             let lane = builder.lane(NodeId::host(host.number - 1));
             builder.graph.lanes[lane].role = host.role;
         }
-        for line in output.recording.iter().flat_map(|recording| &recording.lines) {
+        let lines = output.recording.as_ref().map_or(&[][..], |recording| &recording.lines);
+        // Most events and most messages have at least two lines.
+        builder.graph.events.reserve(lines.len() / 2);
+        builder.graph.messages.reserve(lines.len() / 2);
+        for line in lines {
             builder.add(line);
             builder.add_socket_note(line);
         }
@@ -100,6 +106,7 @@ impl GraphBuilder {
         *self.lanes.entry(node).or_insert_with(|| {
             let name = if node.is_operator() { OPERATORS.to_owned() } else { host_names.of(node) };
             lanes.push(Lane { name, is_client: node.is_client(), ..Lane::default() });
+            self.numbers.push(Vec::new());
             lanes.len() - 1
         })
     }
@@ -110,9 +117,9 @@ impl GraphBuilder {
 
     /// The first event of a lane with this number.
     fn find(&self, lane: usize, number: Option<u64>) -> Option<usize> {
-        let (events, number) = (&self.graph.lanes[lane].events, number?);
-        let position = events.partition_point(|index| self.graph.events[*index].number < number);
-        events.get(position).copied().filter(|index| self.graph.events[*index].number == number)
+        let (numbers, number) = (&self.numbers[lane], number?);
+        let position = numbers.partition_point(|earlier| *earlier < number);
+        (numbers.get(position) == Some(&number)).then(|| self.graph.lanes[lane].events[position])
     }
 
     fn message(&self, number: Option<u64>) -> Option<usize> {
@@ -138,6 +145,7 @@ impl GraphBuilder {
             ..Event::default()
         });
         self.graph.lanes[lane].events.push(index);
+        self.numbers[lane].push(line.event);
         index
     }
 

@@ -5,12 +5,13 @@ use seedbed_sim::{TraceEntry, TraceEvent};
 use super::recording::{TraceKind, TraceLine};
 use crate::util::text::{count_of, shorten_durations};
 
-pub(super) fn line_of(entry: &TraceEntry<'_>) -> TraceLine {
+/// Formats the entry's text, unless the caller already has it.
+pub(super) fn line_of(entry: &TraceEntry<'_>, known_text: Option<String>) -> TraceLine {
     TraceLine {
         event: entry.event,
         time_ns: entry.time.nanos(),
         host: entry.host,
-        text: text_of(entry),
+        text: known_text.unwrap_or_else(|| text_of(entry)),
         ..classify(entry.what)
     }
 }
@@ -65,7 +66,7 @@ fn text_of(entry: &TraceEntry<'_>) -> String {
     let mut text = entry.text.to_string();
     // People search their own logs for the exact words.
     if !matches!(entry.what, TraceEvent::Log { .. }) {
-        text = shorten_durations(&text);
+        text = shorten_durations(text);
     }
     match details_of(entry.what) {
         None => text,
@@ -73,7 +74,7 @@ fn text_of(entry: &TraceEntry<'_>) -> String {
         Some(details) if matches!(entry.what, TraceEvent::Crash { .. }) => {
             format!("{details}: {text}")
         }
-        Some(details) => format!("{text} ({details})"),
+        Some(details) => [&text, " (", &details, ")"].concat(),
     }
 }
 

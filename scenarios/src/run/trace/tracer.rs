@@ -18,6 +18,9 @@ use super::recording::{Omission, Recording, Success, TraceKind, TraceLevel, Trac
 use super::spans::SpanRecorder;
 use crate::run::RunOptions;
 
+/// Few protocols have more trace lines per event, on average.
+const LINES_PER_EVENT: usize = 6;
+
 /// Collects a [`Recording`]. Shared, because the simulation owns its tracer.
 pub(crate) struct Recorder {
     protocol: &'static dyn AnyProtocol,
@@ -30,8 +33,8 @@ pub(crate) struct Recorder {
     pub(crate) spans: SpanRecorder,
     /// The number of messages so far.
     messages: u64,
-    /// The number and the sending event of each message in flight.
-    in_flight: Vec<Option<(u64, u64)>>,
+    /// Indexed by [`slot_of`].
+    in_flight: Vec<Option<Departure>>,
     /// Indexed by [`slot_of`].
     nodes: Vec<Option<Box<NodeTrace>>>,
     /// The host of each event, by event number.
@@ -41,6 +44,15 @@ pub(crate) struct Recorder {
     /// The memory for the next state. It is then swapped with the previous state of the host.
     next_state: Snapshot,
     pictures: PictureRecorder,
+}
+
+/// The recorder's data about a message in flight.
+#[derive(Clone, Copy)]
+struct Departure {
+    number: u64,
+    event: u64,
+    /// The index of its `sent` line. `None` for a copy, and after the content has changed.
+    line: Option<usize>,
 }
 
 /// The recorder's data about one host or client.
@@ -124,13 +136,15 @@ impl Observer for SharedRecorder {
 
 impl Recorder {
     pub(crate) fn new(protocol: &'static dyn AnyProtocol, options: &RunOptions) -> Recorder {
+        // Each time that the list grows, it touches fresh memory. Unused capacity costs nothing.
+        let lines = Vec::with_capacity(LINES_PER_EVENT * options.expected_events as usize);
         Recorder {
             protocol,
             level: options.trace,
             states: options.states.clone(),
             omitted: options.omitted.clone(),
             last_progress: 0,
-            recording: Recording::default(),
+            recording: Recording { lines, ..Recording::default() },
             spans: SpanRecorder::default(),
             messages: 0,
             in_flight: Vec::new(),
@@ -230,7 +244,7 @@ impl Recorder {
     }
 
     fn add_line(&mut self, entry: &TraceEntry<'_>) {
-        let mut line = line_of(entry);
+        let mut line = line_of(entry, self.text_at_departure(entry));
         if let Some(host) = entry.host {
             self.link_locally(host, entry.what, &mut line);
             self.link_message(entry.what, &mut line);
@@ -239,6 +253,16 @@ impl Recorder {
         if !matches!(entry.what, TraceEvent::Queued { .. }) {
             self.recording.lines.push(line);
         }
+    }
+
+    /// The text that a handled message had when it was sent, if it is still valid.
+    fn text_at_departure(&mut self, entry: &TraceEntry<'_>) -> Option<String> {
+        let TraceEvent::Handled { from, message_id, .. } = entry.what else { return None };
+        let departure = (*slot_of(&mut self.in_flight, message_id))?;
+        let sent = &self.recording.lines[departure.line?];
+        // A message that bypasses the network may have the id of an earlier one that was lost.
+        let is_same = !from.is_operator() && entry.host != Some(from) && sent.host == Some(from);
+        is_same.then(|| sent.text.clone())
     }
 
     /// Finds the cause of a line among the earlier events of its host.
@@ -326,12 +350,18 @@ impl Recorder {
     /// Numbers the messages, and links each arrival to its departure.
     fn link_message(&mut self, what: TraceEvent<'_>, line: &mut TraceLine) {
         let in_flight = &mut self.in_flight;
+        let departure = Departure { number: self.messages + 1, event: line.event, line: None };
+        let link_arrival = |line: &mut TraceLine, departure: Option<Departure>| {
+            line.message = departure.map(|departure| departure.number);
+            line.cause = departure.map(|departure| departure.event);
+        };
         match what {
             TraceEvent::Sent { message_id, fate, .. } => {
                 self.messages += 1;
                 line.message = Some(self.messages);
                 line.fate = Some(fate);
-                *slot_of(in_flight, message_id) = Some((self.messages, line.event));
+                let index = Some(self.recording.lines.len());
+                *slot_of(in_flight, message_id) = Some(Departure { line: index, ..departure });
             }
             // The original left in an omitted event, so the copy has no number either.
             TraceEvent::Copied { message_id, copy } if slot_of(in_flight, message_id).is_none() => {
@@ -340,21 +370,24 @@ impl Recorder {
             TraceEvent::Copied { message_id, copy } => {
                 self.messages += 1;
                 line.message = Some(self.messages);
-                line.copy_of = slot_of(in_flight, message_id).map(|(number, _)| number);
-                *slot_of(in_flight, copy) = Some((self.messages, line.event));
+                line.copy_of = slot_of(in_flight, message_id).map(|original| original.number);
+                *slot_of(in_flight, copy) = Some(departure);
             }
             TraceEvent::Corrupted { message_id } | TraceEvent::Misdirected { message_id, .. } => {
-                line.message = slot_of(in_flight, message_id).map(|(number, _)| number);
+                if let Some(departure) = slot_of(in_flight, message_id) {
+                    line.message = Some(departure.number);
+                    departure.line = None;
+                }
             }
             // Messages from an operator or to oneself bypass the network.
             TraceEvent::Handled { from, message_id, .. }
                 if !from.is_operator() && line.cause.is_none() =>
             {
-                (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
+                link_arrival(line, slot_of(in_flight, message_id).take());
             }
             TraceEvent::Dropped { message_id, why, .. } => {
                 line.fate = Some(why);
-                (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
+                link_arrival(line, slot_of(in_flight, message_id).take());
             }
             _ => {}
         }

@@ -139,6 +139,7 @@ impl TraceWindow {
             trace: TraceLevel::Full,
             states: self.states(),
             omitted: self.omitted(),
+            expected_events: self.traced_events().min(SHORT_EVENTS_MAX),
             ..RunOptions::default()
         }
     }

@@ -144,6 +144,7 @@ impl RunArgs {
             trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
             states: if trace.is_some() { 0..u64::MAX } else { 0..0 },
             omitted: 0..0,
+            expected_events: 0,
             calls: self.trace.calls,
             keep_going: self.keep_going,
             until_ns: self.until.map(|until| until.0),
