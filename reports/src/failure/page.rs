@@ -19,8 +19,8 @@ use crate::viewer::scene::Scene;
 use crate::viewer::summary::sections;
 use crate::viewer::{ASSETS, pack};
 
-/// Higher levels take twice the time and save a tenth of the size.
-const DEFLATE_LEVEL: Compression = Compression::new(2);
+/// The next level takes twice the time, and saves a sixth of the size.
+const DEFLATE_LEVEL: Compression = Compression::new(1);
 const START: &str = r#"
 // Contains Preact (MIT licence, copyright Jason Miller) and htm (Apache 2.0, copyright Google).
 import "viewer/failure.js";
@@ -52,6 +52,7 @@ fn import_map() -> String {
     json!({ "imports": imports }).to_string()
 }
 
+/// The result is Base64, which needs no escaping.
 fn compress(json: &str) -> String {
     let mut deflater = ZlibEncoder::new(Vec::new(), DEFLATE_LEVEL);
     let deflated = deflater.write_all(json.as_bytes()).and_then(|()| deflater.finish());
@@ -80,7 +81,7 @@ fn article(PageRun { label, explained, commands }: &PageRun) -> Markup {
             }
             figure.still { (PreEscaped(diagram)) }
             (details(explained))
-            script type="text/plain" { (compress(&pack(explained, &scene))) }
+            script type="text/plain" { (PreEscaped(compress(&pack(explained, &scene)))) }
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Packs a run for the viewer as JSON. `data.js` unpacks it.
 
 use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, Explanation, Trigger};
+use seedbed_scenarios::run::ShapeChange;
 use seedbed_scenarios::util::columns::ColumnWriter;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::scene::{Band, Scene, family, phases};
@@ -9,6 +11,14 @@ use super::summary::RunSummary;
 
 /// JavaScript rounds larger numbers. A timer on a frozen clock has such a deadline.
 const EXACT_MAX: u64 = 1 << 52;
+
+/// The data that is not a table. The pictures are too large for a tree of JSON values.
+#[derive(Serialize)]
+struct PackHead<'a> {
+    pictures: &'a [ShapeChange],
+    #[serde(flatten)]
+    others: Value,
+}
 
 fn pack_bands(columns: &mut ColumnWriter, name: &'static str, bands: &[Band]) {
     columns.table(name, bands.len());
@@ -34,7 +44,7 @@ fn pack_events(columns: &mut ColumnWriter, Scene { graph, explanation, .. }: &Sc
     columns.texts("kind", &|row| match events[row].received {
         Some(message) => graph.messages[message].short_kind().into(),
         None if events[row].trigger == Trigger::Message => "own message".into(),
-        None => json!(events[row].trigger).as_str().unwrap_or_default().to_owned().into(),
+        None => <&str>::from(events[row].trigger).into(),
     });
 
     let mut changes = Vec::new();
@@ -140,10 +150,10 @@ pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
     let waits = explanation.waits.iter();
     let waits = waits.map(|wait| json!({ "from": wait.from, "to": wait.to, "text": wait.text }));
     let recording = explained.output.recording.as_ref();
-    let head = json!({
+    let pictures = recording.map_or(&[][..], |recording| &recording.pictures);
+    let others = json!({
         "summary": RunSummary::new(explained),
         "waits": waits.collect::<Value>(),
-        "pictures": recording.map_or(&[][..], |recording| &recording.pictures),
         "cuts": graph.cuts,
         "legend": scene.legend(false),
         "end": graph.end_ns,
@@ -154,7 +164,7 @@ pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
         "faultRows": scene.fault_rows,
         "labelled": scene.labelled(),
     });
-    let mut columns = ColumnWriter::new(&head);
+    let mut columns = ColumnWriter::new(&PackHead { pictures, others });
     columns.table("lanes", graph.lanes.len());
     columns.texts("name", &|row| graph.lanes[row].name.as_str().into());
     columns.texts("id", &|row| graph.id_of(row).into());

@@ -174,7 +174,7 @@ impl<'a> Scene<'a> {
         Arrow {
             from_ns,
             until_ns: message.arrived_ns.unwrap_or(from_ns),
-            class: format!("{weight} kind{colour}{reply}{late}"),
+            class: [weight, " kind", &colour.to_string(), reply, late].concat(),
             tip,
             is_stub: message.arrived_ns.is_none() || message.fate == Fate::Cut,
             labels,

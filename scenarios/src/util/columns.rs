@@ -3,13 +3,13 @@
 //! Each column is `[table, column, differences, texts]`. Numbers are delta-encoded. A text column
 //! stores each distinct text once, and refers to it by index. A missing index is -1.
 //!
-//! Each click in the playground encodes a whole run. So the methods are not generic: they would be
-//! compiled in the caller's package, which the development profile does not optimise.
+//! Each click in the playground encodes a whole run. So the methods for columns are not generic:
+//! they would be compiled in the caller's package, which the development profile does not optimise.
 
 use std::borrow::Cow;
 
+use foldhash::fast::FixedState;
 use serde::Serialize;
-use serde_json::Value;
 
 /// A JSON array of a head and columns. Each `cell` function maps a row number to its value.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub struct ColumnWriter {
 impl ColumnWriter {
     /// Begins the array with `head`.
     #[must_use]
-    pub fn new(head: &Value) -> ColumnWriter {
+    pub fn new(head: &impl Serialize) -> ColumnWriter {
         let mut writer = ColumnWriter { json: Vec::new(), table: "", rows: 0 };
         writer.append(b'[', head);
         writer
@@ -36,21 +36,21 @@ impl ColumnWriter {
 
     /// Adds a column of numbers.
     pub fn numbers(&mut self, name: &str, cell: &dyn Fn(usize) -> u64) {
-        let differences = self.differences(&mut |row| cell(row) as i64);
-        self.append(b',', &(self.table, name, differences));
+        self.begin_column(name, &mut |row| cell(row) as i64);
+        self.json.push(b']');
     }
 
     /// Adds a column of optional row numbers.
     pub fn indices(&mut self, name: &str, cell: &dyn Fn(usize) -> Option<usize>) {
-        let differences = self.differences(&mut |row| cell(row).map_or(-1, |index| index as i64));
-        self.append(b',', &(self.table, name, differences));
+        self.begin_column(name, &mut |row| cell(row).map_or(-1, |index| index as i64));
+        self.json.push(b']');
     }
 
     /// Adds a column of texts.
     pub fn texts<'a>(&mut self, name: &str, cell: &dyn Fn(usize) -> Cow<'a, str>) {
         #[expect(clippy::disallowed_types, reason = "the texts are ordered by their first row")]
-        let mut known = std::collections::HashMap::new();
-        let differences = self.differences(&mut |row| {
+        let mut known = std::collections::HashMap::with_hasher(FixedState::default());
+        self.begin_column(name, &mut |row| {
             let next = known.len();
             *known.entry(cell(row)).or_insert(next) as i64
         });
@@ -58,7 +58,8 @@ impl ColumnWriter {
         for (text, index) in &known {
             texts[*index] = text;
         }
-        self.append(b',', &(self.table, name, differences, texts));
+        self.append(b',', &texts);
+        self.json.push(b']');
     }
 
     /// Ends the array.
@@ -68,19 +69,35 @@ impl ColumnWriter {
         String::from_utf8(self.json).expect("JSON is UTF-8")
     }
 
-    fn differences(&self, cell: &mut dyn FnMut(usize) -> i64) -> Vec<i64> {
-        let mut differences = Vec::with_capacity(self.rows);
+    /// Writes a column up to its differences.
+    fn begin_column(&mut self, name: &str, cell: &mut dyn FnMut(usize) -> i64) {
+        let table = self.table;
+        self.json.push(b',');
+        self.append(b'[', &table);
+        self.append(b',', &name);
+        self.json.extend(b",[");
         let mut previous = 0;
         for row in 0..self.rows {
+            if row > 0 {
+                self.json.push(b',');
+            }
             let value = cell(row);
-            differences.push(value - previous);
+            match value - previous {
+                // Most differences have one digit.
+                digit @ 0..=9 => self.json.push(b'0' + digit as u8),
+                difference => self.write(&difference),
+            }
             previous = value;
         }
-        differences
+        self.json.push(b']');
     }
 
     fn append(&mut self, separator: u8, value: &impl Serialize) {
         self.json.push(separator);
+        self.write(value);
+    }
+
+    fn write(&mut self, value: &impl Serialize) {
         serde_json::to_writer(&mut self.json, value).expect("numbers and texts are JSON");
     }
 }

@@ -71,8 +71,9 @@ pub struct Lane {
 }
 
 /// The kind of input or fault that started an event.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum Trigger {
     /// The host boots for the first time. It is down until then.
     Boot,

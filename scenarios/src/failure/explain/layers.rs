@@ -14,7 +14,7 @@ pub(super) struct Layers {
 impl Layers {
     pub(super) fn new(graph: &EventGraph) -> Layers {
         let mut names: Vec<String> = Vec::new();
-        for message in &graph.messages {
+        for message in graph.messages.iter().filter(|message| message.is_embedded()) {
             if let Some(name) = message.kind.rsplit('/').nth(1)
                 && !names.iter().any(|known| known == name)
             {

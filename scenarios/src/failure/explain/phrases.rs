@@ -1,5 +1,6 @@
 //! Describes events, messages and faults in words.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use super::graph::{Event, EventGraph, Message, Operation, Trigger};
@@ -41,7 +42,8 @@ impl Message {
     /// The kind without the names of enclosing protocols.
     #[must_use]
     pub fn short_kind(&self) -> &str {
-        self.kind.rsplit('/').next().unwrap_or_default()
+        let slash = self.kind.bytes().rposition(|byte| byte == b'/');
+        &self.kind[slash.map_or(0, |at| at + 1)..]
     }
 
     /// The message's content, without outer wrappers that only repeat the kind.
@@ -68,21 +70,24 @@ impl Message {
 
     /// Whether a name in the message's text is that of its kind.
     fn is_kind(&self, name: &str) -> bool {
-        name.eq_ignore_ascii_case(&self.short_kind().replace('-', ""))
+        let kind = self.short_kind().bytes().filter(|byte| *byte != b'-');
+        let lower = |byte: u8| byte.to_ascii_lowercase();
+        name.bytes().map(lower).eq(kind.map(lower))
     }
 
     /// The kind and the content, such as `vote-reply (term: 2, granted: true)`.
     pub(super) fn phrase(&self, topic: &Topic) -> String {
-        let kind = self.short_kind();
+        let (kind, content) = (self.short_kind(), self.content());
         // All values of a `Foreign` type have the kind `message`, so their variant must stay.
-        let has_envelope = self.content().len() > CONTENT_MAX || kind == "message";
+        let has_envelope = content.len() > CONTENT_MAX || kind == "message";
         let inner =
             has_envelope.then(|| self.usual_values.without_envelope(&self.text, kind, CONTENT_MAX));
-        let content = excerpt(inner.flatten().as_deref().unwrap_or(self.content()), topic);
+        let inner = inner.flatten();
+        let content = excerpt(inner.as_deref().unwrap_or(content), topic);
         let (head, rest) = content.split_once([' ', ',']).unwrap_or((&content, ""));
         match if self.is_kind(head) { rest.trim_start() } else { &content } {
             "" => kind.to_owned(),
-            content => format!("{kind} ({content})"),
+            content => [kind, " (", content, ")"].concat(),
         }
     }
 }
@@ -102,8 +107,8 @@ fn split_items(text: &str) -> Option<Vec<&str>> {
     (depth == 0).then_some(items)
 }
 
-fn excerpt(text: &str, topic: &Topic) -> String {
-    shorten(text, topic, CONTENT_MAX)
+fn excerpt<'a>(text: &'a str, topic: &Topic) -> Cow<'a, str> {
+    if text.len() <= CONTENT_MAX { text.into() } else { shorten(text, topic, CONTENT_MAX).into() }
 }
 
 /// Shortens a value to about `room` bytes by leaving out whole items. The first items stay, and so
@@ -111,9 +116,10 @@ fn excerpt(text: &str, topic: &Topic) -> String {
 fn shorten(text: &str, topic: &Topic, room: usize) -> String {
     let room = room.max(CONTENT_MAX / 2);
     let abridge = |text, room| abridge_around(text, room, |word| topic.is_in(word));
-    let Some(items) = split_items(text).filter(|_| text.len() > room) else {
-        return abridge(text, room);
-    };
+    if text.len() <= room {
+        return text.to_owned();
+    }
+    let Some(items) = split_items(text) else { return abridge(text, room) };
     if let [item] = items[..] {
         let open = item.find(['(', '{', '[']).filter(|_| item.ends_with([')', '}', ']']));
         let Some(open) = open else { return abridge(item, CONTENT_MAX) };
@@ -198,7 +204,7 @@ impl EventGraph {
         {
             parts.push(format!("releases its {}", first.short_kind()));
         }
-        format!("{name} {}", join(&parts))
+        [name, " ", &join(&parts)].concat()
     }
 
     fn action(&self, event: &Event, topic: &Topic) -> String {
@@ -211,7 +217,7 @@ impl EventGraph {
                 _ => "",
             };
             let from = &self.lanes[message.from].name;
-            return format!("receives {quality}{} from {from}", message.phrase(topic));
+            return ["receives ", quality, &message.phrase(topic), " from ", from].concat();
         }
         match event.trigger {
             Trigger::Boot => "boots".to_owned(),
