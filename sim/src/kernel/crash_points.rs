@@ -102,12 +102,14 @@ impl Kernel {
         self.watch_for_faults();
     }
 
-    /// Whether every step must take the slow path, even without disk access or busy time.
-    pub(super) fn watches_steps(&self) -> bool {
+    /// Decides whether every step must take the slow path, even without disk access or busy time.
+    pub(super) fn choose_step_path(&mut self) {
         let has_step_faults = self.holds.watching_steps > 0
             || self.point_log.is_some()
             || self.core.step_watch.is_some();
-        self.has_slow_hosts || has_step_faults || self.core.network.has_streams()
+        self.always_slow =
+            self.has_slow_hosts || has_step_faults || self.core.network.has_streams();
+        self.core.shared.has_plain_datagrams = !self.always_slow;
     }
 
     /// Tells the kernel whether active faults need to see steps, disk operations or sends.
@@ -116,7 +118,7 @@ impl Kernel {
             self.holds.watching_sends > 0 || self.schedule.is_some() || self.manual.is_some();
         self.core.shared.marks_disk = self.holds.watching_disks > 0 || self.point_log.is_some();
         self.watches_sends = sends || self.core.tracer.is_some() || !self.core.observers.is_empty();
-        self.always_slow = self.watches_steps();
+        self.choose_step_path();
     }
 
     /// Returns the host's first pending crash that matches `is_wanted`. Skips already scheduled

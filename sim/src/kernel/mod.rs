@@ -216,7 +216,7 @@ impl Kernel {
             schedule: None,
             manual: None,
         };
-        kernel.always_slow = kernel.watches_steps();
+        kernel.choose_step_path();
         kernel.core.schedule_boots(&kernel.config);
         kernel
     }

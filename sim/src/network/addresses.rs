@@ -43,6 +43,7 @@ impl AddressTable {
     }
 
     /// The host with this address. Loopback addresses belong to `me`.
+    #[inline]
     pub(crate) fn host_at(&self, address: Ipv4Addr, me: NodeId) -> Option<NodeId> {
         if address.is_loopback() {
             return Some(me);

@@ -46,8 +46,16 @@ impl PortClaim {
         both.into_iter().flatten()
     }
 
+    /// Whether one of the claimed addresses is `address`, or its wildcard.
+    #[inline]
     pub(crate) fn covers(self, address: SocketAddrV4) -> bool {
-        self.addresses().any(|own| own == address || own == wildcard_for(address))
+        let has_ip = match (self.address.ip().is_unspecified(), self.versions) {
+            (false, _) => self.address.ip() == address.ip(),
+            (true, IpVersions::V4) => *address.ip() != IPV6_LOOPBACK,
+            (true, IpVersions::V6) => *address.ip() == IPV6_LOOPBACK,
+            (true, IpVersions::DualStack) => true,
+        };
+        has_ip && self.address.port() == address.port()
     }
 
     /// Whether Linux refuses one of the claims while the other exists (socket(7)).

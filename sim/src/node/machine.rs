@@ -105,6 +105,25 @@ pub(crate) struct SideChannels {
     log_capture: Option<LogCapture>,
 }
 
+impl SideChannels {
+    #[inline(always)]
+    fn collect_effects(&self, list: &mut Vec<RawEffect>) {
+        if self.log_capture.is_some() || self.mount.as_ref().is_some_and(Mount::may_have_effects) {
+            self.move_effects(list);
+        }
+    }
+
+    #[inline(never)]
+    fn move_effects(&self, list: &mut Vec<RawEffect>) {
+        if let Some(mount) = self.mount.as_ref().filter(|mount| mount.may_have_effects()) {
+            mount.move_effects(list);
+        }
+        if self.log_capture.is_some() {
+            list.extend(logs::take_lines().into_iter().map(|line| RawEffect::Log(Box::new(line))));
+        }
+    }
+}
+
 /// Side channels.
 impl Machine {
     fn existing_mount(&self) -> Option<&Mount> {
@@ -124,6 +143,7 @@ impl Machine {
         self.existing_mount().expect("created above").clone()
     }
 
+    #[inline]
     fn lend_disk(&mut self, shared: &Shared) {
         if let Some(mount) = self.side_channels.as_ref().and_then(|side| side.mount.as_ref()) {
             mount.receive_disk(std::mem::take(&mut self.disk), shared.marks_disk);
@@ -149,37 +169,34 @@ impl Machine {
     #[cold]
     pub(crate) fn open_side_channels(&mut self, shared: &Shared) {
         self.lend_disk(shared);
-        let capture = shared.log_bridges.as_ref().map(LogCapture::start);
-        self.side_channels.get_or_insert_default().log_capture = capture;
+        if let Some(bridges) = &shared.log_bridges {
+            self.side_channels.get_or_insert_default().log_capture =
+                Some(LogCapture::start(bridges));
+        }
     }
 
     /// Appends the effects of the side channels so far to `list`.
     #[cold]
     pub(crate) fn collect_side_effects(&self, list: &mut Vec<RawEffect>) {
-        if let Some(mount) = self.existing_mount() {
-            mount.collect_effects(list);
-        }
-        if self.side_channels.as_ref().is_some_and(|side| side.log_capture.is_some()) {
-            list.extend(logs::take_lines().into_iter().map(|line| RawEffect::Log(Box::new(line))));
+        if let Some(side_channels) = &self.side_channels {
+            side_channels.collect_effects(list);
         }
     }
 
     /// Collects the last effects of a handler, and takes the disk back.
     #[cold]
     pub(crate) fn close_side_channels(&mut self, list: &mut Vec<RawEffect>) {
-        self.collect_side_effects(list);
         let Some(side_channels) = &mut self.side_channels else { return };
+        side_channels.collect_effects(list);
         side_channels.log_capture = None;
-        if let Some(mount) = &side_channels.mount {
-            let mut state = mount.lock();
-            if let Some(disk) = state.disk.take() {
-                self.disk = disk;
-                self.is_slow = true;
-            }
-            let reads = std::mem::take(&mut state.reads);
-            self.reads.count += reads.count;
-            self.reads.bytes += reads.bytes;
-        }
+        let Some(returned) = side_channels.mount.as_ref().and_then(Mount::return_disk) else {
+            return;
+        };
+        self.disk = returned.disk;
+        self.reads.count += returned.reads.count;
+        self.reads.bytes += returned.reads.bytes;
+        // A fault may have changed the disk before the step.
+        self.is_slow |= returned.was_used || self.disk.fingerprint() != self.disk_folded;
     }
 
     /// Forgets the step and the open files of a process that has ended.

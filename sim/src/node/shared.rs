@@ -53,6 +53,9 @@ pub(crate) struct Shared {
     pub(crate) has_healed: bool,
     /// Whether `ctx.send` uses streams.
     pub(crate) has_streams: bool,
+    /// Whether a datagram equals a message of `ctx.send`. Streams and faults that watch steps tell
+    /// them apart.
+    pub(crate) has_plain_datagrams: bool,
     /// See [`crate::Context::orchestrator`].
     pub(crate) orchestrator: OnceCell<Rc<dyn Any>>,
     /// The zone of each host by index. Hosts without an entry have no zone.

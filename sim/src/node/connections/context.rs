@@ -181,10 +181,11 @@ impl<N: Node> Context<'_, N> {
     /// Like [`Context::send`], but always sends a datagram, even if the run uses streams.
     ///
     /// Panics if [`Node::TRANSPORT`] lacks `DATAGRAMS`.
+    #[inline]
     #[track_caller]
     pub fn send_datagram(&mut self, to: NodeId, message: N::Message) {
         assert_declared::<N>(TransportNeeds::DATAGRAMS, "DATAGRAMS");
-        if to.number() as usize >= self.shared.roles.len() {
+        if self.shared.has_plain_datagrams || to.number() as usize >= self.shared.roles.len() {
             return self.send(to, message);
         }
         self.push_call(NetworkCall::SendDatagram { to, message });

@@ -45,6 +45,16 @@ pub(crate) struct MountState {
     /// The effects that the context has not yet collected.
     effects: Vec<HandleEffect>,
     syncs_started: u64,
+    /// Whether anything has locked the state since the handler began.
+    was_used: bool,
+}
+
+/// The disk after a handler.
+pub(crate) struct ReturnedDisk {
+    pub(crate) disk: Disk,
+    pub(crate) reads: Reads,
+    /// False if the handler has used no handle. Its step can then take the kernel's fast path.
+    pub(crate) was_used: bool,
 }
 
 /// The effects that a handle can cause. Unlike [`RawEffect`], this type is `Send`.
@@ -60,11 +70,17 @@ enum HandleEffect {
 impl Mount {
     pub(crate) fn lock(&self) -> MutexGuard<'_, MountState> {
         self.0.may_have_effects.store(true, Ordering::Relaxed);
-        let mut state = self.0.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.lock_for_host();
+        state.was_used = true;
         if self.0.unplaced_bookmarks.load(Ordering::Relaxed) > 0 {
             self.place_bookmarks(&mut state);
         }
         state
+    }
+
+    #[inline(always)]
+    fn lock_for_host(&self) -> MutexGuard<'_, MountState> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     #[inline(never)]
@@ -76,11 +92,27 @@ impl Mount {
     }
 
     /// Takes the host's disk for the time of a handler.
+    #[inline(always)]
     pub(crate) fn receive_disk(&self, disk: Disk, marks_disk: bool) {
-        let mut state = self.lock();
+        let mut state = self.lock_for_host();
         state.disk = Some(disk);
         state.marks_disk = marks_disk;
-        self.0.may_have_effects.store(!state.effects.is_empty(), Ordering::Relaxed);
+        state.was_used = !state.effects.is_empty();
+        self.0.may_have_effects.store(state.was_used, Ordering::Relaxed);
+        // A call from outside a step has no place among the effects.
+        self.0.unplaced_bookmarks.store(0, Ordering::Relaxed);
+    }
+
+    /// Undoes [`Mount::receive_disk`]. Returns `None` outside a handler.
+    #[inline]
+    pub(crate) fn return_disk(&self) -> Option<ReturnedDisk> {
+        let mut state = self.lock_for_host();
+        let disk = state.disk.take()?;
+        Some(ReturnedDisk {
+            disk,
+            reads: std::mem::take(&mut state.reads),
+            was_used: state.was_used,
+        })
     }
 
     /// Runs one disk call. An error names `operation` and `path`.
@@ -133,16 +165,23 @@ impl Mount {
     }
 
     /// Marks the current place among the step's effects, and returns the number of that mark.
+    #[inline(always)]
     pub(crate) fn bookmark(&self) -> u64 {
         if logs::has_lines() {
-            self.lock().take_log_lines();
+            self.keep_log_lines();
         }
         increment(&self.0.unplaced_bookmarks);
         increment(&self.0.bookmarks)
     }
 
+    #[cold]
+    fn keep_log_lines(&self) {
+        self.lock().take_log_lines();
+    }
+
     /// Deletes `count` bookmarks, of which `first` is the oldest, if nothing else has happened
     /// since that one. Their calls then belong at the end of the step's effects.
+    #[inline]
     pub(crate) fn withdraw_bookmarks(&self, first: u64, count: u64) -> bool {
         let are_latest = first + count - 1 == self.0.bookmarks.load(Ordering::Relaxed);
         let are_unplaced = count == self.0.unplaced_bookmarks.load(Ordering::Relaxed);
@@ -153,17 +192,15 @@ impl Mount {
         are_at_end
     }
 
-    /// Moves the effects of the handles to the step's list.
+    /// False if [`Mount::move_effects`] would find nothing.
     #[inline(always)]
-    pub(crate) fn collect_effects(&self, list: &mut Vec<RawEffect>) {
+    pub(crate) fn may_have_effects(&self) -> bool {
         let has_bookmarks = self.0.unplaced_bookmarks.load(Ordering::Relaxed) > 0;
-        if has_bookmarks || self.0.may_have_effects.load(Ordering::Relaxed) {
-            self.move_effects(list);
-        }
+        has_bookmarks || self.0.may_have_effects.load(Ordering::Relaxed)
     }
 
-    #[inline(never)]
-    fn move_effects(&self, list: &mut Vec<RawEffect>) {
+    /// Moves the effects of the handles to the step's list.
+    pub(crate) fn move_effects(&self, list: &mut Vec<RawEffect>) {
         for effect in self.lock().effects.drain(..) {
             list.push(match effect {
                 HandleEffect::DiskAt(operation) => RawEffect::DiskAt(operation),
@@ -180,6 +217,7 @@ impl Mount {
 }
 
 /// Returns the new value. Only one thread uses a mount, so this avoids the cost of `fetch_add`.
+#[inline]
 fn increment(counter: &AtomicU64) -> u64 {
     let value = counter.load(Ordering::Relaxed) + 1;
     counter.store(value, Ordering::Relaxed);

@@ -90,6 +90,7 @@ pub(crate) fn take_lines() -> Vec<LogLine> {
 }
 
 /// Whether [`take_lines`] would return any.
+#[inline]
 pub(crate) fn has_lines() -> bool {
     LINES.with_borrow(|lines| lines.as_ref().is_some_and(|lines| !lines.is_empty()))
 }

@@ -52,6 +52,7 @@ impl ActionQueue {
         ActionQueue { mount, waiting: VecDeque::new() }
     }
 
+    #[inline(always)]
     pub(super) fn push(&mut self, action: Action) {
         self.waiting.push_back(QueuedAction { bookmark: self.mount.bookmark(), action });
     }
@@ -82,6 +83,7 @@ impl ActionQueue {
 
 impl Sockets {
     /// Reads the clocks, for `TIME_WAIT` and for the arrival times of datagrams.
+    #[inline]
     pub fn begin_step<N: Node>(&mut self, ctx: &Context<'_, N>) {
         self.now = ctx.time;
         self.wall_clock = ctx.wall_clock();
@@ -185,6 +187,7 @@ impl Sockets {
         self.spare_effects = effects;
     }
 
+    #[inline(always)]
     fn apply<N: Node>(
         &mut self,
         ctx: &mut Context<'_, N>,
@@ -240,6 +243,7 @@ impl Sockets {
 
     /// Sends the bytes of one write. With buggify, they may travel with the next write, or in two
     /// parts.
+    #[inline(never)]
     fn send_bytes<N: Node>(
         &mut self,
         ctx: &mut Context<'_, N>,
@@ -276,6 +280,7 @@ impl Sockets {
     }
 
     /// Tells the kernel whether a socket can take more, which causes back pressure on its peers.
+    #[inline(never)]
     fn report_buffers<N: Node>(&mut self, ctx: &mut Context<'_, N>, id: SocketId) {
         let Some(socket) = self.sockets.get_mut(&id) else { return };
         match (&mut socket.state, self.connections.get(&id)) {

@@ -91,8 +91,8 @@ pub use self::types::{
     DatagramHeader, DatagramRole, Payload, Readiness, SocketError, SocketId, SocketKind,
     SocketResult,
 };
-use self::udp::Mailbox;
 pub use self::udp::{DATAGRAM_BUFFER, ReceivedDatagram};
+use self::udp::{Mailbox, SpareBuffers};
 use crate::network::{ConnectionId, PortClaim, TimeWait, TransportNeeds};
 pub use crate::network::{IPV6_LOOPBACK, IpVersions, PortFilter, TcpTimers, address_of};
 use crate::node::Node;
@@ -135,6 +135,7 @@ pub struct Sockets {
     actions: ActionQueue,
     /// Always empty. A flush swaps it with the step's effects, and so needs no allocation.
     spare_effects: Vec<RawEffect>,
+    spare_buffers: SpareBuffers,
     /// The sockets whose buffers have changed since the last flush.
     touched: VecSet<SocketId>,
     /// The sockets that have had an event since [`Sockets::take_changed`] returned them.
@@ -189,6 +190,7 @@ impl Socket {
         (stream.closes_first() && !self.resets_on_close()).then(|| self.claim())
     }
 
+    #[inline]
     fn kind(&self) -> SocketKind {
         match self.state {
             SocketState::Udp(_) => SocketKind::Udp,
@@ -223,6 +225,7 @@ impl Sockets {
             by_connection: BTreeMap::new(),
             actions: ActionQueue::new(ctx.machine.mount(ctx.shared)),
             spare_effects: Vec::new(),
+            spare_buffers: SpareBuffers::default(),
             touched: VecSet::new(),
             changed: VecSet::new(),
         }
@@ -244,12 +247,12 @@ impl Sockets {
         id
     }
 
-    #[inline]
+    #[inline(always)]
     fn socket(&self, id: SocketId) -> &Socket {
         self.sockets.get(&id).expect("the socket is closed")
     }
 
-    #[inline]
+    #[inline(always)]
     fn socket_mut(&mut self, id: SocketId) -> &mut Socket {
         self.sockets.get_mut(&id).expect("the socket is closed")
     }
@@ -262,8 +265,8 @@ impl Sockets {
             SocketState::Listening(_) => return Err(SocketError::AlreadyConnected),
             SocketState::Stream(stream) => return Err(stream.second_connect_error()),
         }
-        let peer = self.route(id, address)?;
-        let local = self.source_for(id, peer, None)?;
+        let peer = self.socket(id).route(address)?;
+        let local = self.source_for(id, peer)?;
         let has_chosen_port = self.socket(id).requested.port() != 0;
         let is_tcp = self.socket(id).kind() == SocketKind::Tcp;
         if is_tcp && has_chosen_port && self.stream_between(local, peer).is_some() {
@@ -299,11 +302,7 @@ impl Sockets {
                 self.touched.insert(id);
                 Ok((count, peer))
             }
-            SocketState::Udp(mailbox) => {
-                let received = mailbox.peek(buffer)?;
-                mailbox.consume();
-                Ok(received)
-            }
+            SocketState::Udp(_) => self.read_datagram(id, buffer),
             SocketState::Fresh | SocketState::Listening(_) => Err(SocketError::NotConnected),
         }
     }

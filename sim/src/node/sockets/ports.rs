@@ -21,6 +21,12 @@ pub fn is_for_many(address: Ipv4Addr) -> bool {
     address.is_multicast() || is_broadcast(address)
 }
 
+/// Whether `address` leads to the host whose address is `own`.
+#[inline]
+fn is_local(address: Ipv4Addr, own: Ipv4Addr) -> bool {
+    address.is_loopback() || address == own
+}
+
 impl Sockets {
     /// The address of this host.
     #[inline]
@@ -31,9 +37,10 @@ impl Sockets {
     /// Whether this is the host's address, or a loopback address.
     #[inline]
     pub fn is_own(&self, address: Ipv4Addr) -> bool {
-        address.is_loopback() || address == self.own_address()
+        is_local(address, self.own_address())
     }
 
+    #[inline(always)]
     pub(super) fn host_at(&self, address: Ipv4Addr) -> Option<NodeId> {
         self.address_book.borrow().addresses.host_at(address, self.me)
     }
@@ -114,18 +121,20 @@ impl Sockets {
         is_waiting || self.sockets.iter().any(|(other, socket)| *other != id && conflicts(socket))
     }
 
-    /// The listeners or UDP sockets whose addresses cover `address`.
+    /// The sockets that hold a port.
+    #[inline]
+    pub(super) fn holders_of(&self, kind: SocketKind, port: u16) -> &[SocketId] {
+        self.ports.get(&(kind, port)).map_or(&[], Vec::as_slice)
+    }
+
+    /// The listeners or UDP sockets that receive packets to `address`.
     pub(super) fn receivers_at(
         &self,
         kind: SocketKind,
         address: SocketAddrV4,
     ) -> impl Iterator<Item = SocketId> + Clone {
-        let receives = move |socket: &Socket| {
-            matches!(socket.state, SocketState::Listening(_) | SocketState::Udp(_))
-                && socket.claim().covers(address)
-        };
-        let holders = self.ports.get(&(kind, address.port())).map_or(&[][..], Vec::as_slice);
-        holders.iter().copied().filter(move |holder| receives(self.socket(*holder)))
+        let holders = self.holders_of(kind, address.port()).iter().copied();
+        holders.filter(move |holder| self.socket(*holder).receives_at(address))
     }
 
     /// The sockets that share the kernel's listener for exactly this address.
@@ -146,11 +155,6 @@ impl Sockets {
             let is_connected = self.remote_of(*id).is_some();
             [is_connected, !local.ip().is_unspecified(), settings.versions == IpVersions::V4]
         };
-        let mut others = candidates.clone();
-        let first = others.next()?;
-        if others.next().is_none() {
-            return Some(first);
-        }
         let best = candidates.clone().max_by_key(rank)?;
         if !self.settings(best).shares_port {
             return Some(best);
@@ -160,53 +164,74 @@ impl Sockets {
         equals.nth(index)
     }
 
-    /// Checks a destination. As on Linux, 0.0.0.0 means this host.
+    /// The source address of the socket's packets to `destination`. Binds the socket if needed.
+    pub(super) fn source_for(
+        &mut self,
+        id: SocketId,
+        destination: SocketAddrV4,
+    ) -> SocketResult<SocketAddrV4> {
+        let source = self.socket(id).source_for(*destination.ip(), None, self.own_address())?;
+        let mut local = self.socket(id).local;
+        if local.port() == 0 {
+            local.set_port(self.free_port(id, None).map_err(|_| SocketError::AddressNotAvailable)?);
+            self.assign(id, local);
+        }
+        Ok(SocketAddrV4::new(source, local.port()))
+    }
+}
+
+impl Socket {
+    /// Whether this is a listener or a UDP socket whose address covers `address`.
     #[inline]
-    pub(super) fn route(&self, id: SocketId, mut to: SocketAddrV4) -> SocketResult<SocketAddrV4> {
+    pub(super) fn receives_at(&self, address: SocketAddrV4) -> bool {
+        matches!(self.state, SocketState::Listening(_) | SocketState::Udp(_))
+            && self.claim().covers(address)
+    }
+
+    /// Checks a destination. As on Linux, 0.0.0.0 means this host.
+    #[inline(always)]
+    pub(super) fn route(&self, mut to: SocketAddrV4) -> SocketResult<SocketAddrV4> {
         if to.ip().is_unspecified() {
             to.set_ip(Ipv4Addr::LOCALHOST);
         }
-        let (socket, ip) = (self.socket(id), *to.ip());
+        let ip = *to.ip();
         let has_route = ip.is_loopback() || ip.octets()[0] == NETWORK_BROADCAST.octets()[0];
-        match socket.kind() {
+        match self.kind() {
             SocketKind::Tcp if is_for_many(ip) || !has_route => {
                 Err(SocketError::NetworkUnreachable)
             }
-            SocketKind::Udp if is_broadcast(ip) && !socket.settings.may_broadcast => {
+            SocketKind::Udp if is_broadcast(ip) && !self.settings.may_broadcast => {
                 Err(SocketError::PermissionDenied)
             }
             SocketKind::Tcp | SocketKind::Udp => Ok(to),
         }
     }
 
-    /// The source address of the socket's packets to `destination`, unless the program has `chosen`
-    /// another one. Binds the socket if needed.
-    #[inline]
+    /// The source address of packets from the host `own` to `to`, unless the program has `chosen`
+    /// another one.
+    #[inline(always)]
     pub(super) fn source_for(
-        &mut self,
-        id: SocketId,
-        destination: SocketAddrV4,
+        &self,
+        to: Ipv4Addr,
         chosen: Option<Ipv4Addr>,
-    ) -> SocketResult<SocketAddrV4> {
-        let (mut local, to) = (self.socket(id).local, *destination.ip());
-        let bound = Some(*local.ip()).filter(|ip| !ip.is_unspecified() && !is_for_many(*ip));
-        let for_group = self.settings(id).multicast_source.filter(|_| to.is_multicast());
-        let source = chosen.or(bound).or(for_group).unwrap_or(match to {
-            IPV6_LOOPBACK => IPV6_LOOPBACK,
+        own: Ipv4Addr,
+    ) -> SocketResult<Ipv4Addr> {
+        let bound = *self.local.ip();
+        let source = match (chosen, self.settings.multicast_source) {
+            (Some(chosen), _) => chosen,
+            _ if !bound.is_unspecified() && !is_for_many(bound) => bound,
+            (_, Some(for_groups)) if to.is_multicast() => for_groups,
+            _ if to == IPV6_LOOPBACK => IPV6_LOOPBACK,
             _ if to.is_loopback() => Ipv4Addr::LOCALHOST,
-            _ => self.own_address(),
-        });
-        if !self.is_own(source) || (source == IPV6_LOOPBACK) != (to == IPV6_LOOPBACK) {
+            _ => own,
+        };
+        if !is_local(source, own) || (source == IPV6_LOOPBACK) != (to == IPV6_LOOPBACK) {
             return Err(SocketError::NetworkUnreachable);
         }
-        let can_use_loopback = || self.is_own(to) || to.is_multicast() || to.is_broadcast();
+        let can_use_loopback = || is_local(to, own) || to.is_multicast() || to.is_broadcast();
         if source.is_loopback() && !can_use_loopback() {
             return Err(SocketError::InvalidArgument);
         }
-        if local.port() == 0 {
-            local.set_port(self.free_port(id, None).map_err(|_| SocketError::AddressNotAvailable)?);
-            self.assign(id, local);
-        }
-        Ok(SocketAddrV4::new(source, local.port()))
+        Ok(source)
     }
 }

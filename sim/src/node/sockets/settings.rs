@@ -57,6 +57,7 @@ pub struct GroupMembership {
 
 impl Sockets {
     /// The options of a socket.
+    #[inline]
     pub fn settings(&self, id: SocketId) -> &SocketSettings {
         &self.socket(id).settings
     }

@@ -4,7 +4,8 @@ use std::fmt;
 use std::io::ErrorKind;
 use std::net::SocketAddrV4;
 
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeTuple;
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::network::ConnectionError;
 use crate::util::codec;
@@ -37,7 +38,36 @@ pub struct Payload {
     pub bytes: Vec<u8>,
 }
 
+/// A payload with the same binary encoding. The compiler inlines all of its code, unlike serde's
+/// code for addresses.
+struct FlatPayload<'a>(&'a Payload);
+
+impl Serialize for FlatPayload<'_> {
+    #[inline(always)]
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct ByteString<'a>(#[serde(with = "codec::bytes")] &'a [u8]);
+
+        let Payload { source, destination, header, bytes } = self.0;
+        let mut fields = serializer.serialize_tuple(12)?;
+        for address in [source, destination] {
+            for octet in address.ip().octets() {
+                fields.serialize_element(&octet)?;
+            }
+            fields.serialize_element(&address.port())?;
+        }
+        fields.serialize_element(header)?;
+        fields.serialize_element(&ByteString(bytes))?;
+        fields.end()
+    }
+}
+
 impl Payload {
+    /// A faster way to the result of [`codec::measure`].
+    pub fn measure(&self) -> (u64, u64) {
+        codec::measure(&FlatPayload(self))
+    }
+
     /// The answer of a closed port, if the sender would notice it.
     pub fn refusal(&self) -> Option<Payload> {
         let is_for_one = !super::is_for_many(*self.destination.ip());
@@ -196,3 +226,19 @@ impl std::error::Error for SocketError {}
 
 /// The result of a socket call.
 pub type SocketResult<T = ()> = Result<T, SocketError>;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_payload_has_the_measure_of_its_encoding() {
+        let payload = Payload {
+            source: "10.0.200.1:7".parse().unwrap(),
+            destination: "127.0.0.1:40000".parse().unwrap(),
+            header: DatagramHeader { role: DatagramRole::Refusal, ..DatagramHeader::default() },
+            bytes: vec![9; 300],
+        };
+        assert_eq!(payload.measure(), codec::measure(&payload));
+    }
+}

@@ -7,7 +7,7 @@ use super::events::Action;
 use super::ports::{is_broadcast, is_for_many};
 use super::{
     DatagramHeader, DatagramRole, GroupMembership, IPV6_LOOPBACK, NAME_SERVER, Payload, Readiness,
-    SocketError, SocketId, SocketKind, SocketResult, SocketState, Sockets,
+    Socket, SocketError, SocketId, SocketKind, SocketResult, SocketState, Sockets,
 };
 use crate::util::id::NodeId;
 use crate::util::time::LocalTime;
@@ -48,13 +48,39 @@ pub(super) struct Mailbox {
     is_write_shut: bool,
 }
 
+/// The memory of datagrams that the program has read. Its next datagrams reuse it.
+#[derive(Debug, Default)]
+pub(super) struct SpareBuffers(Vec<Vec<u8>>);
+
+impl SpareBuffers {
+    const COUNT_MAX: usize = 16;
+    /// A small datagram must not keep a large buffer alive.
+    const BYTES_MAX: usize = 2 << 10;
+
+    #[inline(always)]
+    fn keep(&mut self, buffer: Vec<u8>) {
+        if self.0.len() < Self::COUNT_MAX && buffer.capacity() <= Self::BYTES_MAX {
+            self.0.push(buffer);
+        }
+    }
+
+    #[inline(always)]
+    fn copy(&mut self, bytes: &[u8]) -> Vec<u8> {
+        let mut buffer = self.0.pop().unwrap_or_default();
+        buffer.clear();
+        buffer.extend_from_slice(bytes);
+        buffer
+    }
+}
+
 impl Mailbox {
     /// Linux returns an error before the buffered datagrams.
+    #[inline]
     fn next(&mut self) -> SocketResult<&ReceivedDatagram> {
         self.error.take().map_or(self.datagrams.front().ok_or(SocketError::WouldBlock), Err)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn peek(&mut self, buffer: &mut [u8]) -> SocketResult<(usize, SocketAddrV4)> {
         let datagram = &self.next()?.payload;
         let count = datagram.bytes.len().min(buffer.len());
@@ -62,8 +88,8 @@ impl Mailbox {
         Ok((count, datagram.source))
     }
 
-    #[inline]
-    pub(super) fn consume(&mut self) -> Option<ReceivedDatagram> {
+    #[inline(always)]
+    fn consume(&mut self) -> Option<ReceivedDatagram> {
         let datagram = self.datagrams.pop_front()?;
         self.buffer_used -= space_of(&datagram.payload);
         Some(datagram)
@@ -91,11 +117,22 @@ impl Mailbox {
     }
 }
 
+#[inline]
 fn space_of(datagram: &Payload) -> usize {
     datagram.bytes.len() + DATAGRAM_OVERHEAD
 }
 
+impl Socket {
+    /// Whether a datagram with these addresses may be for this socket.
+    #[inline]
+    fn takes_datagram(&self, source: SocketAddrV4, destination: SocketAddrV4) -> bool {
+        let SocketState::Udp(mailbox) = &self.state else { return false };
+        mailbox.peer.is_none_or(|peer| peer == source) && self.claim().covers(destination)
+    }
+}
+
 impl Sockets {
+    #[inline(always)]
     fn mailbox_mut(&mut self, id: SocketId) -> SocketResult<&mut Mailbox> {
         match &mut self.socket_mut(id).state {
             SocketState::Udp(mailbox) => Ok(mailbox),
@@ -114,6 +151,7 @@ impl Sockets {
 
     /// Like [`Sockets::send_to`], with a header, and optionally from another address of this host.
     /// The socket chooses the header's role.
+    #[inline]
     pub fn send_datagram(
         &mut self,
         id: SocketId,
@@ -126,23 +164,29 @@ impl Sockets {
         if to.port() == 0 {
             return Err(SocketError::InvalidArgument);
         }
-        let destination = self.route(id, to)?;
-        let source = self.source_for(id, destination, from)?;
+        let own = self.own_address();
+        let socket = self.socket_mut(id);
+        let destination = socket.route(to)?;
+        let source = socket.source_for(*destination.ip(), from, own)?;
+        let source = SocketAddrV4::new(source, socket.local.port());
         if bytes.len() > if *to.ip() == IPV6_LOOPBACK { IPV6_BYTES_MAX } else { IPV4_BYTES_MAX } {
             return Err(SocketError::MessageTooLong);
         }
-        let mailbox = self.mailbox_mut(id)?;
+        let SocketState::Udp(mailbox) = &mut socket.state else {
+            return Err(SocketError::Unsupported);
+        };
         if let Some(error) = mailbox.error.take() {
             return Err(error);
         }
         if mailbox.is_write_shut {
             return Err(SocketError::BrokenPipe);
         }
-        let wants_errors = mailbox.peer == Some(destination) || self.settings(id).queues_errors;
+        let wants_errors = mailbox.peer == Some(destination) || socket.settings.queues_errors;
         header.role = if wants_errors { DatagramRole::Refusable } else { DatagramRole::Plain };
-        let payload = Payload { source, destination, header, bytes: bytes.to_vec() };
+        let payload =
+            Payload { source, destination, header, bytes: self.spare_buffers.copy(bytes) };
         if is_for_many(*destination.ip()) {
-            self.send_to_many(id, &payload);
+            self.send_to_many(id, payload);
         } else {
             self.send_to_one(payload);
         }
@@ -150,7 +194,7 @@ impl Sockets {
     }
 
     /// A datagram to an address without a host takes the default route, and is lost.
-    #[inline]
+    #[inline(always)]
     fn send_to_one(&mut self, payload: Payload) {
         if let Some(to) = self.host_at(*payload.destination.ip()) {
             self.actions.push(Action::SendDatagram { to, payload });
@@ -158,7 +202,7 @@ impl Sockets {
     }
 
     /// Each host gets a message of its own, so that the faults of each link apply.
-    fn send_to_many(&mut self, id: SocketId, payload: &Payload) {
+    fn send_to_many(&mut self, id: SocketId, payload: Payload) {
         let Payload { source, destination, header, .. } = payload;
         let is_on_loopback = source.ip().is_loopback() || destination.ip().is_loopback();
         let skips_own = destination.ip().is_multicast() && self.settings(id).skips_own_host;
@@ -170,6 +214,21 @@ impl Sockets {
                 self.actions.push(Action::SendDatagram { to, payload: payload.clone() });
             }
         }
+    }
+
+    /// Like [`Sockets::receive_from`], for a UDP socket.
+    #[inline(always)]
+    pub fn read_datagram(
+        &mut self,
+        id: SocketId,
+        buffer: &mut [u8],
+    ) -> SocketResult<(usize, SocketAddrV4)> {
+        let mailbox = self.mailbox_mut(id)?;
+        let received = mailbox.peek(buffer)?;
+        if let Some(datagram) = mailbox.consume() {
+            self.spare_buffers.keep(datagram.payload.bytes);
+        }
+        Ok(received)
     }
 
     /// Returns the next datagram with its header. With `peeks`, it stays in the socket.
@@ -201,8 +260,22 @@ impl Sockets {
         {
             return self.answer_query(server, &datagram);
         }
-        let listens_to_source = |id: &SocketId| self.remote_of(*id).is_none_or(|to| to == source);
-        let receivers = self.receivers_at(SocketKind::Udp, destination).filter(listens_to_source);
+        // Most ports have one socket, and most datagrams are for it.
+        if let [only] = *self.holders_of(SocketKind::Udp, destination.port())
+            && *destination.ip() == self.own_address()
+            && self.socket(only).takes_datagram(source, destination)
+        {
+            return self.deliver(only, datagram);
+        }
+        self.distribute(datagram);
+    }
+
+    /// Finds the receivers of any datagram among any sockets.
+    #[inline(never)]
+    fn distribute(&mut self, datagram: Payload) {
+        let Payload { source, destination, .. } = datagram;
+        let holders = self.holders_of(SocketKind::Udp, destination.port()).iter().copied();
+        let receivers = holders.filter(|id| self.socket(*id).takes_datagram(source, destination));
         if is_for_many(*destination.ip()) {
             for id in Vec::from_iter(receivers.filter(|id| self.is_member(*id, &datagram))) {
                 self.deliver(id, datagram.clone());
@@ -235,7 +308,7 @@ impl Sockets {
         group == ALL_HOSTS || self.sockets.keys().any(has_joined)
     }
 
-    #[inline]
+    #[inline(always)]
     fn deliver(&mut self, id: SocketId, payload: Payload) {
         let arrival = self.wall_clock;
         let socket = self.socket_mut(id);
