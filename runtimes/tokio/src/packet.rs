@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 
+use seedbed_sim::Message;
 use seedbed_sim::sockets::Payload;
-use seedbed_sim::{Message, codec};
 use serde::{Deserialize, Serialize};
 
 use crate::Program;
@@ -41,7 +41,7 @@ impl<P: Program> Message for Packet<P> {
     }
 
     fn measure(&self) -> (u64, u64) {
-        codec::measure(self)
+        self.payload.measure()
     }
 
     fn socket_payload(&self) -> Option<&Payload> {

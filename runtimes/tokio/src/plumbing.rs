@@ -59,6 +59,7 @@ pub fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P {
     platform::node::boot(ctx, params)
 }
 
+#[inline(always)]
 pub fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event: Event<P>) {
     platform::node::handle(state, ctx, event);
 }

@@ -115,6 +115,7 @@ macro_rules! hosted {
                     plumbing::boot(ctx, Clone::clone(params))
                 }
 
+                #[inline(always)]
                 fn on_message(
                     &mut self,
                     ctx: &mut kernel::Context<'_, Self>,
@@ -124,6 +125,7 @@ macro_rules! hosted {
                     plumbing::handle(self, ctx, HostEvent::Datagram(packet));
                 }
 
+                #[inline(always)]
                 fn on_connection(
                     &mut self,
                     ctx: &mut kernel::Context<'_, Self>,
@@ -133,6 +135,7 @@ macro_rules! hosted {
                     plumbing::handle(self, ctx, HostEvent::Connection(connection, event));
                 }
 
+                #[inline]
                 fn on_timer(&mut self, ctx: &mut kernel::Context<'_, Self>, timer: Self::Timer) {
                     plumbing::handle(self, ctx, HostEvent::Timer(timer));
                 }

@@ -70,11 +70,12 @@ impl RawAddress {
     }
 }
 
+#[inline]
 fn family_of(address: &[u8]) -> CallResult<i32> {
     Ok(u16::from_ne_bytes(field_at(address, 0)?).into())
 }
 
-#[inline]
+#[inline(always)]
 pub(super) fn parse_inet(address: &[u8]) -> CallResult<SocketAddr> {
     let ip = match family_of(address)? {
         _ if address.len() < size_of::<libc::sockaddr_in>() => return fail(libc::EINVAL),
@@ -112,7 +113,7 @@ pub struct InetAddress {
 }
 
 impl From<SocketAddr> for InetAddress {
-    #[inline]
+    #[inline(always)]
     fn from(address: SocketAddr) -> InetAddress {
         let mut bytes = [0; size_of::<libc::sockaddr_in6>()];
         let (family, len) = match address.ip() {
@@ -134,6 +135,7 @@ impl From<SocketAddr> for InetAddress {
 impl Deref for InetAddress {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
         &self.bytes[..self.len]
     }

@@ -1,12 +1,13 @@
 //! The control messages of UDP, its segmentation, and multicast groups.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
 
 use libc::{EINVAL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_UDP, SOL_SOCKET};
 use seedbed_sim::sockets::{
     DatagramHeader, GroupMembership, IPV6_LOOPBACK, Payload, ReceivedDatagram, Sockets, is_for_many,
 };
 
+use super::addresses::parse_inet;
 use super::inet::{InetSocket, check_foreign_control, to_ipv6};
 use super::interfaces::Interface;
 use super::options::Options;
@@ -113,6 +114,7 @@ fn ip_at(bytes: &[u8], offset: usize) -> CallResult<Ipv4Addr> {
 }
 
 /// Whether a datagram of this length needs no fragments.
+#[inline]
 fn fits(length: usize, interface: Interface) -> bool {
     length + HEADER_BYTES <= interface.mtu() as usize
 }
@@ -164,6 +166,24 @@ impl InetSocket {
         }
         self.has_local_output = interface == Interface::Loopback || is_for_many(ip);
         Ok(bytes.len())
+    }
+
+    /// The destination and the header of a datagram that needs none of the rules of
+    /// [`InetSocket::send_datagram`]: it is small, and goes over IPv4 to one other host.
+    #[inline(always)]
+    pub(super) fn plain_route(
+        &self,
+        sockets: &Sockets,
+        length: usize,
+        to: &[u8],
+    ) -> Option<(SocketAddrV4, DatagramHeader)> {
+        let Ok(SocketAddr::V4(to)) = parse_inet(to) else { return None };
+        let is_plain = !self.is_ipv6()
+            && self.unicast.segment_bytes == 0
+            && fits(length, Interface::Ethernet)
+            && !is_for_many(*to.ip())
+            && Interface::towards(sockets, *to.ip()) == Interface::Ethernet;
+        is_plain.then_some((to, self.unicast.header))
     }
 
     fn forbids_fragments(&self) -> bool {

@@ -60,6 +60,7 @@ impl InetSocket {
         socket
     }
 
+    #[inline]
     pub(super) fn is_ipv6(&self) -> bool {
         self.options.socket_type.domain == Domain::Ipv6
     }
@@ -152,7 +153,7 @@ impl InetSocket {
     }
 
     /// The address as the program sees it.
-    #[inline]
+    #[inline(always)]
     pub(super) fn encode(&self, address: SocketAddrV4) -> InetAddress {
         let ip = *address.ip();
         let shown = if self.is_ipv6() { IpAddr::V6(to_ipv6(ip)) } else { IpAddr::V4(ip) };
@@ -160,7 +161,7 @@ impl InetSocket {
     }
 
     /// Checks the family of an address, and unwraps a mapped IPv4 address.
-    #[inline]
+    #[inline(always)]
     fn decode(&self, raw: &[u8], allows_ipv4: bool) -> CallResult<SocketAddr> {
         let address = parse_inet(raw)?;
         match address.ip().to_canonical() {
@@ -172,7 +173,7 @@ impl InetSocket {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn destination(&self, raw: &[u8]) -> CallResult<SocketAddrV4> {
         match self.decode(raw, !self.is_tcp())? {
             SocketAddr::V4(address) if !self.is_ipv6_only() => Ok(address),

@@ -37,6 +37,7 @@ impl Interface {
     }
 
     /// The interface that carries packets to an address.
+    #[inline]
     pub(super) fn towards(sockets: &Sockets, to: Ipv4Addr) -> Interface {
         if sockets.is_own(to) || to.is_unspecified() {
             Interface::Loopback

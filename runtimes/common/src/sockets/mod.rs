@@ -56,11 +56,13 @@ fn not_simulated<T>(feature: impl Into<String>) -> CallResult<T> {
 }
 
 impl From<SocketError> for CallError {
+    #[inline]
     fn from(error: SocketError) -> CallError {
         CallError::Errno(errno_of(error))
     }
 }
 
+#[inline]
 fn errno_of(error: SocketError) -> i32 {
     match error {
         SocketError::WouldBlock => libc::EAGAIN,

@@ -36,8 +36,13 @@ pub struct PlainUdp<'a> {
 
 impl PlainUdp<'_> {
     /// Sends one datagram to a `sockaddr`, or else to the socket's peer.
-    #[inline]
+    #[inline(always)]
     pub fn send(self, bytes: &[u8], to: Option<&[u8]>) -> CallResult<usize> {
+        let route = to.and_then(|to| self.socket.plain_route(self.sockets, bytes.len(), to));
+        if let Some((to, header)) = route {
+            self.sockets.send_datagram(self.socket.id, bytes, to, None, header)?;
+            return Ok(bytes.len());
+        }
         let result = self.socket.send_datagram(self.sockets, bytes, to, &[]);
         *self.has_local_output |= std::mem::take(&mut self.socket.has_local_output);
         result
@@ -45,14 +50,14 @@ impl PlainUdp<'_> {
 
     /// Receives one datagram, and returns the number of stored bytes. `address` and `size` are the
     /// last arguments of `recvfrom`.
-    #[inline]
+    #[inline(always)]
     pub fn receive(
         self,
         memory: &impl CallerMemory,
         buffer: &mut [u8],
         [address, size]: [u64; 2],
     ) -> CallResult<usize> {
-        let (count, sender) = self.sockets.receive_from(self.socket.id, buffer)?;
+        let (count, sender) = self.sockets.read_datagram(self.socket.id, buffer)?;
         if address != 0 {
             store_address(memory, address, size, &self.socket.encode(sender))?;
         }

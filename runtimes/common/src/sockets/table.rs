@@ -113,7 +113,7 @@ impl SocketTable {
     }
 
     /// Returns `None` unless the socket is for UDP.
-    #[inline]
+    #[inline(always)]
     pub fn plain_udp<'a>(
         &'a mut self,
         sockets: &'a mut Sockets,
@@ -133,7 +133,6 @@ impl SocketTable {
     }
 
     /// The readiness and the timeouts of a socket.
-    #[inline]
     pub fn status(&self, sockets: &Sockets, handle: SocketHandle) -> SocketStatus {
         let (options, readiness) = if let Some(socket) = self.inet.get(&handle) {
             (&socket.options, socket.readiness(sockets))
@@ -148,6 +147,15 @@ impl SocketTable {
             events: events_of(readiness, options.socket_type),
             receive_timeout_ns: options.timeout_ns(libc::SO_RCVTIMEO),
             send_timeout_ns: options.timeout_ns(libc::SO_SNDTIMEO),
+        }
+    }
+
+    /// The `events` of [`SocketTable::status`].
+    #[inline(always)]
+    pub fn events(&self, sockets: &Sockets, handle: SocketHandle) -> i32 {
+        match self.inet.get(&handle) {
+            Some(socket) => events_of(socket.readiness(sockets), socket.options.socket_type),
+            None => self.status(sockets, handle).events,
         }
     }
 
@@ -167,6 +175,11 @@ impl SocketTable {
     /// returns, so the program must pause until the simulator has delivered it.
     pub fn take_local_output(&mut self) -> bool {
         std::mem::take(&mut self.has_local_output)
+    }
+
+    /// Like [`SocketTable::take_local_output`], but it leaves the flag set.
+    pub fn has_local_output(&self) -> bool {
+        self.has_local_output
     }
 
     /// Takes a descriptor that was sent with `SCM_RIGHTS`, and can no longer arrive.

@@ -124,6 +124,8 @@ fn run_main<P: Program>(host: Host<P>) -> ! {
     Thread::current().expect("a hosted thread").end_process(ending)
 }
 
+/// Each handler has its own copy of this function. `Fiber::resume` explains why.
+#[inline(always)]
 pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event: Event<P>) {
     let instance = INSTANCES.with_borrow(|all| all[&ctx.me()]);
     let instance = instance.downcast_ref::<Instance<P>>().expect("all hosts run the same program");
@@ -161,6 +163,7 @@ pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event:
 }
 
 impl<P: Program> Instance<P> {
+    #[inline(never)]
     fn accept_request(&self, id: OpId, op: Op<P>) {
         // Sending on a channel runs tokio's code, which only a hosted thread may do.
         self.requests.borrow_mut().push_back((id, op));
@@ -179,6 +182,7 @@ impl<P: Program> Instance<P> {
         });
     }
 
+    #[inline(always)]
     fn finish_step(&self, state: &mut P, ctx: &mut Context<'_, P>) {
         let ending = self.run_threads(state, ctx);
         if !self.process.run.woken.borrow().is_empty() {
@@ -194,7 +198,7 @@ impl<P: Program> Instance<P> {
                 self.excuses.borrow_mut().note_refusal(ctx, feature);
             }
         }
-        let sequel = ending.map(|ending| self.judge(ctx, ending));
+        let sequel = ending.map(|ending| self.judge(ctx, *ending));
 
         let mut decoders = self.process.is_traced().then(|| self.decoders.borrow_mut());
         self.process.io.borrow_mut().sockets.flush(ctx, |kind, payload| {
@@ -260,8 +264,12 @@ impl<P: Program> Instance<P> {
     }
 
     /// Runs threads until all of them wait, or the process ends.
-    fn run_threads(&self, state: &mut P, ctx: &mut Context<'_, P>) -> Option<Ending> {
-        testing::begin_step(self.process, ctx, self.is_stopping.get());
+    #[inline(always)]
+    fn run_threads(&self, state: &mut P, ctx: &mut Context<'_, P>) -> Option<Box<Ending>> {
+        let is_test = self.process.run.test.borrow().body.is_some();
+        if is_test {
+            testing::begin_step(self.process, ctx, self.is_stopping.get());
+        }
         let mut ending = self.process.take_ending();
         while ending.is_none() && self.process.run_one_thread() {
             if self.process.is_traced() {
@@ -281,7 +289,7 @@ impl<P: Program> Instance<P> {
                 });
             }
         }
-        if ending.is_none() {
+        if is_test && ending.is_none() {
             testing::end_step(self.process, ctx);
         }
         ending

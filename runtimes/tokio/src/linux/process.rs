@@ -84,7 +84,7 @@ pub(super) struct Process {
     entropy: RefCell<Rng>,
     /// `None` unless the run is traced.
     lines: Option<RefCell<Vec<LogLine>>>,
-    ending: Cell<Option<Ending>>,
+    ending: Cell<Option<Box<Ending>>>,
 }
 
 impl Process {
@@ -125,6 +125,7 @@ impl Process {
     }
 
     /// Reads the host's clocks.
+    #[inline(always)]
     pub(super) fn begin_step<N: Node>(&self, ctx: &Context<'_, N>) {
         traps::begin_step();
         self.polls.set(0);
@@ -138,8 +139,9 @@ impl Process {
         }
         self.monotonic_ns.set(monotonic_ns);
         self.wall_ns.set(WALL_CLOCK_AT_START_NS.saturating_add(ctx.wall_clock().nanos()));
-        self.io.borrow_mut().sockets.begin_step(ctx);
-        self.io.borrow_mut().fire_timers(self);
+        let mut io = self.io.borrow_mut();
+        io.sockets.begin_step(ctx);
+        io.fire_timers(self);
     }
 
     /// The monotonic clock, in nanoseconds.
@@ -226,33 +228,43 @@ impl Process {
     }
 
     /// Runs one of the ready threads until it waits. Returns false if all threads wait.
-    #[inline]
+    #[inline(always)]
     pub(super) fn run_one_thread(&'static self) -> bool {
         if self.io.borrow_mut().take_change() {
             self.wake_all(Wait::Io);
         }
         let Some(thread) = self.pick_ready_thread() else { return false };
         if thread.resume() {
-            self.threads.borrow_mut().retain(|other| other.number != thread.number);
-            self.count_threads();
-            self.wake_all(Wait::Join);
+            self.remove_thread(thread);
         }
         self.flush_mappings();
         true
     }
 
-    #[inline]
+    #[cold]
+    fn remove_thread(&self, thread: &Thread) {
+        self.threads.borrow_mut().retain(|other| other.number != thread.number);
+        self.count_threads();
+        self.wake_all(Wait::Join);
+    }
+
+    #[inline(always)]
     fn pick_ready_thread(&self) -> Option<&'static Thread> {
         let threads = self.threads.borrow();
-        let is_due = |thread: &Thread| thread.deadline.get().is_some_and(|at| at.is_due(self));
-        let mut ready =
-            threads.iter().filter(|thread| thread.wait.get() == Wait::Nothing || is_due(thread));
-        let first = ready.next()?;
-        let chosen = match ready.clone().count() {
-            0 => 0,
-            others => self.random_below(others as u64 + 1) as usize,
-        };
-        std::iter::once(first).chain(ready).nth(chosen).copied()
+        let first = threads.iter().position(|thread| thread.is_ready())?;
+        match threads[first..] {
+            [last] => Some(last),
+            _ => self.pick_among(&threads[first..]),
+        }
+    }
+
+    #[inline(never)]
+    fn pick_among(&self, threads: &[&'static Thread]) -> Option<&'static Thread> {
+        let mut ready = threads.iter().copied().filter(|thread| thread.is_ready());
+        match ready.clone().count() {
+            0 | 1 => ready.next(),
+            count => ready.nth(self.random_below(count as u64) as usize),
+        }
     }
 
     #[inline]
@@ -263,7 +275,7 @@ impl Process {
     }
 
     /// The earliest time at which a thread or a timer needs another step.
-    #[inline]
+    #[inline(always)]
     pub(super) fn next_deadline(&self) -> Option<u64> {
         let threads = self.threads.borrow();
         let deadlines = threads.iter().filter_map(|thread| thread.deadline.get());
@@ -299,11 +311,11 @@ impl Process {
     }
 
     pub(super) fn end(&self, ending: Ending) {
-        self.ending.set(Some(ending));
+        self.ending.set(Some(Box::new(ending)));
     }
 
     #[inline]
-    pub(super) fn take_ending(&self) -> Option<Ending> {
+    pub(super) fn take_ending(&self) -> Option<Box<Ending>> {
         self.ending.take()
     }
 }

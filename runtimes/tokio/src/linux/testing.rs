@@ -71,9 +71,6 @@ pub(super) fn begin_step<P: Program>(
     is_stopping: bool,
 ) {
     let mut state = process.run.test.borrow_mut();
-    if state.body.is_none() {
-        return;
-    }
     state.now = ctx.simulated_time();
     for host in &ctx.hosts_gone_down()[state.downs_seen..] {
         state.on_down(*host);
@@ -130,7 +127,7 @@ fn apply_changes<P: Program>(process: &Process, state: &mut TestState, ctx: &mut
 pub(super) fn end_step<P: Program>(process: &Process, ctx: &mut Context<'_, P>) {
     let mut state = process.run.test.borrow_mut();
     let is_in_call = |thread: &Thread| thread.wait.get() == Wait::NextStep;
-    if state.body.is_none() || process.find_thread(is_in_call).is_some() {
+    if process.find_thread(is_in_call).is_some() {
         return;
     }
     state.release_work_of(process.host);

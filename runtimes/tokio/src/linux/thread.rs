@@ -135,8 +135,14 @@ impl Thread {
         CURRENT.get()
     }
 
-    /// Runs the thread until it waits. Returns true if it has ended instead.
     #[inline]
+    pub(super) fn is_ready(&self) -> bool {
+        self.wait.get() == Wait::Nothing
+            || self.deadline.get().is_some_and(|at| at.is_due(self.process))
+    }
+
+    /// Runs the thread until it waits. Returns true if it has ended instead.
+    #[inline(always)]
     pub(super) fn resume(&self) -> bool {
         self.wait.set(Wait::Nothing);
         self.deadline.set(None);
@@ -175,6 +181,7 @@ impl Thread {
         signals::deliver(self);
     }
 
+    #[inline(never)]
     fn maybe_stall_or_yield(&self, call: i64, point: StallPoint) {
         let process = self.process;
         if let Some(length_ns) = process.generate_stall() {
@@ -190,6 +197,7 @@ impl Thread {
     }
 
     /// Like [`Thread::wait_until`], with a reading of the monotonic clock.
+    #[inline(never)]
     pub(super) fn wait_for(&self, event: Wait, deadline: Option<u64>) {
         self.wait_until(event, deadline.map(Deadline::monotonic));
     }
@@ -214,7 +222,7 @@ impl Thread {
 
     /// Counts a call that has found nothing to do. Time stands still during a step, so a thread
     /// that polls for long must sleep. Returns true if it has slept.
-    #[inline]
+    #[inline(always)]
     pub(super) fn count_poll(&self) -> bool {
         let is_busy_waiting = self.is_next_poll_a_wait();
         self.process.polls.set(self.process.polls.get() + 1);
@@ -232,12 +240,19 @@ impl Thread {
     /// Like [`Thread::count_poll`], for a thread that waits for the clock to move.
     #[inline]
     pub(super) fn count_clock_read(&self) {
-        self.clock_reads.set(self.clock_reads.get() + 1);
-        if self.clock_reads.get() > CLOCK_READS_IN_A_ROW {
+        if self.is_next_clock_read_a_wait() {
             self.clock_reads.set(0);
             self.process.cpu_time_ns.set(self.process.cpu_time_ns.get() + BUSY_WAIT_NS);
             self.wait_for(Wait::Time, Some(self.process.now() + BUSY_WAIT_NS));
+        } else {
+            self.clock_reads.set(self.clock_reads.get() + 1);
         }
+    }
+
+    /// Whether [`Thread::count_clock_read`] would sleep.
+    #[inline]
+    pub(super) fn is_next_clock_read_a_wait(&self) -> bool {
+        self.clock_reads.get() >= CLOCK_READS_IN_A_ROW
     }
 
     /// Waits for the end of another thread, and returns its result.

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use crate::probe::{Probe, Trial, cases};
 
-cases![plain, constructed, resources, environment, c_random, idle_workers];
+cases![plain, constructed, resources, environment, c_random, idle_workers, backtraces];
 
 /// Runs a case on three hosts, and returns the result of the second boot of `n1`.
 pub fn with_crash(case: &str) -> String {
@@ -121,6 +121,21 @@ async fn c_random(_: Host<Probe>) -> Result<String> {
     unsafe { libc::srand(7) };
     let_others_boot().await;
     Ok(format!("{unseeded} {}", unsafe { libc::rand() }))
+}
+
+/// A switch skips the cache of `std` for backtraces until the first one. This one comes late.
+#[test]
+fn each_boot_can_resolve_backtraces() {
+    assert_eq!(with_crash("backtraces"), "true");
+}
+
+async fn backtraces(_: Host<Probe>) -> Result<String> {
+    let mut texts = Vec::new();
+    for _ in 0..3 {
+        sleep(Duration::from_millis(300)).await;
+        texts.push(std::backtrace::Backtrace::force_capture().to_string());
+    }
+    Ok((!texts[0].is_empty() && texts[0] == texts[2]).to_string())
 }
 
 /// The workers of all boots wait at the same two addresses, and that of the last boot is last.

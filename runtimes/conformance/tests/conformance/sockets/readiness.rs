@@ -17,7 +17,12 @@ use super::raw::{
 };
 use crate::harness::Transcript;
 
-subjects![events_of_each_state, select_counts_down, close_does_not_wake_a_reader];
+subjects![
+    events_of_each_state,
+    select_counts_down,
+    close_does_not_wake_a_reader,
+    epoll_outlives_its_descriptor
+];
 
 #[track_caller]
 fn report(log: &Transcript, socket: &impl AsFd) -> io::Result<()> {
@@ -85,6 +90,26 @@ fn select_counts_down(log: &mut Transcript, _: &Path) -> io::Result<()> {
     let (mut readers, mut time) = (FdSet::new(), TimeVal::new(99, 0));
     readers.insert(server.as_fd());
     log.value((select(None, &mut readers, None, None, &mut time), time.tv_sec() / 10));
+    Ok(())
+}
+
+fn epoll_outlives_its_descriptor(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    let (mut peer, own) = UnixStream::pair()?;
+    let (epoll, duplicate) = (Epoll::new(EpollCreateFlags::empty())?, own.try_clone()?);
+    epoll.add(&own, EpollEvent::new(EpollFlags::EPOLLIN, 1))?;
+    epoll.add(&duplicate, EpollEvent::new(EpollFlags::EPOLLIN, 2))?;
+    let fd = epoll.0.as_raw_fd();
+    let waiter = std::thread::spawn(move || {
+        let mut found = [libc::epoll_event { events: 0, u64: 0 }; 2];
+        unsafe { libc::epoll_wait(fd, found.as_mut_ptr(), 2, -1) > 0 }
+    });
+    std::thread::sleep(10 * MOMENT);
+    epoll.delete(&own)?;
+    drop(epoll);
+    settle();
+    log.value(waiter.is_finished());
+    peer.write_all(b"x")?;
+    log.value(waiter.join().unwrap());
     Ok(())
 }
 

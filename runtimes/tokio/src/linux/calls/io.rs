@@ -104,7 +104,7 @@ impl Io {
     }
 
     /// Returns `None` unless the descriptor is a UDP socket with `O_NONBLOCK`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn nonblocking_udp(&mut self, fd: i32) -> Option<PlainUdp<'_>> {
         match self.descriptions.get(self.descriptors.get(&fd)?)? {
             Description { object: Object::Socket(handle), is_nonblocking: true, .. } => {
@@ -115,6 +115,7 @@ impl Io {
     }
 
     /// Reports that the readiness of a description may have changed.
+    #[inline]
     pub(super) fn signal(&mut self, id: DescriptionId) {
         self.has_changed = true;
         for epoll in self.epolls.values_mut() {
@@ -122,7 +123,7 @@ impl Io {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn collect_socket_changes(&mut self) {
         while let Some(socket) = self.sockets.take_changed() {
             if let Some(handle) = self.socket_table.handle_of(socket) {
@@ -174,7 +175,13 @@ impl Io {
         }
     }
 
-    fn remove(&mut self, id: DescriptionId) {
+    /// Frees a description that has no descriptor left.
+    #[inline(never)]
+    pub(super) fn remove(&mut self, id: DescriptionId) {
+        if let Some(epoll) = self.epolls.get_mut(&id).filter(|epoll| epoll.waiters > 0) {
+            epoll.is_closed = true;
+            return;
+        }
         self.epolls.remove(&id);
         self.timers.remove(&id);
         for epoll in self.epolls.values_mut() {
@@ -229,18 +236,23 @@ impl Process {
         Ok(fd as usize)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn find(&self, fd: i32) -> CallResult<DescriptionId> {
         match self.io.borrow().descriptors.get(&fd) {
             Some(id) => Ok(*id),
-            None if self.foreign_owner(fd).is_some() => {
-                let ending = Ending::shared_value(
-                    "uses a socket or file of another process. Open it in the host that uses it",
-                );
-                Thread::current().expect("a hosted thread").end_process(ending)
-            }
-            None => Err(Errno(libc::EBADF)),
+            None => Err(self.reject_descriptor(fd)),
         }
+    }
+
+    #[cold]
+    fn reject_descriptor(&self, fd: i32) -> Errno {
+        if self.foreign_owner(fd).is_some() {
+            let ending = Ending::shared_value(
+                "uses a socket or file of another process. Open it in the host that uses it",
+            );
+            Thread::current().expect("a hosted thread").end_process(ending)
+        }
+        Errno(libc::EBADF)
     }
 }
 

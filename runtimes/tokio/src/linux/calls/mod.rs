@@ -42,7 +42,11 @@ use super::native::memory::Word;
 use super::thread::Thread;
 
 /// The error code of a call that fails as it would on Linux.
+///
+/// The alignment puts it where a [`CallResult`] has its number. Otherwise each move of a result
+/// would read parts of two recent writes, which stalls the processor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(align(8))]
 pub(crate) struct Errno(pub(crate) i32);
 
 pub(crate) type CallResult<T = usize> = Result<T, Errno>;
@@ -54,6 +58,7 @@ fn not_simulated(feature: &str) -> ! {
 }
 
 /// Applies the error of a shared rule.
+#[inline(always)]
 fn fail_call<T>(error: CallError) -> CallResult<T> {
     match error {
         CallError::Errno(code) => Err(Errno(code)),
@@ -77,25 +82,25 @@ pub(super) fn simulate(number: i64, arguments: &[Word; 6]) -> isize {
     let thread = Thread::current().expect("hosted code runs on a hosted thread");
     let result = simulate_on(thread, number, arguments);
     Mode::Hosted.enter();
-    raw_result(result)
+    result
 }
 
 #[inline(always)]
-fn simulate_on(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> CallResult {
+fn simulate_on(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> isize {
     if number != libc::SYS_clock_gettime && number != libc::SYS_gettimeofday {
         thread.clock_reads.set(0);
     }
     if let Some(result) = sharing::dispatch(thread, number, arguments) {
-        return result;
+        return raw_result(result);
     }
     let may_switch = touches_shared_state(number, arguments);
     if may_switch {
         thread.maybe_switch(number, StallPoint::Before);
     }
-    let result = match dispatch(thread, number, arguments) {
+    let result = raw_result(match dispatch(thread, number, arguments) {
         Ok(result) => exec_flags::record(thread.process, number, arguments, result),
         error => error,
-    };
+    });
     sockets::await_local_delivery(thread);
     signals::deliver(thread);
     if may_switch {
@@ -104,6 +109,24 @@ fn simulate_on(thread: &'static Thread, number: i64, arguments: &[Word; 6]) -> C
     result
 }
 
+/// Handles `clock_gettime` for the monotonic clock. Returns false, and does nothing, if the call
+/// needs any other part of [`simulate`].
+#[inline(always)]
+pub(super) fn read_plain_clock(thread: &Thread, clock: i32, out: Word) -> bool {
+    let is_plain = clock == libc::CLOCK_MONOTONIC
+        && !out.is_null()
+        && !thread.is_next_clock_read_a_wait()
+        && !signals::has_pending(thread)
+        && !thread.process.io.borrow().socket_table.has_local_output();
+    if is_plain {
+        thread.count_clock_read();
+        // A bad address must count as a fault within the call.
+        Mode::Simulator.during(|| out.write_optional(waiting::timespec_of(thread.process.now())));
+    }
+    is_plain
+}
+
+#[inline]
 fn raw_result(result: CallResult) -> isize {
     match result {
         Ok(result) => result as isize,

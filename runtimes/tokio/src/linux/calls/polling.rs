@@ -68,7 +68,7 @@ pub(super) fn milliseconds(argument: Word) -> Timeout {
 }
 
 /// An epoll instance tells the duplicates of a descriptor apart.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy)]
 struct Watched {
     id: DescriptionId,
     fd: i32,
@@ -83,33 +83,36 @@ struct Interest {
 
 #[derive(Default)]
 pub(super) struct Epoll {
-    interests: VecMap<Watched, Interest>,
+    /// The interests in each description, by descriptor.
+    interests: VecMap<DescriptionId, VecMap<i32, Interest>>,
     /// The descriptors that may be ready. An entry may outlive its interest.
     queue: VecDeque<Watched>,
+    /// The calls of `epoll_wait` in progress. They keep the instance open.
+    pub(super) waiters: u32,
+    /// Whether only `waiters` keep it open.
+    pub(super) is_closed: bool,
 }
 
 impl Epoll {
-    #[inline]
+    #[inline(always)]
     pub(super) fn enqueue(&mut self, id: DescriptionId) {
-        let later = self.interests.range_mut(Watched { id, fd: 0 }..);
-        for (watched, interest) in later.take_while(|(watched, _)| watched.id == id) {
+        let Some(duplicates) = self.interests.get_mut(&id) else { return };
+        for (&fd, interest) in duplicates {
             if !std::mem::replace(&mut interest.is_queued, true) {
-                self.queue.push_back(*watched);
+                self.queue.push_back(Watched { id, fd });
             }
         }
     }
 
     pub(super) fn forget(&mut self, id: DescriptionId) {
-        let duplicates = Watched { id, fd: 0 }..Watched { id, fd: i32::MAX };
-        while let Some((&watched, _)) = self.interests.range(duplicates.clone()).next() {
-            self.interests.remove(&watched);
-        }
+        self.interests.remove(&id);
     }
 
     /// Takes the event of a queued descriptor whose state is `ready`.
     #[inline]
     fn take_event(&mut self, watched: Watched, ready: i32) -> Option<epoll_event> {
-        let interest = self.interests.get_mut(&watched).filter(|interest| interest.is_queued)?;
+        let interest = self.interests.get_mut(&watched.id)?.get_mut(&watched.fd);
+        let interest = interest.filter(|interest| interest.is_queued)?;
         interest.is_queued = false;
         let events = ready & (interest.events | ALWAYS_REPORTED);
         if events == 0 || interest.events == 0 {
@@ -139,11 +142,12 @@ pub(super) struct Timer {
 
 impl Io {
     /// The events of `epoll`. Those of `poll` have the same values.
+    #[inline(always)]
     fn readiness(&self, id: DescriptionId) -> i32 {
         let readable_if = |is_readable: bool| if is_readable { EPOLLIN } else { 0 };
         let Some(description) = self.descriptions.get(&id) else { return 0 };
         match &description.object {
-            Object::Socket(handle) => self.socket_status(*handle).events,
+            Object::Socket(handle) => self.socket_table.events(&self.sockets, *handle),
             Object::Pipe(end) => self.pipe_readiness(end),
             Object::Counter(counter) => EPOLLOUT | readable_if(counter.count > 0),
             Object::Timer => readable_if(self.timers[&id].expirations > 0),
@@ -153,12 +157,13 @@ impl Io {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn epoll(&mut self, id: DescriptionId) -> CallResult<&mut Epoll> {
         self.epolls.get_mut(&id).ok_or(Errno(libc::EINVAL))
     }
 
     /// Writes up to `capacity` events, and returns their number.
+    #[inline(always)]
     fn take_events(&mut self, id: DescriptionId, out: Word, capacity: usize) -> CallResult {
         self.collect_socket_changes();
         let mut count = 0;
@@ -243,15 +248,15 @@ fn change_interest(
         Object::Epoll => not_simulated("an epoll instance within another"),
         _ => {}
     }
-    let interests = &mut io.epoll(epoll)?.interests;
-    match (operation, interests.contains_key(&watched)) {
+    let interests = io.epoll(epoll)?.interests.entry(watched.id).or_default();
+    match (operation, interests.contains_key(&fd)) {
         (libc::EPOLL_CTL_ADD, true) => return Err(Errno(libc::EEXIST)),
         (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, false) => return Err(Errno(libc::ENOENT)),
-        (libc::EPOLL_CTL_DEL, true) => drop(interests.remove(&watched)),
+        (libc::EPOLL_CTL_DEL, true) => drop(interests.remove(&fd)),
         (libc::EPOLL_CTL_ADD | libc::EPOLL_CTL_MOD, _) => {
             let event: epoll_event = event.read()?;
             let events = event.events as i32 | ALWAYS_REPORTED;
-            interests.insert(watched, Interest { events, token: event.u64, is_queued: false });
+            interests.insert(fd, Interest { events, token: event.u64, is_queued: false });
             io.signal(watched.id);
         }
         _ => return Err(Errno(libc::EINVAL)),
@@ -260,7 +265,7 @@ fn change_interest(
 }
 
 /// Calls `look` after each change of a descriptor, until it finds something or the time is up.
-#[inline]
+#[inline(always)]
 fn until_ready(
     thread: &Thread,
     timeout: Timeout,
@@ -280,7 +285,7 @@ fn until_ready(
 }
 
 /// An idle runtime calls this with the time until its next timer, so the simulation needs no tick.
-#[inline]
+#[inline(always)]
 pub(super) fn wait(
     thread: &Thread,
     epoll: Word,
@@ -291,8 +296,21 @@ pub(super) fn wait(
     let id = thread.process.find(epoll.int())?;
     let capacity = usize::try_from(capacity.int()).ok().filter(|capacity| *capacity > 0);
     let capacity = capacity.ok_or(Errno(libc::EINVAL))?;
-    let take_events = || thread.process.io.borrow_mut().take_events(id, out, capacity);
-    thread.process.keeping_open(id, || until_ready(thread, timeout, take_events))
+    // This does the work of `Process::keeping_open` without its searches.
+    thread.process.io.borrow_mut().epoll(id)?.waiters += 1;
+    let result = until_ready(
+        thread,
+        timeout,
+        #[inline(always)]
+        || thread.process.io.borrow_mut().take_events(id, out, capacity),
+    );
+    let mut io = thread.process.io.borrow_mut();
+    let epoll = io.epoll(id)?;
+    epoll.waiters -= 1;
+    if epoll.is_closed {
+        io.remove(id);
+    }
+    result
 }
 
 pub(super) fn poll(thread: &Thread, entries: Word, count: usize, timeout: Timeout) -> CallResult {

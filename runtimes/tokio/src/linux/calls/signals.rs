@@ -182,8 +182,7 @@ fn take(thread: &Thread, wanted: u64) -> Option<PendingSignal> {
 /// The action of the next signal that the thread must handle.
 #[inline]
 fn next_action(thread: &Thread) -> Option<SignalAction> {
-    let has_pending = !thread.process.signals.borrow().pending.is_empty();
-    if has_pending { find_next_action(thread) } else { None }
+    if has_pending(thread) { find_next_action(thread) } else { None }
 }
 
 #[cold]
@@ -196,6 +195,7 @@ fn find_next_action(thread: &Thread) -> Option<SignalAction> {
 }
 
 /// Fails if a signal interrupts a call that Linux never restarts, such as a sleep or a poll.
+#[inline]
 pub(super) fn check(thread: &Thread) -> CallResult<()> {
     if next_action(thread).is_some() { Err(Errno(EINTR)) } else { Ok(()) }
 }
@@ -211,8 +211,13 @@ pub(super) fn check_restartable(thread: &Thread) -> CallResult<()> {
 /// Handles all signals that the running thread does not block. Returns whether there were any.
 #[inline]
 pub(crate) fn deliver(thread: &Thread) -> bool {
-    let has_pending = !thread.process.signals.borrow().pending.is_empty();
-    has_pending && deliver_pending(thread)
+    has_pending(thread) && deliver_pending(thread)
+}
+
+/// Whether any thread of the process has a signal to handle, now or later.
+#[inline]
+pub(super) fn has_pending(thread: &Thread) -> bool {
+    !thread.process.signals.borrow().pending.is_empty()
 }
 
 #[cold]

@@ -37,10 +37,11 @@ pub(super) fn dispatch_plain(thread: &Thread, number: i64, all: &[Word; 6]) -> O
         socket.receive(&HostedMemory, buffer, [address.bits(), size.bits()])
     };
     drop(io);
-    if let Err(CallError::Errno(libc::EAGAIN)) = result {
+    let result = result.or_else(fail_call);
+    if result == Err(Errno(libc::EAGAIN)) {
         thread.count_poll();
     }
-    Some(result.or_else(fail_call))
+    Some(result)
 }
 
 pub(super) fn dispatch(
@@ -110,8 +111,7 @@ impl Io {
         self.socket_table.open(&mut self.sockets, socket_type)
     }
 
-    #[inline]
-    pub(super) fn socket_status(&self, handle: SocketHandle) -> SocketStatus {
+    fn socket_status(&self, handle: SocketHandle) -> SocketStatus {
         self.socket_table.status(&self.sockets, handle)
     }
 

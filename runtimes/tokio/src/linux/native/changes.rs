@@ -3,97 +3,177 @@
 //! A program writes to few of its statics. Comparing all of them is faster than copying them in and
 //! out, and all copies share the initial bytes in the CPU's cache.
 
+use std::cell::UnsafeCell;
 use std::mem::MaybeUninit;
 use std::ops::Range;
-use std::{ptr, slice};
 
 const BLOCK_BYTES: usize = 32;
 
-type BlockBytes = [MaybeUninit<u8>; BLOCK_BYTES];
+/// One comparison also covers a gap of up to this length, which is faster than a second comparison.
+const GAP_BYTES_MAX: usize = 64;
+/// A change in a gap repeats the comparison, so a long range has none.
+const JOINED_BYTES_MAX: usize = 4 << 10;
 
-/// A range of memory, and the bytes with which each copy starts.
+/// A span of memory, and the bytes with which each copy starts.
 pub(super) struct Baseline {
-    start: usize,
-    bytes: Vec<MaybeUninit<u8>>,
+    span: Range<usize>,
+    /// The ranges of `span` that belong to each copy, in order. All copies share the gaps.
+    parts: Vec<Range<usize>>,
+    /// The initial bytes of the parts, and the last known bytes of the gaps. Each byte has the same
+    /// place in its line as in memory, which makes comparisons faster.
+    lines: Vec<CacheLine>,
 }
+
+#[repr(align(64))]
+struct CacheLine(
+    #[expect(dead_code, reason = "pointers read it")] UnsafeCell<MaybeUninit<[u8; 64]>>,
+);
+
+// SAFETY: Only the simulator's thread switches the statics.
+unsafe impl Sync for Baseline {}
 
 impl Baseline {
+    /// Saves ranges that are in order of address.
+    ///
     /// # Safety
-    /// The range must stay mapped and writable, and no other thread may write to it.
-    pub(super) unsafe fn save(range: &Range<usize>) -> Baseline {
-        // SAFETY: See above.
-        let bytes = unsafe { slice::from_raw_parts(range.start as _, range.len()) }.to_vec();
-        Baseline { start: range.start, bytes }
-    }
-
-    /// Whether the memory at this offset has these initial bytes.
-    fn is_intact(&self, offset: usize, initial: &[MaybeUninit<u8>]) -> bool {
-        // SAFETY: The range is mapped. Unlike Rust, `memcmp` may read the padding of a value.
-        unsafe {
-            libc::memcmp((self.start + offset) as _, initial.as_ptr() as _, initial.len()) == 0
+    /// The ranges must stay mapped and writable, and no other thread may write to them.
+    pub(super) unsafe fn save(ranges: &[Range<usize>]) -> Vec<Baseline> {
+        let mut all: Vec<Baseline> = Vec::new();
+        for range in ranges {
+            if let Some(last) = all.last_mut()
+                && range.start - last.span.end <= GAP_BYTES_MAX
+                && range.end - last.span.start <= JOINED_BYTES_MAX
+            {
+                last.span.end = range.end;
+                last.parts.push(range.clone());
+            } else {
+                all.push(Baseline {
+                    span: range.clone(),
+                    parts: Vec::from([range.clone()]),
+                    lines: Vec::new(),
+                });
+            }
         }
+        for baseline in &mut all {
+            let count = baseline.span.len().div_ceil(size_of::<CacheLine>()) + 1;
+            baseline.lines.resize_with(count, || CacheLine(MaybeUninit::uninit().into()));
+            // SAFETY: See above. A gap is shorter than a page, so it is mapped too.
+            unsafe { baseline.read(baseline.span.clone()) };
+        }
+        all
+    }
+
+    /// The saved byte for an address in the span.
+    fn saved(&self, address: usize) -> *mut MaybeUninit<u8> {
+        let first_line = self.span.start & !(size_of::<CacheLine>() - 1);
+        self.lines.as_ptr().wrapping_byte_add(address.wrapping_sub(first_line)).cast_mut().cast()
+    }
+
+    /// Saves the present bytes of a range.
+    ///
+    /// # Safety
+    /// The range must lie in the span.
+    unsafe fn read(&self, range: Range<usize>) {
+        // SAFETY: See above. No reference points to the saved bytes.
+        unsafe { self.saved(range.start).copy_from(range.start as _, range.len()) };
+    }
+
+    /// Whether a range has its saved bytes.
+    ///
+    /// # Safety
+    /// The range must lie in the span.
+    unsafe fn is_intact(&self, range: &Range<usize>) -> bool {
+        // SAFETY: See above. Unlike Rust, `memcmp` may read the padding of a value.
+        unsafe { libc::memcmp(range.start as _, self.saved(range.start) as _, range.len()) == 0 }
     }
 }
 
-/// A part of a [`Baseline`] that one copy has changed.
-struct ChangedBlock {
-    address: usize,
-    /// Only the last block of a range is shorter than [`BLOCK_BYTES`].
-    len: usize,
-    initial: BlockBytes,
-    own: BlockBytes,
+/// A piece of a [`Baseline`] that one copy has changed.
+struct ChangedBlock<const BYTES: usize> {
+    address: *mut [MaybeUninit<u8>; BYTES],
+    initial: [MaybeUninit<u8>; BYTES],
+    own: [MaybeUninit<u8>; BYTES],
 }
 
-impl ChangedBlock {
+/// Blocks of one size. Their copies need no call of `memcpy`.
+struct ChangedBlocks<const BYTES: usize>(Vec<ChangedBlock<BYTES>>);
+
+impl<const BYTES: usize> ChangedBlocks<BYTES> {
     /// Saves the bytes in memory, and restores the initial ones.
     ///
     /// # Safety
     /// As for [`Changes::take_out`].
+    #[inline(always)]
     unsafe fn take_out(&mut self) {
-        // SAFETY: The block is mapped, and both arrays have room for it.
-        unsafe {
-            copy_block(self.address as _, self.own.as_mut_ptr(), self.len);
-            copy_block(self.initial.as_ptr(), self.address as _, self.len);
+        for block in &mut self.0 {
+            // SAFETY: The block is mapped.
+            unsafe {
+                block.own = block.address.read();
+                block.address.write(block.initial);
+            }
+        }
+    }
+
+    /// Adds each block of a range that differs from the baseline, and takes it out.
+    ///
+    /// # Safety
+    /// As for [`Changes::take_out`]. The range must consist of whole blocks of one part.
+    unsafe fn take_out_new(&mut self, baseline: &Baseline, range: Range<usize>) {
+        for start in range.step_by(BYTES) {
+            // SAFETY: See above.
+            unsafe {
+                if !baseline.is_intact(&(start..start + BYTES)) {
+                    let address = start as *mut [MaybeUninit<u8>; BYTES];
+                    let initial = *baseline.saved(start).cast();
+                    self.0.push(ChangedBlock { address, initial, own: address.replace(initial) });
+                }
+            }
+        }
+    }
+
+    /// # Safety
+    /// As for [`Changes::put_in`].
+    #[inline(always)]
+    unsafe fn put_in(&self) {
+        for block in &self.0 {
+            // SAFETY: The block is mapped, and no other copy is in place.
+            unsafe { block.address.write(block.own) };
         }
     }
 }
 
-/// # Safety
-/// As for [`ptr::copy_nonoverlapping`].
-unsafe fn copy_block(from: *const MaybeUninit<u8>, to: *mut MaybeUninit<u8>, len: usize) {
-    // SAFETY: See above. The copy of a whole block needs no call of `memcpy`.
-    unsafe {
-        if len == BLOCK_BYTES {
-            to.cast::<BlockBytes>().write(from.cast::<BlockBytes>().read());
-        } else {
-            ptr::copy_nonoverlapping(from, to, len);
-        }
-    }
+/// The places in which one copy has ever differed from the baselines.
+pub(super) struct Changes {
+    blocks: ChangedBlocks<BLOCK_BYTES>,
+    /// The bytes after the last whole block of a part.
+    bytes: ChangedBlocks<1>,
 }
-
-/// The blocks in which one copy has ever differed from the baselines.
-pub(super) struct Changes(Vec<ChangedBlock>);
 
 impl Changes {
     /// Reserves room for all blocks. A switch must not allocate, because a `#[global_allocator]`
     /// may have statics.
     pub(super) fn new(baselines: &[Baseline]) -> Changes {
-        let blocks = baselines.iter().map(|baseline| baseline.bytes.len().div_ceil(BLOCK_BYTES));
-        Changes(Vec::with_capacity(blocks.sum()))
+        let parts = || baselines.iter().flat_map(|baseline| &baseline.parts);
+        let blocks = parts().map(|part| part.len() / BLOCK_BYTES).sum();
+        let bytes = parts().map(|part| part.len() % BLOCK_BYTES).sum();
+        Changes {
+            blocks: ChangedBlocks(Vec::with_capacity(blocks)),
+            bytes: ChangedBlocks(Vec::with_capacity(bytes)),
+        }
     }
 
     /// Saves this copy. The memory then equals the baselines.
     ///
     /// # Safety
     /// This copy must be in place, and its code must not run until [`Changes::put_in`].
+    #[inline]
     pub(super) unsafe fn take_out(&mut self, baselines: &[Baseline]) {
         // SAFETY: See above.
         unsafe {
-            for block in &mut self.0 {
-                block.take_out();
-            }
+            self.blocks.take_out();
+            self.bytes.take_out();
             for baseline in baselines {
-                if !baseline.is_intact(0, &baseline.bytes) {
+                if !baseline.is_intact(&baseline.span) {
                     self.take_out_new_blocks(baseline);
                 }
             }
@@ -104,17 +184,16 @@ impl Changes {
     /// As for [`Changes::take_out`].
     #[cold]
     unsafe fn take_out_new_blocks(&mut self, baseline: &Baseline) {
-        for (offset, bytes) in (0..).step_by(BLOCK_BYTES).zip(baseline.bytes.chunks(BLOCK_BYTES)) {
-            if baseline.is_intact(offset, bytes) {
-                continue;
+        // SAFETY: See above. Each gap and each part lies in the span.
+        unsafe {
+            for pair in baseline.parts.windows(2) {
+                baseline.read(pair[0].end..pair[1].start);
             }
-            let mut initial = [MaybeUninit::uninit(); BLOCK_BYTES];
-            initial[..bytes.len()].copy_from_slice(bytes);
-            let address = baseline.start + offset;
-            let mut block = ChangedBlock { address, len: bytes.len(), initial, own: initial };
-            // SAFETY: See above.
-            unsafe { block.take_out() };
-            self.0.push(block);
+            for part in baseline.parts.iter().filter(|part| !baseline.is_intact(part)) {
+                let end_of_blocks = part.end - part.len() % BLOCK_BYTES;
+                self.blocks.take_out_new(baseline, part.start..end_of_blocks);
+                self.bytes.take_out_new(baseline, end_of_blocks..part.end);
+            }
         }
     }
 
@@ -122,10 +201,39 @@ impl Changes {
     ///
     /// # Safety
     /// The memory must equal the baselines.
+    #[inline]
     pub(super) unsafe fn put_in(&self) {
-        for block in &self.0 {
-            // SAFETY: The block is mapped, and no other copy is in place.
-            unsafe { copy_block(block.own.as_ptr(), block.address as _, block.len) };
+        // SAFETY: See above.
+        unsafe {
+            self.blocks.put_in();
+            self.bytes.put_in();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn copies_share_only_the_gaps() {
+        let start = vec![7_u8; 100].leak().as_mut_ptr() as usize;
+        // A whole block, the end of a part, the gap, and the next part.
+        let places = [0, 39, 40, 48].map(|offset| (start + offset) as *mut u8);
+        // SAFETY: The memory is leaked, and only one copy at a time is in place.
+        unsafe {
+            let baselines = Baseline::save(&[start..start + 40, start + 48..start + 100]);
+            assert_eq!(baselines.len(), 1);
+            let mut copies = [1, 2].map(|_| Changes::new(&baselines));
+            for (value, copy) in (1..).zip(&mut copies) {
+                for place in places {
+                    place.write(value);
+                }
+                copy.take_out(&baselines);
+                assert_eq!(places.map(|place| place.read()), [7, 7, value, 7]);
+            }
+            copies[0].put_in();
+            assert_eq!(places.map(|place| place.read()), [1, 1, 2, 1]);
         }
     }
 }

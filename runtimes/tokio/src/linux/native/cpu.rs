@@ -20,6 +20,7 @@ mod registers {
     });
 
     /// The address through which the running code finds its thread-locals.
+    #[inline]
     pub(crate) fn thread_pointer() -> usize {
         let pointer;
         // SAFETY: The ABI keeps a copy of the thread pointer at its own address.
@@ -29,7 +30,7 @@ mod registers {
 
     /// # Safety
     /// `pointer` must belong to a live thread that does not run meanwhile. The calling function
-    /// must not use thread-locals, because the compiler may keep their addresses.
+    /// must not use thread-locals afterwards, because the compiler may keep their addresses.
     #[inline(always)]
     pub(crate) unsafe fn set_thread_pointer(pointer: usize) {
         const ARCH_SET_FS: usize = 0x1002;
@@ -105,6 +106,7 @@ mod registers {
     use libc::ucontext_t;
 
     /// The address through which the running code finds its thread-locals.
+    #[inline]
     pub(crate) fn thread_pointer() -> usize {
         let pointer;
         // SAFETY: User code may always read this register.
@@ -114,7 +116,7 @@ mod registers {
 
     /// # Safety
     /// `pointer` must belong to a live thread that does not run meanwhile. The calling function
-    /// must not use thread-locals, because the compiler may keep their addresses.
+    /// must not use thread-locals afterwards, because the compiler may keep their addresses.
     pub(crate) unsafe fn set_thread_pointer(pointer: usize) {
         // SAFETY: The caller guarantees that the pointer is valid.
         unsafe { asm!("msr tpidr_el0, {}", in(reg) pointer, options(nostack)) };

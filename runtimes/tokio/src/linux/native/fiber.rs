@@ -44,6 +44,7 @@ static FACTORY: OnceLock<Sender<&'static Donor>> = OnceLock::new();
 
 thread_local! {
     static YIELDER: Cell<*const Yielder<(), ()>> = const { Cell::new(std::ptr::null()) };
+    static SIMULATOR_POINTER: Cell<usize> = const { Cell::new(0) };
     static GUARD_START: Cell<usize> = const { Cell::new(0) };
 }
 
@@ -129,6 +130,7 @@ struct FiberStack(Range<usize>);
 
 // SAFETY: The range is aligned to pages, begins with the guard, and outlives the coroutine.
 unsafe impl Stack for FiberStack {
+    #[inline]
     fn base(&self) -> StackPointer {
         StackPointer::new(self.0.end).expect("a mapped address")
     }
@@ -171,10 +173,12 @@ impl Fiber {
 
         let stack = FiberStack(start..start + len - DONOR_BYTES);
         let coroutine = Coroutine::with_stack(stack, move |yielder, ()| {
-            YIELDER.set(yielder);
-            GUARD_START.set(start);
-            statics.with_thread(body);
-            YIELDER.set(std::ptr::null());
+            let simulator = thread_pointer();
+            // SAFETY: The donor sleeps until `free`. This function uses no thread-local itself.
+            unsafe { set_thread_pointer(donor.thread_pointer.load(Ordering::Relaxed)) };
+            run_body(yielder, simulator, start, || statics.with_thread(body));
+            // SAFETY: This is the pointer of the running thread.
+            unsafe { set_thread_pointer(simulator) };
         });
         Some(Fiber { coroutine: ManuallyDrop::new(coroutine), donor, statics })
     }
@@ -185,20 +189,15 @@ impl Fiber {
     }
 
     /// Runs the fiber until it suspends. Returns true if its body has ended instead.
-    #[inline]
+    ///
+    /// The CPU mispredicts two returns for each frame that the simulator leaves after this call.
+    /// The fiber therefore changes the thread pointer itself, so that callers can inline this.
+    #[inline(always)]
     pub(crate) fn resume(&mut self) -> bool {
-        self.statics.during(|| self.switch_stacks())
-    }
-
-    #[inline(never)]
-    fn switch_stacks(&mut self) -> bool {
-        let own = thread_pointer();
-        // SAFETY: The donor sleeps until `free`. This function uses no thread-local itself.
-        unsafe { set_thread_pointer(self.donor.thread_pointer.load(Ordering::Relaxed)) };
-        let result = self.coroutine.resume(());
-        // SAFETY: This is the pointer of the running thread.
-        unsafe { set_thread_pointer(own) };
-        result == CoroutineResult::Return(())
+        self.statics.during(
+            #[inline(always)]
+            || self.coroutine.resume(()) == CoroutineResult::Return(()),
+        )
     }
 
     /// Ends the donor and frees the stack of a fiber whose body has ended.
@@ -213,12 +212,28 @@ impl Fiber {
     }
 }
 
+/// The part of a fiber that uses its thread-locals.
+#[inline(never)]
+fn run_body(yielder: &Yielder<(), ()>, simulator: usize, guard_start: usize, body: impl FnOnce()) {
+    YIELDER.set(yielder);
+    SIMULATOR_POINTER.set(simulator);
+    GUARD_START.set(guard_start);
+    body();
+    YIELDER.set(std::ptr::null());
+}
+
 /// Returns from [`Fiber::resume`]. The call itself returns when the fiber is resumed again.
-#[inline]
+#[inline(never)]
 pub(crate) fn suspend() {
     // SAFETY: The yielder lies on the stack of the running fiber, and is set only during its body.
-    let yielder = unsafe { YIELDER.get().as_ref() };
-    yielder.expect("only a fiber can suspend").suspend(());
+    let yielder = unsafe { YIELDER.get().as_ref() }.expect("only a fiber can suspend");
+    let own = thread_pointer();
+    // SAFETY: Each pointer belongs to the side that runs next. No thread-local is used in between.
+    unsafe {
+        set_thread_pointer(SIMULATOR_POINTER.get());
+        yielder.suspend(());
+        set_thread_pointer(own);
+    }
 }
 
 /// Whether the address lies in the guard below the running fiber's stack.

@@ -60,7 +60,8 @@ impl Mode {
     pub(super) fn enter(self) {
         // Signal handlers read the mode, so no inlined code may move across its change.
         compiler_fence(Ordering::SeqCst);
-        MODE.set(self);
+        // Unlike `set`, this is inlined.
+        MODE.with(|mode| mode.set(self));
         compiler_fence(Ordering::SeqCst);
     }
 

@@ -14,8 +14,8 @@ use libc::{addrinfo, pthread_attr_t, pthread_key_t, pthread_t};
 use seedbed_linux::sockets::InetAddress;
 use seedbed_linux::stalls::StallPoint;
 
-use super::Mode;
 use super::memory::Word;
+use super::{Mode, statics};
 use crate::linux::ending::Ending;
 use crate::linux::thread::{STACK_BYTES, Thread};
 use crate::linux::{calls, panics};
@@ -93,7 +93,6 @@ macro_rules! system_calls {
 }
 
 system_calls! {
-    clock_gettime(clock, time) = SYS_clock_gettime;
     gettimeofday(time, zone) = SYS_gettimeofday;
     getrandom(buffer, len, flags) = SYS_getrandom;
     epoll_wait(epoll, events, count, timeout) = SYS_epoll_pwait;
@@ -104,6 +103,22 @@ system_calls! {
     sendto(fd, bytes, len, flags, address, address_len) = SYS_sendto;
     write(fd, bytes, len) = SYS_write;
     writev(fd, parts, count) = SYS_writev;
+}
+
+/// A runtime reads the clock several times in each turn, so most reads skip [`make_call`].
+#[unsafe(no_mangle)]
+unsafe extern "C" fn clock_gettime(clock: usize, time: usize) -> isize {
+    #[inline(never)]
+    unsafe extern "C" fn make_whole_call(clock: usize, time: usize) -> isize {
+        // SAFETY: The function has the contract of its system call.
+        unsafe { make_call(libc::SYS_clock_gettime, [clock, time, 0, 0, 0, 0]) }
+    }
+    // SAFETY: As above.
+    unsafe {
+        let is_done = hosted_caller()
+            .is_some_and(|thread| calls::read_plain_clock(thread, clock as c_int, Word::new(time)));
+        if is_done { 0 } else { make_whole_call(clock, time) }
+    }
 }
 
 /// Defines functions that change the ids of the process. The originals would signal every donor.
@@ -293,6 +308,19 @@ unsafe extern "C-unwind" fn _Unwind_RaiseException(exception: *mut [u8; 8]) -> c
         Mode::Simulator.during(|| panics::judge(thread, &*payload, None));
         std::panic::resume_unwind(payload)
     })
+}
+
+/// Captures the frames of a backtrace.
+#[unsafe(no_mangle)]
+unsafe extern "C-unwind" fn _Unwind_Backtrace(visit: *mut c_void, context: *mut c_void) -> c_int {
+    statics::note_backtrace();
+    // SAFETY: The type is that of the original.
+    unsafe {
+        // The search for the original must not use the heap of the first host that gets here.
+        let capture = Mode::Simulator
+            .during(|| original!(_Unwind_Backtrace: fn(*mut c_void, *mut c_void) -> c_int));
+        capture(visit, context)
+    }
 }
 
 type Destructor = unsafe extern "C" fn(*mut c_void);

@@ -13,6 +13,7 @@ use std::cell::{Cell, RefCell};
 use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{ptr, slice};
 
 use elf::abi::{STT_OBJECT, STT_TLS};
@@ -49,6 +50,10 @@ const PARKED_THREAD: &str = "parking_lot_core::THREAD_DATA";
 /// Only the top bits choose the bucket, so a thread stays in the right one if the table grows.
 const DISGUISE: usize = 0xf1de_83e1_9937_733d;
 
+/// This is half of the statics of a small program. `std` writes to it only to resolve the frames of
+/// a backtrace, so a switch skips it until the run has captured one.
+const BACKTRACE_CACHE: &str = "std::backtrace_rs::MAPPINGS_CACHE";
+
 const SYSTEM_LIBRARIES: &[&str] =
     &["ld-", "libc.", "libdl.", "libgcc_s.", "libm.", "libpthread.", "librt.", "libutil."];
 
@@ -59,8 +64,9 @@ type Bytes = Vec<MaybeUninit<u8>>;
 
 #[derive(Default)]
 struct Image {
-    /// The ranges that a switch compares.
+    /// The ranges that a switch compares. Those of the [`BACKTRACE_CACHE`] come last.
     compared: Vec<Baseline>,
+    compared_without_cache: usize,
     mapped: Vec<LargeStatic>,
     /// All of the above, in order of address.
     private: Vec<Range<usize>>,
@@ -79,6 +85,9 @@ struct LargeStatic {
 #[unsafe(link_section = "seedbed_run")]
 static IMAGE: OnceLock<Image> = OnceLock::new();
 
+#[unsafe(link_section = "seedbed_run")]
+static HAS_BACKTRACE: AtomicBool = AtomicBool::new(false);
+
 thread_local! {
     static OF_SIMULATOR: Cell<Option<&'static Statics>> = const { Cell::new(None) };
 }
@@ -88,8 +97,14 @@ unsafe extern "C" {
     static __stop_seedbed_run: u8;
 }
 
+#[inline]
 fn image() -> &'static Image {
     IMAGE.get().expect("the zygote has saved the image")
+}
+
+/// Call this before any code captures a backtrace.
+pub(super) fn note_backtrace() {
+    HAS_BACKTRACE.store(true, Ordering::Relaxed);
 }
 
 /// Saves the image. No static may own memory outside `startup_heap`, or each copy would free it.
@@ -105,6 +120,7 @@ pub(super) fn save_image(startup_heap: Range<usize>) {
 
     let own = &raw const __start_seedbed_run as usize..&raw const __stop_seedbed_run as usize;
     let mut holes = Vec::from([own]);
+    let mut cache = Vec::new();
     let thread_locals = objects[0].thread_locals.wrapping_sub(thread_pointer());
     let symbols = visit_symbols(&[STT_OBJECT, STT_TLS], &mut |symbol| {
         let Range { start, end } = symbol.range;
@@ -118,18 +134,30 @@ pub(super) fn save_image(startup_heap: Range<usize>) {
             } else if symbol.range.len() >= LARGE_BYTES {
                 // Its small neighbours would cause page faults after each switch.
                 holes.extend([start..start, end..end]);
+            } else if symbol.has_path(BACKTRACE_CACHE) {
+                cache = Vec::from([symbol.range]);
             }
         }
     });
     image.has_symbols = symbols.is_some();
     image.private = subtract(writable, &holes);
     image.private.sort_by_key(|range| range.start);
-    image.save_content();
+    image.save_content(&cache);
     IMAGE.get_or_init(|| image);
 }
 
 impl Image {
-    fn save_content(&mut self) {
+    /// The baselines from which the memory may differ.
+    #[inline]
+    fn baselines_in_use(&self) -> &[Baseline] {
+        if HAS_BACKTRACE.load(Ordering::Relaxed) {
+            &self.compared
+        } else {
+            &self.compared[..self.compared_without_cache]
+        }
+    }
+
+    fn save_content(&mut self, cache: &[Range<usize>]) {
         // SAFETY: Each range is mapped, and the zygote has no other thread.
         let read = |start: usize, len| unsafe { slice::from_raw_parts(start as _, len) }.to_vec();
         let page = page_bytes() as usize;
@@ -142,9 +170,12 @@ impl Image {
         let large: Vec<Range<usize>> = large
             .map(|range| range.start.next_multiple_of(page)..range.end / page * page)
             .collect();
-        for range in subtract(self.private.clone(), &large) {
-            // SAFETY: As above.
-            self.compared.push(unsafe { Baseline::save(&range) });
+        let small = subtract(self.private.clone(), &[&large, cache].concat());
+        // SAFETY: As above.
+        unsafe {
+            self.compared = Baseline::save(&small);
+            self.compared_without_cache = self.compared.len();
+            self.compared.extend(Baseline::save(&subtract(cache.to_vec(), &large)));
         }
         for pages in large {
             let used = pages.clone().step_by(page).filter(is_used);
@@ -229,7 +260,7 @@ impl Statics {
     }
 
     /// Puts this copy in place of the simulator's during `work`, which must not unwind.
-    #[inline]
+    #[inline(always)]
     pub(super) fn during<T>(&self, work: impl FnOnce() -> T) -> T {
         let (image, simulator) = (image(), OF_SIMULATOR.get().expect("the simulator's thread"));
         // SAFETY: Each side finds its own values again when it continues.
@@ -247,19 +278,23 @@ impl Statics {
 
     /// # Safety
     /// `current` must be in place, and its code must not run until it is in place again.
+    #[inline(never)]
     unsafe fn replace(&self, current: &Statics, image: &Image) {
         current.environment.set(Environment::current());
         // SAFETY: See above.
         unsafe {
-            current.changes.borrow_mut().take_out(&image.compared);
+            current.changes.borrow_mut().take_out(image.baselines_in_use());
             self.changes.borrow().put_in();
-            self.map_large_statics(image);
+            if !self.mappings.is_empty() {
+                self.map_large_statics(image);
+            }
             self.environment.get().install();
         }
     }
 
     /// # Safety
     /// As for [`Statics::replace`].
+    #[inline(never)]
     unsafe fn map_large_statics(&self, image: &Image) {
         for (LargeStatic { pages, .. }, own) in image.mapped.iter().zip(&self.mappings) {
             let flags = libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED;
@@ -275,6 +310,7 @@ impl Statics {
 
     /// # Safety
     /// The edit must be undone before any of the threads runs.
+    #[inline(always)]
     unsafe fn edit_parked_words(&self, image: &Image, edit: impl Fn(usize) -> Option<usize>) {
         for offset in &image.parked_words {
             for thread in self.threads.borrow().iter() {

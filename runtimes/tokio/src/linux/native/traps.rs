@@ -245,6 +245,7 @@ extern "C" fn on_tick(_: c_int, _: *mut siginfo_t, _: *mut c_void) {
 }
 
 /// Restarts the limit on the CPU time of a step.
+#[inline]
 pub(crate) fn begin_step() {
     TICKS_IN_STEP.store(0, Ordering::Relaxed);
 }
