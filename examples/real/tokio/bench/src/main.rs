@@ -4,7 +4,7 @@
 mod on_madsim;
 #[cfg(not(madsim))]
 mod on_seedbed;
-#[cfg(not(madsim))]
+#[cfg(all(feature = "turmoil", not(madsim)))]
 mod on_turmoil;
 mod workloads;
 
@@ -26,6 +26,7 @@ fn count() {
     RECEIVED.store(RECEIVED.load(Relaxed) + 1, Relaxed);
 }
 
+#[cfg(any(madsim, feature = "turmoil"))]
 fn take_count() -> u64 {
     RECEIVED.swap(0, Relaxed)
 }
@@ -37,7 +38,7 @@ fn main() {
         "madsim" => (on_madsim::simulate, 1_000, 10_000),
         #[cfg(not(madsim))]
         "seedbed" => (on_seedbed::simulate, 1_000, 200),
-        #[cfg(not(madsim))]
+        #[cfg(all(feature = "turmoil", not(madsim)))]
         "turmoil" => (on_turmoil::simulate, 200, 2_000),
         _ => panic!("unknown simulator `{name}`"),
     };
