@@ -1,8 +1,9 @@
 //! The directories of one tree, and an index of its files by path.
 
-use std::cell::Cell;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::inode::InodeId;
 use crate::util::digest::Digest;
@@ -30,6 +31,16 @@ struct Directory {
     entries: BTreeMap<Box<str>, InodeId>,
 }
 
+/// An index that a lookup may replace. It is atomic only because jobs share a prepared disk.
+#[derive(Debug, Default)]
+struct Hint(AtomicUsize);
+
+impl Clone for Hint {
+    fn clone(&self) -> Hint {
+        Hint(AtomicUsize::new(self.0.load(Relaxed)))
+    }
+}
+
 /// Invariant: a directory has at most one name.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Names {
@@ -40,7 +51,7 @@ pub(super) struct Names {
     paths: Vec<(Box<str>, InodeId)>,
     /// The indices in `paths` that recent lookups have found. A lookup verifies its hint, so an
     /// outdated one costs only time. Empty until the tree is too large for linear search.
-    hints: Vec<Cell<usize>>,
+    hints: Vec<Hint>,
     /// The number of names of each inode that has any, including those to which no path leads.
     counts: BTreeMap<InodeId, u32>,
 }
@@ -65,12 +76,13 @@ impl Names {
     }
 
     fn search_with_hint(&self, directory: &str, path: &str) -> Option<usize> {
-        let hint = &self.hints[hint_index(directory, path)];
-        let hinted = self.paths.get(hint.get());
-        if !hinted.is_some_and(|(name, _)| is_path(name, directory, path)) {
-            hint.set(self.place(directory, path).ok()?);
+        let Hint(hint) = &self.hints[hint_index(directory, path)];
+        let mut place = hint.load(Relaxed);
+        if !self.paths.get(place).is_some_and(|(name, _)| is_path(name, directory, path)) {
+            place = self.place(directory, path).ok()?;
+            hint.store(place, Relaxed);
         }
-        Some(hint.get())
+        Some(place)
     }
 
     /// The directory at `path`. The root is `""`.
@@ -182,7 +194,7 @@ impl Names {
             let place = self.place("", &path).expect_err("the path is not in use");
             self.paths.insert(place, (path.into(), inode));
             if self.paths.len() > LINEAR_SEARCH_MAX {
-                self.hints.resize(HINT_COUNT, Cell::new(0));
+                self.hints.resize_with(HINT_COUNT, Hint::default);
             }
             return;
         }
@@ -228,7 +240,7 @@ fn is_path(name: &str, directory: &str, path: &str) -> bool {
     name.len() == directory.len() + path.len()
         && path.last().is_none_or(|last| name.last() == Some(last))
         && name.ends_with(path)
-        && name.starts_with(directory.as_bytes())
+        && (directory.is_empty() || name.starts_with(directory.as_bytes()))
 }
 
 /// Compares `name` with `directory` followed by `path`, without joining the two.

@@ -479,6 +479,7 @@ impl Core {
         self.queue.push(Key::pack(at, sequence, slot.pack()));
     }
 
+    #[inline(always)]
     pub(crate) fn push_internal(&mut self, at: SimTime, internal: InternalEvent) -> u32 {
         let slot = self.internals.insert(internal);
         self.push(at, Slot::InternalEvent(slot));
