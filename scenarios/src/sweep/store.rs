@@ -9,7 +9,6 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-use serde::Serialize;
 use serde_json::Value;
 
 use super::header::Header;
@@ -25,10 +24,9 @@ const RESULTS: &str = "results.jsonl";
 const PART: &str = "results.part.jsonl";
 
 /// One run in a results file.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Row {
     /// The run.
-    #[serde(flatten)]
     pub record: RunRecord,
     /// The values of `--set` and `--vary`.
     pub point: Point,
@@ -72,7 +70,10 @@ impl Row {
     /// The row's line.
     #[must_use]
     pub fn line(&self) -> String {
-        serde_json::to_string(self).expect("all keys are texts or numbers")
+        let mut value = to_json(&self.record);
+        value["point"] = to_json(&self.point);
+        value["signature"] = to_json(&self.signature);
+        canonical::line(&value)
     }
 
     fn parse(mut value: Value) -> Result<Row, String> {

@@ -36,7 +36,17 @@ pub fn sorted(value: &Value) -> Value {
 /// The value on one line, keys sorted.
 #[must_use]
 pub fn line(value: &Value) -> String {
-    to_string(&sorted(value)).expect("a JSON value can be written")
+    // A sweep writes a line for each seed, so it avoids the sorted copy if it can.
+    let written = if is_sorted(value) { to_string(value) } else { to_string(&sorted(value)) };
+    written.expect("a JSON value can be written")
+}
+
+fn is_sorted(value: &Value) -> bool {
+    match value {
+        Value::Object(fields) => fields.keys().is_sorted() && fields.values().all(is_sorted),
+        Value::Array(items) => items.iter().all(is_sorted),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
+    }
 }
 
 /// A 64-bit hash of a value, independent of the order of its keys.
