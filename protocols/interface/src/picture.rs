@@ -217,7 +217,8 @@ pub struct Shape {
     pub name: String,
     /// The layout.
     pub kind: ShapeKind,
-    /// Each tile with its key.
+    /// Each tile with its key. Change it only with [`Shape::set`], or a later picture may reuse the
+    /// wrong tile.
     pub tiles: Vec<(String, Tile)>,
     /// Named positions in a row or on a ring.
     pub marks: Vec<(String, u64)>,
