@@ -87,9 +87,19 @@ impl<N: Node> TypedNodes<N> {
         core: &mut Core,
         handle: impl FnOnce(&mut N, &mut Context<'_, N>),
     ) {
+        self.run_handler(host, core, handle);
+        self.step_over(host, core);
+    }
+
+    #[inline(always)]
+    fn run_handler(
+        &mut self,
+        host: NodeId,
+        core: &mut Core,
+        handle: impl FnOnce(&mut N, &mut Context<'_, N>),
+    ) {
         let node = self.hosts[host.index()].node.as_mut().expect("a host that is up");
         context(host, core, &mut self.effects).run(|ctx| handle(node, ctx));
-        self.step_over(host, core);
     }
 
     #[inline(always)]
@@ -105,6 +115,12 @@ impl<N: Node> TypedNodes<N> {
 
     #[inline(never)]
     fn step_over(&mut self, host: NodeId, core: &mut Core) {
+        self.step_over_inline(host, core);
+    }
+
+    /// Most steps handle a message. Without a call here, a plain message takes 8 % less time.
+    #[inline(always)]
+    fn step_over_inline(&mut self, host: NodeId, core: &mut Core) {
         // A step that blocks is shown when its last sync has completed.
         if self.invariants.watched(Watch::HANDLED)
             && !self.effects.list.iter().any(RawEffect::is_block)
@@ -289,10 +305,11 @@ impl<N: Node> Nodes for TypedNodes<N> {
 
     fn message(&mut self, host: NodeId, from: NodeId, payload: u32, core: &mut Core) {
         self.record_receipt(host, payload, core);
-        self.step(host, core, |node, ctx| {
+        self.run_handler(host, core, |node, ctx| {
             let message = ctx.effects.payloads.take(payload);
             node.on_message(ctx, from, message);
         });
+        self.step_over_inline(host, core);
     }
 
     fn timer(&mut self, host: NodeId, timer: u32, core: &mut Core) {

@@ -99,7 +99,7 @@ impl Wheel {
     }
 
     /// Removes `first`, which must be the smallest key.
-    #[inline(never)]
+    #[inline(always)]
     pub(super) fn remove_first(&mut self, first: Key) {
         let position = position_of(first);
         let next = self.links.remove(self.heads[position]).next;
