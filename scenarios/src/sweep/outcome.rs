@@ -171,7 +171,8 @@ fn resume(
     if holds_results(out) && !options.resume {
         let folder = out.display();
         return Err(StoreError::Refused(format!(
-            "`{folder}` has results: add --resume to complete them, or --overwrite to replace them"
+            "`{folder}` has results: add --overwrite to replace them, or --resume if that sweep \
+             has not finished"
         )));
     }
     for path in results_of(out) {

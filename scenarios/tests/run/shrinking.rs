@@ -136,6 +136,44 @@ fn a_failure_that_does_not_reproduce_is_not_shrunk() {
     assert!(shrink(&runner, &failure, None, options, &mut |_| ()).is_none());
 }
 
+/// A follower's own state lags behind the leader's even in a healthy cluster.
+#[test]
+fn an_explanation_says_if_no_fault_is_needed() {
+    let crash = |host, at| json!({ "crash": { "select": host, "at": at, "for": "100ms" } });
+    let scenario = json!({
+        "format_version": 1, "name": "stale", "protocol": "kv", "nodes": 5,
+        "params": { "bug": "reads-own-state" },
+        "workloads": [{ "kv": { "clients": 4, "keys": 1, "rate": "500/s" } }],
+        "faults": [crash("n1", "10ms"), crash("n2", "20ms")],
+        "end": { "heal_at": "3s", "settle": "5s" },
+        "checks": ["linearizable"],
+    });
+    let lines = needed_faults(&scenario, "kv");
+    assert_eq!(lines, ["none: the run also fails without any injected fault"]);
+}
+
+/// Each of the two outages alone breaks the bound.
+#[test]
+fn faults_that_replace_each_other_are_still_needed() {
+    let outage = |at| json!({ "crash": { "select": "all", "at": at, "for": "4s" } });
+    let scenario = json!({
+        "format_version": 1, "name": "either", "protocol": "raft", "nodes": 3,
+        "workloads": [{ "log": { "clients": 2, "rate": "20/s" } }],
+        "faults": [outage("3s"), outage("12s")],
+        "end": { "heal_at": "20s", "settle": "5s" },
+        "checks": [{ "longest_silence_ns": { "at_most": "3s" } }],
+    });
+    let lines = needed_faults(&scenario, "raft");
+    assert!(lines[0].starts_with("no single fault"), "{lines:?}");
+}
+
+fn needed_faults(scenario: &Value, protocol: &str) -> Vec<String> {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+    let seed = first_failure(&runner, scenario, protocol).seed;
+    let unit = runner.prepare(scenario, protocol).expect("a valid scenario");
+    explain(&runner, &unit, seed).expect("a failure").explanation.faults
+}
+
 /// Without the partition, every host would delete the withdrawn value.
 #[test]
 fn an_explanation_identifies_the_required_fault() {

@@ -11,7 +11,7 @@ use super::symptom::Symptom;
 use crate::failure::edit::{disable_step, entries, remove, top};
 use crate::format::{FaultKind, Path};
 use crate::load::{ScenarioLoader, Unit};
-use crate::run::{FaultSource, RunOptions, RunOutput, Verdict};
+use crate::run::{FaultSource, RunOptions, RunOutput, RunRecord, Verdict};
 use crate::util::text::{count_of, seconds};
 
 /// The maximum number of faults to test one by one. Earlier faults are tested together.
@@ -56,21 +56,12 @@ pub(super) fn test(
     time_ns: u64,
     effort: Effort,
 ) -> Vec<FaultRemoval> {
-    // The violation ended the original run early. A run without the fault could take much longer,
-    // so limit its events.
-    let events_max = 3 * output.record.events + 20_000;
     let violated = |scenario: &Value| {
-        let mut unit = loader.prepare(scenario, &unit.protocol)?;
-        let limits = &mut Arc::make_mut(&mut unit.scenario).limits;
-        limits.events = limits.events.min(events_max);
-        let record = loader.run(&unit, output.record.seed, &RunOptions::default()).record;
+        let record = rerun(loader, unit, output, scenario)?;
         Some(record.property.filter(|_| record.verdict == Verdict::Fail))
     };
-    let mut sources = Vec::new();
-    for fault in graph.earlier_faults(time_ns).rev() {
-        sources.extend(fault.source.filter(|source| !sources.contains(source)));
-    }
-    let count = (effort.events_max() / events_max).clamp(1, REMOVALS_MAX) as usize;
+    let sources = graph.earlier_sources(time_ns);
+    let count = (effort.events_max() / rerun_events_max(output)).clamp(1, REMOVALS_MAX) as usize;
     // A group of one fault would cost as much as a test of that fault.
     let count = if sources.len() > count + 1 { count } else { sources.len() };
     let (latest, earlier) = sources.split_at(count);
@@ -84,10 +75,7 @@ pub(super) fn test(
         }
     }
     let mut scenario = Value::clone(&unit.json);
-    let mut group = earlier.to_vec();
-    // Removing an entry shifts the later ones, so start at the end.
-    group.sort_by_key(|source| std::cmp::Reverse(source.entry));
-    group.retain(|source| omit(&mut scenario, *source, output, graph).is_some());
+    let group = omit_all(&mut scenario, earlier, output, graph);
     let is_group_needed = (!group.is_empty()).then(|| violated(&scenario)).flatten();
     let is_group_needed = is_group_needed.map(|violated| violated != output.record.property);
     for fault in graph.faults.iter_mut().filter(|fault| fault.from_ns <= time_ns) {
@@ -99,6 +87,60 @@ pub(super) fn test(
         }
     }
     removals
+}
+
+/// Whether the run fails in the same way without any fault. It takes a run only if [`test()`] has
+/// found each of several faults unnecessary, because they may have replaced each other.
+pub(super) fn fails_without_any(
+    loader: &dyn ScenarioLoader,
+    unit: &Unit,
+    output: &RunOutput,
+    graph: &EventGraph,
+    time_ns: u64,
+) -> bool {
+    let sources = graph.earlier_sources(time_ns);
+    let may_need_one = graph.earlier_faults(time_ns).any(|fault| fault.is_needed != Some(false));
+    if may_need_one || sources.len() < 2 {
+        return false;
+    }
+    let mut scenario = Value::clone(&unit.json);
+    omit_all(&mut scenario, &sources, output, graph);
+    let Some(record) = rerun(loader, unit, output, &scenario) else { return false };
+    // This run may have reached a later fault of the scenario.
+    let had_faults = record.faults.values().any(|times| *times > 0);
+    !had_faults && record.verdict == Verdict::Fail && record.property == output.record.property
+}
+
+/// The violation ended the original run early. A run without a fault could take much longer.
+fn rerun_events_max(original: &RunOutput) -> u64 {
+    3 * original.record.events + 20_000
+}
+
+/// Runs an edited scenario with the original seed. Returns `None` if the scenario is invalid.
+fn rerun(
+    loader: &dyn ScenarioLoader,
+    unit: &Unit,
+    original: &RunOutput,
+    scenario: &Value,
+) -> Option<RunRecord> {
+    let mut unit = loader.prepare(scenario, &unit.protocol)?;
+    let limits = &mut Arc::make_mut(&mut unit.scenario).limits;
+    limits.events = limits.events.min(rerun_events_max(original));
+    Some(loader.run(&unit, original.record.seed, &RunOptions::default()).record)
+}
+
+/// Removes several faults from a scenario, and returns those that it could remove.
+fn omit_all(
+    scenario: &mut Value,
+    sources: &[FaultSource],
+    output: &RunOutput,
+    graph: &EventGraph,
+) -> Vec<FaultSource> {
+    let mut omitted = sources.to_vec();
+    // Removing an entry shifts the later ones, so start at the end.
+    omitted.sort_by_key(|source| std::cmp::Reverse(source.entry));
+    omitted.retain(|source| omit(scenario, *source, output, graph).is_some());
+    omitted
 }
 
 /// Removes a fault from a scenario, and returns it. An omitted random fault still consumes its
@@ -170,6 +212,15 @@ impl EventGraph {
         self.faults
             .iter()
             .filter(move |fault| fault.from_ns <= time_ns && fault.symptom() != Symptom::None)
+    }
+
+    /// The sources of those faults, latest first.
+    fn earlier_sources(&self, time_ns: u64) -> Vec<FaultSource> {
+        let mut sources = Vec::new();
+        for fault in self.earlier_faults(time_ns).rev() {
+            sources.extend(fault.source.filter(|source| !sources.contains(source)));
+        }
+        sources
     }
 
     /// The lines of [`Explanation::faults`](super::Explanation::faults).

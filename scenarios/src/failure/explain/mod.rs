@@ -268,6 +268,11 @@ fn explain_graph(
         return Some(ExplainedRun { output, graph, states, explanation, without: Vec::new() });
     }
     let without = faults::test(loader, unit, &output, &mut graph, time_ns, effort);
-    let explanation = select::explanation(&graph, point, &output.record);
+    let mut explanation = select::explanation(&graph, point, &output.record);
+    if effort == Effort::Thorough
+        && faults::fails_without_any(loader, unit, &output, &graph, time_ns)
+    {
+        explanation.faults = vec!["none: the run also fails without any injected fault".to_owned()];
+    }
     Some(ExplainedRun { output, graph, states, explanation, without })
 }

@@ -164,6 +164,10 @@ fn describe(shrunk: &ShrinkOutcome, output: &Path, permissions: &str, console: &
     let (before, after) = (shrunk.before.extent(), shrunk.after.extent());
     let mut table = vec![["", "before", "after"].map(str::to_owned).to_vec()];
     table.extend(rows.map(|(name, of)| vec![name.to_owned(), of(&before), of(&after)]));
+    if shrunk.after.seed != shrunk.before.seed {
+        let seeds = [shrunk.before.seed, shrunk.after.seed].map(|seed| seed.to_string());
+        table.push([&["seed".to_owned()], &seeds[..]].concat());
+    }
     let mut text = align_columns(&table).join("\n") + "\n";
     if !shrunk.is_done {
         text += "Time limit reached. Run the same command again to continue.\n";
