@@ -23,7 +23,7 @@ pub struct End {
     pub settle: Option<Nanos>,
     /// Heals only the clients and a random core. A core is a set of hosts that is enough for
     /// progress, such as a Raft majority. Faults on links and hosts outside the core stay
-    /// active after `heal_at`.
+    /// active after `heal_at`, unless they affect only some `kinds` of messages.
     #[serde(default, skip_serializing_if = "is_default")]
     pub core_only: bool,
     /// The milestone at which the run ends.

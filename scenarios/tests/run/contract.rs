@@ -63,6 +63,11 @@ fn faults_outside_the_core_persist_after_the_heal() {
     assert_eq!(outside(one_way), [0, all, all]);
     let clog = json!({ "clog": { "at": "1s", "from": "n2", "to": "n1", "for": "3s" } });
     assert_eq!(outside(clog), [all, 0, all]);
+    // A fault of only some kinds of messages ends everywhere.
+    let lost = json!({ "loss": { "at": "1s", "chance": "100%", "kinds": ["tick"] } });
+    assert_eq!(outside(lost), [all; 3]);
+    let cut = json!({ "partition": { "at": "1s", "isolate": "n2", "kinds": ["tick"] } });
+    assert_eq!(outside(cut), [all; 3]);
     // This crash ends before the heal, so n2 keeps running.
     assert_eq!(
         outside(json!({ "crash": { "at": "1s", "select": "n2", "for": "500ms" } })),

@@ -42,6 +42,13 @@ fn resumed_clients_get_to_run_a_transaction_without_a_pause() {
     assert!(record.checks.is_some_and(|checks| checks.checked.contains("operations-resume")));
 }
 
+/// A triggered loss of snapshots outlasted the heal, on a link from a leader outside the core.
+#[test]
+fn a_loss_of_one_kind_does_not_starve_the_core() {
+    let record = passing("../tests/samples/lost-snapshots", json!({}), 1396);
+    assert!(record.checks.is_some_and(|checks| checks.checked.contains("clients-finished")));
+}
+
 #[test]
 fn a_heartbeat_must_be_shorter_than_its_timeout() {
     for (protocol, option) in [

@@ -145,7 +145,7 @@ fn an_explanation_says_if_no_fault_is_needed() {
         "params": { "bug": "reads-own-state" },
         "workloads": [{ "kv": { "clients": 4, "keys": 1, "rate": "500/s" } }],
         "faults": [crash("n1", "10ms"), crash("n2", "20ms")],
-        "end": { "heal_at": "3s", "settle": "5s" },
+        "end": { "heal_at": "12s", "settle": "5s" },
         "checks": ["linearizable"],
     });
     let lines = needed_faults(&scenario, "kv");

@@ -490,14 +490,6 @@ fn some_messages(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
     let mut traffic = limits.period(rng);
     let kind = rng.pick(&limits.draft.generator.words.kinds).filter(|_| chance(rng, 2, 3));
     if let Some(kind) = kind {
-        // After the heal, a leader outside the core would go on losing or delaying this kind, and
-        // still look healthy. So the fault must end before that.
-        if limits.is_core_only {
-            let time_of = |key: &str| Nanos::parse(traffic[key].as_str()?).ok();
-            let start = time_of("at").expect("a period has a start");
-            let longest = Nanos(limits.pace.heal_at.saturating_sub(start.0 + 1).max(1));
-            traffic["for"] = json!(time_of("for").map_or(longest, |length| length.min(longest)));
-        }
         traffic["kinds"] = json!([kind]);
     }
     if kind.is_none() || chance(rng, 1, 3) {

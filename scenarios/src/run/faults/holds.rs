@@ -75,6 +75,15 @@ impl Hold {
         matches!(&self.fault, Fault::Disk(_, disk_fault) if disk_fault.is_damage())
     }
 
+    /// Whether the hold affects only some kinds of messages.
+    fn selects_kinds(&self) -> bool {
+        match &self.fault {
+            Fault::CutKinds(..) => true,
+            Fault::Shape(_, shaping) => !shaping.kinds.is_empty(),
+            _ => false,
+        }
+    }
+
     /// Heals some hosts and clients. `touching` matches their links.
     fn free(
         &mut self,
@@ -386,6 +395,20 @@ impl FaultInjector {
             }
         }
         any
+    }
+
+    /// Ends the faults that affect only some kinds of messages, before a heal of only the core.
+    ///
+    /// A leader outside the core could otherwise lose all snapshots for a host of the core, while
+    /// its heartbeats keep it in office. The protocols do not claim to survive that.
+    pub(super) fn release_faults_of_kinds(&mut self, world: &mut World) {
+        let mut numbers: Vec<u64> = self.active.keys().copied().collect();
+        numbers.retain(|number| {
+            self.active[number].holds.values().any(|(_, hold)| hold.selects_kinds())
+        });
+        for active in numbers {
+            self.release(active, world);
+        }
     }
 
     /// Updates the active faults at the final heal. Only disk damage and holds outside the core

@@ -421,6 +421,9 @@ impl FaultInjector {
         self.cancel_pending(world);
         self.healed = true;
         let core = self.core.take();
+        if core.is_some() {
+            self.release_faults_of_kinds(world);
+        }
         self.keep_outside(core.as_deref(), world.now());
         match core {
             None => {
