@@ -355,6 +355,8 @@ fn checkpoint_durable() -> Box<dyn Invariant<Gfs>> {
 fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
     // The replicas that each host may delete in its current step, with the versions that they have.
     let mut at_risk: VecMap<NodeId, Vec<ChunkVersion>> = VecMap::new();
+    // The highest version of each chunk at which a primary has received a lease.
+    let mut leased: VecMap<ChunkId, Version> = VecMap::new();
     let about = "no chunkserver deletes the last good replica of a chunk that is in use";
     let watch = Watch::RECEIVED | Watch::HANDLED;
     invariant::<Gfs>("last-replica-kept", about, watch, move |seen, world| {
@@ -365,9 +367,16 @@ fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
                 });
                 at_risk.insert(to, stored.collect());
             }
+            Observation::Received {
+                message: &GfsMessage::Grant { chunk, version, .. }, ..
+            } => {
+                let highest = leased.entry(chunk).or_insert(version);
+                *highest = version.max(*highest);
+            }
             Observation::Handled { host, .. } if !at_risk.is_empty() => {
                 for replica in at_risk.remove(&host).unwrap_or_default() {
-                    ensure_replica_remains(world, host, replica)?;
+                    let leased = leased.get(&replica.chunk).copied().unwrap_or(NO_VERSION);
+                    ensure_replica_remains(world, host, replica, leased)?;
                 }
             }
             _ => {}
@@ -377,17 +386,22 @@ fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
 }
 
 /// Checks that some disk has an intact replica at least as new as the one that `deleter` had.
+/// `leased` is the version of the chunk's latest lease.
 fn ensure_replica_remains(
     world: &View<'_, Gfs>,
     deleter: NodeId,
     ChunkVersion { chunk, version }: ChunkVersion,
+    leased: Version,
 ) -> InvariantResult {
     let master = world.nodes().find_map(|(host, node)| Some((host, node.master()?)));
     let Some((master_host, master)) = master else { return Ok(()) };
     // The chunk is an orphan, or has never been written.
-    if master.namespace.version_of(chunk) == NO_VERSION {
+    let logged = master.namespace.version_of(chunk);
+    if logged == NO_VERSION {
         return Ok(());
     }
+    // A version that was neither logged nor leased has no data of its own.
+    let version = version.min(logged.max(leased));
     let has_good_replica =
         |host| good_version(world, host, chunk).is_some_and(|stored| stored >= version);
     let mut hosts = (0..world.host_count() as u32).map(NodeId::host);

@@ -22,8 +22,8 @@ pub struct End {
     /// bound. The run continues further while clients are slow to finish.
     pub settle: Option<Nanos>,
     /// Heals only the clients and a random core. A core is a set of hosts that is enough for
-    /// progress, such as a Raft majority. Faults on links and hosts outside the core stay
-    /// active after `heal_at`, unless they affect only some `kinds` of messages.
+    /// progress, such as a Raft majority. Outside the core, faults of hosts stay active after
+    /// `heal_at`, and links stay cut or clogged. Faults that let some messages through end.
     #[serde(default, skip_serializing_if = "is_default")]
     pub core_only: bool,
     /// The milestone at which the run ends.

@@ -63,11 +63,6 @@ fn faults_outside_the_core_persist_after_the_heal() {
     assert_eq!(outside(one_way), [0, all, all]);
     let clog = json!({ "clog": { "at": "1s", "from": "n2", "to": "n1", "for": "3s" } });
     assert_eq!(outside(clog), [all, 0, all]);
-    // A fault of only some kinds of messages ends everywhere.
-    let lost = json!({ "loss": { "at": "1s", "chance": "100%", "kinds": ["tick"] } });
-    assert_eq!(outside(lost), [all; 3]);
-    let cut = json!({ "partition": { "at": "1s", "isolate": "n2", "kinds": ["tick"] } });
-    assert_eq!(outside(cut), [all; 3]);
     // This crash ends before the heal, so n2 keeps running.
     assert_eq!(
         outside(json!({ "crash": { "at": "1s", "select": "n2", "for": "500ms" } })),
@@ -76,6 +71,22 @@ fn faults_outside_the_core_persist_after_the_heal() {
     // A host outside the core stays clogged if the heal interrupts a swizzle-clog.
     let swizzle = json!({ "swizzle_clog": { "at": "1900ms", "select": "n2", "for": "1s" } });
     assert_eq!(outside(swizzle), [0, 0, 0]);
+}
+
+#[test]
+fn degraded_links_recover_even_outside_the_core() {
+    for fault in [
+        json!({ "loss": { "at": "1s", "chance": "100%", "kinds": ["tick"] } }),
+        json!({ "partition": { "at": "1s", "isolate": "n2", "kinds": ["tick"] } }),
+        json!({ "loss": { "at": "1s", "chance": "70%" } }),
+        json!({ "delay": { "at": "1s", "by": "50ms" } }),
+        json!({ "bandwidth": { "at": "1s", "rate": "1Mbit" } }),
+    ] {
+        let output = traced(with_core(&[1], json!([fault])));
+        assert_eq!(output.record.faults.values().sum::<u64>(), 1, "{fault}");
+        assert!(output.faults_active.is_empty(), "{:?}", output.faults_active);
+        assert_eq!(ticks(&output, "n1", "n2", 2100..5900), 380, "{fault}");
+    }
 }
 
 /// `tick` needs n1, so a core without n1 violates liveness.

@@ -42,13 +42,6 @@ fn resumed_clients_get_to_run_a_transaction_without_a_pause() {
     assert!(record.checks.is_some_and(|checks| checks.checked.contains("operations-resume")));
 }
 
-/// A triggered loss of snapshots outlasted the heal, on a link from a leader outside the core.
-#[test]
-fn a_loss_of_one_kind_does_not_starve_the_core() {
-    let record = passing("../tests/samples/lost-snapshots", json!({}), 1396);
-    assert!(record.checks.is_some_and(|checks| checks.checked.contains("clients-finished")));
-}
-
 #[test]
 fn a_heartbeat_must_be_shorter_than_its_timeout() {
     for (protocol, option) in [
@@ -223,11 +216,48 @@ fn raft_boots_with_the_remains_of_a_discarded_log() {
     passing_saved("raft", 20817000308);
 }
 
+/// A triggered loss of snapshots outlasted the heal, on a link from a leader outside the core.
+#[test]
+fn a_loss_of_one_kind_does_not_starve_the_core() {
+    passing_saved("raft", 1396);
+}
+
+/// `requests-answered` once blamed a leader for a lease that its new members had just given it.
+#[test]
+fn a_leader_may_gain_its_lease_while_it_starts_a_round() {
+    passing_saved("raft", 5001911);
+}
+
+/// A delayed request once removed a host again, after the cleanup had made all hosts voters.
+#[test]
+fn the_cleanup_follows_all_requests_of_the_operator() {
+    passing_saved("raft", 6018769);
+    passing_saved("raft", 6022763);
+}
+
 /// `stale-not-named` once blamed a replica for an overwritten record, and an unfinished clone.
 #[test]
 fn only_a_stale_replica_counts_as_stale() {
     passing_saved("gfs", 20817000450);
     passing_saved("gfs", 20817000746);
+}
+
+/// A chunkserver ignored each order to delete an excess replica, because its version was higher.
+#[test]
+fn gfs_trims_a_replica_of_an_unfinished_grant() {
+    passing_saved("gfs", 6003568);
+}
+
+/// Offers of new versions once filled the disks' queues, so that every reply came too late.
+#[test]
+fn gfs_recovers_from_overloaded_disks() {
+    passing_saved("mapreduce-gfs", 6003028);
+}
+
+/// `log-matching` once compared a batch with its successor, because the leader had cleaned it.
+#[test]
+fn a_batch_may_be_cleaned_before_it_counts_as_committed() {
+    passing_saved("kafka", 6003969);
 }
 
 /// Purged chunks once counted as the load of their chunkservers, and blocked rebalancing.

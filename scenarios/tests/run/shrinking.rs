@@ -152,7 +152,7 @@ fn an_explanation_says_if_no_fault_is_needed() {
     assert_eq!(lines, ["none: the run also fails without any injected fault"]);
 }
 
-/// Each of the two outages alone breaks the bound.
+/// Each outage alone breaks the upper bound. Without both, the run breaks only the lower one.
 #[test]
 fn faults_that_replace_each_other_are_still_needed() {
     let outage = |at| json!({ "crash": { "select": "all", "at": at, "for": "4s" } });
@@ -161,7 +161,10 @@ fn faults_that_replace_each_other_are_still_needed() {
         "workloads": [{ "log": { "clients": 2, "rate": "20/s" } }],
         "faults": [outage("3s"), outage("12s")],
         "end": { "heal_at": "20s", "settle": "5s" },
-        "checks": [{ "longest_silence_ns": { "at_most": "3s" } }],
+        "checks": [
+            { "longest_silence_ns": { "at_most": "3s" } },
+            { "longest_silence_ns": { "at_least": "1s" } },
+        ],
     });
     let lines = needed_faults(&scenario, "raft");
     assert!(lines[0].starts_with("no single fault"), "{lines:?}");

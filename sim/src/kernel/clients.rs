@@ -186,7 +186,7 @@ impl Kernel {
     }
 
     /// Starts the client's next action if it is idle.
-    fn advance(&mut self, number: u32) {
+    pub(super) fn advance(&mut self, number: u32) {
         let client = &mut self.clients[number as usize];
         if client.current.is_some() {
             return;
@@ -198,6 +198,7 @@ impl Kernel {
                     let (op, target) = (op.clone(), *target);
                     self.invoke(number, op, target, self.core.now, true);
                 }
+                Some(FinalStep::AwaitOwnRequests) => self.await_own_requests(number),
                 Some(&FinalStep::Wait(until)) if self.core.now < until => {
                     self.wake_client_at(number, until);
                 }

@@ -17,6 +17,8 @@ const TIMEOUTS_PER_INCREASE: u32 = 4;
 pub(crate) enum FinalStep {
     /// Repeats the operation until it is `ok`.
     Ask(Value, Target),
+    /// Waits until the client's earlier requests have arrived or are lost.
+    AwaitOwnRequests,
     /// Gives the hosts time to agree.
     Wait(SimTime),
 }
@@ -72,8 +74,9 @@ impl FinalProgress {
 
 impl Kernel {
     /// Stops the workloads and starts the final operations. Each client completes its pending
-    /// operation and then runs the operations in `first`. Once the time `wait` has passed, it runs
-    /// those in `finals`. It repeats each operation of both lists until the outcome is `ok`.
+    /// operation. Once none of its requests is in flight, it runs the operations in `first`. Once
+    /// the time `wait` has passed, it runs those in `finals`. It repeats each operation of both
+    /// lists until the outcome is `ok`.
     ///
     /// A further call, after the clients have finished, starts another round.
     pub fn finish_clients(
@@ -84,7 +87,12 @@ impl Kernel {
     ) {
         let now = self.core.now;
         let ask = |(op, target)| FinalStep::Ask(op, target);
-        let mut all: Vec<FinalStep> = first.into_iter().map(ask).collect();
+        let mut all = Vec::new();
+        // A delayed request of the workload could undo these operations.
+        if !first.is_empty() {
+            all.push(FinalStep::AwaitOwnRequests);
+        }
+        all.extend(first.into_iter().map(ask));
         if wait > Duration::ZERO {
             all.push(FinalStep::Wait(now + wait));
         }
@@ -99,6 +107,27 @@ impl Kernel {
             if client.current.is_none() {
                 self.wake_client_at(number, now);
             }
+        }
+    }
+
+    /// Executes [`FinalStep::AwaitOwnRequests`].
+    pub(super) fn await_own_requests(&mut self, number: u32) {
+        // A request to a host outside the core may never arrive.
+        let (id, hosts, now) = (NodeId::client(number), self.asked(), self.core.now);
+        let is_in_flight =
+            self.core.messages.iter().any(|sent| sent.from == id && hosts.contains(&sent.to));
+        let client = &mut self.clients[number as usize];
+        let ClientState::Finishing(progress) = &mut client.state else {
+            unreachable!("only a finishing client has final steps")
+        };
+        if is_in_flight {
+            // This wait must not count towards the time after which a client is stuck.
+            progress.since = now;
+            let at = now.saturating_add(client.config.attempt_timeout);
+            self.wake_client_at(number, at);
+        } else {
+            progress.step += 1;
+            self.advance(number);
         }
     }
 

@@ -160,9 +160,10 @@ impl Master {
         }
 
         // The master has already told this host to delete the replica as excess. If it counted the
-        // replica again, it would delete another one, and finally the last.
+        // replica again, it would delete another one, and finally the last. That order named the
+        // logged version, so the host has ignored it if an unfinished grant left it a higher one.
         let is_needless = !state.replicas.is_empty() && !state.replicas.contains(&host);
-        if state.was_trimmed(host, version) && is_needless {
+        if state.was_trimmed(host, logged.version) && is_needless {
             return match state.activity {
                 Activity::Cloning { target, .. } if target == host => ReportDecision::Ignore,
                 _ => ReportDecision::Reject,

@@ -16,7 +16,7 @@ use std::time::Duration;
 use seedbed_common::{planted, words};
 use seedbed_sim::{DiskResult, NodeId};
 
-use super::chunks::{Activity, ChunkState, PreparedReplica, WaitingWriter};
+use super::chunks::{Activity, ChunkState, OfferBackoff, PreparedReplica, WaitingWriter};
 use super::{Master, lease_expiry};
 use crate::bugs::Bug;
 use crate::message::{CallId, ChunkVersion, GfsMessage, Origin, Reply};
@@ -201,6 +201,7 @@ impl Master {
         clock: Duration,
     ) -> DiskResult {
         let Some(state) = self.chunks.get_mut(&chunk) else { return Ok(()) };
+        state.offer_backoff.has_late_reply |= version < state.offered_version;
         let Activity::Preparing { awaited, prepared, .. } = &mut state.activity else {
             return Ok(());
         };
@@ -235,6 +236,7 @@ impl Master {
         let Some(&primary) = prepared.first() else {
             // The background work tries again, and places a new chunk elsewhere.
             state.planned_replicas.clear();
+            state.offer_backoff.on_unanswered_offer();
             return Ok(());
         };
         let hosts: Vec<NodeId> = prepared.iter().map(|replica| replica.host).collect();
@@ -266,6 +268,7 @@ impl Master {
         let now = ctx.monotonic_clock();
         let expires = lease_expiry(&self.params, now);
         state.activity = Activity::Granting { since: now, primary, expires };
+        state.offer_backoff = OfferBackoff::default();
 
         // Section 4.5: from here on, every replica outside `hosts` is stale. The version is durable
         // before any client can write, so a restarted master still knows that.
@@ -374,8 +377,9 @@ impl Master {
         self.busy_chunks.retain(|chunk| chunks.get(chunk).is_some_and(ChunkState::is_busy));
         for chunk in self.busy_chunks.clone() {
             let Some(state) = self.chunks.get_mut(&chunk) else { continue };
+            let offer_timeout = state.offer_backoff.timeout(timeout);
             match state.activity {
-                Activity::Preparing { since, .. } if now - since >= timeout => {
+                Activity::Preparing { since, .. } if now - since >= offer_timeout => {
                     self.finish_preparing(ctx, chunk)?;
                 }
                 // The grant may have arrived, so the master must assume that the lease is held.

@@ -61,8 +61,9 @@ pub(super) fn log_matching() -> KafkaInvariant {
 
         for batch in newly_committed(&replica.log, checked_end) {
             let index = batches.partition_point(|known| known.end <= batch.offset);
-            let Some(known) = batches.get(index) else {
-                batches.push(batch.clone());
+            // The list may have gaps. A sole replica can clean a batch before its sync commits it.
+            let Some(known) = batches.get(index).filter(|known| known.offset < batch.end) else {
+                batches.insert(index, batch.clone());
                 continue;
             };
             ensure(are_copies(known, batch), || {

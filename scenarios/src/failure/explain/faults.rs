@@ -9,6 +9,7 @@ use super::graph::{EventGraph, Fate, FaultSpan};
 use super::read::OPERATORS;
 use super::symptom::Symptom;
 use crate::failure::edit::{disable_step, entries, remove, top};
+use crate::failure::signature;
 use crate::format::{FaultKind, Path};
 use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOptions, RunOutput, RunRecord, Verdict};
@@ -20,6 +21,8 @@ const REMOVALS_MAX: u64 = 16;
 const LATEST_FAULTS_MAX: usize = 3;
 /// The maximum number of lines in [`Explanation::script`](super::Explanation::script).
 const SCRIPT_LINES_MAX: usize = 16;
+/// Follows a line that blames no fault, if the scenario's own network is lossy.
+const LOSS_REMARK: &str = ", but the network loses messages";
 
 /// How much work goes into the runs that each omit one fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,26 +92,35 @@ pub(super) fn test(
     removals
 }
 
-/// Whether the run fails in the same way without any fault. It takes a run only if [`test()`] has
-/// found each of several faults unnecessary, because they may have replaced each other.
-pub(super) fn fails_without_any(
+/// Redundant faults each look unnecessary to [`test()`], so this repeats the run without all of
+/// them. Returns the line for the explanation if the run still fails in the same way.
+pub(super) fn test_without_any(
     loader: &dyn ScenarioLoader,
     unit: &Unit,
     output: &RunOutput,
     graph: &EventGraph,
     time_ns: u64,
-) -> bool {
+) -> Option<String> {
     let sources = graph.earlier_sources(time_ns);
     let may_need_one = graph.earlier_faults(time_ns).any(|fault| fault.is_needed != Some(false));
     if may_need_one || sources.len() < 2 {
-        return false;
+        return None;
     }
     let mut scenario = Value::clone(&unit.json);
     omit_all(&mut scenario, &sources, output, graph);
-    let Some(record) = rerun(loader, unit, output, &scenario) else { return false };
+    let record = rerun(loader, unit, output, &scenario)?;
     // This run may have reached a later fault of the scenario.
     let had_faults = record.faults.values().any(|times| *times > 0);
-    !had_faults && record.verdict == Verdict::Fail && record.property == output.record.property
+    if had_faults || signature_of(&record) != signature_of(&output.record) {
+        return None;
+    }
+    let loss = if record.messages.lost > 0 { LOSS_REMARK } else { "" };
+    Some(format!("none: the run also fails without any injected fault{loss}"))
+}
+
+fn signature_of(record: &RunRecord) -> Option<String> {
+    let property = record.property.as_ref().filter(|_| record.verdict == Verdict::Fail)?;
+    Some(signature(property, record.message.as_deref().unwrap_or_default()))
 }
 
 /// The violation ended the original run early. A run without a fault could take much longer.
@@ -231,7 +243,7 @@ impl EventGraph {
             // TCP loses a write only if its connection has closed.
             let mut datagrams = self.messages.iter().filter(|message| message.ports.is_none());
             let is_lossy = datagrams.any(|message| message.fate == Fate::Lost);
-            let loss = if is_lossy { ", but the network loses messages" } else { "" };
+            let loss = if is_lossy { LOSS_REMARK } else { "" };
             return vec![format!("none was injected before the violation{loss}")];
         }
         // The code of a test injects these faults, so no edit of the scenario removes one.

@@ -270,9 +270,9 @@ fn explain_graph(
     let without = faults::test(loader, unit, &output, &mut graph, time_ns, effort);
     let mut explanation = select::explanation(&graph, point, &output.record);
     if effort == Effort::Thorough
-        && faults::fails_without_any(loader, unit, &output, &graph, time_ns)
+        && let Some(line) = faults::test_without_any(loader, unit, &output, &graph, time_ns)
     {
-        explanation.faults = vec!["none: the run also fails without any injected fault".to_owned()];
+        explanation.faults = vec![line];
     }
     Some(ExplainedRun { output, graph, states, explanation, without })
 }

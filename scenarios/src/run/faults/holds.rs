@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, SimTime};
+use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, Probability, SimTime};
 
 use super::evidence::Evidence;
 use super::phases::Phases;
@@ -75,11 +75,13 @@ impl Hold {
         matches!(&self.fault, Fault::Disk(_, disk_fault) if disk_fault.is_damage())
     }
 
-    /// Whether the hold affects only some kinds of messages.
-    fn selects_kinds(&self) -> bool {
+    /// Whether the hold degrades links, but lets some of their messages through.
+    fn degrades_links(&self) -> bool {
         match &self.fault {
-            Fault::CutKinds(..) => true,
-            Fault::Shape(_, shaping) => !shaping.kinds.is_empty(),
+            Fault::CutKinds(..) | Fault::Throttle(..) => true,
+            Fault::Shape(_, shaping) => {
+                shaping.loss != Probability::ALWAYS || !shaping.kinds.is_empty()
+            }
             _ => false,
         }
     }
@@ -397,14 +399,14 @@ impl FaultInjector {
         any
     }
 
-    /// Ends the faults that affect only some kinds of messages, before a heal of only the core.
+    /// Ends the faults that degrade links, before a heal of only the core.
     ///
-    /// A leader outside the core could otherwise lose all snapshots for a host of the core, while
-    /// its heartbeats keep it in office. The protocols do not claim to survive that.
-    pub(super) fn release_faults_of_kinds(&mut self, world: &mut World) {
+    /// Such a link can drop or delay the snapshots for a host of the core, and still pass the
+    /// heartbeats that keep an outside leader in office. No protocol claims to survive that.
+    pub(super) fn restore_degraded_links(&mut self, world: &mut World) {
         let mut numbers: Vec<u64> = self.active.keys().copied().collect();
         numbers.retain(|number| {
-            self.active[number].holds.values().any(|(_, hold)| hold.selects_kinds())
+            self.active[number].holds.values().any(|(_, hold)| hold.degrades_links())
         });
         for active in numbers {
             self.release(active, world);

@@ -409,7 +409,7 @@ impl FaultInjector {
     }
 
     /// Performs the final heal. Releases all holds and cancels pending triggers. If there is a
-    /// core, releases only the core's holds.
+    /// core, releases only the core's holds, and those that degrade links.
     fn heal_everything(&mut self, world: &mut World) {
         assert!(!self.healed, "a run has only one final heal");
         self.count_open(world);
@@ -422,7 +422,7 @@ impl FaultInjector {
         self.healed = true;
         let core = self.core.take();
         if core.is_some() {
-            self.release_faults_of_kinds(world);
+            self.restore_degraded_links(world);
         }
         self.keep_outside(core.as_deref(), world.now());
         match core {

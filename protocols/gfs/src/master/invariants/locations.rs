@@ -111,7 +111,7 @@ fn check_heartbeat_counted(
         let is_current = logged != NO_VERSION && version >= logged;
         let is_changing = matches!(state.activity, Activity::Preparing { .. });
         // A replica that was in excess is needed again if it is the only one.
-        let is_excess = state.trimmed.get(&from).is_some_and(|trimmed| *trimmed >= version)
+        let is_excess = state.trimmed.get(&from).is_some_and(|trimmed| *trimmed >= logged)
             && !state.replicas.is_empty();
         host.ensure(
             !is_current || is_changing || is_excess || state.replicas.contains(&from),

@@ -155,7 +155,8 @@ fn open_waits(master: &Master, now: Duration) -> Vec<TimedWait> {
             Activity::Preparing { since, ref awaited, .. } => {
                 for &host in awaited {
                     let wait = Wait::Prepared { chunk, host, version: state.offered_version };
-                    add(wait, since + params.answer_timeout.duration());
+                    let timeout = state.offer_backoff.timeout(params.answer_timeout.duration());
+                    add(wait, since + timeout);
                 }
             }
             Activity::Granting { since, primary: host, .. } => {

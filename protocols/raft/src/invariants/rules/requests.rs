@@ -10,7 +10,7 @@ use super::ensure_of;
 use super::reads::ROUNDING;
 use crate::clients::{FollowerRead, Reader};
 use crate::invariants::slot_for;
-use crate::log::Term;
+use crate::log::{Index, Term};
 use crate::message::{Message, ReadId};
 use crate::node::{Leader, Raft, Role};
 use crate::params::Reads;
@@ -82,6 +82,8 @@ struct LeaderReads {
     new_read: Option<Reader>,
     /// The term and the number of the latest round that has left the host.
     round: (Term, u64),
+    /// The log index of the host's latest configuration when that round left.
+    config_index: Index,
     /// Whether a stream was blocked at the latest message. A round may then leave in a later step.
     is_blocked: bool,
 }
@@ -127,15 +129,18 @@ impl LeaderReads {
         self.round = (append.term, append.round);
         let Some(node) = world.node(host) else { return Ok(()) };
         let Some(leader) = node.as_leader() else { return Ok(()) };
+        // The leader counts old replies against new members only when it starts a round. It may
+        // thus gain its lease after it has found that the read needs this round.
+        let has_new_members = self.config_index != node.configs().latest_index();
+        self.config_index = node.configs().latest_index();
         let Some(read) = leader.reads.last().filter(|read| read.round == append.round) else {
             return Ok(());
         };
         self.new_read.take_if(|reader| *reader == read.reader);
-        ensure_of(
-            host,
-            self.is_blocked || !has_lease(node, leader, world.monotonic_clock(host)),
-            || format!("starts round {} for a read, although it has a lease", append.round),
-        )
+        let needs_round = !has_lease(node, leader, world.monotonic_clock(host));
+        ensure_of(host, needs_round || self.is_blocked || has_new_members, || {
+            format!("starts round {} for a read, although it has a lease", append.round)
+        })
     }
 }
 
