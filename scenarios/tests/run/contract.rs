@@ -80,7 +80,7 @@ fn degraded_links_recover_even_outside_the_core() {
         json!({ "partition": { "at": "1s", "isolate": "n2", "kinds": ["tick"] } }),
         json!({ "loss": { "at": "1s", "chance": "70%" } }),
         json!({ "delay": { "at": "1s", "by": "50ms" } }),
-        json!({ "bandwidth": { "at": "1s", "rate": "1Mbit" } }),
+        json!({ "bandwidth": { "at": "1s", "rate": "1mbit" } }),
     ] {
         let output = traced(with_core(&[1], json!([fault])));
         assert_eq!(output.record.faults.values().sum::<u64>(), 1, "{fault}");
