@@ -119,6 +119,7 @@ pub use check::invariant::{
 pub use check::lift::lift;
 pub use check::milestone::{HostValue, Milestone, MilestoneTimes};
 pub use check::observer::{Observer, ObserverEvent};
+pub use check::premise::Premise;
 pub use check::view::View;
 pub use disk::{
     CrashModel, Cursor, DirEntry, DiskError, DiskErrorKind, DiskFault, DiskResult, DiskView,

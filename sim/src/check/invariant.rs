@@ -5,6 +5,7 @@ use std::any::Any;
 use bitflags::bitflags;
 use serde::{Deserialize, Serialize};
 
+use crate::check::premise::Premise;
 use crate::check::view::View;
 use crate::node::effects::InnerOutput;
 use crate::node::{Answer, Item, Node, Ret};
@@ -27,6 +28,12 @@ pub trait Invariant<N: Node> {
 
     /// Checks one observation and returns the violation, if any.
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> InvariantResult;
+
+    /// The event without which the invariant has nothing to compare. Set it with `given`; see
+    /// [`Premise`].
+    fn premise(&self) -> Option<Premise> {
+        None
+    }
 
     /// Merges the next invariant into this one if both belong to the same embedded protocol. Each
     /// observation then needs only one conversion to that protocol's types. See [`crate::lift`].

@@ -4,6 +4,7 @@ use std::any::Any;
 
 use crate::check::dispatch::InvariantDispatcher;
 use crate::check::invariant::{Invariant, InvariantError, InvariantResult, Observation, Watch};
+use crate::check::premise::Premise;
 use crate::check::view::{NodeTable, View};
 use crate::node::Node;
 use crate::node::embedded::{EmbeddedOutput, Embeds};
@@ -71,6 +72,10 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
 
     fn about(&self) -> &'static str {
         self.invariants.first().about()
+    }
+
+    fn premise(&self) -> Option<Premise> {
+        self.invariants.first().premise()
     }
 
     fn watches(&self) -> Watch {

@@ -5,4 +5,5 @@ pub(crate) mod invariant;
 pub(crate) mod lift;
 pub(crate) mod milestone;
 pub(crate) mod observer;
+pub(crate) mod premise;
 pub(crate) mod view;
