@@ -131,9 +131,9 @@ pub use kernel::counters::MessageCounts;
 pub use kernel::sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST};
 pub use kernel::trace::{MessageFate, OutcomeKind, TraceEntry, TraceEvent, Tracer};
 pub use kernel::{
-    ClockFault, Condition, CrashPoint, CrashTiming, Fault, Input, InputEvent, Kernel,
-    NODE_PANICKED, PassedPoint, PendingMessage, StepEvent, StepWatcher, Stop, Submission, Taken,
-    TrafficSample, UnfinishedClient, UnsentOperation, Violation, panic_message,
+    ClockFault, Condition, CrashPoint, CrashTiming, FastWorld, Fault, Input, InputEvent, Kernel,
+    NODE_PANICKED, Outstanding, PassedPoint, PendingMessage, StepEvent, StepWatcher, Stop,
+    Submission, Taken, TrafficSample, UnfinishedClient, UnsentOperation, Violation, panic_message,
 };
 pub use network::{
     BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND,

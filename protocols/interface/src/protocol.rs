@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use seedbed_sim::{
-    AnyWorkload, ClientConfig, ClientRecord, Config, Isolation, Kernel, NodeId, Retry, Rng,
-    SimTime, Subject, Target, TransportNeeds, Value,
+    AnyWorkload, ClientConfig, ClientRecord, Config, Isolation, Kernel, NodeId, Premise, Retry,
+    Rng, SimTime, Subject, Target, TransportNeeds, Value,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -289,6 +289,8 @@ pub trait AnyRun {
     fn kernel_mut(&mut self) -> &mut Kernel;
     /// Records when each host first reaches a milestone. Call it before the first event.
     fn keep_host_times(&mut self);
+    /// The invariants of this run that have a premise, by name.
+    fn premises(&self) -> &[(&'static str, Premise)];
     /// The hosts that a protocol selector matches now, best match first.
     fn select(&self, selector: &str) -> Vec<NodeId>;
 

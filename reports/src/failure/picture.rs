@@ -29,6 +29,9 @@ pub fn picture(explained: &ExplainedRun) -> String {
     let record = &output.record;
     let facts = if explanation.is_tour {
         format!("The run ends at {}", seconds(record.virtual_time_ns))
+    } else if record.is_too_slow() {
+        let time = seconds(explanation.time_ns);
+        format!("{}, seed {}: no progress until {time}", record.scenario, record.seed)
     } else {
         format!(
             "{}, seed {}: {} violated at {}",

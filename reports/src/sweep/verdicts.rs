@@ -71,10 +71,16 @@ pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks
         })
     };
     let [unexpected, expected] = [false, true].map(|expected| overview.failure_groups(expected));
+    let (too_slow, unexpected): (Vec<_>, Vec<_>) =
+        unexpected.into_iter().partition(|(_, group)| group.is_too_slow());
     html! {
         @if !unexpected.is_empty() {
             h2 { "Unexpected failures" }
             (cards(&unexpected))
+        }
+        @if !too_slow.is_empty() {
+            h2 { "Runs that made progress only in a fast world" }
+            (cards(&too_slow))
         }
         h2 { "Scenarios" }
         @for standing in Standing::WORST_FIRST {
@@ -128,7 +134,9 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
 
 /// Renders the number of runs per verdict, and what they have checked.
 pub(super) fn counts(overview: Overview<'_>) -> Markup {
-    let expected: u64 = overview.failure_groups(true).iter().map(|(_, group)| group.runs).sum();
+    let groups = overview.failure_groups(true);
+    let failed = groups.iter().filter(|(_, group)| !group.is_too_slow());
+    let expected: u64 = failed.map(|(_, group)| group.runs).sum();
     let sum = |count: fn(&UnitTally) -> u64| overview.tallies.iter().map(count).sum::<u64>();
     let item = |count: u64, class: &str, words: &str| {
         let class = if count == 0 { "muted" } else { class };
@@ -157,9 +165,10 @@ pub(super) fn unit_name(unit: &UnitInfo) -> String {
 /// Renders a failure group. `links` is `None` if its shortest run has no failure file.
 fn card(unit: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> Markup {
     html! {
-        article.card.alert[!unit.criteria.tolerates(&group.signature)] {
+        article.card.alert[!group.is_too_slow() && !unit.criteria.tolerates(&group.signature)] {
             h3 {
-                (group.property) " violated in " (count_of(group.runs, "run"))
+                @if group.is_too_slow() { "Too slow" } @else { (group.property) " violated" }
+                " in " (count_of(group.runs, "run"))
                 @if let Some(url) = links.and_then(|links| links.page.as_ref()) {
                     " · " a href=(url) { "See what happened" }
                 }

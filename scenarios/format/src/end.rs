@@ -8,7 +8,7 @@ use super::notation::is_default;
 use super::ranges::Ranges;
 use super::units::{Nanos, Size};
 
-/// How a run ends: `heal_at` and `settle`, or `when` and `at_most`.
+/// How a run ends: `heal_at`, or `when` and `at_most`.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -18,8 +18,8 @@ pub struct End {
     /// A milestone that ends all faults before `heal_at`. A fault that has not fired by then
     /// makes the run vacuous.
     pub heal_when: Option<String>,
-    /// How long the run continues after `heal_at`. Must be at least the protocol's liveness
-    /// bound. The run continues further while clients are slow to finish.
+    /// The least time that the run continues after `heal_at`. The default is the time that the
+    /// protocol expects to need. This is not a deadline: the run waits for slower clients.
     pub settle: Option<Nanos>,
     /// Heals only the clients and a random core. A core is a set of hosts that is enough for
     /// progress, such as a Raft majority. Outside the core, faults of hosts stay active after
@@ -39,8 +39,8 @@ pub enum EndShape<'a> {
     Heal {
         /// The time at which all faults end.
         at: Nanos,
-        /// How long the run continues afterwards.
-        settle: Nanos,
+        /// How long the run continues afterwards. `None` leaves that to the protocol.
+        settle: Option<Nanos>,
     },
     /// The run ends at a milestone.
     Milestone {
@@ -57,10 +57,7 @@ impl End {
     pub fn shape(&self) -> EndShape<'_> {
         match &self.when {
             Some(name) => EndShape::Milestone { name, at_most: self.at_most.unwrap_or_default() },
-            None => EndShape::Heal {
-                at: self.heal_at.unwrap_or_default(),
-                settle: self.settle.unwrap_or_default(),
-            },
+            None => EndShape::Heal { at: self.heal_at.unwrap_or_default(), settle: self.settle },
         }
     }
 

@@ -47,6 +47,7 @@ mod notation;
 pub mod placement;
 mod position;
 pub mod programs;
+mod removed;
 mod renamed;
 pub mod schema;
 pub mod script;
@@ -115,6 +116,14 @@ pub struct LoadedScenario {
     pub scenario: Scenario,
     /// The parts that were dropped, because `--set` chose a protocol to which they do not apply.
     pub dropped: Vec<String>,
+    /// A warning for each option or check of the file that no longer exists.
+    pub removed: Vec<ErrorReport>,
+}
+
+impl LoadedScenario {
+    fn new(document: Document, scenario: Scenario) -> LoadedScenario {
+        LoadedScenario { document, scenario, dropped: Vec::new(), removed: Vec::new() }
+    }
 }
 
 /// Loads a scenario file from disk, through all stages.
@@ -191,11 +200,25 @@ pub fn load_document(
         return Err(document.error(&Path::root(), message, help).into());
     }
     known::apply_pins(&mut document)?;
+    let mut removed = Vec::new();
+    loop {
+        match load_as_written(files, document.clone(), catalog) {
+            Ok(loaded) => return Ok(LoadedScenario { removed, ..loaded }),
+            Err(errors) => removed.push(removed::drop_one(&mut document, &errors).ok_or(errors)?),
+        }
+    }
+}
+
+fn load_as_written(
+    files: &dyn Files,
+    document: Document,
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
     if generate::is_template(document.value()) {
         return generate::load_template(files, document, catalog);
     }
     let mut scenario = document.decode()?;
     validate(&document, &scenario, catalog)?;
     scenario.given = inputs::read_inputs(files, &document, &scenario)?;
-    Ok(LoadedScenario { document, scenario, dropped: Vec::new() })
+    Ok(LoadedScenario::new(document, scenario))
 }

@@ -248,6 +248,12 @@ impl Scenario {
             .any(|check| matches!(check, Check::Checker(named) if named.name == name))
     }
 
+    /// Whether a run must complete work of its clients, and judge the result, to pass.
+    #[must_use]
+    pub fn expects_work(&self) -> bool {
+        !self.workloads.is_empty() && self.optional_workloads.is_none()
+    }
+
     /// Whether `checks` disables this invariant.
     #[must_use]
     pub fn is_without(&self, invariant: &str) -> bool {

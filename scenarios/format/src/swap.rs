@@ -18,7 +18,7 @@ pub(crate) fn load_adapted(
 ) -> Result<LoadedScenario, Errors> {
     require_same_service(&document, catalog)?;
     let mut dropped = Vec::new();
-    // Each round removes a part of the document, or raises `settle` for good.
+    // Each round removes a part of the document.
     loop {
         let errors = match load_document(files, document.clone(), catalog) {
             Ok(loaded) => return Ok(LoadedScenario { dropped, ..loaded }),
@@ -39,16 +39,11 @@ pub(crate) fn load_adapted(
         if document.value["expect"].is_object() {
             return Err(skip(&"it expects a violation by its own protocol"));
         }
-        let is_essential =
-            |error: &&Error| removable_part(error).is_none() && !is_at(error, "end.settle");
-        if let Some(error) = errors.list().iter().find(is_essential) {
+        if let Some(error) = errors.list().iter().find(|error| removable_part(error).is_none()) {
             return Err(skip(error));
         }
         let first = &errors.list()[0];
-        let change = match removable_part(first) {
-            Some(path) => remove(&mut document.value, &path),
-            None => raise_settle(&mut document, catalog, &name),
-        };
+        let change = removable_part(first).and_then(|path| remove(&mut document.value, &path));
         dropped.push(change.ok_or_else(|| skip(first))?);
     }
 }
@@ -109,16 +104,4 @@ fn remove(scenario: &mut Value, path: &Path) -> Option<String> {
         }
         _ => None,
     }
-}
-
-/// Sets `end.settle` to the liveness bound of the protocol, and describes that.
-fn raise_settle(document: &mut Document, catalog: &Catalog, name: &str) -> Option<String> {
-    let scenario = document.decode().ok()?;
-    let bound_of = catalog.protocols.get(name)?.liveness_bound.as_ref()?;
-    let bound = (bound_of.0)(&scenario.params, scenario.nodes.count())?;
-    if scenario.end?.settle? >= bound {
-        return None;
-    }
-    document.value["end"]["settle"] = Value::from(bound.to_string());
-    Some(format!("end.settle (now {bound})"))
 }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::format::{LoadedInputs, read_regular};
 use crate::load::Unit;
 use crate::run::programs::ExternalInputs;
-use crate::run::{Recording, RunDigest, RunOutput, TraceWindow};
+use crate::run::{Recording, RunDigest, RunOutput, TOO_SLOW, TraceWindow};
 use crate::util::canonical::{self, hex};
 
 /// The version of the file's layout that this build writes and reads.
@@ -54,7 +54,7 @@ impl Build {
     }
 }
 
-/// A run that violated a property, with everything needed to reproduce it.
+/// A run that violated a property or was too slow, with everything needed to reproduce it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Failure {
@@ -196,6 +196,12 @@ fn tail(digests: &[u64]) -> Vec<RunDigest> {
 }
 
 impl Failure {
+    /// Whether the run was too slow for its world. It has then violated nothing.
+    #[must_use]
+    pub fn is_too_slow(&self) -> bool {
+        self.property == TOO_SLOW
+    }
+
     /// The stored digests, by event number.
     ///
     /// # Errors

@@ -67,7 +67,7 @@ pub fn replay_failure(
     let divergence = (output.record.digest != wanted)
         .then(|| diverges_from(&known, digests_of(&output)).unwrap_or(Divergence::AtTheEnd));
     let build_differences = differences(&failure.build, build);
-    let violated_again = output.record.violates(&failure.property);
+    let violated_again = output.record.reproduces(&failure.property);
     let external = failure.external.as_ref();
     // A change without an effect on the run is not worth a line.
     let external = external.filter(|_| divergence.is_some());
@@ -116,12 +116,12 @@ pub fn try_other_seeds(
         let record =
             results[index].get_or_init(|| runs.run(unit, seed, &RunOptions::default()).record);
         on_run(record);
-        found.fetch_or(record.violates(&failure.property), Ordering::Relaxed);
+        found.fetch_or(record.reproduces(&failure.property), Ordering::Relaxed);
         !found.load(Ordering::Relaxed)
     });
     let mut records: Vec<RunRecord> = results.into_iter().map_while(OnceLock::into_inner).collect();
     // Other threads may have finished later seeds. The result must not depend on that.
-    let first = records.iter().position(|record| record.violates(&failure.property));
+    let first = records.iter().position(|record| record.reproduces(&failure.property));
     records.truncate(first.map_or(count, |index| index + 1));
     records
 }

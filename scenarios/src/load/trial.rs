@@ -53,7 +53,8 @@ fn stuck_without_faults(plan: &RunPlan) -> Option<OptionsError> {
     }
     scenario.faults.clear();
     scenario.checks = Some(Vec::new());
-    let record = try_seeds(plan, scenario, &|record| record.violates(CLIENTS_FINISHED))?;
+    let is_stuck = |record: &RunRecord| record.violates(CLIENTS_FINISHED) || record.is_too_slow();
+    let record = try_seeds(plan, scenario, &is_stuck)?;
     let message = format!(
         "clients get stuck even without faults; compare the protocol's timeouts with each other, \
          and with the latency of network and disks. In seed 0, {}",

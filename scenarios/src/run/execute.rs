@@ -3,8 +3,8 @@
 use super::measure::Measurements;
 use super::programs::AllowedPrograms;
 use super::{
-    INVALID_SCENARIO, Reason, RunOutput, RunRequest, drive, isolated, panics, record, setup,
-    verdict,
+    INVALID_SCENARIO, Reason, RunOutput, RunRequest, drive, isolated, panics, properties, record,
+    setup, verdict,
 };
 
 /// Runs a scenario that leaves nothing to generate, in this process.
@@ -13,9 +13,10 @@ pub(super) fn simulate(request: RunRequest<'_>, allowed: &AllowedPrograms) -> Ru
         Ok(ready) => ready,
         Err(reason) => return request.aborted(reason),
     };
-    let finished = drive::run_to_end(ready);
+    let properties = properties::of(&ready);
+    let finished = drive::run_to_end(ready, &properties);
     let measured = Measurements::of(&finished);
-    let conclusion = verdict::decide(&finished, &measured);
+    let conclusion = verdict::decide(&finished, &properties, &measured);
     record::output_of(finished, measured, conclusion)
 }
 

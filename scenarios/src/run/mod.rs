@@ -12,13 +12,14 @@
 //! The stages share these parts:
 //!
 //! ```text
-//! world.rs   the kernel together with its protocol
-//! faults/    the fault injector
-//! script/    acts as an operator
-//! search/    plans a schedule, which the run then follows
-//! checks/    which checks a run makes; history checks and bounds
-//! measure/   counters, measures and time series
-//! trace/     the events and their digests
+//! world.rs     the kernel together with its protocol
+//! faults/      the fault injector
+//! script/      acts as an operator
+//! search/      plans a schedule, which the run then follows
+//! checks/      which checks a run makes; runs the history checkers
+//! properties/  one type for each thing that a run must satisfy
+//! measure/     counters, measures and time series
+//! trace/       the events and their digests
 //! ```
 
 mod checks;
@@ -30,6 +31,7 @@ mod isolated;
 mod measure;
 mod panics;
 pub mod programs;
+mod properties;
 mod record;
 mod script;
 mod search;
@@ -47,11 +49,10 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 
 use crate::format::Scenario;
 
-pub(crate) use checks::describe_miss;
 pub(crate) use checks::plan::promised_checks;
 pub(crate) use checks::plan::{MEASURES, SOMETIMES};
 pub use checks::report::CheckReport;
-pub(crate) use drive::qualities::QUALITY_CHECKS;
+pub use drive::progress::TOO_SLOW;
 pub use faults::Decision;
 pub use faults::manual::{ActionReport, ManualReply, can_postpone_heal};
 pub use measure::main_measures::MainMeasure;
@@ -60,6 +61,8 @@ pub use measure::received::{KindSet, Received};
 pub use measure::series::{LatencyByBin, Series, SeriesOptions, bins_together};
 pub use measure::standard::{OPERATIONS_COMMITTED, measure_names};
 pub(crate) use panics::stable_location;
+pub(crate) use properties::QUALITY_CHECKS;
+pub(crate) use properties::bounds::describe_miss;
 pub use record::digest::RunDigest;
 pub use record::run_record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
@@ -71,6 +74,7 @@ pub use trace::recording::{
 };
 pub use trace::spans::{CutLinks, TimerSpan};
 pub use trace::window::TraceWindow;
+pub(crate) use verdict::limits::LIMITS;
 pub use verdict::limits::{INTERRUPTED, Interrupt};
 
 /// The property that a run violates if it panics outside the handlers of nodes.
@@ -159,7 +163,7 @@ impl RunRequest<'_> {
 }
 
 /// The reason why a run did not pass.
-#[derive(Clone)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reason {
     /// The violated property, or the limit or fault in question.
     property: String,

@@ -2,7 +2,6 @@
 //! the kernel with a type-erased protocol.
 
 use std::cell::RefCell;
-use std::cmp::Reverse;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
@@ -14,7 +13,7 @@ use seedbed_sim::{
 };
 use serde_json::Value;
 
-use super::checks::plan::{CheckPlan, promised_checks};
+use super::checks::plan::CheckPlan;
 use super::measure::meter::Meter;
 use super::setup::build::{RunSetup, read_params};
 use super::setup::topology::distinct;
@@ -45,8 +44,6 @@ pub(crate) struct ParamChange {
 pub(crate) struct World {
     pub(crate) run: Box<dyn AnyRun>,
     pub(crate) service: &'static dyn AnyService,
-    /// The checks that `promised` stands for.
-    pub(crate) promises: Vec<&'static str>,
     pub(crate) check_plan: CheckPlan,
     /// The invocations of the steps `submit` and `agree`, which are not part of the history.
     pub(crate) submissions: Vec<ClientRecord<seedbed_sim::Value, seedbed_sim::Value>>,
@@ -63,8 +60,6 @@ pub(crate) struct World {
     /// The time that hosts get to converge. It starts at the heal and ends with the final
     /// operations.
     pub(crate) convergence: Duration,
-    /// The host with the slowest disk, and the mean time of its syncs.
-    pub(crate) slowest_disk: Option<(NodeId, Duration)>,
     /// Collects time series, if requested.
     pub(crate) meter: Option<Box<Meter>>,
     /// Collects the trace, if requested.
@@ -115,17 +110,9 @@ impl World {
         vocabulary: Vocabulary,
         keyed: bool,
     ) -> World {
-        let sync_time = |host: &NodeId| {
-            let sync = &built.config.hosts[host.index()].disk.sync;
-            (*host, Duration::from_nanos(sync.mean_ns()))
-        };
-        let disks = built.topology.hosts.iter().map(sync_time);
-        let slowest_disk = disks.min_by_key(|(_, time)| Reverse(*time));
         World {
-            slowest_disk,
             run,
             service: protocol.service(),
-            promises: promised_checks(protocol, &*built.params),
             check_plan: CheckPlan::default(),
             submissions: Vec::new(),
             asked_hosts: VecSet::new(),

@@ -15,7 +15,7 @@ use crate::load::Criteria;
 use crate::run::programs::NOT_ALLOWED;
 use crate::run::{
     IDLE_WORKLOADS, INVALID_SCENARIO, KindSet, OPERATIONS_COMMITTED, RUN_PANICKED, Received,
-    RunRecord, Verdict, Warning, add_received,
+    RunRecord, TOO_SLOW, Verdict, Warning, add_received,
 };
 use crate::util::sample::{Precision, Sample};
 
@@ -85,7 +85,7 @@ pub struct WarningTally {
     pub message: String,
 }
 
-/// Failing runs with one signature.
+/// The runs with one signature. They have failed, or were too slow.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FailureGroup {
     /// The signature.
@@ -103,6 +103,12 @@ pub struct FailureGroup {
 }
 
 impl FailureGroup {
+    /// Whether these runs were too slow, and have not failed.
+    #[must_use]
+    pub fn is_too_slow(&self) -> bool {
+        self.property == TOO_SLOW
+    }
+
     /// Adds the runs of `other`. Returns whether `other` has the shortest run.
     pub(super) fn merge(&mut self, other: &FailureGroup) -> bool {
         let is_shorter = self.runs == 0 || (other.events, other.seed) < (self.events, self.seed);

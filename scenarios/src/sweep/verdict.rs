@@ -166,8 +166,8 @@ fn describe_warnings(tally: &UnitTally) -> Vec<String> {
 
 /// The number of failing runs whose signature `is_wanted`.
 fn count_failures(tally: &UnitTally, is_wanted: &dyn Fn(&str) -> bool) -> u64 {
-    let groups = tally.failures.values().filter(|group| is_wanted(&group.signature));
-    groups.map(|group| group.runs).sum()
+    let groups = tally.failures.values().filter(|group| !group.is_too_slow());
+    groups.filter(|group| is_wanted(&group.signature)).map(|group| group.runs).sum()
 }
 
 fn describe_known(criteria: &Criteria, tally: &UnitTally) -> Vec<String> {

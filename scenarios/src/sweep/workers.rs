@@ -220,7 +220,7 @@ impl Work<'_> {
             return;
         }
         let (mut failure_report, mut broken) = (None, None);
-        if record.verdict == Verdict::Fail {
+        if record.is_kept() {
             self.begins(job);
             let (again, report) = trace_failure(self.runs, unit, job.seed, self.build);
             if again.record.digest != record.digest {
@@ -356,8 +356,10 @@ impl SweepState {
         if let Some(signature) = &row.signature {
             let is_expected = criteria.expects_violation() || criteria.is_known(signature);
             self.failures.offer(signature, is_expected, row.record.events, (job, report));
-            // Expected violations do not count towards `--fail-fast`.
-            self.failed += u64::from(!is_expected);
+            // Only unexpected violations count towards `--fail-fast`.
+            if !is_expected && row.record.verdict == Verdict::Fail {
+                self.failed += 1;
+            }
         }
         // The determinism check must not repeat a run that never ends.
         let is_lost = row.record.property.as_deref() == Some(NEVER_ENDS);

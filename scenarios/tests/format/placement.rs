@@ -126,8 +126,8 @@ pub const PLACEMENTS: &[Section] = &[
         title: "end",
         text: "At `heal_at`, all holds are released: crashed hosts restart, paused hosts resume, \
                and all other faults stop. Disk damage and the base settings of the network \
-               remain. The run then continues for `settle`, and every client must complete its \
-               final operations in that time. Alternatively, `when` ends the run at a milestone.",
+               remain. The run then continues for at least `settle`, and until every client has \
+               completed its final operations. Alternatively, `when` ends the run at a milestone.",
         definitions: &["End"],
         example: r#""end": { "heal_at": "5s", "settle": "4s" }"#,
     },

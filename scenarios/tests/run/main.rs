@@ -30,6 +30,7 @@ mod names;
 mod network;
 mod partitions;
 mod placements;
+mod progress;
 mod qualities;
 mod reseeds;
 mod scripts;

@@ -53,7 +53,8 @@ pub fn tests_of_sweep(
         let texts = broken.map(|broken| format!("seed {} is non-deterministic", broken.seed));
         verdict.findings.splice(..0, texts.map(|text| Finding { text, is_violation: true }));
         let mut test = test_of(&unit_name(plan, unit), &verdict);
-        if let Some(written) = outcome.written.iter().find(|written| written.job.unit == index) {
+        let kept = outcome.written.iter().filter(|written| written.job.unit == index);
+        if let Some(written) = kept.min_by_key(|written| written.report.failure.is_too_slow()) {
             test.replay = replay_command(console, &written.path);
         }
         test.time = Some(Duration::from_secs_f64(outcome.seconds[index]));

@@ -101,7 +101,7 @@ fn explain_runs_within(
             }
             None => explain(loader, &unit, seed)?,
         };
-        found.output.record.violates(&failure.property).then_some(found)
+        found.output.record.reproduces(&failure.property).then_some(found)
     };
     let replay = format!("{program} replay {file}{inputs}");
     let Some(explained) = explain(&failure.scenario, failure.seed, window) else {

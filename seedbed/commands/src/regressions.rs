@@ -72,7 +72,10 @@ pub fn keep_new(
         let is_expected = criteria.planted
             || criteria.expects_violation()
             || criteria.is_known(&report.failure.signature);
-        if is_expected || !known.insert(report.failure.property.clone()) {
+        if is_expected
+            || report.failure.is_too_slow()
+            || !known.insert(report.failure.property.clone())
+        {
             continue;
         }
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();

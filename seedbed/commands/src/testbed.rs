@@ -250,16 +250,18 @@ impl Testbed {
     }
 }
 
-/// The warning about the parts that a scenario has lost with its protocol. Empty if there are none.
+/// The warnings about the parts of a file that the scenario runs without. Empty if there are none.
 pub fn describe_dropped(loaded: &LoadedScenario) -> String {
-    if loaded.dropped.is_empty() {
-        return String::new();
+    let mut text: String =
+        loaded.removed.iter().map(|warning| format!("warning: {warning}\n")).collect();
+    if !loaded.dropped.is_empty() {
+        let (name, protocol) = (&loaded.scenario.name, loaded.scenario.protocol.0.join(", "));
+        let dropped = loaded.dropped.join(", ");
+        text += &format!(
+            "warning: {name} runs `{protocol}` without these parts of its own protocol: {dropped}\n"
+        );
     }
-    let (name, protocol) = (&loaded.scenario.name, loaded.scenario.protocol.0.join(", "));
-    let dropped = loaded.dropped.join(", ");
-    format!(
-        "warning: {name} runs `{protocol}` without these parts of its own protocol: {dropped}\n"
-    )
+    text
 }
 
 /// The line about a scenario that does not apply to the chosen protocol.

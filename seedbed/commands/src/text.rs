@@ -41,7 +41,9 @@ pub fn failure_block(
         _ if has_page(report) => format!("page {page}\n"),
         _ => format!("for a page: {} report {} --html {page}\n", console.program, shell_path(path)),
     };
-    let (verdict, property) = (console.red("FAIL"), &failure.property);
+    let verdict =
+        if failure.is_too_slow() { console.yellow("UNKNOWN") } else { console.red("FAIL") };
+    let property = &failure.property;
     let _ = write!(text, "{verdict} {scenario} seed {seed}   {property}   t={time}");
     if failure.external.is_none() {
         let _ = write!(text, "  event {}/{}", failure.event, report.events);
@@ -61,7 +63,8 @@ pub fn failure_block(
     push_field(&mut text, "help", panic_help(failure));
     let _ = write!(text, "  signature  {}", failure.signature);
     if let Some((seeds, of)) = frequency {
-        let _ = write!(text, "  ({seeds} of {of} seeds fail this way; shortest: seed {seed})");
+        let verb = if failure.is_too_slow() { "end" } else { "fail" };
+        let _ = write!(text, "  ({seeds} of {of} seeds {verb} this way; shortest: seed {seed})");
     }
     let _ = writeln!(text, "\n  replay     {}", replay_command(console, path));
     if failure.external.is_some() {

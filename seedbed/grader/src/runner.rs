@@ -139,7 +139,8 @@ impl Grader<'_> {
         let mut marks = TestMarks::not_run(test);
         marks.seeds = tally.runs;
         marks.failed_seeds = tally.fail;
-        let shortest = outcome.written.iter().min_by_key(|written| written.report.failure.event);
+        let failed = outcome.written.iter().filter(|written| !written.report.failure.is_too_slow());
+        let shortest = failed.min_by_key(|written| written.report.failure.event);
         let unproven = tally.first_unknown.as_ref().or(tally.first_vacuous.as_ref());
         if let Some(run) = &tally.first_panic {
             // No code of the student runs outside a handler.

@@ -1,6 +1,5 @@
 //! Applies clicks and changed options to a session.
 
-use seedbed_interface::decode;
 use seedbed_scenarios::format::{Nanos, Path, Scenario};
 use seedbed_scenarios::run::{RunOutput, can_postpone_heal};
 use serde_json::{Value, json};
@@ -47,13 +46,10 @@ impl Edit {
                 click(json, &unit.scenario, Nanos(*at_ns), &action);
             }
             Edit::Extend { at_ns } => extend(json, &sandbox.load(json)?.scenario, Nanos(*at_ns)),
-            Edit::Set { path, value } => {
-                match value {
-                    Value::Null => remove_field(json, &Path::parse(path)?),
-                    _ => *json = sandbox.with_setting(json, format!("{path}={value}"))?,
-                }
-                lengthen_settle(json, sandbox);
-            }
+            Edit::Set { path, value } => match value {
+                Value::Null => remove_field(json, &Path::parse(path)?),
+                _ => *json = sandbox.with_setting(json, format!("{path}={value}"))?,
+            },
             Edit::Seed(seed) => session.seed = *seed,
         }
         if self.restarts() {
@@ -98,19 +94,6 @@ fn remove_field(json: &mut Value, path: &Path) {
         (path.parent().find_mut(json), path.last_key())
     {
         fields.remove(key);
-    }
-}
-
-/// Raises `settle` to the protocol's liveness bound, which depends on its options and hosts.
-pub(crate) fn lengthen_settle(json: &mut Value, sandbox: &Sandbox) {
-    let missed_bound = |scenario: Scenario| {
-        let entry = sandbox.runner.catalog.protocols.get(scenario.protocol.names().next()?)?;
-        let bound = (entry.liveness_bound.as_ref()?.0)(&scenario.params, scenario.nodes.count())?;
-        (scenario.end?.settle? < bound).then_some(bound)
-    };
-    // Loading reports an invalid scenario.
-    if let Some(bound) = decode(json).ok().and_then(missed_bound) {
-        json["end"]["settle"] = json!(bound);
     }
 }
 

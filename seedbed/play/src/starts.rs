@@ -6,7 +6,6 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::Session;
-use crate::edit::lengthen_settle;
 use crate::sandbox::Sandbox;
 
 /// The fields that some protocols add to the calm scenario, or replace in it.
@@ -56,7 +55,7 @@ pub(crate) fn of_protocol(sandbox: &Sandbox, name: &str) -> Result<Session, Stri
         "protocol": name,
         "nodes": 5,
         "network": { "latency": { "uniform": ["10ms", "15ms"] } },
-        "end": { "heal_at": "20s", "settle": "1s" },
+        "end": { "heal_at": "20s" },
     });
     let fields = match listed(name) {
         Some(start) => start.fields.clone(),
@@ -65,7 +64,6 @@ pub(crate) fn of_protocol(sandbox: &Sandbox, name: &str) -> Result<Session, Stri
     for (key, value) in fields {
         scenario[key] = value;
     }
-    lengthen_settle(&mut scenario, sandbox);
     let seed = if scenario["workloads"].is_null() { 0 } else { SEED_WITH_CLIENTS };
     Ok(Session::new(scenario, seed))
 }

@@ -433,7 +433,7 @@ impl Kernel {
         let client = &self.clients[number as usize];
         let Some(current) = &client.current else { return };
         let (op, attempt) = (current.id.number, current.attempt);
-        let at = self.core.now + client.config.pause;
+        let at = self.core.now + self.pause_of(number);
         let retry = InternalEvent::ClientRetry { client: number, op, attempt };
         self.core.push_internal(at, retry);
     }
@@ -514,7 +514,7 @@ impl Kernel {
         };
         self.record_end(current.id, current.last, outcome.clone());
         let client = &mut self.clients[number as usize];
-        let mut pause = Duration::ZERO;
+        let mut pauses = false;
         if let ClientState::Finishing(progress) = &mut client.state {
             let (now, is_ok) = (self.core.now, matches!(outcome, Outcome::Ok(_)));
             if !current.last {
@@ -524,9 +524,7 @@ impl Kernel {
             } else {
                 progress.is_repeating = true;
             }
-            if !is_ok {
-                pause = client.config.pause;
-            }
+            pauses = !is_ok;
         }
         if let Outcome::Info = outcome {
             client.generation += 1;
@@ -536,6 +534,7 @@ impl Kernel {
         let latest = if is_final { &mut client.last_final } else { &mut client.last };
         *latest = Some((current.op, outcome));
         self.core.operations_ended(self.operations.ok);
+        let pause = if pauses { self.pause_of(number) } else { Duration::ZERO };
         self.wake_client_at(number, self.core.now + pause);
     }
 

@@ -67,7 +67,7 @@ impl Kernel {
         self.report_clock_change(id);
     }
 
-    fn report_clock_change(&mut self, id: NodeId) {
+    pub(super) fn report_clock_change(&mut self, id: NodeId) {
         if self.is_up(id)
             && let Some((timer, digest)) = self.nodes.arm_wake_timer(id)
         {
@@ -76,7 +76,7 @@ impl Kernel {
     }
 
     /// Recomputes the clock rate from the host's configuration and its active faults.
-    fn update_clocks(&mut self, id: NodeId) {
+    pub(super) fn update_clocks(&mut self, id: NodeId) {
         let mut ppb = self.config.hosts[id.index()].clock_drift_ppm.saturating_mul(1_000);
         let (mut frozen, mut wall_stopped) = (false, false);
         for (_, fault) in self.holds.of_host(id) {

@@ -253,7 +253,7 @@ impl Kernel {
 
     /// Ends a step earlier if the device has become faster. Otherwise a slow read would outlast its
     /// fault and the heal.
-    fn reschedule_reads(&mut self, id: NodeId) {
+    pub(super) fn reschedule_reads(&mut self, id: NodeId) {
         let host = &mut self.core.hosts[id.index()];
         let Some(step) = host.cold().planned_step else { return };
         let reading_ns = host.machine.disk.device_time_ns(step.usual_ns, step.reads);
@@ -271,7 +271,7 @@ impl Kernel {
 
     /// Reschedules pending syncs, in order, after the device became faster. Their old events stay
     /// in the queue and are ignored.
-    fn reschedule_syncs(&mut self, id: NodeId) {
+    pub(super) fn reschedule_syncs(&mut self, id: NodeId) {
         let now = self.core.now;
         let host = &mut self.core.hosts[id.index()];
         let incarnation = host.machine.incarnation;

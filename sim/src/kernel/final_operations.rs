@@ -12,6 +12,8 @@ use crate::util::value::Value;
 
 /// Without a late reply, the timeout of a final operation grows only after this many timeouts.
 const TIMEOUTS_PER_INCREASE: u32 = 4;
+/// In a fast world, a client pauses for the time that it has been stuck, divided by this number.
+const WAIT_PER_PAUSE: u32 = 100;
 
 /// One step of the list that every client executes after the heal.
 pub(crate) enum FinalStep {
@@ -145,6 +147,15 @@ impl Kernel {
             client.own_final = client.program.next_final(&view, last);
         }
         client.own_final.clone()
+    }
+
+    /// The pause between two attempts of a client. The fast world has a long budget, and most
+    /// events of a stuck system would be retries. So the pause grows there.
+    pub(super) fn pause_of(&self, number: u32) -> Duration {
+        let client = &self.clients[number as usize];
+        let Some(fast_since) = self.fast_since else { return client.config.pause };
+        let stuck_for = self.core.now - self.waiting_since(client).max(fast_since);
+        client.config.pause.max(stuck_for / WAIT_PER_PAUSE)
     }
 
     /// Whether every client has done all its final operations.

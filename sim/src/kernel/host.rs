@@ -40,6 +40,8 @@ pub(crate) struct Host {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timer {
     pub(crate) armed: bool,
+    /// Whether it marks the end of [`crate::Context::work`].
+    pub(crate) is_work: bool,
     pub(crate) at: SimTime,
     /// Of two timers with equal deadlines, the one that was set first fires first.
     pub(crate) sequence: u64,

@@ -7,6 +7,7 @@ use crate::kernel::Kernel;
 use crate::kernel::config::Cpu;
 use crate::kernel::core::InternalEvent;
 use crate::kernel::erased_nodes::Event;
+use crate::kernel::fast_world::WORK_SPEEDUP;
 use crate::kernel::faults::{Fault, tag};
 use crate::kernel::trace::TraceEvent;
 use crate::node::effects::RawEffect;
@@ -94,7 +95,7 @@ impl Kernel {
         self.update_cpu(id);
     }
 
-    fn update_cpu(&mut self, id: NodeId) {
+    pub(super) fn update_cpu(&mut self, id: NodeId) {
         let own = self.config.hosts[id.index()].cpu;
         let cpu = self.holds.of_host(id).fold(own, |cpu, (_, fault)| match fault {
             Fault::Slow(_, slow) => cpu.slowed_by(*slow),
@@ -104,9 +105,17 @@ impl Kernel {
         self.watch_for_faults();
     }
 
-    /// The duration of background work on this host's processor.
+    /// Sets the timer that fires when background work is done.
     #[inline(never)]
-    pub(super) fn time_for_work(&mut self, id: NodeId, time: Duration) -> Duration {
+    pub(super) fn start_work(&mut self, id: NodeId, timer: u32, digest: u64, time: Duration) {
+        let time = if self.fast_since.is_some() { time / WORK_SPEEDUP } else { time };
+        let takes = self.time_for_work(id, time);
+        self.set_timer(id, timer, digest, takes);
+        self.core.hosts[id.index()].timers[timer as usize].is_work = true;
+    }
+
+    /// The duration of background work on this host's processor.
+    fn time_for_work(&mut self, id: NodeId, time: Duration) -> Duration {
         match self.core.hosts[id.index()].existing_fault_state() {
             Some(fault_state) => {
                 let takes = Cpu { step: Duration::ZERO, ..fault_state.cpu }.takes(time);

@@ -19,6 +19,7 @@ mod crash;
 mod crash_points;
 mod device;
 mod erased_nodes;
+mod fast_world;
 mod faults;
 mod final_operations;
 mod holds;
@@ -70,6 +71,7 @@ pub use self::core::Condition;
 pub(crate) use self::core::Core;
 use self::core::{HostTimes, InternalEvent, Reached, Slot};
 pub use self::crash_points::{CrashPoint, CrashTiming};
+pub use self::fast_world::{FastWorld, Outstanding};
 pub use self::faults::Fault;
 use self::final_operations::FinalStep;
 pub use self::final_operations::{UnfinishedClient, UnsentOperation};
@@ -94,6 +96,8 @@ pub struct Kernel {
     finals: Vec<FinalStep>,
     /// When the clients stopped their workloads.
     workloads_ended: Option<SimTime>,
+    /// When a [`FastWorld`] replaced the base settings.
+    fast_since: Option<SimTime>,
     retry: Retry,
     /// The hosts that clients choose from. `None` means all members.
     asked_by_clients: Option<Vec<NodeId>>,
@@ -198,6 +202,7 @@ impl Kernel {
             silences: Vec::new(),
             finals: Vec::new(),
             workloads_ended: None,
+            fast_since: None,
             retry,
             asked_by_clients: None,
             operator: Vec::new(),
@@ -428,6 +433,11 @@ impl Kernel {
             Slot::Message(slot) => self.on_message(slot),
             Slot::InternalEvent(slot) => self.on_internal(slot),
         }
+    }
+
+    /// The base settings. A [`FastWorld`] replaces those of the hosts.
+    pub fn config(&self) -> &Config {
+        &self.config
     }
 
     /// The simulated time. Nodes cannot read it.

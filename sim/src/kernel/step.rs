@@ -325,10 +325,7 @@ impl Kernel {
                     tracer.timer_cancelled(id, timer, self.core.now);
                 }
             }
-            RawEffect::Work { timer, digest, time } => {
-                let takes = self.time_for_work(id, time);
-                self.set_timer(id, timer, digest, takes);
-            }
+            RawEffect::Work { timer, digest, time } => self.start_work(id, timer, digest, time),
             RawEffect::Reply { answer } => self.send_reply(id, answer, *gate),
             RawEffect::Accepted { id: op, position } => self.accepted(op, position),
             RawEffect::Deliver { item } => {
@@ -383,6 +380,7 @@ impl Kernel {
         self.core.sequence += 1;
         let set = Timer {
             armed: true,
+            is_work: false,
             at,
             sequence: self.core.sequence,
             ticket: None,

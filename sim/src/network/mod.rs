@@ -4,6 +4,7 @@
 //! turning `loss` off does not change any latency.
 
 mod addresses;
+mod base_settings;
 mod bottleneck;
 mod burst;
 mod capacity;

@@ -18,7 +18,7 @@ use seedbed_interface::{
 };
 use seedbed_sim::{
     ClientRecord, Invariant, InvariantResult, Isolation, Kernel, Message, NodeId, Observation,
-    Retry, Rng, Service, Sim, Target, Value, View, Watch, codec,
+    Premise, Retry, Rng, Service, Sim, Target, Value, View, Watch, codec,
 };
 use serde_json::Value as Json;
 
@@ -146,6 +146,8 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         let Properties { mut invariants, milestones, selectors, observer } =
             Properties::<P>::of_protocol(typed::<P>(&*setup.params));
         invariants.retain(|invariant| (setup.is_checked)(invariant.name()));
+        let premises = invariants.iter().filter_map(|one| Some((one.name(), one.premise()?)));
+        let premises = premises.collect();
         invariants.extend(observer);
         let mut active = Vec::new();
         for measure in measures::<P>() {
@@ -162,7 +164,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             // Drop computed status names. They could make the run's record grow without bound.
             Cow::Owned(_) => "",
         });
-        Box::new(TypedRun { sim, selectors, measures: active })
+        Box::new(TypedRun { sim, premises, selectors, measures: active })
     }
 
     fn status(&self, node: &dyn Any) -> Status {
@@ -287,6 +289,7 @@ impl<P: Protocol> Invariant<P> for MeasureObserver<P> {
 
 struct TypedRun<P: Protocol> {
     sim: Sim<P>,
+    premises: Vec<(&'static str, Premise)>,
     selectors: Vec<Selector<P>>,
     measures: Vec<SharedMeasure<P>>,
 }
@@ -302,6 +305,10 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
 
     fn keep_host_times(&mut self) {
         self.sim.keep_host_times();
+    }
+
+    fn premises(&self) -> &[(&'static str, Premise)] {
+        &self.premises
     }
 
     fn select(&self, selector: &str) -> Vec<NodeId> {

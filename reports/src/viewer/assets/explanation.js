@@ -16,7 +16,8 @@ const VERDICTS = {
 export function Verdict({ run, clock }) {
   const { verdict, property, message, checked } = run.summary;
   const violation = violationMoment(run);
-  const isAhead = violation && !isViolated(run, clock.moment);
+  // A run that is too slow has a moment at which it was stuck, but no violation.
+  const isAhead = verdict === "fail" && violation && !isViolated(run, clock.moment);
   const { icon, text } = isAhead ? { icon: "warning", text: "Violation ahead" } : VERDICTS[verdict];
   const reason = verdict === "pass" ? `Checked: ${checked ?? "nothing"}` : message ?? property;
   return html`

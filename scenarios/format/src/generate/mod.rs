@@ -192,7 +192,7 @@ impl Template {
             // Only loading may read files, so inputs that differ by seed must be generated ones.
             inputs::read_inputs(&MemoryFiles::default(), &document, &scenario)?
         };
-        Ok(LoadedScenario { document, scenario, dropped: Vec::new() })
+        Ok(LoadedScenario::new(document, scenario))
     }
 }
 
@@ -219,7 +219,7 @@ pub(crate) fn load_template(
         template.generate(seed)?;
     }
     scenario.template = Some(template);
-    Ok(LoadedScenario { document, scenario, dropped: Vec::new() })
+    Ok(LoadedScenario::new(document, scenario))
 }
 
 fn generate_valid(

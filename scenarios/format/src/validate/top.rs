@@ -29,9 +29,9 @@ pub(super) fn check(root: &Cursor<'_>) {
     match &scenario.end {
         Some(end) => check_end(end, &root.key("end")),
         None if scenario.script.is_empty() && scenario.search.is_empty() => {
-            let help = "write `\"end\": {\"heal_at\": \"40s\", \"settle\": \"10s\"}`; `end` is \
-                 optional only with a script";
-            root.error_with_term("`end` is missing", help, "settle");
+            let help =
+                "write `\"end\": {\"heal_at\": \"40s\"}`; `end` is optional only with a script";
+            root.error_with_term("`end` is missing", help, "heal");
         }
         None => {}
     }
@@ -58,9 +58,9 @@ fn check_silences(at: &Cursor<'_>) {
 }
 
 fn check_reseeds(at: &Cursor<'_>) {
-    let over = at.scenario.end.as_ref().map(|end| match end.shape() {
-        EndShape::Heal { at, settle } => Nanos(at.0.saturating_add(settle.0)),
-        EndShape::Milestone { at_most, .. } => at_most,
+    let over = at.scenario.end.as_ref().and_then(|end| match end.shape() {
+        EndShape::Heal { at, settle } => Some(Nanos(at.0.saturating_add(settle?.0))),
+        EndShape::Milestone { at_most, .. } => Some(at_most),
     });
     let over = over.filter(|_| at.scenario.faults_after.is_none());
     for (reseed, at) in at.each(&at.scenario.reseeds) {
@@ -225,14 +225,7 @@ fn check_end(end: &End, at: &Cursor<'_>) {
     if heals && waits {
         at.error("`heal_at` and `settle` cannot be combined with `when` and `at_most`");
     } else if heals {
-        match (end.heal_at, end.settle) {
-            (Some(_), Some(settle)) => check_settle(settle, &at.key("settle")),
-            (Some(_), None) => {
-                let help = "`settle` is how long the run continues after `heal_at`";
-                at.error_with_term("`settle` is missing", help, "settle");
-            }
-            (None, _) => at.error("`heal_at` is missing"),
-        }
+        at.error_if(end.heal_at.is_none(), "`heal_at` is missing");
     } else if let Some(name) = &end.when {
         at.key("when").require(NameKind::Milestone, name);
         let none = end.at_most.unwrap_or_default() == Nanos::ZERO;
@@ -240,10 +233,7 @@ fn check_end(end: &End, at: &Cursor<'_>) {
     } else if waits {
         at.error("`when` is missing");
     } else {
-        at.error_with_help(
-            "`end` is empty",
-            "write `heal_at` and `settle`, or `when` and `at_most`",
-        );
+        at.error_with_help("`end` is empty", "write `heal_at`, or `when` and `at_most`");
     }
 }
 
@@ -255,20 +245,5 @@ fn check_core(waits: bool, at: &Cursor<'_>) {
     if let Some((name, _)) = protocols.find(|(_, entry)| !entry.names_cores) {
         let help = "remove `core_only` to heal all hosts";
         at.key_error(format!("`{name}` does not define a core"), Some(help));
-    }
-}
-
-fn check_settle(settle: Nanos, at: &Cursor<'_>) {
-    let (scenario, hosts) = (at.scenario, at.scenario.nodes.count());
-    for (name, entry) in &at.vocabulary.protocols {
-        let bound =
-            entry.liveness_bound.as_ref().and_then(|of| (of.0)(scenario.params_of(name), hosts));
-        if let Some(bound) = bound.filter(|bound| settle < *bound) {
-            let message = format!(
-                "{settle} is shorter than the liveness bound of `{name}`, which is {bound} here"
-            );
-            let help = "set `settle` to at least that bound, so that liveness can be checked";
-            at.error_with_term(message, help, "settle");
-        }
     }
 }

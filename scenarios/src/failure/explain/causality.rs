@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::failure::explain::ExplainedRun;
 use crate::format::{Nanos, Reseed, Scenario};
 use crate::load::{Runner, Unit};
-use crate::run::{RunOptions, RunOutput, Verdict};
+use crate::run::{RunOptions, RunOutput};
 use crate::util::threads::parallel_for;
 
 /// The number of equal intervals into which the search first splits the events before the failure.
@@ -155,7 +155,7 @@ fn still_failing(
         scenario.reseeds.push(Reseed { at: Nanos(at_ns), seed: other });
         let unit = Unit { scenario: Arc::new(scenario), ..unit.clone() };
         let record = runs.run(&unit, output.record.seed, &RunOptions::default()).record;
-        let fails = record.verdict == Verdict::Fail && record.property == output.record.property;
+        let fails = record.is_kept() && record.property == output.record.property;
         failed.fetch_add(u32::from(fails), Ordering::Relaxed);
         true
     });

@@ -12,7 +12,7 @@ use crate::failure::edit::{disable_step, entries, remove, top};
 use crate::failure::signature;
 use crate::format::{FaultKind, Path};
 use crate::load::{ScenarioLoader, Unit};
-use crate::run::{FaultSource, RunOptions, RunOutput, RunRecord, Verdict};
+use crate::run::{FaultSource, RunOptions, RunOutput, RunRecord};
 use crate::util::text::{count_of, seconds};
 
 /// The maximum number of faults to test one by one. Earlier faults are tested together.
@@ -61,7 +61,7 @@ pub(super) fn test(
 ) -> Vec<FaultRemoval> {
     let violated = |scenario: &Value| {
         let record = rerun(loader, unit, output, scenario)?;
-        Some(record.property.filter(|_| record.verdict == Verdict::Fail))
+        Some(record.property.clone().filter(|_| record.is_kept()))
     };
     let sources = graph.earlier_sources(time_ns);
     let count = (effort.events_max() / rerun_events_max(output)).clamp(1, REMOVALS_MAX) as usize;
@@ -119,7 +119,7 @@ pub(super) fn test_without_any(
 }
 
 fn signature_of(record: &RunRecord) -> Option<String> {
-    let property = record.property.as_ref().filter(|_| record.verdict == Verdict::Fail)?;
+    let property = record.property.as_ref().filter(|_| record.is_kept())?;
     Some(signature(property, record.message.as_deref().unwrap_or_default()))
 }
 

@@ -41,6 +41,13 @@ impl EventGraph {
             builder.graph.lanes[lane].role = host.role;
         }
         let lines = output.recording.as_ref().map_or(&[][..], |recording| &recording.lines);
+        // The recovery in the fast world would hide the state in which the system was stuck.
+        let stall = output.violation.as_ref().filter(|_| output.record.is_too_slow());
+        let count = lines.partition_point(|line| stall.is_none_or(|at| line.event <= at.event));
+        let lines = &lines[..count];
+        if let Some(stall) = stall {
+            builder.graph.end_ns = stall.time_ns;
+        }
         // Most events and most messages have at least two lines.
         builder.graph.events.reserve(lines.len() / 2);
         builder.graph.messages.reserve(lines.len() / 2);

@@ -52,7 +52,7 @@ use crate::failure::edit::{self, top};
 use crate::format::{Expect, ExpectedViolation, Scenario};
 use crate::load::ScenarioLoader;
 use crate::load::reference::pretty;
-use crate::run::{CLIENTS_FINISHED, Decision, RunRecord, Verdict};
+use crate::run::{CLIENTS_FINISHED, Decision, RunRecord};
 
 /// The number of extra seeds per candidate, in each successive pass.
 const SEEDS: [u64; 3] = [0, 12, 100];
@@ -165,7 +165,7 @@ impl Case {
     /// Whether the violated property must hold in every scenario, as an invariant does.
     fn is_safety_failure(&self) -> bool {
         let is_expected = self.expectations().iter().any(|name| self.record.violates(name));
-        !is_expected && !self.record.violates(CLIENTS_FINISHED)
+        !is_expected && !self.record.violates(CLIENTS_FINISHED) && !self.record.is_too_slow()
     }
 }
 
@@ -306,7 +306,7 @@ impl Shrinker<'_> {
     }
 
     fn accept(&mut self, case: Case) {
-        assert_eq!(case.record.verdict, Verdict::Fail, "each step of shrinking still fails");
+        assert!(case.record.is_kept(), "each step of shrinking still fails");
         (self.watch)(&titled(&case));
         self.case = case;
     }

@@ -14,7 +14,7 @@ use super::{Case, ScenarioLoader, ShrinkOptions, hosts};
 use crate::failure::{Failure, signature};
 use crate::load::Unit;
 use crate::run::{
-    CLIENTS_FINISHED, RUN_PANICKED, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
+    CLIENTS_FINISHED, LIMITS, RUN_PANICKED, RunOptions, RunOutput, RunRecord, TraceLevel,
 };
 use crate::util::canonical;
 use crate::util::threads::parallel_for;
@@ -62,7 +62,7 @@ impl<'a> Trials<'a> {
         let unit = loader.prepare(scenario, &failure.protocol)?;
         let output = loader.run(&unit, failure.seed, &RunOptions::default());
         let record = &output.record;
-        if record.verdict != Verdict::Fail || record.property.as_ref() != Some(&failure.property) {
+        if !record.is_kept() || record.property.as_ref() != Some(&failure.property) {
             return None;
         }
         let trials = Trials {
@@ -160,7 +160,7 @@ impl<'a> Trials<'a> {
         let limited = with_event_limit(&unit, self.events_max + SCRIPT_STEPS);
         let output = self.run(&limited, seed, &RunOptions::default());
         let record = &output.record;
-        let is_same = record.verdict == Verdict::Fail && signature_of(record) == self.signature;
+        let is_same = record.is_kept() && signature_of(record) == self.signature;
         (is_same && record.events <= self.events_max).then(|| self.case(trial, &unit, output))
     }
 
@@ -195,10 +195,11 @@ impl<'a> Trials<'a> {
         let unit = unit.map(|unit| with_event_limit(&unit, self.events_max + CONTROL_EVENTS));
         let options = RunOptions { keep_going: true, ..RunOptions::default() };
         let run = |seed| Some(self.run(unit.as_ref()?, seed, &options).record);
-        // A run that is invalid or reaches a limit shows nothing.
+        // A run that is invalid, too slow or reaches a limit shows nothing.
         let holds = |record: &Option<RunRecord>, property: &str| {
             record.as_ref().is_some_and(|record| {
-                !record.violates(property) && record.property.as_deref() != Some("limits")
+                let has_reached_limit = record.property.as_deref() == Some(LIMITS);
+                !record.violates(property) && !has_reached_limit && !record.is_too_slow()
             })
         };
         let meets = |record: &_| expectations.iter().all(|property| holds(record, property));

@@ -1,31 +1,27 @@
-//! The history checks of a scenario, and its bounds on measures.
+//! Plans the checks of a run, and runs its history checkers.
 
 pub(super) mod growing;
 pub(super) mod plan;
 pub(super) mod report;
 
-use std::time::Duration;
-
 use seedbed_interface::{ClientHistory, Verdict};
 use seedbed_sim::{ClientRecord, HistoryEvent, Subject, Value};
-use serde::Deserialize;
 
 use self::plan::{Origin, PlannedCheck};
-use crate::format::{Band, Named};
+use crate::format::Named;
 use crate::run::Reason;
-use crate::run::measure::Measurements;
-use crate::run::measure::standard::CLIENTS_FINISHED_TIME;
 use crate::run::world::World;
-use crate::util::text::{format_measure, is_time_measure};
 
-/// The result of one entry of `checks`.
+/// The result of one history check.
 pub(crate) struct CheckResult {
     check: Named,
-    origin: Origin,
-    /// `None` for an invariant, or for a bound on a measure.
-    verdict: Option<Verdict>,
+    pub(crate) origin: Origin,
+    /// `None` until the checker has run.
+    pub(crate) verdict: Option<Verdict>,
     /// Whether a violation may go away if the final operations run later.
     pub(crate) is_eventual: bool,
+    /// Whether the checker has run, and has found nothing to examine.
+    pub(crate) has_found_nothing: bool,
 }
 
 impl CheckResult {
@@ -33,40 +29,25 @@ impl CheckResult {
         matches!(self.verdict, Some(Verdict::Fail(..)))
     }
 
-    pub(super) fn is_bound(&self) -> bool {
-        self.verdict.is_none() && !self.check.options.is_null()
-    }
-
     pub(crate) fn name(&self) -> &str {
         &self.check.name
     }
+}
 
-    /// The property and its verdict. `unfinished_for` is the time since the heal, if a client has
-    /// not finished. [`Verdict::Vacuous`] means that the check is skipped.
-    pub(super) fn conclude(
-        &self,
-        measured: &Measurements,
-        unfinished_for: Option<Duration>,
-    ) -> (String, Verdict) {
-        let is_default = matches!(self.origin, Origin::Default | Origin::WithoutCrashes);
-        let verdict = match &self.verdict {
-            Some(Verdict::Vacuous(why)) if !is_default => Verdict::Unknown(why.clone()),
-            Some(Verdict::Unknown(why)) if is_default => {
-                Verdict::Unknown(format!("{why}\nthis check runs by default; `checks` replaces it"))
-            }
-            Some(verdict) => verdict.clone(),
-            // A bound always has options, so this is an invariant. The kernel has checked it.
-            None if self.check.options.is_null() => Verdict::Pass,
-            None => check_bound(&self.check, measured, unfinished_for),
-        };
-        (self.check.name.clone(), verdict)
-    }
+/// The planned checks that judge the history, in the order of `checks`.
+pub(crate) fn history_checks(world: &World) -> impl Iterator<Item = &PlannedCheck> {
+    let checkers = world.service.checks();
+    world
+        .check_plan
+        .checks
+        .iter()
+        .filter(move |planned| checkers.iter().any(|(checker, _)| *checker == planned.check.name))
 }
 
 /// One result per property, in the order of `checks`. Only the skipped checks have a verdict.
 fn planned_results(world: &World) -> Vec<CheckResult> {
     let mut results = Vec::new();
-    for PlannedCheck { check, origin } in world.check_plan.checks.iter().cloned() {
+    for PlannedCheck { check, origin } in history_checks(world).cloned() {
         let skipped = |why: &str| Some(Verdict::Vacuous(why.to_owned()));
         let verdict = match origin {
             Origin::Requested => None,
@@ -81,7 +62,13 @@ fn planned_results(world: &World) -> Vec<CheckResult> {
             }
             Origin::WithoutCrashes | Origin::Default => None,
         };
-        results.push(CheckResult { check, origin, verdict, is_eventual: false });
+        results.push(CheckResult {
+            check,
+            origin,
+            verdict,
+            is_eventual: false,
+            has_found_nothing: false,
+        });
     }
     if results.is_empty() {
         return results;
@@ -141,6 +128,7 @@ fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut Ch
     let verdicts = world.service.check_history(history, &names);
     assert_eq!(verdicts.len(), results.len(), "a service answers each check, or it would pass");
     for (result, verdict) in results.into_iter().zip(verdicts) {
+        result.has_found_nothing = matches!(verdict, Some(Verdict::Vacuous(_)));
         result.verdict = verdict;
         if result.has_failed() && !world.submissions.is_empty() {
             recheck_with_submissions(world, history, result);
@@ -177,65 +165,5 @@ fn recheck_with_submissions(world: &World, history: &ClientHistory, result: &mut
         Some(Verdict::Fail(..)) | None => {}
         Some(Verdict::Vacuous(why)) => result.verdict = Some(Verdict::Unknown(why)),
         verdict => result.verdict = verdict,
-    }
-}
-
-fn check_bound(
-    named: &Named,
-    measured: &Measurements,
-    unfinished_for: Option<Duration>,
-) -> Verdict {
-    let band = match Band::deserialize(&named.options) {
-        Ok(band) => band,
-        // Validation rejects such a scenario.
-        Err(error) => return Verdict::Unknown(error.to_string()),
-    };
-    if let (Some(time), Band::AtMost(most) | Band::Between((_, most))) = (unfinished_for, band)
-        && named.name == CLIENTS_FINISHED_TIME
-        && time.as_nanos() as f64 > most.0
-    {
-        let most = format_measure(&named.name, most.0);
-        let message = format!("the clients must finish within {most} of the heal, but never did");
-        return Verdict::Fail(message, Subject::default());
-    }
-    // The run may have ended just after the interval began, so this is not a violation.
-    if measured.unfinished.contains(&named.name) {
-        return Verdict::Unknown(format!("`{}` had not finished when the run ended", named.name));
-    }
-    let Some(number) = measured.measures.get(&named.name) else {
-        return Verdict::Unknown(format!("this run did not measure `{}`", named.name));
-    };
-    if band.contains(*number) {
-        return Verdict::Pass;
-    }
-    Verdict::Fail(describe_miss(&named.name, *number, band), Subject::default())
-}
-
-/// Describes a value of the measure `name` that lies outside its bounds.
-pub(crate) fn describe_miss(name: &str, value: f64, band: Band) -> String {
-    let rounded = |number: f64| format_measure(name, number);
-    let (relation, bounds) = match band {
-        Band::Between((low, high)) => ("between", vec![low.0, high.0]),
-        Band::AtMost(high) => ("at most", vec![high.0]),
-        Band::AtLeast(low) => ("at least", vec![low.0]),
-    };
-    // Rounding must not make the value look equal to a bound.
-    let is_close = bounds.iter().any(|bound| rounded(*bound) == rounded(value));
-    let unit = if is_time_measure(name) { "ns" } else { "" };
-    let show = |number: f64| if is_close { format!("{number}{unit}") } else { rounded(number) };
-    let bounds: Vec<String> = bounds.into_iter().map(show).collect();
-    format!("`{name}` is {}, but must be {relation} {}", show(value), bounds.join(" and "))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_missed_bound_is_rounded_unless_that_hides_the_difference() {
-        let band = Band::deserialize(serde_json::json!({ "at_most": 2e9 })).unwrap();
-        let text = |value| describe_miss("a_ns", value, band);
-        assert_eq!(text(2_852_980_745.0), "`a_ns` is 2.852s, but must be at most 2s");
-        assert_eq!(text(2e9 + 1.0), "`a_ns` is 2000000001ns, but must be at most 2000000000ns");
     }
 }

@@ -1,47 +1,50 @@
-//! The main loop of a run: passes wake-ups to the fault injector, checks deadlines, and detects the
-//! end.
+//! The main loop of a run: passes wake-ups to the fault injector and the properties, and detects
+//! the end.
 
 use std::time::Duration;
 
-use seedbed_sim::{
-    Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, TEST_COMPLETE, VecMap, Violation,
-};
+use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, VecMap};
 
-use super::backlogs::BacklogTracker;
-use super::qualities::Leadership;
-use crate::format::{Check, EndShape, MilestoneCheck, Scenario, Since};
+use super::progress::Progress;
+use super::property::{Alarm, Claim, Finding, Judgement, Property};
+use crate::format::{Nanos, Scenario, TimedAction};
 use crate::run::faults::{FaultInjector, Reminder};
 use crate::run::world::World;
 use crate::run::{Reason, RunOptions, Warning};
 
-/// A run that waits for a milestone continues for this long, then for twice as long, and so on.
-pub(super) const FIRST_EXTENSION: Duration = Duration::from_millis(100);
+/// A run that waits for a condition continues for this long, then for twice as long, and so on.
+const FIRST_EXTENSION: Duration = Duration::from_millis(100);
 /// A run waits this long for a milestone that has no deadline. It is then unknown.
 const MILESTONE_PATIENCE: Duration = Duration::from_secs(24 * 60 * 60);
+/// A run lasts at least this long after its last action.
+const TIME_AFTER_ACTIONS: Duration = Duration::from_secs(5);
 
 /// The reason why a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RunEnd {
     /// It ended normally.
     End,
-    /// It ended while the script was still at this step.
-    InScript(String),
-    /// A search ended without a verdict, for this reason.
-    InSearch(String),
-    /// A hosted program has never become ready. The text names its host.
-    NeverReady(String),
-    /// A hosted client has not returned, in a run that has not healed. The text says what to do.
-    ClientsBlocked(String),
-    /// The run has not reached this milestone, without which it tests nothing.
-    Unreached(String),
     /// A property was violated.
     Violation,
-    /// It has reached a limit.
+    /// It has reached a limit of the kernel.
     Limit(Limit),
-    /// Its script has reached a limit. The text names the limit, and says what to do.
-    ScriptLimit(String),
-    /// It reached `--until`.
-    Early,
+    /// It stopped in the middle of its work, so its history cannot be judged.
+    CutOff(Reason),
+    /// Its time was over before its script or search. Its history can still be judged.
+    Unfinished(Reason),
+}
+
+impl RunEnd {
+    /// The run has reached `--until`.
+    pub(crate) fn stopped_at(time: SimTime) -> RunEnd {
+        RunEnd::CutOff(Reason::new("until", format!("the run was stopped at {time}")))
+    }
+
+    /// The run has not reached a milestone without which it tests nothing.
+    pub(crate) fn before_milestone(name: &str, time: SimTime) -> RunEnd {
+        let why = format!("the run ended at {time}, before the milestone `{name}`");
+        RunEnd::CutOff(Reason::new(name, why))
+    }
 }
 
 /// A run in progress.
@@ -50,29 +53,16 @@ pub(crate) struct Driver<'a> {
     pub(crate) injector: FaultInjector,
     pub(crate) scenario: &'a Scenario,
     options: &'a RunOptions,
-    /// Violations found outside the kernel: liveness, milestones and script expectations.
-    pub(crate) violations: Vec<Violation>,
-    /// The first miss that the `actions` may have caused. It makes the verdict unknown.
-    pub(super) excused: Option<Reason>,
+    pub(super) properties: &'a [Box<dyn Property>],
+    /// The deadlines and expectations that the run has missed, in order.
+    pub(super) misses: Vec<Finding>,
     pub(crate) warnings: VecMap<Warning, String>,
-    pub(super) end_at: SimTime,
-    /// The time after the heal within which clients should finish.
-    pub(super) liveness_bound: Duration,
-    /// Whether the protocol promises that they finish.
-    pub(super) checks_liveness: bool,
-    /// Whether a client was unfinished at that time.
-    pub(super) were_clients_late: bool,
-    pub(super) backlogs: BacklogTracker,
-    /// Why the run was extended. A run that then reaches a limit reports this.
-    pub(super) suspicion: Option<String>,
-    /// The leader at the first fault, for the check `stable-leader`.
-    pub(super) first_leader: Option<Leadership>,
-    /// The milestone checks that have begun, with their deadlines.
-    milestone_checks: Vec<(SimTime, &'a MilestoneCheck)>,
-    /// The watch id and the name of the milestone that ends the run.
-    end_watch: Option<(u64, String)>,
+    pub(crate) progress: Progress,
+    end_at: SimTime,
+    /// The watch id of the milestone that ends the run.
+    end_watch: Option<u64>,
     end_reached: bool,
-    /// The same for `faults_after`, until the run reaches it.
+    /// The watch id and the name of the milestone of `faults_after`, until the run reaches it.
     faults_watch: Option<(u64, String)>,
     /// The same for `end.heal_when`.
     heal_watch: Option<(u64, String)>,
@@ -81,30 +71,24 @@ pub(crate) struct Driver<'a> {
 }
 
 impl<'a> Driver<'a> {
-    pub(crate) fn new(
+    pub(super) fn new(
         world: &'a mut World,
         injector: FaultInjector,
         scenario: &'a Scenario,
         options: &'a RunOptions,
-        liveness_bound: Duration,
-        checks_liveness: bool,
+        properties: &'a [Box<dyn Property>],
+        progress: Progress,
     ) -> Driver<'a> {
         Driver {
             world,
             injector,
             scenario,
             options,
-            violations: Vec::new(),
-            excused: None,
+            properties,
+            misses: Vec::new(),
             warnings: VecMap::new(),
+            progress,
             end_at: SimTime::MAX,
-            liveness_bound,
-            checks_liveness,
-            were_clients_late: false,
-            backlogs: BacklogTracker::default(),
-            suspicion: None,
-            first_leader: None,
-            milestone_checks: Vec::new(),
             end_watch: None,
             end_reached: false,
             faults_watch: None,
@@ -113,8 +97,8 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Schedules faults, reseeds and deadlines.
-    pub(crate) fn start(&mut self) {
+    /// Schedules faults, deadlines and reseeds.
+    pub(super) fn start(&mut self) {
         let scenario = self.scenario;
         match &scenario.faults_after {
             Some(name) => {
@@ -123,15 +107,12 @@ impl<'a> Driver<'a> {
             }
             None => self.start_faults(),
         }
-        let shape = scenario.end.as_ref().map(|end| end.shape());
-        if let Some(EndShape::Milestone { name, at_most }) = shape {
-            self.remind(SimTime::from_nanos(at_most.0), Reminder::EndMilestone);
-            self.end_watch = self.watch_milestone(name);
+        for property in self.properties {
+            property.on_start(self);
         }
         for reseed in &self.scenario.reseeds {
             self.remind(SimTime::from_nanos(reseed.at.0), Reminder::Reseed(u64::from(reseed.seed)));
         }
-        self.remind_of_milestones(Since::Start);
     }
 
     fn watch_milestone(&mut self, name: &str) -> Option<(u64, String)> {
@@ -141,48 +122,52 @@ impl<'a> Driver<'a> {
 
     fn start_faults(&mut self) {
         self.injector.start(self.scenario, self.world);
-        self.end_after_settling();
+        self.end_at = self.settled_at();
         if let Some(name) = self.scenario.end.as_ref().and_then(|end| end.heal_when.as_ref()) {
             self.heal_watch = self.watch_milestone(name);
         }
     }
 
-    fn end_after_settling(&mut self) {
-        let settle = self.scenario.end.as_ref().and_then(|end| end.settle).unwrap_or_default();
-        let heal_at = self.injector.heal_at.unwrap_or(SimTime::MAX);
-        self.end_at = heal_at.saturating_add(settle.duration());
+    /// The end of `end.settle`. `SimTime::MAX` in a run without a heal.
+    pub(super) fn settled_at(&self) -> SimTime {
+        let settle = self.scenario.end.as_ref().and_then(|end| end.settle);
+        let settle = settle.map_or(self.progress.estimate, Nanos::duration);
+        self.injector.heal_at.unwrap_or(SimTime::MAX).saturating_add(settle)
     }
 
     fn on_condition(&mut self, watch: u64) {
-        if self.end_watch.as_ref().is_some_and(|(known, _)| *known == watch) {
+        if self.end_watch == Some(watch) {
             self.end_reached = true;
         } else if self.faults_watch.take_if(|(known, _)| *known == watch).is_some() {
             self.start_faults();
         } else if let Some((_, name)) = self.heal_watch.take_if(|(known, _)| *known == watch) {
             if !self.injector.healed {
                 self.injector.heal_early(&name, self.world);
-                self.end_after_settling();
+                self.end_at = self.settled_at();
             }
         } else {
             self.injector.on_condition(watch, self.world);
         }
     }
 
-    pub(super) fn remind(&mut self, at: SimTime, due: Reminder) {
+    fn remind(&mut self, at: SimTime, due: Reminder) {
         self.injector.remind_at(self.world, at, due);
     }
 
-    /// Schedules the deadlines of the milestone checks that count from `since`.
-    fn remind_of_milestones(&mut self, since: Since) {
-        for check in self.scenario.named_checks() {
-            if let Check::Milestone(check) = check
-                && check.after == since
-            {
-                let at = self.world.now().saturating_add(Duration::from_nanos(check.within.0));
-                self.remind(at, Reminder::Milestone(check.clone()));
-                self.milestone_checks.push((at, check));
-            }
-        }
+    /// Makes the driver call [`Property::on_wake`] with the returned alarm at the time `at`.
+    pub(crate) fn set_alarm(&mut self, at: SimTime) -> Alarm {
+        Alarm(self.injector.remind_at(self.world, at, Reminder::Nothing))
+    }
+
+    /// Like [`Driver::set_alarm`], but the run also lasts at least until then.
+    pub(crate) fn stay_until(&mut self, at: SimTime) -> Alarm {
+        self.end_at = self.end_at.max(at);
+        self.set_alarm(at)
+    }
+
+    /// Whether the run ends now, unless a property extends it.
+    pub(crate) fn is_at_end(&self) -> bool {
+        self.world.now() >= self.end_at
     }
 
     pub(crate) fn is_past_until(&self) -> bool {
@@ -207,15 +192,17 @@ impl<'a> Driver<'a> {
                 // Time only advances with events, so schedule one.
                 Stop::Idle if self.world.now() < stop_at => self.remind(stop_at, Reminder::Nothing),
                 Stop::Until | Stop::Idle => match self.world.now() {
-                    now if now >= early => return Err(RunEnd::Early),
+                    now if now >= early => return Err(RunEnd::stopped_at(now)),
                     now if now >= self.end_at => return Err(RunEnd::End),
                     now if now >= until => return Ok(()),
                     _ => {}
                 },
                 Stop::Wake(tag) => {
                     let due = self.injector.on_wake(tag, self.world);
-                    self.look_at_leader()?;
-                    self.on_due(due)?;
+                    for property in self.properties {
+                        property.on_wake(self, Alarm(tag))?;
+                    }
+                    self.on_due(due);
                 }
                 Stop::Condition(watch) => self.on_condition(watch),
                 Stop::TookEffect(hold) => self.injector.on_struck(hold, self.world),
@@ -232,7 +219,13 @@ impl<'a> Driver<'a> {
         }
     }
 
-    fn on_due(&mut self, due: Reminder) -> Result<(), RunEnd> {
+    /// An action is scheduled only when its time has come. So it cannot change an earlier event,
+    /// not even that event's digest.
+    fn next_action(&self) -> Option<&'a TimedAction> {
+        self.scenario.actions.get(self.injector.manual.reports.len())
+    }
+
+    fn on_due(&mut self, due: Reminder) {
         match due {
             Reminder::Nothing => {}
             Reminder::ManualAction => {
@@ -240,105 +233,102 @@ impl<'a> Driver<'a> {
                 self.injector.perform(&next.action, self.world);
             }
             Reminder::Healed => {
-                if self.checks_liveness {
-                    let at = self.world.now().saturating_add(self.liveness_bound).min(self.end_at);
-                    self.remind(at, Reminder::Clients);
+                let due = self.world.now().saturating_add(self.progress.estimate);
+                self.announce_final_operations(due.min(self.end_at));
+                for property in self.properties {
+                    property.on_heal(self);
                 }
-                self.remind_of_milestones(Since::Heal);
             }
-            Reminder::Milestone(check) => self.check_milestone(&check)?,
             Reminder::Reseed(seed) => {
                 self.world.reseed(seed);
                 self.injector.reseed(seed, self.world);
             }
-            Reminder::Clients => self.look_at_clients()?,
-            Reminder::EndMilestone => {
-                if let Some((_, name)) = self.end_watch.clone().filter(|_| !self.end_reached) {
-                    let message = format!("`{name}` was not reached by {}", self.world.now());
-                    self.violated(&name, message)?;
-                    return Err(RunEnd::End);
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn is_reached(&self, check: &MilestoneCheck) -> bool {
-        let found = self.world.milestones().find(|times| times.name == check.name);
-        let Some(times) = found else { return false };
-        match check.after {
-            Since::Start => times.first.is_some(),
-            Since::Heal => times.after_heal.is_some(),
         }
     }
 
-    fn check_milestone(&mut self, check: &MilestoneCheck) -> Result<(), RunEnd> {
-        if self.is_reached(check) {
-            return Ok(());
+    fn announce_final_operations(&mut self, due: SimTime) {
+        for property in self.properties {
+            property.on_final_operations(self, due);
         }
-        let since = match check.after {
-            Since::Start => "the start",
-            Since::Heal => "heal",
-        };
-        let message =
-            format!("`{}` was not reached within {} of {since}", check.name, check.within);
-        self.violated(&check.name, message)
     }
 
-    /// Records a violation found outside the kernel.
-    pub(crate) fn violated(&mut self, property: &str, message: String) -> Result<(), RunEnd> {
-        if self.is_excused(property) {
-            self.excused.get_or_insert(Reason::excused(property, &message));
-            return Ok(());
-        }
-        self.world.trace_violation(property, &message);
-        if !self.violations.iter().any(|violation| violation.property == property) {
-            self.violations.push(Violation {
-                property: property.to_owned(),
-                message,
-                subject: Subject::default(),
-                time: self.world.now(),
-                event: self.world.events(),
-            });
-        }
-        if self.options.keep_going { Ok(()) } else { Err(RunEnd::Violation) }
+    /// Makes the clients, which have finished, repeat their final operations after `wait`.
+    pub(crate) fn repeat_final_operations(&mut self, wait: Duration) -> Result<(), RunEnd> {
+        self.world.repeat_final_operations(wait);
+        let usual = self.progress.estimate.saturating_sub(self.world.convergence);
+        let due = self.world.now().saturating_add(wait).saturating_add(usual);
+        self.announce_final_operations(due);
+        self.extend(due)
     }
 
-    /// Advances to the end of the run.
-    pub(crate) fn finish(&mut self) -> Result<(), RunEnd> {
+    /// Records that the run has missed a deadline or an expectation. A violation ends the run.
+    pub(crate) fn miss(
+        &mut self,
+        claim: Claim,
+        property: &str,
+        message: String,
+    ) -> Result<(), RunEnd> {
+        let finding = Finding::miss(claim, property, message, (self.world, &self.injector));
+        let ends_run = finding.is_violation() && !self.options.keep_going;
+        if let Judgement::Violated(violation) = &finding.judgement {
+            self.world.trace_violation(property, &violation.message);
+        }
+        if !self.misses.iter().any(|other| other.is_violation() && other.property == property) {
+            self.misses.push(finding);
+        }
+        if ends_run { Err(RunEnd::Violation) } else { Ok(()) }
+    }
+
+    /// Advances to the end of the scenario, and then lets each property conclude.
+    pub(super) fn finish(&mut self) -> Result<(), RunEnd> {
         if self.scenario.end.is_some() {
             self.run_to_end()?;
         }
         if let Some((_, name)) = self.faults_watch.take() {
-            return Err(RunEnd::Unreached(name));
+            return Err(RunEnd::before_milestone(&name, self.world.now()));
         }
-        self.await_test()?;
-        // A milestone check may be due after the end. Without this, it could never fail.
-        self.milestone_checks.sort_by_key(|(deadline, _)| *deadline);
-        for (deadline, check) in self.milestone_checks.clone() {
-            let mut step = FIRST_EXTENSION;
-            while deadline > self.world.now() && !self.is_reached(check) {
-                self.extend(self.world.now().saturating_add(step).min(deadline))?;
-                step = step.saturating_mul(2);
-            }
+        for property in self.properties {
+            property.conclude(self)?;
+        }
+        let Some(last) = self.scenario.actions.last() else { return Ok(()) };
+        let until = SimTime::from_nanos(last.at.0).saturating_add(TIME_AFTER_ACTIONS);
+        if self.world.now() < until { self.extend(until) } else { Ok(()) }
+    }
+
+    /// Ends the run when it reaches this milestone, or when its script is over after that.
+    pub(crate) fn end_at_milestone(&mut self, name: &str) {
+        self.end_watch = self.watch_milestone(name).map(|(watch, _)| watch);
+        self.end_reached = false;
+    }
+
+    /// Whether the run still waits for the milestone of [`Driver::end_at_milestone`].
+    pub(crate) fn awaits_milestone(&self) -> bool {
+        self.end_watch.is_some() && !self.end_reached
+    }
+
+    /// Continues a run that has ended, until it reaches this milestone. It gives up after a day.
+    pub(crate) fn extend_to_milestone(&mut self, name: &str) -> Result<(), RunEnd> {
+        self.end_at_milestone(name);
+        self.end_at = self.world.now().saturating_add(MILESTONE_PATIENCE);
+        self.run_to_end()
+    }
+
+    /// Continues a run that has ended, while `is_waiting` holds and at most until `deadline`.
+    pub(crate) fn extend_while(
+        &mut self,
+        deadline: SimTime,
+        is_waiting: impl Fn(&World) -> bool,
+    ) -> Result<(), RunEnd> {
+        let mut step = FIRST_EXTENSION;
+        while self.world.now() < deadline && is_waiting(self.world) {
+            self.extend(self.world.now().saturating_add(step).min(deadline))?;
+            step = step.saturating_mul(2);
         }
         Ok(())
     }
 
-    /// Extends the run of a protocol that decides by itself when its test is complete.
-    fn await_test(&mut self) -> Result<(), RunEnd> {
-        let Some(watch) = self.watch_milestone(TEST_COMPLETE) else { return Ok(()) };
-        self.end_reached = false;
-        if self.injector.healed {
-            self.end_watch = Some(watch);
-            self.end_at = self.world.now().saturating_add(MILESTONE_PATIENCE);
-            self.run_to_end()?;
-        }
-        if self.end_reached { Ok(()) } else { Err(RunEnd::Unreached(TEST_COMPLETE.to_owned())) }
-    }
-
     /// Continues a run that has ended, at least until this time.
-    pub(super) fn extend(&mut self, until: SimTime) -> Result<(), RunEnd> {
+    pub(crate) fn extend(&mut self, until: SimTime) -> Result<(), RunEnd> {
         self.end_at = until;
         self.end_watch = None;
         self.end_reached = false;

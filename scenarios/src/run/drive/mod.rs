@@ -1,25 +1,21 @@
 //! The second stage of a run: executes the simulation until its end, a violation or a limit.
 //!
-//! `driver.rs` has the main loop. `liveness.rs`, `qualities.rs` and `resume.rs` have the checks
-//! that must watch or extend the running simulation.
+//! `driver.rs` has the main loop. It knows the properties of a run only through the trait in
+//! `property.rs`. Those that wait for progress share the two stages in `progress/`.
 
-mod actions;
-mod backlogs;
 mod driver;
-pub(super) mod liveness;
-pub(super) mod qualities;
-mod resume;
-mod startup;
+pub(super) mod progress;
+mod property;
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
-use std::time::Duration;
 
-use seedbed_sim::{VecMap, Violation};
+use seedbed_sim::VecMap;
 
 pub(super) use self::driver::{Driver, RunEnd};
-use super::checks::CheckResult;
+use self::progress::Progress;
+pub(super) use self::property::{Alarm, Claim, Finding, Judgement, Property, Scope};
 use super::faults::FaultInjector;
 use super::script::Script;
 use super::script::ledger::Ledger;
@@ -33,51 +29,49 @@ pub(super) struct FinishedRun<'a> {
     pub(super) request: RunRequest<'a>,
     pub(super) world: World,
     pub(super) injector: FaultInjector,
-    /// Invariant: after [`RunEnd::Violation`], the kernel or `violations` has one.
+    /// Invariant: after [`RunEnd::Violation`], the kernel or `misses` has one.
     pub(super) end: RunEnd,
     /// The number of committed operations, if there was a script.
     pub(super) committed: Option<u64>,
-    /// Violations found outside the kernel.
-    pub(super) violations: Vec<Violation>,
-    /// The first miss that the `actions` may have caused.
-    pub(super) excused: Option<Reason>,
-    pub(super) findings: Findings,
-    pub(super) ending: FinalResults,
+    /// The deadlines and expectations that the run has missed, in order.
+    pub(super) misses: Vec<Finding>,
+    pub(super) searched: Findings,
+    pub(super) progress: Progress,
     pub(super) warnings: VecMap<Warning, String>,
-    /// Why the run was extended, if it was.
-    pub(super) suspicion: Option<String>,
 }
 
-/// What the driver learns at the end of a complete run.
-#[derive(Default)]
-pub(super) struct FinalResults {
-    /// The results of `checks`. `None` if the history is not checked yet.
-    pub(super) checked: Option<Vec<CheckResult>>,
-    /// The time from the heal until the clients had finished for the first time.
-    pub(super) clients_finished: Option<Duration>,
-    /// Whether `stable-leader` had a leader to watch.
-    pub(super) has_watched_leader: bool,
-    /// Why `operations-resume` got no verdict.
-    pub(super) why_not_resumed: Option<&'static str>,
+impl FinishedRun<'_> {
+    /// `judgement` if the run has reached its end. Otherwise the property is skipped.
+    pub(super) fn if_complete(&self, judgement: Judgement) -> Judgement {
+        if self.end == RunEnd::End { judgement } else { Judgement::skipped(ENDED_EARLY) }
+    }
+
+    /// Whether the history and the measures can be judged. In a history that stops abruptly,
+    /// checkers and bounds could report false violations.
+    pub(super) fn has_whole_history(&self) -> bool {
+        let is_cut_off = matches!(self.end, RunEnd::Limit(_) | RunEnd::CutOff(_));
+        !is_cut_off && (!self.has_failed_while_running() || self.request.options.keep_going)
+    }
+
+    pub(super) fn has_failed_while_running(&self) -> bool {
+        !self.world.violations().is_empty() || self.misses.iter().any(Finding::is_violation)
+    }
 }
 
-pub(super) fn run_to_end(ready: ReadyRun<'_>) -> FinishedRun<'_> {
-    let ReadyRun {
-        request,
-        mut world,
-        injector,
-        mut search,
-        ledger,
-        liveness_bound,
-        checks_liveness,
-    } = ready;
+/// The reason why a run that is not complete skips a property.
+pub(super) const ENDED_EARLY: &str = "the run ended early";
+
+pub(super) fn run_to_end<'a>(
+    ready: ReadyRun<'a>,
+    properties: &[Box<dyn Property>],
+) -> FinishedRun<'a> {
+    let ReadyRun { request, mut world, injector, mut search, ledger, liveness_bound, .. } = ready;
     let RunRequest { scenario, options, .. } = request;
-    let mut driver =
-        Driver::new(&mut world, injector, scenario, options, liveness_bound, checks_liveness);
+    let progress = Progress::new(liveness_bound);
+    let mut driver = Driver::new(&mut world, injector, scenario, options, properties, progress);
     // The fault injector and the script call the kernel between events. Those calls can also reach
     // a kernel limit.
-    let mut ending = FinalResults::default();
-    let driven = AssertUnwindSafe(|| drive(&mut driver, search.as_mut(), &ledger, &mut ending));
+    let driven = AssertUnwindSafe(|| drive(&mut driver, search.as_mut(), &ledger));
     let end = match catch_unwind(driven) {
         Ok(result) => result.err().unwrap_or(RunEnd::End),
         Err(payload) => match payload.downcast_ref() {
@@ -86,23 +80,11 @@ pub(super) fn run_to_end(ready: ReadyRun<'_>) -> FinishedRun<'_> {
         },
     };
 
-    let Driver { mut injector, violations, excused, warnings, suspicion, .. } = driver;
+    let Driver { mut injector, misses, warnings, progress, .. } = driver;
     injector.count_open(&world);
     let committed = (!scenario.script.is_empty()).then(|| ledger.borrow().operations());
-    let findings = search.map(|search| search.findings).unwrap_or_default();
-    FinishedRun {
-        request,
-        world,
-        injector,
-        end,
-        committed,
-        violations,
-        excused,
-        findings,
-        ending,
-        warnings,
-        suspicion,
-    }
+    let searched = search.map(|search| search.findings).unwrap_or_default();
+    FinishedRun { request, world, injector, end, committed, misses, searched, progress, warnings }
 }
 
 /// Runs the search, the script, and then the rest of the run. Fails if the run ends early.
@@ -110,7 +92,6 @@ fn drive(
     driver: &mut Driver<'_>,
     search: Option<&mut Search>,
     ledger: &Rc<RefCell<Ledger>>,
-    ending: &mut FinalResults,
 ) -> Result<(), RunEnd> {
     if let Some(search) = search {
         search.follow(driver)?;
@@ -119,25 +100,15 @@ fn drive(
     if driver.in_script {
         let script = Script::new(driver, ledger);
         match script.run() {
-            Err(RunEnd::End) => return Err(RunEnd::InScript(script.at())),
+            Err(RunEnd::End) => {
+                let step = script.at();
+                let time = driver.world.now();
+                let why = format!("the run ended at {time}, when the script was at {step}");
+                return Err(RunEnd::Unfinished(Reason::new("script", why)));
+            }
             Err(over) => return Err(over),
             Ok(()) => driver.in_script = false,
         }
     }
-    driver.finish()?;
-    driver.await_startup()?;
-    driver.await_hosted_clients()?;
-    driver.warn_of_slow_recovery();
-    ending.clients_finished = driver.clients_finished_after();
-    ending.checked = Some(driver.check_until_converged()?);
-    driver.watch_traffic()?;
-    let has_failed = ending.checked.iter().flatten().any(CheckResult::has_failed);
-    ending.why_not_resumed =
-        if has_failed { Some("a history check has failed") } else { driver.resume_workloads()? };
-    if !has_failed && (driver.finish_actions()? || driver.world.is_disturbed) {
-        // The history has grown since its check.
-        ending.checked = None;
-    }
-    ending.has_watched_leader = driver.first_leader.is_some();
-    driver.look_at_leader()
+    driver.finish()
 }

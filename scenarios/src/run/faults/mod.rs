@@ -51,8 +51,7 @@ use super::setup::build::{RunSetup, duration};
 use super::setup::topology::Topology;
 use super::world::World;
 use crate::format::{
-    self, Contract, Every, Fault, FaultKind, MilestoneCheck, Nanos, Placement, Scenario,
-    SequenceStep,
+    self, Contract, Every, Fault, FaultKind, Nanos, Placement, Scenario, SequenceStep,
 };
 
 /// The time that a fault waits for its selector to match a host.
@@ -119,12 +118,6 @@ pub(crate) enum Reminder {
     Nothing,
     /// The final heal has happened.
     Healed,
-    /// The deadline of a milestone check.
-    Milestone(MilestoneCheck),
-    /// The clients should have finished.
-    Clients,
-    /// The milestone that ends the run must have been reached.
-    EndMilestone,
     /// Switch to another seed.
     Reseed(u64),
     /// Perform the next entry of `actions`.
@@ -293,9 +286,10 @@ impl FaultInjector {
         world.wake_at(at, self.tags);
     }
 
-    /// Makes [`FaultInjector::on_wake`] return `due` at time `at`.
-    pub(crate) fn remind_at(&mut self, world: &mut World, at: SimTime, due: Reminder) {
+    /// Makes [`FaultInjector::on_wake`] return `due` at time `at`. Returns the wake-up's tag.
+    pub(crate) fn remind_at(&mut self, world: &mut World, at: SimTime, due: Reminder) -> u64 {
         self.schedule(world, at, Action::Reminder(due));
+        self.tags
     }
 
     /// Executes the action scheduled under `tag`.

@@ -98,6 +98,7 @@ impl SeriesOptions {
         let mut bins = Bins { width_ns, closed: 0 };
         // Without a heal, the length of the run is unknown.
         if let Some(EndShape::Heal { at, settle }) = scenario.end.as_ref().map(|end| end.shape()) {
+            let settle = settle.unwrap_or_default();
             while at.0 / bins.width_ns >= self.bins_max() as u64
                 || at.0.saturating_add(settle.0) / bins.width_ns >= self.recorded_max() as u64
             {

@@ -47,13 +47,13 @@ impl Measurements {
         if let Some(count) = run.committed {
             set(OPERATIONS_COMMITTED, count as f64);
         }
-        let Findings { states, deliveries, .. } = run.findings;
+        let Findings { states, deliveries, .. } = run.searched;
         for (name, count) in [(SEARCH_STATES, states), (SEARCH_DELIVERIES, deliveries)] {
             if count > 0 {
                 set(name, count as f64);
             }
         }
-        if let Some(time) = run.ending.clients_finished
+        if let Some(time) = run.progress.clients_finished_after
             && world.takes_measure(scenario, CLIENTS_FINISHED_TIME)
         {
             set(CLIENTS_FINISHED_TIME, time.as_nanos() as f64);

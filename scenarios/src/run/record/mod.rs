@@ -3,7 +3,9 @@
 pub(super) mod digest;
 pub(super) mod run_record;
 
-use seedbed_sim::{MilestoneTimes, NodeId, VecMap, VecSet, Violation};
+use std::time::Duration;
+
+use seedbed_sim::{MilestoneTimes, NodeId, Subject, VecMap, VecSet, Violation};
 use serde_json::Value;
 
 use self::digest::RunDigest;
@@ -17,6 +19,7 @@ use super::programs::hash_program_files;
 use super::verdict::{Conclusion, FailedRun};
 use super::world::World;
 use super::{RunOutput, ViolationPoint};
+use crate::util::text::is_time_measure;
 
 pub(super) fn output_of(
     mut run: FinishedRun<'_>,
@@ -27,6 +30,17 @@ pub(super) fn output_of(
     let latencies = measured.demand.latencies();
     let first = conclusion.violations.first().cloned();
     let mut record = record_of(&run, measured, conclusion);
+    let stall = run.progress.stall.as_ref().filter(|_| record.is_too_slow());
+    if let (Some(stall), Some(heal_at)) = (stall, run.injector.heal_at) {
+        leave_unfinished(&mut record, stall.time - heal_at);
+    }
+    let stalled_at = stall.map(|stall| ViolationPoint {
+        event: stall.event,
+        time_ns: stall.time.nanos(),
+        host: None,
+        subject: Subject::default(),
+        is_invariant: false,
+    });
     if let Some(meter) = run.world.meter.take() {
         let (spans, end) = (&run.injector.spans, series_end(&run));
         record.series = Some(meter.finish(&*run.world.run, &latencies, spans, end));
@@ -44,7 +58,7 @@ pub(super) fn output_of(
     }
     let mut output = RunOutput {
         record,
-        violation: first.map(|first| locate(world, first)),
+        violation: first.map(|first| locate(world, first)).or(stalled_at),
         recording,
         history: options.history.then(|| world.service.history_text(world.records())),
         faults_active,
@@ -54,7 +68,7 @@ pub(super) fn output_of(
         files: if options.files { world.run.outputs() } else { Vec::new() },
         actions: run.injector.manual.with_replies(world),
         drawn: run.injector.drawn,
-        searched: run.findings.lines,
+        searched: run.searched.lines,
         decisions: run.injector.decisions,
         crash_points: world.passed_points().to_vec(),
         programs: world.programs.clone(),
@@ -107,6 +121,21 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
     }
 }
 
+/// Removes the times that end in the fast world, because they describe neither of the two worlds.
+/// `stalled_for` is the time from the heal until the world became fast.
+fn leave_unfinished(record: &mut RunRecord, stalled_for: Duration) {
+    let stalled_ns = stalled_for.as_nanos() as u64;
+    record.milestones_after_heal.retain(|_, time_ns| *time_ns < stalled_ns);
+    let unfinished = &mut record.unfinished;
+    record.measures.retain(|name, value| {
+        let ends_later = is_time_measure(name) && *value >= stalled_ns as f64;
+        if ends_later {
+            unfinished.push(name.clone());
+        }
+        !ends_later
+    });
+}
+
 /// How often each kind of fault took effect. Buggify points that fired count as faults.
 fn count_faults(run: &FinishedRun<'_>) -> VecMap<String, u64> {
     let effects = run.injector.effects.iter().map(|(kind, times)| (kind.to_string(), *times));
@@ -121,7 +150,7 @@ fn conditions_of(
     violation: &Violation,
     has_active_faults: bool,
 ) -> Vec<String> {
-    let is_about_history = run.world.violations().is_empty() && run.violations.is_empty();
+    let is_about_history = !run.has_failed_while_running();
     let had_faults = record.faults.values().any(|times| *times > 0);
     let failed = FailedRun {
         world: &run.world,

@@ -121,6 +121,25 @@ impl RunRecord {
             && self.property.as_deref() == Some(crate::run::INTERRUPTED)
     }
 
+    /// Whether the run made progress only after its world had become fast.
+    #[must_use]
+    pub fn is_too_slow(&self) -> bool {
+        self.verdict == Verdict::Unknown && self.property.as_deref() == Some(crate::run::TOO_SLOW)
+    }
+
+    /// Whether the run gets a failure file and a page. A run that is too slow does, because it may
+    /// show a livelock under load.
+    #[must_use]
+    pub fn is_kept(&self) -> bool {
+        self.verdict == Verdict::Fail || self.is_too_slow()
+    }
+
+    /// Whether the run shows the `property` of a failure file.
+    #[must_use]
+    pub fn reproduces(&self, property: &str) -> bool {
+        self.violates(property) || (self.is_too_slow() && property == crate::run::TOO_SLOW)
+    }
+
     /// Whether any of the run's violations concerns this property.
     #[must_use]
     pub fn violates(&self, property: &str) -> bool {
@@ -182,7 +201,7 @@ pub enum Verdict {
     /// Every property held, but a required fault never took effect, or the workloads completed
     /// nothing.
     Vacuous,
-    /// A limit or a budget ran out before a verdict.
+    /// A limit or a budget ran out before a verdict, or the system is too slow for its world.
     Unknown,
     /// A property was violated.
     Fail,

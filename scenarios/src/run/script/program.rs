@@ -16,9 +16,10 @@ use crate::format::{
     Beside, Bind, Fault, If, InOneTerm, RandomValue, Repeat, Selector, SequenceStep, Step,
     StepCondition, Targets, Times, with_random,
 };
-use crate::run::drive::RunEnd;
+use crate::run::drive::{Claim, RunEnd};
 use crate::run::faults::{POLL, SELECTOR_TIMEOUT};
 use crate::run::setup::build::duration;
+use crate::run::{LIMITS, Reason};
 
 pub(super) type StepResult = Result<(), Halt>;
 
@@ -272,7 +273,8 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         if shared.programs > PROGRAMS_MAX {
             let limit =
                 format!("at most {PROGRAMS_MAX} programs run beside a script. Add a `finish`");
-            return Err(RunEnd::ScriptLimit(limit).into());
+            let why = format!("the run reached a limit at {}: {limit}", self.now());
+            return Err(RunEnd::CutOff(Reason::new(LIMITS, why)).into());
         }
         let steps: Rc<[Step]> = step.steps.clone().into();
         for program in 1..=step.programs {
@@ -374,7 +376,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         if self.term.is_some_and(|begun| self.latest_term() > begun) {
             return Err(Halt::NewTerm);
         }
-        Ok(self.shared().driver.violated(property, format!("{path}: {message}"))?)
+        Ok(self.shared().driver.miss(Claim::Expectation, property, format!("{path}: {message}"))?)
     }
 
     /// Resolves selectors now. Returns `None` if one of them has no match.

@@ -17,7 +17,8 @@ use self::explore::Rules;
 use self::moves::{EarlyEnd, Factory, Move, ScheduleStep, Simulator};
 use self::stage::Stage;
 use super::Interrupt;
-use super::drive::{Driver, RunEnd};
+use super::Reason;
+use super::drive::{Claim, Driver, RunEnd};
 use super::setup::build::duration;
 use super::setup::topology::Topology;
 use crate::format::{Scenario, SearchOrder, SearchStage, Targets};
@@ -104,7 +105,7 @@ impl Search {
         }
         for next in &self.schedule {
             if driver.is_past_until() {
-                return Err(RunEnd::Early);
+                return Err(RunEnd::stopped_at(driver.world.now()));
             }
             if let Move::Step(step) = next
                 && is_printed
@@ -120,8 +121,10 @@ impl Search {
             // The checks at the end of the run find the wrong history.
             Err(EarlyEnd::Stopped) => return Err(RunEnd::End),
             Err(EarlyEnd::Interrupted) => return Err(RunEnd::Limit(Limit::Interrupt)),
-            Err(EarlyEnd::Failed(why)) => driver.violated(SEARCH, why)?,
-            Err(EarlyEnd::Unknown(why)) => return Err(RunEnd::InSearch(why)),
+            Err(EarlyEnd::Failed(why)) => driver.miss(Claim::Expectation, SEARCH, why)?,
+            Err(EarlyEnd::Unknown(why)) => {
+                return Err(RunEnd::Unfinished(Reason::new(SEARCH, why)));
+            }
         }
         if scenario.end.is_some() || !scenario.script.is_empty() {
             driver.world.end_schedule();

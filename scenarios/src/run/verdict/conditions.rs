@@ -1,28 +1,20 @@
 //! Facts about a failing run that are not faults, but often explain the failure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use seedbed_sim::{NodeId, SimTime};
 use serde_json::Value;
 
-use crate::format::{Bandwidth, Nanos, Scenario};
-use crate::run::drive::liveness::slowest_round_trip;
+use crate::format::{Nanos, Scenario};
+use crate::run::drive::progress::saturated_link;
 use crate::run::faults::{join_cut, list};
+use crate::run::measure_names;
 use crate::run::setup::topology::Topology;
 use crate::run::world::{ParamChange, World};
-use crate::run::{CLIENTS_FINISHED, measure_names};
 use crate::util::text::count_of;
 
-/// A link counts as saturated if it sends this many messages without a pause, and for this many
-/// times its latency. Shorter bursts are normal.
-const SATURATION: u64 = 10;
 /// Round trips are compared only in clusters up to this size, because there are n^2 of them.
 const COMPARED_HOSTS_MAX: usize = 200;
-/// The default timeouts of most protocols assume a shorter round trip than this.
-const SLOW_ROUND_TRIP: Duration = Duration::from_millis(40);
-/// They also assume a shorter sync than this.
-const SLOW_SYNC: Duration = Duration::from_millis(20);
 /// The most periods of mixed configurations that a failure lists.
 const PERIODS_MAX: usize = 3;
 
@@ -46,49 +38,15 @@ impl FailedRun<'_> {
         // The message of a missed bound or milestone has only its name.
         let about = measure_names().iter().chain(&own).find(|(name, _)| *name == self.property);
         let mut lines = Vec::from_iter(about.map(|(name, about)| format!("`{name}`: {about}")));
-        lines.extend(self.saturated_link());
+        lines.extend(saturated_link(self.world));
         lines.extend(self.lost_messages());
         if about.is_some() && self.property.starts_with("latency") {
             lines.extend(self.slow_hosts());
             lines.extend(self.uneven_links().unwrap_or_default());
         }
-        if self.property == CLIENTS_FINISHED {
-            lines.extend(self.slow_network());
-            lines.extend(self.slow_disk());
-            lines.extend(self.slow_hosts());
-        }
         lines.extend(self.mixed_configurations());
         lines.extend(self.spare_hosts());
         lines
-    }
-
-    fn saturated_link(&self) -> Option<String> {
-        let periods = self.world.busy_periods().map(|(link, busy)| {
-            (Nanos(busy.end.min(self.world.now()).nanos() - busy.start.nanos()), link, busy)
-        });
-        let saturated = periods.filter(|(length, (from, to), busy)| {
-            let latency = self.world.mean_latency_ns(*from, *to).max(1);
-            busy.messages >= SATURATION && length.0 / SATURATION >= latency
-        });
-        let (length, (from, to), busy) = saturated.max_by_key(|(length, ..)| *length)?;
-        let cost = Nanos(busy.capacity.cost.as_nanos() as u64);
-        let overhead = u128::from(cost.0) * u128::from(busy.messages);
-        let percent = (overhead * 100 / busy.length().as_nanos()).min(100);
-        let limit = match busy.capacity.bandwidth {
-            Some(rate) if percent < 50 => format!("its bandwidth of {}/s", Bandwidth(rate)),
-            _ => format!(
-                "the overhead of {} per message ({percent} % of its time)",
-                cost.approximate()
-            ),
-        };
-        Some(format!(
-            "saturated link: {from} -> {to} is limited by {limit}\n  it sent {} of {}B on \
-             average without a pause, for {} from {}",
-            count_of(busy.messages, "message"),
-            busy.bytes / busy.messages,
-            length.approximate(),
-            busy.start,
-        ))
     }
 
     /// Without these lines, `faults active: none` would suggest a reliable network.
@@ -103,21 +61,6 @@ impl FailedRun<'_> {
         let causes = [(lost, "the network lost"), (counts.queue_dropped, "full queues dropped")];
         let causes = causes.into_iter().filter(|(count, _)| *count > 0 && !self.has_faults);
         causes.map(|(count, cause)| format!("{cause} {count} of {sent}")).collect()
-    }
-
-    /// A protocol whose timeouts are shorter than a round trip gets stuck without any bug.
-    fn slow_network(&self) -> Option<String> {
-        let round_trip = slowest_round_trip(self.world);
-        (round_trip >= SLOW_ROUND_TRIP).then(|| {
-            let time = Nanos(round_trip.as_nanos() as u64).approximate();
-            format!("slow network: a round trip takes {time}; timeouts must be well above that")
-        })
-    }
-
-    fn slow_disk(&self) -> Option<String> {
-        let (host, time) = self.world.slowest_disk.filter(|(_, time)| *time >= SLOW_SYNC)?;
-        let time = Nanos(time.as_nanos() as u64).approximate();
-        Some(format!("slow disk: a sync takes {time} on {host}, and later syncs queue behind it"))
     }
 
     /// Describes the `hosts` entries that set the CPU of only some hosts.

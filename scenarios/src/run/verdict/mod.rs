@@ -1,19 +1,14 @@
-//! The third stage of a run: decides its verdict.
+//! The third stage of a run: folds the findings of its properties into a verdict.
 
 mod conditions;
-mod evidence;
 pub(super) mod limits;
 
-use seedbed_interface::Verdict as CheckVerdict;
-use seedbed_sim::{ASSERTIONS, CLIENTS_DONE, NODE_PANICKED, VecMap, Violation};
+use seedbed_sim::{VecMap, VecSet, Violation};
 
 pub(super) use self::conditions::FailedRun;
-use super::checks::growing::earliest_violation;
-use super::checks::{CheckResult, check_history};
-use super::drive::{FinishedRun, RunEnd};
+use super::drive::{Finding, FinishedRun, Judgement, Property, RunEnd, Scope};
 use super::measure::Measurements;
-use super::search::SEARCH;
-use super::{CheckReport, IDLE_WORKLOADS, Reason, Verdict, Warning, panics};
+use super::{CheckReport, Reason, Verdict, Warning};
 
 /// A verdict and its evidence.
 pub(super) struct Conclusion {
@@ -26,54 +21,43 @@ pub(super) struct Conclusion {
     pub(super) warnings: VecMap<Warning, String>,
 }
 
-pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusion {
-    let mut violations = violations_during(run);
-    assert!(run.end != RunEnd::Violation || !violations.is_empty(), "a violation was lost");
-    let mut unknown = why_incomplete(run).or_else(|| run.excused.clone());
-    if let Some(problem) = run.world.assertion_problem() {
-        unknown.get_or_insert(Reason::new(ASSERTIONS, problem));
+pub(super) fn decide(
+    run: &FinishedRun<'_>,
+    properties: &[Box<dyn Property>],
+    measured: &Measurements,
+) -> Conclusion {
+    let mut findings = Vec::from_iter(finding_of_end(run));
+    findings.extend(run.misses.iter().cloned());
+    for property in properties {
+        findings.extend(property.report(run, measured));
     }
-    if run.request.options.checks_growing_history
-        && let Some(found) = earliest_violation(&run.world)
-    {
-        violations.insert(violations.partition_point(|other| other.time <= found.time), found);
-    }
+    let checks = report_of(&findings);
 
-    // In a history that stops abruptly, checkers and bounds could report false violations.
-    let is_cut_off = matches!(
-        run.end,
-        RunEnd::Limit(_)
-            | RunEnd::ScriptLimit(_)
-            | RunEnd::Early
-            | RunEnd::NeverReady(_)
-            | RunEnd::Unreached(_)
-            | RunEnd::ClientsBlocked(_)
-    );
-    let mut results = Vec::new();
-    if !is_cut_off && (violations.is_empty() || run.request.options.keep_going) {
-        let (time, event) = (run.world.now(), run.world.events());
-        results = results_of_checks(run, measured);
-        for (property, verdict) in results.iter().cloned() {
-            match verdict {
-                CheckVerdict::Pass | CheckVerdict::Vacuous(_) => {}
-                CheckVerdict::Fail(message, subject) => {
-                    violations.push(Violation { property, message, subject, time, event });
-                }
-                CheckVerdict::Unknown(message) => {
-                    unknown.get_or_insert(Reason { property, message });
-                }
+    let mut violations = Vec::new();
+    let mut undecided = None;
+    let mut vacuous = None;
+    for Finding { property, judgement, .. } in findings {
+        match judgement {
+            Judgement::Held | Judgement::Skipped(_) => {}
+            Judgement::Vacuous(message) => vacuous = vacuous.or(Some(Reason { property, message })),
+            Judgement::Undecided(message) => {
+                undecided = undecided.or(Some(Reason { property, message }));
             }
+            Judgement::Violated(violation) => violations.push(*violation),
         }
     }
+    // The sort is stable, so the violations of one event keep the order of their properties.
+    violations.sort_by_key(|violation| (violation.time, violation.event));
+    assert!(run.end != RunEnd::Violation || !violations.is_empty(), "a violation was lost");
 
-    // A violation counts even in an incomplete run. Only a complete run shows that a fault never
-    // took effect.
+    // A violation counts even in an incomplete run. Only a complete run shows that it has tested
+    // nothing.
     let (verdict, reason) = if let Some(first) = violations.first() {
         (Verdict::Fail, Some(Reason::new(&first.property, first.message.clone())))
-    } else if unknown.is_some() {
-        (Verdict::Unknown, unknown)
-    } else if let Some(idle) = run.injector.vacuous().or_else(|| idle_workloads(run, measured)) {
-        (Verdict::Vacuous, Some(idle))
+    } else if undecided.is_some() {
+        (Verdict::Unknown, undecided)
+    } else if vacuous.is_some() {
+        (Verdict::Vacuous, vacuous)
     } else {
         assert_eq!(run.end, RunEnd::End, "only a complete run can pass");
         (Verdict::Pass, None)
@@ -82,80 +66,54 @@ pub(super) fn decide(run: &FinishedRun<'_>, measured: &Measurements) -> Conclusi
     if let (Verdict::Pass, Some(message)) = (verdict, measured.demand.describe_few_successes()) {
         warnings.insert(Warning::FewSuccesses, message);
     }
-    let checks = evidence::report(run, &results, &violations);
     Conclusion { verdict, reason, violations, checks, warnings }
 }
 
-/// Every safety property holds in a system that does nothing, so such a run proves none.
-fn idle_workloads(run: &FinishedRun<'_>, measured: &Measurements) -> Option<Reason> {
-    let scenario = run.request.scenario;
-    let expects_work = !scenario.workloads.is_empty() && scenario.optional_workloads.is_none();
-    if !expects_work || measured.demand.has_success() {
-        return None;
-    }
-    let message = "workloads completed no operation, apart from the final ones: lighten the \
-                   faults, heal later, or give a reason in `optional_workloads`";
-    Some(Reason::new(IDLE_WORKLOADS, message.to_owned()))
-}
-
-/// The violations that the kernel and the driver have found, in order.
-fn violations_during(run: &FinishedRun<'_>) -> Vec<Violation> {
-    let mut violations = [run.world.violations(), &run.violations].concat();
-    // The sort is stable, so within an event the kernel's violations come first.
-    violations.sort_by_key(|violation| violation.event);
-    for panic in violations.iter_mut().filter(|found| found.property == NODE_PANICKED) {
-        panic.message = panics::with_location(&panic.message);
-    }
-    violations
-}
-
 /// The reason why the run did not reach its end, unless that was a violation.
-fn why_incomplete(run: &FinishedRun<'_>) -> Option<Reason> {
-    let time = run.world.now();
-    Some(match &run.end {
+fn finding_of_end(run: &FinishedRun<'_>) -> Option<Finding> {
+    let Reason { property, message } = match &run.end {
         RunEnd::End | RunEnd::Violation => return None,
+        RunEnd::CutOff(reason) | RunEnd::Unfinished(reason) => reason.clone(),
         RunEnd::Limit(limit) => {
             let mut message = limits::describe(*limit, &run.request.scenario.limits, &run.world);
-            if let Some(suspicion) = &run.suspicion {
+            if let Some(suspicion) = &run.progress.suspicion {
                 message += &format!("\nthe run went on because {suspicion}");
             }
             Reason::new(limits::property_of(*limit, &run.world), message)
         }
-        RunEnd::ScriptLimit(limit) => {
-            Reason::new(limits::LIMITS, format!("the run reached a limit at {time}: {limit}"))
-        }
-        RunEnd::Early => Reason::new("until", format!("the run was stopped at {time}")),
-        RunEnd::InScript(at) => {
-            Reason::new("script", format!("the run ended at {time}, when the script was at {at}"))
-        }
-        RunEnd::Unreached(name) => {
-            Reason::new(name, format!("the run ended at {time}, before the milestone `{name}`"))
-        }
-        RunEnd::NeverReady(why) => Reason::new("never-ready", why.clone()),
-        RunEnd::ClientsBlocked(why) => Reason::new(CLIENTS_DONE, why.clone()),
-        RunEnd::InSearch(why) => Reason::new(SEARCH, why.clone()),
-    })
+    };
+    Some(Finding::of_run(&property, Judgement::Undecided(message)))
 }
 
-/// The property and the result of each entry of `checks`.
-fn results_of_checks(
-    run: &FinishedRun<'_>,
-    measured: &Measurements,
-) -> Vec<(String, CheckVerdict)> {
-    let results = match &run.ending.checked {
-        Some(results) => results,
-        None => &check_history(&run.world),
-    };
-    let is_unfinished = run.injector.healed && !run.world.clients_finished();
-    let unfinished_since = run.injector.heal_at.filter(|_| is_unfinished);
-    let unfinished_for = unfinished_since.map(|heal_at| run.world.now() - heal_at);
-    let has_interfered = run.injector.manual.has_interfered;
-    let conclude = |result: &CheckResult| match result.conclude(measured, unfinished_for) {
-        (name, CheckVerdict::Fail(miss, _)) if has_interfered && result.is_bound() => {
-            let Reason { property, message } = Reason::excused(&name, &miss);
-            (property, CheckVerdict::Unknown(message))
+/// Lists the findings as checked or skipped. If a property has several, a violation counts most,
+/// and then the first reason why it has no verdict.
+fn report_of(findings: &[Finding]) -> CheckReport {
+    let violations = findings.iter().filter(|finding| finding.is_violation());
+    let violated: VecSet<&str> = violations.map(|finding| finding.property.as_str()).collect();
+    let listed = findings.iter().filter(|finding| finding.scope != Scope::Run);
+
+    let mut report = CheckReport::default();
+    for Finding { property, judgement, .. } in listed.clone() {
+        let (Judgement::Skipped(why) | Judgement::Vacuous(why) | Judgement::Undecided(why)) =
+            judgement
+        else {
+            continue;
+        };
+        if !violated.contains(&property.as_str()) {
+            let why = why.lines().next().unwrap_or_default();
+            let why = why.strip_prefix(&format!("{property}: ")).unwrap_or(why);
+            report.skipped.entry(property.clone()).or_insert_with(|| why.to_owned());
         }
-        concluded => concluded,
-    };
-    results.iter().map(conclude).collect()
+    }
+    for finding in listed {
+        if report.skipped.contains_key(&finding.property) {
+            continue;
+        }
+        if finding.scope == Scope::Invariant {
+            report.invariants += 1;
+        } else {
+            report.checked.insert(finding.property.clone());
+        }
+    }
+    report
 }

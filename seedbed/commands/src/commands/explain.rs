@@ -10,6 +10,7 @@ use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput};
 use serde_json::{Value, json};
 
+use super::run::exit_of;
 use crate::flags::{JobsFlag, NamedRun, OneRunArgs, with_note};
 use crate::program_failure::last_log_lines;
 use crate::reruns::Reruns;
@@ -63,7 +64,7 @@ impl ExplainArgs {
         });
         let describe = || decided.as_ref().map(describe_causality).unwrap_or_default();
         console.print_result(|| to_json(&explained, decided.as_ref()), describe);
-        Ok(Exit::Violated)
+        Ok(exit_of(explained.output.record.verdict))
     }
 }
 

@@ -10,7 +10,7 @@ use seedbed_scenarios::failure::replay::{
 };
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::{Runner, Unit};
-use seedbed_scenarios::run::{RunDigest, RunOptions, TraceLevel, Verdict};
+use seedbed_scenarios::run::{RunDigest, RunOptions, RunRecord, TraceLevel, Verdict};
 use seedbed_scenarios::sweep::trace_failure;
 use serde_json::json;
 
@@ -135,15 +135,20 @@ impl ReplayArgs {
             console.print_stderr(&format!("error: {problem}\n"));
         }
         if replay.is_broken || replay.violated_again {
-            let verb = if replay.violated_again { "violates" } else { "does not violate" };
-            console.conclude(format!("seed {} {verb} {}", failure.seed, failure.property));
+            console.conclude(conclusion(failure.seed, failure, replay.violated_again));
         }
         Ok(match (replay.is_broken, replay.violated_again) {
             (true, _) if self.bisect => Exit::Skip,
             (true, _) => Exit::Nondeterministic,
-            (false, true) => Exit::Violated,
+            (false, true) => self.exit_of_repetition(record),
             (false, false) => self.search(failure, &replay, unit, testbed, console)?,
         })
+    }
+
+    /// The exit code for a run that shows the failure of its file again.
+    fn exit_of_repetition(&self, record: &RunRecord) -> Exit {
+        // A bisection looks for the commit that has brought the run of the file.
+        if self.bisect { Exit::Violated } else { exit_of(record.verdict) }
     }
 
     /// Looks for the failure with other seeds. After a code change the same seed gives a different
@@ -168,14 +173,14 @@ impl ReplayArgs {
             }
         });
         drop(bar);
-        if let Some(found) = records.last().filter(|record| record.violates(&failure.property)) {
+        if let Some(found) = records.last().filter(|record| record.reproduces(&failure.property)) {
             let (_, report) = trace_failure(testbed, unit, found.seed, &testbed.build()?);
             let path = save_failure(Path::new("failures"), &unit.file_stem, &report.failure)?;
             write_pages(testbed, console, &[(&path, &report)], 1);
             let block = failure_block(console, &report, &unit.scenario.name, None, &path);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));
-            console.conclude(format!("seed {} violates {}", found.seed, failure.property));
-            return Ok(Exit::Violated);
+            console.conclude(conclusion(found.seed, failure, true));
+            return Ok(self.exit_of_repetition(found));
         }
         let count = |verdict| records.iter().filter(|record| record.verdict == verdict).count();
         let (pass, fail) = (count(Verdict::Pass), count(Verdict::Fail));
@@ -233,6 +238,15 @@ impl ReplayArgs {
     }
 }
 
+fn conclusion(seed: u64, failure: &Failure, is_repeated: bool) -> String {
+    match (failure.is_too_slow(), is_repeated) {
+        (true, true) => format!("seed {seed} is too slow for its world"),
+        (true, false) => format!("seed {seed} is not too slow"),
+        (false, true) => format!("seed {seed} violates {}", failure.property),
+        (false, false) => format!("seed {seed} does not violate {}", failure.property),
+    }
+}
+
 /// A file of the failure's project, if the working directory has none of them.
 fn missing_project_file(failure: &Failure) -> Option<&String> {
     let names = failure.external.as_ref()?.files.keys();
@@ -271,6 +285,7 @@ fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
         text += &format!("  and {more} more\n");
     }
     let word = match replay.violated_again {
+        true if failure.is_too_slow() => console.yellow("again"),
         true => console.red("violated again"),
         false => "not violated in this run".to_owned(),
     };

@@ -12,7 +12,7 @@ use seedbed_reports::{PlotFiles, plot, plot_panels, plots, results};
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::run::{RunDigest, RunOptions, Verdict};
+use seedbed_scenarios::run::{RunDigest, RunOptions};
 use seedbed_scenarios::sweep::{Overview, holds_results, recount};
 use serde_json::{Value, json};
 
@@ -228,7 +228,7 @@ fn page_runs(
     if run.stored.is_none() {
         let record = testbed.run(&run.unit, run.seed, &RunOptions::default()).record;
         // A run that could not start has no trace.
-        if record.verdict != Verdict::Fail && record.digest != RunDigest::ABORTED {
+        if !record.is_kept() && record.digest != RunDigest::ABORTED {
             return Ok(vec![trace_tour(testbed, &run.unit, run.seed)]);
         }
     }

@@ -193,11 +193,11 @@ impl RunArgs {
         let mut exit =
             if record.is_interrupted() { Exit::Interrupted } else { exit_of(record.verdict) };
         let mut kept = None;
-        if record.verdict == Verdict::Fail {
+        if record.is_kept() {
             let (again, report) = trace_failure(testbed, &run.unit, run.seed, &testbed.build()?);
             exit = exit.or(compare_runs(console, &options, record, &again.record));
             // A failure that occurs only with the options of this command gets no file.
-            if again.record.verdict == Verdict::Fail {
+            if again.record.is_kept() {
                 kept = Some((files.keep_failure(run, &report.failure)?, report));
             }
         }
@@ -270,7 +270,7 @@ impl RunFiles {
     fn prepare_page(&self, output: &RunOutput) -> Option<PathBuf> {
         let file = self.folder.as_ref()?.join("run.html");
         let _ = std::fs::remove_file(&file);
-        (output.record.verdict != Verdict::Fail && has_tour(output)).then_some(file)
+        (!output.record.is_kept() && has_tour(output)).then_some(file)
     }
 
     /// Returns a file that has this failure. Without `--out`, it never replaces the file that named

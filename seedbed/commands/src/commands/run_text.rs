@@ -121,6 +121,7 @@ pub fn conclusion(record: &RunRecord, is_one_of_several: bool) -> String {
         (Verdict::Pass, _) => run,
         (Verdict::Fail, Some(property)) => format!("{run} violates {property}"),
         (Verdict::Fail, None) => format!("{run} fails"),
+        (Verdict::Unknown, _) if record.is_too_slow() => format!("{run} is too slow for its world"),
         (Verdict::Unknown, _) => format!("{run} has an unknown result"),
         (Verdict::Vacuous, _) => format!("{run} is vacuous"),
     }

@@ -6,7 +6,7 @@ use clap::Args;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::Unit;
-use seedbed_scenarios::run::{RunRecord, Verdict};
+use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::trace_failure;
 use serde_json::Value;
 
@@ -176,8 +176,8 @@ impl NamedRun {
         }
         let build = testbed.build()?;
         let (output, report) = trace_failure(testbed, &self.unit, self.seed, &build);
-        let RunRecord { scenario, seed, verdict, .. } = output.record;
-        if verdict != Verdict::Fail {
+        if !output.record.is_kept() {
+            let RunRecord { scenario, seed, .. } = output.record;
             let message = format!(
                 "{scenario} seed {seed} violates no property\n  \
                  help: this command needs a failing run; `sweep` searches for one"

@@ -121,7 +121,7 @@ impl TestSweep {
         let outcome = sweep(&testbed, &plan, &testbed.build()?, folder, None)?;
         let mut text = find_nondeterminism(&testbed, &plan, REPEATED);
         text += &sweep_text::broken(&plan, &outcome.broken);
-        if self.require_reached && outcome.written.is_empty() {
+        if self.require_reached && outcome.summary.fail == 0 {
             text.extend(
                 outcome.summary.require_reached().into_iter().map(|finding| finding.text + "\n"),
             );

@@ -96,6 +96,7 @@ fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
     }
     // Other threads may have finished later seeds. The message must not depend on that.
     let failures = outcome.written.iter().filter(|run| sweep_text::is_unexpected(&plan, run));
+    let failures = failures.filter(|run| !run.report.failure.is_too_slow());
     Ok(match failures.map(|written| written.job.seed).min() {
         Some(seed) => broken + &shrink_and_describe(&testbed, unit, seed)?,
         None => {

@@ -1,0 +1,36 @@
+//! The conditions without which a run has not tested what its scenario describes.
+
+use crate::format::Scenario;
+use crate::run::drive::{Finding, FinishedRun, Judgement, Property};
+use crate::run::measure::Measurements;
+use crate::run::{IDLE_WORKLOADS, Reason};
+
+/// Each fault that is due and not optional takes effect.
+pub(super) struct FaultsTookEffect;
+
+impl Property for FaultsTookEffect {
+    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+        let Some(Reason { property, message }) = run.injector.vacuous() else { return Vec::new() };
+        vec![Finding::of_run(&property, Judgement::Vacuous(message))]
+    }
+}
+
+/// The workloads complete an operation. Every safety property holds in a system that does nothing.
+pub(super) struct WorkloadsSucceeded;
+
+impl WorkloadsSucceeded {
+    pub(super) fn of(scenario: &Scenario) -> Option<WorkloadsSucceeded> {
+        scenario.expects_work().then_some(WorkloadsSucceeded)
+    }
+}
+
+impl Property for WorkloadsSucceeded {
+    fn report(&self, _: &FinishedRun<'_>, measured: &Measurements) -> Vec<Finding> {
+        if measured.demand.has_success() {
+            return Vec::new();
+        }
+        let message = "workloads completed no operation, apart from the final ones: lighten the \
+                       faults, heal later, or give a reason in `optional_workloads`";
+        vec![Finding::of_run(IDLE_WORKLOADS, Judgement::Vacuous(message.to_owned()))]
+    }
+}

@@ -1,0 +1,135 @@
+//! The history checks. While only checks of convergence fail, the clients read again later.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use seedbed_interface::Verdict;
+
+use crate::run::Warning;
+use crate::run::checks::growing::earliest_violation;
+use crate::run::checks::plan::Origin;
+use crate::run::checks::{CheckResult, check_history, history_checks};
+use crate::run::drive::progress::{PATIENCE, Wait, approximate};
+use crate::run::drive::{Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd};
+use crate::run::measure::Measurements;
+
+#[derive(Default)]
+pub(super) struct HistoryChecks {
+    /// `None` if the history must still be checked.
+    results: RefCell<Option<Vec<CheckResult>>>,
+}
+
+impl Property for HistoryChecks {
+    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+        let results = check_until_converged(run)?;
+        let has_failed = results.iter().any(CheckResult::has_failed);
+        // Later actions add to the history.
+        if has_failed || run.scenario.actions.is_empty() {
+            self.results.replace(Some(results));
+        }
+        // The verdict is known, so no other property needs to extend the run.
+        if has_failed { Err(RunEnd::End) } else { Ok(()) }
+    }
+
+    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+        let early =
+            run.request.options.checks_growing_history.then(|| earliest_violation(&run.world));
+        let early = early.flatten().map(|violation| {
+            let name = violation.property.clone();
+            Finding::of_check(&name, Judgement::Violated(Box::new(violation)))
+        });
+        if early.is_some() || !run.has_whole_history() {
+            let skipped = history_checks(&run.world).map(|planned| {
+                Finding::of_check(&planned.check.name, Judgement::skipped(ENDED_EARLY))
+            });
+            return early.into_iter().chain(skipped).collect();
+        }
+
+        let results = self.results.take().unwrap_or_else(|| check_history(&run.world));
+        let scenario = run.request.scenario;
+        // A default check may be meant for another workload. But one must judge this workload.
+        let is_unjudged = scenario.expects_work()
+            && run.world.operations().ok > 0
+            && results.iter().all(|result| result.has_found_nothing);
+        results.into_iter().map(|result| finding_of(result, is_unjudged, run)).collect()
+    }
+}
+
+fn finding_of(result: CheckResult, is_unjudged: bool, run: &FinishedRun<'_>) -> Finding {
+    let name = result.name().to_owned();
+    let is_default = matches!(result.origin, Origin::Default | Origin::WithoutCrashes);
+    let judgement = match result.verdict.expect("each history check has run") {
+        Verdict::Pass => Judgement::Held,
+        Verdict::Fail(message, subject) => {
+            return Finding::violation(&name, message, subject, &run.world);
+        }
+        Verdict::Vacuous(why) if is_default && is_unjudged => Judgement::Vacuous(why),
+        Verdict::Vacuous(why) if is_default => Judgement::Skipped(why),
+        Verdict::Unknown(why) if is_default => {
+            Judgement::Undecided(format!("{why}\nthis check runs by default; `checks` replaces it"))
+        }
+        Verdict::Vacuous(why) | Verdict::Unknown(why) => Judgement::Undecided(why),
+    };
+    Finding::of_check(&name, judgement)
+}
+
+/// The first failed check, if each failed one may still pass after more time.
+fn unconverged(results: &[CheckResult]) -> Option<&CheckResult> {
+    let mut failed = results.iter().filter(|result| result.has_failed());
+    failed.clone().next().filter(|_| failed.all(|result| result.is_eventual))
+}
+
+/// Checks the history. While only eventual checks fail, lets the hosts converge further and repeats
+/// the final operations.
+fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEnd> {
+    let mut results = check_history(run.world);
+    let Some(heal_at) = run.injector.heal_at else { return Ok(results) };
+    if unconverged(&results).is_none() || run.progress.clients_finished_after.is_none() {
+        return Ok(results);
+    }
+
+    // Many protocols state no time to converge, although they need some.
+    let expected = run.world.convergence;
+    let estimate = if expected.is_zero() { run.progress.estimate } else { expected };
+    let mut waited = expected;
+    while let Some(failed) = unconverged(&results) {
+        let description = format!(
+            "the final reads violated `{}` {} after the heal",
+            failed.name(),
+            approximate(waited)
+        );
+        run.progress.suspicion = None;
+        let wait = Wait {
+            property: failed.name(),
+            description: &description,
+            since: heal_at,
+            missing_at: heal_at.saturating_add(waited),
+            estimate,
+        };
+        let Some(deadline) = run.deadline_for(&wait) else { return Ok(results) };
+        // The fast world gets one round soon, and one at the end of its budget.
+        let elapsed = run.world.now() - heal_at;
+        let next = match run.time_in_fast_world() {
+            None => waited.saturating_mul(2),
+            Some(Duration::ZERO) => elapsed.saturating_add(estimate.saturating_mul(PATIENCE)),
+            Some(_) => Duration::MAX,
+        };
+        waited = next.min(deadline - heal_at).max(elapsed);
+        run.repeat_final_operations(waited - elapsed)?;
+        // An incomplete round cannot clear the hosts, so the previous one decides.
+        if !run.world.clients_finished() {
+            return Ok(results);
+        }
+        results = check_history(run.world);
+    }
+
+    if !results.iter().any(CheckResult::has_failed) && run.progress.stall.is_none() {
+        let (waited, expected) = (approximate(waited), approximate(expected));
+        let message = format!(
+            "the final reads were correct only {waited} after the heal; the protocol expects \
+             {expected}"
+        );
+        run.warnings.insert(Warning::SlowConvergence, message);
+    }
+    Ok(results)
+}

@@ -1,0 +1,92 @@
+//! The properties that judge a run. Each has a file of its own, and one line in [`of`].
+
+pub(super) mod bounds;
+mod clients_done;
+mod clients_finished;
+mod evidence;
+mod history;
+mod invariants;
+mod left_out;
+mod milestones;
+mod operations_resume;
+mod recovers;
+mod stable_leader;
+mod steady_traffic;
+mod steps;
+mod test_complete;
+mod too_slow;
+
+use seedbed_interface::{NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
+
+use self::bounds::Bound;
+use self::clients_done::ClientsDone;
+use self::clients_finished::ClientsFinished;
+use self::evidence::{FaultsTookEffect, WorkloadsSucceeded};
+use self::history::HistoryChecks;
+use self::invariants::Invariants;
+use self::left_out::LeftOut;
+use self::milestones::{EndMilestone, MilestoneDeadline};
+use self::operations_resume::OperationsResume;
+use self::recovers::Recovers;
+use self::stable_leader::StableLeader;
+use self::steady_traffic::SteadyTraffic;
+use self::steps::Steps;
+use self::test_complete::TestComplete;
+use self::too_slow::TooSlow;
+use super::drive::{Driver, Property};
+use super::setup::ReadyRun;
+
+/// The name and summary of each check that a scenario must name to get it.
+pub(crate) const QUALITY_CHECKS: &[NameAndAbout] = &[
+    (STABLE_LEADER, "the leader at the first fault keeps its term; for faults of followers only"),
+    (STEADY_TRAFFIC, "after the heal and the final operations, traffic does not keep growing"),
+    (OPERATIONS_RESUME, "after the final operations, each kind of operation succeeds again"),
+];
+
+const NO_HEAL: &str = "the run has no final heal";
+
+/// The properties of a run. They conclude in this order. If several are violated at one event, or
+/// have no verdict, the first one gives the reason.
+pub(super) fn of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
+    let (scenario, world) = (ready.request.scenario, &ready.world);
+    let mut list = PropertyList::default();
+    list.add([Invariants]);
+    list.add(Steps::of(scenario));
+    list.add(EndMilestone::of(scenario));
+    list.add(TestComplete::of(world));
+    list.add(MilestoneDeadline::of(scenario));
+    list.add(Recovers::of(world));
+    list.add(ClientsDone::of(world));
+    list.add([ClientsFinished::new(ready.checks_liveness)]);
+    list.add([TooSlow]);
+    list.add([HistoryChecks::default()]);
+    list.add(Bound::of(world));
+    list.add(SteadyTraffic::of(scenario));
+    list.add(OperationsResume::of(scenario));
+    list.add(StableLeader::of(scenario));
+    list.add([LeftOut]);
+    list.add([FaultsTookEffect]);
+    list.add(WorkloadsSucceeded::of(scenario));
+    list.0
+}
+
+#[derive(Default)]
+struct PropertyList(Vec<Box<dyn Property>>);
+
+impl PropertyList {
+    fn add<P: Property + 'static>(&mut self, properties: impl IntoIterator<Item = P>) {
+        for property in properties {
+            self.0.push(Box::new(property));
+        }
+    }
+}
+
+/// Whether no fault can still keep a hosted program from working.
+fn is_free_of_faults(run: &Driver<'_>) -> bool {
+    let scenario = run.scenario;
+    let is_core_only = scenario.end.as_ref().is_some_and(|end| end.core_only);
+    let is_undisturbed = scenario.faults.is_empty()
+        && scenario.script.is_empty()
+        && !run.injector.manual.has_interfered;
+    is_undisturbed || (run.injector.healed && !is_core_only)
+}

@@ -1,0 +1,205 @@
+//! Progress is judged in two stages. Only a system that is stuck even in a fast world fails.
+
+use std::path::Path;
+use std::time::Duration;
+
+use seedbed_common::Protocol;
+use seedbed_scenarios::Registry;
+use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, Verdict};
+use seedbed_sim::{Context, Message, Node, NodeId, OpId};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::templates::{runner, unit};
+use crate::tick::Numbers;
+
+const MINUTE_NS: u64 = 60_000_000_000;
+
+/// A host that stops serving after a second, and serves again after some rounds of waiting. It
+/// states no estimate, and reports no backlog.
+#[derive(Debug, Serialize)]
+struct Sleeper {
+    is_serving: bool,
+    rounds: u64,
+    params: SleeperParams,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct SleeperParams {
+    /// The length of a round.
+    seconds: u64,
+    /// `None` means that the rounds never end.
+    rounds: Option<u64>,
+    /// Whether a round is work for the processor, and not a timer.
+    works: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Message)]
+struct Unused;
+
+impl Node for Sleeper {
+    type Service = Numbers;
+    type Message = Unused;
+    type Timer = ();
+    type Params = SleeperParams;
+
+    fn boot(ctx: &mut Context<'_, Self>, params: &SleeperParams) -> Self {
+        ctx.set_timer((), Duration::from_secs(1));
+        Sleeper { is_serving: true, rounds: 0, params: params.clone() }
+    }
+
+    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Unused) {}
+
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, (): ()) {
+        self.is_serving = self.params.rounds == Some(self.rounds);
+        if self.is_serving {
+            return;
+        }
+        self.rounds += 1;
+        let round = Duration::from_secs(self.params.seconds);
+        if self.params.works { ctx.work((), round) } else { ctx.set_timer((), round) }
+    }
+
+    fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, number: u64) {
+        if self.is_serving { ctx.reply(id, number) } else { ctx.reject(id) }
+    }
+}
+
+impl Protocol for Sleeper {
+    const NAME: &'static str = "sleeper";
+}
+
+fn sleeper(params: Value, checks: Value) -> RunRecord {
+    let scenario = json!({
+        "format_version": 1, "name": "test", "protocol": "sleeper", "nodes": 1, "params": params,
+        "workloads": [{ "adds": { "clients": 1 } }], "end": { "heal_at": "2s" }, "checks": checks,
+    });
+    let registry = Registry::new().with(seedbed_common::entry::<Sleeper>());
+    let loaded = load_text(Path::new("test.json"), &scenario.to_string(), &[], &registry.catalog());
+    let scenario = loaded.unwrap_or_else(|errors| panic!("{errors}")).scenario;
+    registry.plans(&scenario).expect("a plan")[0].run(0, &RunOptions::default()).record
+}
+
+/// Raft with clients, and the fields of `changes`.
+fn raft(changes: Value) -> RunOutput {
+    let mut fields = json!({
+        "nodes": 3, "workloads": [{ "log": { "clients": 2, "rate": "20/s" } }],
+        "end": { "heal_at": "2s" },
+    });
+    for (key, value) in changes.as_object().expect("an object") {
+        fields[key] = value.clone();
+    }
+    let runner = runner();
+    runner.run(&unit(&runner, "raft", fields), 0, &RunOptions::default())
+}
+
+#[track_caller]
+fn assert_too_slow(record: &RunRecord, cause: &str) {
+    let message = record.message.as_deref().unwrap_or_default();
+    assert!(record.is_too_slow(), "{:?}: {message}", record.verdict);
+    assert!(message.lines().next().unwrap().ends_with(cause), "{message}");
+}
+
+#[test]
+fn a_bad_environment_is_too_slow_and_the_verdict_names_its_setting() {
+    let on_all = |key: &str, value: Value| json!({ "hosts": [{ "select": "all", key: value }] });
+    for (changes, cause) in [
+        (json!({ "network": { "latency": "900ms" } }), "`latency`"),
+        (json!({ "network": { "loss": "98%" } }), "`loss`"),
+        (json!({ "network": { "bandwidth": "200bit" } }), "`bandwidth`"),
+        (on_all("disk", json!({ "sync": "2s" })), "`disk`"),
+        (on_all("step", json!("400ms")), "a processor"),
+    ] {
+        let output = raft(changes);
+        assert_too_slow(&output.record, cause);
+        assert!(output.violation.is_some(), "its page needs the moment of the stall");
+        let skipped = output.record.checks.expect("a report").skipped;
+        assert_eq!(skipped["clients-finished"], "it held only in a fast world");
+    }
+}
+
+#[test]
+fn a_time_that_ends_in_the_fast_world_is_not_reported() {
+    let record = raft(json!({ "network": { "latency": "900ms" } })).record;
+    assert!(record.unfinished.iter().any(|name| name == "time_to_converge_after_heal_ns"));
+    assert!(!record.milestones_after_heal.contains_key("leader-elected"));
+}
+
+#[test]
+fn a_stated_deadline_is_missed_in_the_scenario_s_own_world() {
+    let deadline = json!({ "name": "leader-elected", "within": "20min", "after": "heal" });
+    let changes = json!({ "network": { "loss": "100%" }, "checks": [{ "milestone": deadline }] });
+    assert!(raft(changes).record.violates("leader-elected"));
+
+    let bound = json!([{ "clients_finished_ns": { "at_most": "2min" } }]);
+    let record = sleeper(json!({ "seconds": 10, "rounds": 100, "works": true }), bound);
+    assert!(record.violates("clients_finished_ns"), "{:?}", record.message);
+}
+
+#[test]
+fn a_limit_in_the_second_stage_gives_unknown() {
+    let params = json!({ "mute": true });
+    let workloads = json!([{ "adds": { "clients": 2 } }]);
+    let limits = json!({ "events": 100_000 });
+    let record = crate::run(json!({ "params": params, "workloads": workloads, "limits": limits }));
+    assert_eq!((record.verdict, record.property.as_deref()), (Verdict::Unknown, Some("limits")));
+}
+
+#[test]
+fn a_periodic_timer_and_periodic_work_are_no_progress() {
+    for (seconds, works) in [(1, false), (3_600, false), (20, true)] {
+        let record = sleeper(json!({ "seconds": seconds, "works": works }), json!([]));
+        assert!(record.violates("clients-finished"), "{:?}", record.message);
+        assert!(record.virtual_time_ns > 15 * MINUTE_NS);
+    }
+}
+
+#[test]
+fn a_protocol_with_long_timeouts_does_not_fail() {
+    for (seconds, rounds) in [(1, 600), (7_200, 1), (7_200, 3)] {
+        let record = sleeper(json!({ "seconds": seconds, "rounds": rounds }), json!([]));
+        assert_too_slow(&record, "the protocol's own timing");
+    }
+}
+
+#[test]
+fn work_that_will_end_is_progress() {
+    let record = sleeper(json!({ "seconds": 100_000, "rounds": 1, "works": true }), json!([]));
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+    assert!(record.warnings.is_empty(), "{:?}", record.warnings);
+    // Nothing shows that this chain of work ends, but a fast processor gets through it.
+    assert!(sleeper(json!({ "seconds": 60, "rounds": 500, "works": true }), json!([])).is_too_slow());
+}
+
+#[test]
+fn a_cut_that_outlasts_the_heal_stays_in_the_fast_world() {
+    let record = crate::run(json!({
+        "params": { "core": [2, 3] }, "workloads": [{ "adds": { "clients": 1 } }],
+        "faults": [{ "crash": { "at": "1s", "select": "n1" } }],
+        "end": { "heal_at": "2s", "core_only": true },
+    }));
+    assert!(record.violates("clients-finished"), "{:?}", record.message);
+}
+
+#[test]
+fn hosts_that_converge_only_in_a_fast_world_are_too_slow() {
+    let links = json!([{ "from": "n1", "to": ["n2", "n3"], "loss": "100%" }]);
+    let fields = json!({
+        "nodes": 3, "workloads": [{ "counter": {} }], "network": { "links": links },
+        "end": { "heal_at": "2s" },
+    });
+    let runner = runner();
+    let record = runner.run(&unit(&runner, "g-counter", fields), 0, &RunOptions::default()).record;
+    assert_too_slow(&record, "`loss`");
+}
+
+#[test]
+fn settle_is_optional_and_no_deadline() {
+    assert_eq!(raft(json!({})).record.virtual_time_ns, 5_000_000_000);
+    let record = raft(json!({ "end": { "heal_at": "2s", "settle": "0s" } })).record;
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+    assert!(record.warnings.is_empty());
+}
