@@ -70,7 +70,7 @@ impl Outstanding {
             }
             if let Some(cold) = &host.cold {
                 work.extend(cold.planned_step.map(|step| step.done));
-                work.extend(cold.planned_syncs.last().map(|sync| sync.done));
+                work.extend(cold.planned_syncs.first().map(|sync| sync.done));
             }
         }
         work.extend(core.network.transmission_ends());

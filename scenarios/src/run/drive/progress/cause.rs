@@ -59,7 +59,7 @@ fn full_disk(world: &World) -> Option<Cause> {
         // A write that does not fit leaves no trace, so the disk need not be full to the last byte.
         (used >= capacity / 2).then(|| Cause {
             setting: "the `capacity` of a disk",
-            evidence: format!("{id} uses {} of its {}", Size(used), Size(capacity)),
+            evidence: format!("the disk of {id} has room for only {}", Size(capacity)),
         })
     })
 }
