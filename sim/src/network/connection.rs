@@ -143,6 +143,10 @@ pub(crate) struct Sender {
     pub(crate) ignored: u32,
     /// Whether a segment has arrived, but its acknowledgement cannot come back.
     pub(crate) lacks_ack: bool,
+    /// The arrival time of the first segment whose acknowledgement the way back drops or delays.
+    pub(crate) missed_ack_at: Option<SimTime>,
+    /// Whether the next segment waits for that acknowledgement.
+    pub(crate) awaits_ack: bool,
     /// The transmitted bytes that the peer has not reported as read. Always 0 for a stream.
     pub(crate) window_used: u64,
     pub(crate) fin: FinState,

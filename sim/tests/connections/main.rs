@@ -15,4 +15,5 @@ mod socket_timers;
 mod sockets;
 mod stale_read;
 mod syncs;
+mod way_back;
 mod world;

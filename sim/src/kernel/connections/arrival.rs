@@ -29,6 +29,7 @@ impl Kernel {
             self.core.note_socket_arrival(from);
             self.receive(to, content);
             self.resume_if_ignored(to);
+            self.resume_if_acknowledged(to);
         }
         self.core.update_timeouts(from);
         if self.core.is_readable(to) {
@@ -122,7 +123,7 @@ impl Kernel {
     }
 
     fn receive_message(&mut self, id: EndId, slot: u32) {
-        self.core.connections[id.peer()].sender.lacks_ack |= self.core.is_cut(id);
+        self.core.acknowledge(id.peer());
         let end = &self.core.connections[id];
         if end.is_attached {
             return self.core.push_inbound(id, Inbound::Message(slot));
@@ -148,10 +149,9 @@ impl Kernel {
     }
 
     fn acknowledge_fin(&mut self, id: EndId) {
-        let is_ack_cut = self.core.is_cut(id.peer());
+        self.core.acknowledge(id);
         let end = &mut self.core.connections[id];
         end.sender.fin = FinState::Arrived;
-        end.sender.lacks_ack |= is_ack_cut;
         if !end.is_attached {
             end.phase = Phase::Closed;
         }

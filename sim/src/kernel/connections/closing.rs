@@ -189,8 +189,9 @@ impl Core {
         let is_cut = self.is_cut(id) || self.is_cut(id.peer());
         for id in [id, id.peer()] {
             let is_peer_closed = self.connections[id.peer()].phase == Phase::Closed;
+            let is_ack_lost = self.review_missed_ack(id);
             let end = &mut self.connections[id];
-            let is_unanswered = is_cut || is_peer_closed || end.sender.ignored > 0;
+            let is_unanswered = is_cut || is_ack_lost || is_peer_closed || end.sender.ignored > 0;
             end.sender.lacks_ack &= is_unanswered;
             if end.is_socket() {
                 self.update_socket_timer(id, is_unanswered);

@@ -5,6 +5,7 @@
 //! | `calls.rs` | the node's calls, and their wait for a sync |
 //! | `transmission.rs` | the send queue, retransmission and the window |
 //! | `arrival.rs` | the handshake, and the answer to each segment |
+//! | `acknowledgements.rs` | the stop of a sender whose way back has a fault |
 //! | `reading.rs` | the receive queue, and the node's handlers |
 //! | `closing.rs` | close, reset, timeouts and crashes |
 //! | `socket_faults.rs` | injected resets, new addresses, and the effects on ports and lookups |
@@ -15,6 +16,7 @@
 //! entry point that can end a connection calls `free_if_unused` last. No other function frees a
 //! connection that it uses.
 
+mod acknowledgements;
 mod arrival;
 mod calls;
 mod closing;
@@ -55,6 +57,7 @@ impl Kernel {
             }
             self.core.report_reads(id);
             self.flush(id);
+            self.on_way_back_released(id.peer());
             self.core.update_timeouts(id);
             self.free_if_unused(id);
         }
@@ -70,8 +73,9 @@ impl Kernel {
                 if end.sender.losses.is_some() && !end.is_socket() {
                     end.sender.is_backing_off = false;
                     self.flush(id);
-                    self.free_if_unused(id);
                 }
+                self.on_way_back_released(id.peer());
+                self.free_if_unused(id);
             }
         }
     }

@@ -1,6 +1,7 @@
 //! The timeouts of the ends that belong to sockets. They follow Linux instead of `dead_link`.
 
 use crate::kernel::Kernel;
+use crate::kernel::connections::acknowledgements::WayBack;
 use crate::kernel::core::{Core, InternalEvent};
 use crate::network::{Awaited, ConnectionError, EndId, Phase, TcpTimers};
 
@@ -78,7 +79,7 @@ impl Core {
         let is_blocked = self.is_blocked(id);
         let end = &mut self.connections[id];
         let (has_data, is_finished) = (end.has_unacknowledged(), end.is_finished());
-        let is_stalled = is_blocked || end.is_window_full();
+        let is_stalled = is_blocked || end.is_window_full() || end.sender.awaits_ack;
         let Some(timer) = &mut end.socket_timer else { return };
         // `TCP_USER_TIMEOUT` also limits the time for which data waits on its host.
         let is_late = is_stalled && timer.options.user_timeout_ms.is_some();
@@ -115,7 +116,8 @@ impl Core {
         timer.last_heard = self.now;
         timer.awaited.take_if(|awaited| *awaited == Awaited::KeepaliveAck);
 
-        let is_acknowledged = self.connections[to].phase == Phase::Open && !self.is_cut(to);
+        let is_acknowledged =
+            self.connections[to].phase == Phase::Open && self.way_back(from) != WayBack::Dead;
         if is_acknowledged && let Some(timer) = &mut self.connections[from].socket_timer {
             timer.last_heard = self.now;
             timer.awaited = None;

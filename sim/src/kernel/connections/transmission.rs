@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::kernel::Kernel;
+use crate::kernel::connections::acknowledgements::WayBack;
 use crate::kernel::core::{Core, InternalEvent};
 use crate::kernel::messages::InFlight;
 use crate::kernel::trace::MessageFate;
@@ -74,6 +75,14 @@ impl Kernel {
             }
             if self.core.is_blocked(id) {
                 if self.core.connections[id].is_socket() && self.core.is_cut(id) {
+                    self.on_segment_lost(id);
+                }
+                return;
+            }
+            if self.core.must_await_ack(id, segment.content) {
+                // A socket learns of the repair only from the answer to a retransmission.
+                if self.core.connections[id].is_socket() && self.core.way_back(id) == WayBack::Dead
+                {
                     self.on_segment_lost(id);
                 }
                 return;
