@@ -58,6 +58,10 @@ impl Kernel {
             None => self.core.crash_model,
         };
         let is_power_failure = model != CrashModel::Process;
+        if self.awaits_first_boot(id) {
+            self.crash_before_first_boot(id, is_power_failure, blank);
+            return true;
+        }
         let was_up = host.is_up;
         let machine_runs = host.has_power && host.machine.incarnation > 0;
         if !(was_up || (is_power_failure && machine_runs)) {

@@ -193,7 +193,7 @@ impl Kernel {
             Fault::CrashAt(host, CrashPoint { at: CrashTiming::Point(_), .. }) => {
                 self.core.hosts.get(host.index()).is_some()
             }
-            Fault::CrashAt(host, _) => self.is_up(*host),
+            Fault::CrashAt(host, _) => self.is_up(*host) || self.awaits_first_boot(*host),
         };
         if !takes_effect {
             return None;
@@ -279,10 +279,10 @@ impl Kernel {
     }
 
     /// Keeps a host that is already down from booting, until the hold is released. Returns `None`
-    /// if the host is up, or has never booted.
+    /// if the host is up, or has never gone down.
     pub fn hold_down(&mut self, host: NodeId) -> Option<HoldId> {
         let state = self.core.hosts.get(host.index())?;
-        if state.is_up || state.machine.incarnation == 0 {
+        if state.is_up || !self.has_gone_down(host) {
             return None;
         }
         self.holds.made += 1;
@@ -476,24 +476,25 @@ impl Kernel {
 
     /// Schedules a restart if the host is down. Returns whether it did.
     pub(super) fn start(&mut self, host: NodeId) -> bool {
-        let it = &self.core.hosts[host.index()];
-        let after = it.machine.incarnation;
-        // The first boot is scheduled elsewhere.
-        if it.is_up || after == 0 {
+        // An undisturbed first boot is scheduled elsewhere.
+        if self.is_up(host) || !self.has_gone_down(host) {
             return false;
         }
+        let after = self.incarnation(host);
         self.core.push_internal(self.core.now, InternalEvent::Boot { host, after });
         true
     }
 
     fn pause(&mut self, id: NodeId) -> bool {
-        let host = &mut self.core.hosts[id.index()];
-        if !host.is_up {
+        if !self.is_up(id) && !self.awaits_first_boot(id) {
             return false;
         }
+        let host = &mut self.core.hosts[id.index()];
         host.cold().pauses += 1;
         host.update_ready();
-        self.core.trace(Some(id), TraceEvent::Pause, &"");
+        if host.is_up {
+            self.core.trace(Some(id), TraceEvent::Pause, &"");
+        }
         true
     }
 
@@ -501,7 +502,7 @@ impl Kernel {
         let host = &mut self.core.hosts[id.index()];
         let cold = host.cold();
         cold.pauses -= 1;
-        if cold.pauses > 0 {
+        if cold.pauses > 0 || !host.is_up {
             return;
         }
         host.update_ready();

@@ -136,6 +136,10 @@ impl Kernel {
     /// Begins a graceful stop; see [`Fault::Stop`]. Returns false if the host is down or already
     /// stopping.
     pub(super) fn stop(&mut self, id: NodeId) -> bool {
+        if self.awaits_first_boot(id) {
+            self.delay_first_boot(id);
+            return true;
+        }
         let Some(host) = self.core.hosts.get_mut(id.index()) else {
             return false;
         };

@@ -21,6 +21,7 @@ mod device;
 mod erased_nodes;
 mod faults;
 mod final_operations;
+mod first_boot;
 mod holds;
 mod host;
 mod hosted;
@@ -109,6 +110,8 @@ pub struct Kernel {
     away: BTreeSet<NodeId>,
     /// Spare hosts that have joined at some time.
     joined: BTreeSet<NodeId>,
+    /// The hosts that a fault has taken down before their first boot, and that have not booted.
+    delayed_boots: BTreeSet<NodeId>,
     /// Whether the configuration changes the processor of any host.
     has_slow_hosts: bool,
     /// Whether the kernel needs to see every step: a processor is slow, a fault waits for a step,
@@ -209,6 +212,7 @@ impl Kernel {
             interrupt: None,
             away: BTreeSet::new(),
             joined: BTreeSet::new(),
+            delayed_boots: BTreeSet::new(),
             always_slow: false,
             watches_sends: false,
             triggered: None,

@@ -157,7 +157,7 @@ impl Kernel {
                 let is_due = !state.is_up && state.machine.incarnation == after;
                 // The machine may have lost power while its supervisor waited.
                 if is_due && !self.is_held_down(host) {
-                    self.boot(host);
+                    if after == 0 { self.boot_first(host) } else { self.boot(host) }
                 }
             }
             InternalEvent::ClientWake { client, wake } => self.on_client_wake(client, wake),

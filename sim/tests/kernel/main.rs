@@ -10,6 +10,7 @@ mod desk;
 mod digests;
 mod embedded_files;
 mod faults;
+mod first_boot;
 mod gate;
 mod invariants;
 mod kinds;
