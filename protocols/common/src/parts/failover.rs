@@ -127,10 +127,13 @@ impl Failovers {
 
     #[inline]
     fn on_message(&mut self, from: NodeId, to: NodeId, time: SimTime) {
+        if from == to {
+            return;
+        }
         self.messages += 1;
         let Some(leader) = &mut self.leader else { return };
         // Heartbeats go on while a disk hangs, so they prove nothing about a waiting leader.
-        if leader.is_waiting || from == to {
+        if leader.is_waiting {
             return;
         }
         let now = Moment { time, messages: self.messages };

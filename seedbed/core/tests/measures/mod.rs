@@ -145,6 +145,14 @@ fn a_failover_starts_when_the_disk_of_a_busy_leader_hangs() {
 }
 
 #[test]
+fn a_failover_does_not_count_the_messages_of_a_host_to_itself() {
+    let folder = tempfile::tempdir().unwrap();
+    write_raft(folder.path(), r#"{ "crash": { "at": "2s", "select": "n1", "for": "500ms" } }"#);
+    let json = run(folder.path(), "run raft.json --set nodes=1 --format json", 0);
+    assert_eq!(number(&json, "failover_messages"), Some(0.0), "{json}");
+}
+
+#[test]
 fn a_bound_does_not_ignore_the_runs_that_never_converge() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = r#"{
