@@ -324,6 +324,8 @@ pub trait AnyService: Sync {
     fn plan(&self, workload: &str, options: &Json) -> Option<Result<ClientPlan, OptionsError>>;
     /// The final operations. After the heal, every client retries each one until it ends `ok`.
     fn final_operations(&self, members: &[NodeId]) -> Vec<TargetedOp>;
+    /// Whether the final operations read back the data of the workloads.
+    fn final_operations_read_data(&self) -> bool;
     /// The variants of the operations' type. Empty unless it is an enum.
     fn operation_kinds(&self) -> Vec<&'static str>;
     /// The kinds that a healthy system may refuse for ever.

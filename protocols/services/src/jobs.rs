@@ -267,6 +267,7 @@ impl<P: Programs> TestableService for Jobs<P> {
     const EXAMPLES: &'static [&'static str] =
         &[r#"{"run": "wc", "output": "job-#-words"}"#, "wait"];
     const MAIN_MEASURES: &'static [&'static str] = &["job_time_ns"];
+    const FINAL_OPERATIONS_READ_DATA: bool = false;
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![

@@ -15,7 +15,7 @@ use crate::format::Scenario;
 use crate::load::{Point, Runner, ScenarioGrid, Unit};
 use crate::run::{
     RECORD_VERSION, Recording, RunDigest, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
-    ViolationPoint,
+    ViolationPoint, Warning,
 };
 
 /// Decides how a fake run ends.
@@ -32,6 +32,8 @@ pub(super) struct Fake {
     /// Makes runs non-deterministic.
     pub(super) drifts: bool,
     pub(super) count: AtomicU64,
+    /// The paths of the idle faults of a seed.
+    pub(super) idle_faults: fn(u64) -> Vec<&'static str>,
 }
 
 impl Fake {
@@ -45,6 +47,7 @@ impl Fake {
             stop: AtomicBool::new(false),
             drifts: false,
             count: AtomicU64::new(0),
+            idle_faults: |_| Vec::new(),
         }
     }
 
@@ -73,6 +76,10 @@ impl Runner for Fake {
             .collect();
         let digest = *digests.last().unwrap();
         let mut output = output_of(unit, seed, verdict, (!property.is_empty()).then_some(property));
+        for path in (self.idle_faults)(seed) {
+            output.record.idle_faults.insert(path.to_owned(), format!("{path} is idle"));
+            output.record.warnings.insert(Warning::IdleFault, format!("{path} is idle"));
+        }
         output.record.events = events;
         output.record.digest = RunDigest(digest);
         output.violation = failed.then(|| ViolationPoint {

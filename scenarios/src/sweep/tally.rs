@@ -54,6 +54,8 @@ pub struct UnitTally {
     pub checks: CheckTally,
     /// The runs with each warning.
     pub warnings: VecMap<Warning, WarningTally>,
+    /// The runs in which each fault was idle, by its path in the scenario.
+    pub idle_faults: VecMap<String, WarningTally>,
     /// The summed counters.
     pub totals: Totals,
     /// The message kinds that hosts have handled in any run.
@@ -83,6 +85,16 @@ pub struct WarningTally {
     pub seed: u64,
     /// The explanation of that run.
     pub message: String,
+}
+
+impl WarningTally {
+    fn add(&mut self, seed: u64, message: &str) {
+        if self.runs == 0 || seed < self.seed {
+            self.seed = seed;
+            message.clone_into(&mut self.message);
+        }
+        self.runs += 1;
+    }
 }
 
 /// Failing runs with one signature.
@@ -231,12 +243,10 @@ impl UnitTally {
             Verdict::Fail => self.fail += 1,
         }
         for (warning, message) in &record.warnings {
-            let tally = self.warnings.entry(*warning).or_default();
-            if tally.runs == 0 || record.seed < tally.seed {
-                tally.seed = record.seed;
-                tally.message.clone_from(message);
-            }
-            tally.runs += 1;
+            self.warnings.entry(*warning).or_default().add(record.seed, message);
+        }
+        for (path, message) in &record.idle_faults {
+            self.idle_faults.entry(path.clone()).or_default().add(record.seed, message);
         }
         if record.violates(RUN_PANICKED) {
             keep_first(&mut self.first_panic, position, record);

@@ -423,6 +423,17 @@ fn a_sweep_warns_if_it_has_too_few_seeds_for_its_bounds() {
 }
 
 #[test]
+fn a_sweep_warns_only_of_a_fault_that_is_idle_in_every_seed() {
+    let mut fake = Fake::new(|_, _| (Verdict::Pass, ""));
+    fake.idle_faults = |seed| vec!["always", if seed == 0 { "first" } else { "later" }];
+    let plan = plan_of(vec![scenario("idle", json!({}))], 3);
+    let options = SweepOptions { out: None, ..options(&fake, &Folder::new(), 1) };
+    let verdict = sweep(&plan, &fake, &options).unwrap().verdicts.remove(0);
+    assert_eq!(verdict.warnings, ["warning: idle fault in every run; seed 0: always is idle"]);
+    assert_eq!(verdict.as_expected, Some(true));
+}
+
+#[test]
 fn runs_without_a_verdict_are_findings_of_a_scenario_that_should_pass() {
     let mixed = |seed| match seed {
         0 => (Verdict::Unknown, "linearizable"),

@@ -61,6 +61,9 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     let mut findings = Vec::new();
     let mut warnings = describe_known(criteria, tally);
     warnings.extend(describe_warnings(tally));
+    if whole {
+        warnings.extend(describe_idle_faults(tally));
+    }
     if !tally.refused_calls.is_empty() {
         let calls: Vec<&str> = tally.refused_calls.iter().map(String::as_str).collect();
         warnings.push(format!("system calls refused: {}", calls.join(", ")));
@@ -161,7 +164,16 @@ fn describe_warnings(tally: &UnitTally) -> Vec<String> {
     let describe = |(warning, WarningTally { runs, seed, message }): (&Warning, &WarningTally)| {
         format!("warning: {warning} in {}; seed {seed}: {message}", count_of(*runs, "run"))
     };
-    tally.warnings.iter().map(describe).collect()
+    let others = tally.warnings.iter().filter(|(warning, _)| **warning != Warning::IdleFault);
+    others.map(describe).collect()
+}
+
+/// One seed in which a fault meets work is enough to test it.
+fn describe_idle_faults(tally: &UnitTally) -> Vec<String> {
+    let describe = |WarningTally { seed, message, .. }: &WarningTally| {
+        format!("warning: {} in every run; seed {seed}: {message}", Warning::IdleFault)
+    };
+    tally.idle_faults.values().filter(|idle| idle.runs == tally.runs).map(describe).collect()
 }
 
 /// The number of failing runs whose signature `is_wanted`.

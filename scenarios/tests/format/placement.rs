@@ -94,7 +94,8 @@ pub const PLACEMENTS: &[Section] = &[
                Link faults (`loss`, `delay`, `partition`, `clog`, ..) take effect as soon as \
                they hold a link, even an idle one. Disk faults (`disk_full`, `disk_slow`, \
                `write_errors`, ..), `crash` with `in`, and `slow` take effect when they first \
-               affect an operation.",
+               affect an operation. A fault that takes effect but meets no message or work gets \
+               [a warning](semantics.md#idle-faults).",
         definitions: &[],
         example: r#""faults": [ { "loss": { "at": "2s", "chance": "30%", "for": "1s" } }, {
             "crash": { "at": "3s", "select": "n1", "in": "write", "for": "500ms", "optional":

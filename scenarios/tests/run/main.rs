@@ -18,6 +18,7 @@ mod gallery;
 mod generated;
 mod gossip;
 mod hosts;
+mod idle_faults;
 mod kinds;
 mod labs;
 mod large;

@@ -123,6 +123,24 @@ fn a_fault_that_took_effect_once_or_was_never_due_is_not_vacuous() {
     }
 }
 
+#[test]
+fn a_host_fault_before_the_first_boot_takes_effect() {
+    let faults = [
+        json!({ "crash": { "at": "0s", "select": "n2", "for": "1s" } }),
+        json!({ "crash": { "at": "0s", "select": "n2", "for": "1s", "in": "step" } }),
+        json!({ "pause": { "at": "0s", "select": "n2", "for": "1s" } }),
+        json!({ "leave": { "at": "0s", "select": "n2" } }),
+        json!({ "rolling_restart": { "at": "0s", "select": "n2", "down": "1s", "gap": "1ms" } }),
+    ];
+    for fault in faults {
+        let output = super::traced(json!({ "boot_spread": "10ms", "faults": [fault] }));
+        assert_eq!(output.record.verdict, Verdict::Pass, "{fault}");
+        assert_eq!(super::ticks(&output, "n1", "n2", 50..1_000), 0, "{fault}");
+        let returns = fault.get("leave").is_none();
+        assert_eq!(super::ticks(&output, "n1", "n2", 1_100..2_000) > 0, returns, "{fault}");
+    }
+}
+
 /// Precedence: fail > unknown > vacuous > pass.
 #[test]
 fn violations_and_limits_take_precedence_over_vacuity() {

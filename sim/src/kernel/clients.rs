@@ -367,8 +367,8 @@ impl Kernel {
         self.core.counts.delivered += 1;
         self.core.event(tag::REPLY | u64::from(number), digest);
         let current = self.clients[number as usize].current.as_ref();
-        let Some(&PendingOperation { doubtful, .. }) = current.filter(|current| current.id == id)
-        else {
+        let current = current.filter(|current| current.id == id);
+        let Some(&PendingOperation { doubtful, last, .. }) = current else {
             self.operations.late_replies += 1;
             if let ClientState::Finishing(progress) = &mut self.clients[number as usize].state {
                 progress.has_late_reply |= progress.is_repeating;
@@ -387,6 +387,7 @@ impl Kernel {
             }
             Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
                 self.clients[number as usize].believed_leader = Some(from);
+                self.note_result(from, last);
                 self.end(number, Outcome::Ok(ret));
             }
             Answer::TryElsewhere { hint } => self.refused(number, from, hint),

@@ -301,6 +301,12 @@ impl Kernel {
         self.core.network.rule_met(hold.0)
     }
 
+    /// Whether a link fault has applied to a message or a connection. For [`Fault::CutPorts`], use
+    /// [`Kernel::has_matched_ports`].
+    pub fn has_met_traffic(&self, hold: HoldId) -> bool {
+        self.core.network.has_met_traffic(hold.0)
+    }
+
     /// Releases the `chosen` links from a hold that cuts, clogs or throttles. Returns true if any
     /// link was released.
     pub fn free_links_of(&mut self, hold: HoldId, chosen: &mut LinkFilter) -> bool {

@@ -1,5 +1,6 @@
 //! The end of the clients' work: final operations, their timeouts, and clients that do not finish.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::kernel::Kernel;
@@ -145,6 +146,19 @@ impl Kernel {
             client.own_final = client.program.next_final(&view, last);
         }
         client.own_final.clone()
+    }
+
+    /// Records that `host` has answered an operation with a result.
+    #[inline]
+    pub(super) fn note_result(&mut self, host: NodeId, is_final: bool) {
+        if is_final {
+            self.final_repliers.insert(host);
+        }
+    }
+
+    /// The hosts that have answered a final operation with a result.
+    pub fn hosts_with_final_replies(&self) -> &BTreeSet<NodeId> {
+        &self.final_repliers
     }
 
     /// Whether every client has done all its final operations.

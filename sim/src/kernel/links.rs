@@ -103,7 +103,7 @@ impl Core {
 
     /// Transmits or queues a packet. The caller has checked that the link has room.
     pub(super) fn transmit_packet(&mut self, from: NodeId, to: NodeId, packet: Packet) {
-        let capacity = self.network.capacity(from, to);
+        let capacity = self.network.meet_throttles((from, to));
         if !capacity.is_limited() {
             return self.schedule_arrival(from, to, packet);
         }
@@ -117,7 +117,7 @@ impl Core {
 
     /// Completes the link's current transmission. Returns false if the link was idle.
     fn finish_transmission(&mut self, from: NodeId, to: NodeId) -> bool {
-        let (capacity, now) = (self.network.capacity(from, to), self.now);
+        let (capacity, now) = (self.network.meet_throttles((from, to)), self.now);
         let transmitter = self.network.transmitter(from, to);
         let Some((done, ends)) = transmitter.finish(&capacity, now) else {
             return false;

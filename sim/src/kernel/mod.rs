@@ -93,6 +93,8 @@ pub struct Kernel {
     silences: Vec<Range<SimTime>>,
     /// The final operations of every client, after the heal.
     finals: Vec<FinalStep>,
+    /// The hosts that have answered a final operation with a result.
+    final_repliers: BTreeSet<NodeId>,
     /// When the clients stopped their workloads.
     workloads_ended: Option<SimTime>,
     retry: Retry,
@@ -200,6 +202,7 @@ impl Kernel {
             clients: Vec::new(),
             silences: Vec::new(),
             finals: Vec::new(),
+            final_repliers: BTreeSet::new(),
             workloads_ended: None,
             retry,
             asked_by_clients: None,

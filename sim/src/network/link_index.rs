@@ -123,14 +123,15 @@ impl<T> HeldLinks<T> {
         self.index.is_empty()
     }
 
-    /// Calls `visit` with each effect on `link`.
+    /// Calls `visit` with each hold on `link`, and its effect.
     #[inline(always)]
-    pub(super) fn for_each(&self, link: LinkId, mut visit: impl FnMut(&T)) {
-        self.index.for_each(link, |hold| visit(&self.effects[&hold]));
+    pub(super) fn for_each(&self, link: LinkId, mut visit: impl FnMut(u32, &T)) {
+        self.index.for_each(link, |hold| visit(hold, &self.effects[&hold]));
     }
 
     #[inline(always)]
-    pub(super) fn for_each_mut(&mut self, link: LinkId, mut visit: impl FnMut(&mut T)) {
-        self.index.for_each(link, |hold| visit(self.effects.get_mut(&hold).expect("an effect")));
+    pub(super) fn for_each_mut(&mut self, link: LinkId, mut visit: impl FnMut(u32, &mut T)) {
+        self.index
+            .for_each(link, |hold| visit(hold, self.effects.get_mut(&hold).expect("an effect")));
     }
 }

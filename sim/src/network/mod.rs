@@ -10,6 +10,7 @@ mod capacity;
 mod client_kinds;
 mod config;
 mod connection;
+mod encounters;
 mod link_index;
 mod links;
 mod port_claims;
@@ -52,6 +53,7 @@ use crate::util::rng::{Probability, mix, scale};
 use crate::util::time::{SimTime, duration_nanos};
 
 use self::burst::BurstLoss;
+use self::encounters::Encounters;
 use self::link_index::{HeldLinks, LinkIndex};
 use self::links::LinkId;
 pub use self::links::{LinkFilter, Links, NodeSet};
@@ -223,6 +225,7 @@ pub(crate) struct Network {
     pub(crate) port_matches: PortMatches,
     throttles: HeldLinks<Capacity>,
     rules: Vec<ActiveRule>,
+    encounters: Encounters,
     /// Whether any class has limited capacity.
     has_capacities: bool,
     /// The transmitter of each link that has ever been limited.
@@ -317,9 +320,10 @@ impl Network {
         now: SimTime,
     ) -> Route {
         let class = &self.classes[self.class_of(from, to)];
-        self.shapings.for_each_mut((from, to), |active| {
+        self.shapings.for_each_mut((from, to), |hold, active| {
             let is_on_port = |filter| self.port_matches.test(filter, ports);
             if active.shaping.is_for(kind) && active.shaping.ports.as_ref().is_none_or(is_on_port) {
+                self.encounters.record(hold);
                 changes.add_shaping(active, (from, to), word, class);
             }
         });
@@ -333,10 +337,10 @@ impl Network {
                 Tampering::sample(class.corrupt, class.misdirect, copy_word(word));
         }
         changes.make(&mut route, word, now, class);
-        if self.is_cut(from, to) || self.is_kind_cut((from, to), kind) {
+        if self.meet_cuts((from, to)) || self.meet_kind_cuts((from, to), kind) {
             return Route::of(Delivery::Cut);
         }
-        if self.is_clogged(from, to)
+        if self.meet_clogs((from, to))
             && let Delivery::Arrives(at) = route.fate
         {
             route.fate = Delivery::Clogged((at - now).as_nanos() as u64);
@@ -344,20 +348,12 @@ impl Network {
         route
     }
 
-    /// Whether a message of this kind cannot pass the link.
-    #[inline(always)]
-    fn is_kind_cut(&self, link: LinkId, kind: u16) -> bool {
-        let mut is_cut = false;
-        self.kind_cuts.for_each(link, |kinds| is_cut |= kinds.contains(&kind));
-        is_cut
-    }
-
     /// Whether a fault cuts the link for packets with these ports.
     #[inline(always)]
     pub(crate) fn is_port_cut(&self, link: LinkId, ports: PacketPorts) -> bool {
         let mut is_cut = false;
         if ports != PacketPorts::None {
-            self.port_cuts.for_each(link, |filter| {
+            self.port_cuts.for_each(link, |_, filter| {
                 if self.port_matches.test(filter, ports) {
                     is_cut = true;
                 }
@@ -388,7 +384,9 @@ impl Network {
     ) -> Delivery {
         match fate {
             Delivery::Lost | Delivery::Cut | Delivery::SlowPath => fate,
-            _ if self.is_cut(from, to) || self.is_kind_cut((from, to), kind) => Delivery::Cut,
+            _ if self.meet_cuts((from, to)) || self.meet_kind_cuts((from, to), kind) => {
+                Delivery::Cut
+            }
             Delivery::Arrives(at) if self.is_clogged(from, to) => {
                 Delivery::Clogged((at - now).as_nanos() as u64)
             }
@@ -440,6 +438,7 @@ impl Network {
         old: &Links,
         new: &Links,
     ) {
+        self.encounters.add_hold(hold);
         match effect {
             LinkEffect::Cut => self.cuts.replace(hold, old, new),
             LinkEffect::Clog => self.clogs.replace(hold, old, new),

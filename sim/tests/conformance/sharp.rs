@@ -166,7 +166,6 @@ fn a_crash_after_a_send_discards_the_rest_of_the_step() {
         let mut longest = Vec::new();
         for salt in 0..20 {
             let mut world = senders();
-            world.sim.inject(Fault::Crash(N2, None));
             let hold = arm(
                 &mut world,
                 5,

@@ -1,7 +1,7 @@
 //! A sender whose acknowledgements cannot come back.
 
-use seedbed_sim::sockets::{SocketError, SocketId};
-use seedbed_sim::{Fault, Links, PortFilter, Probability, Shaping, Transport};
+use seedbed_sim::sockets::{PortFilter, SocketError, SocketId};
+use seedbed_sim::{Fault, Links, Probability, Shaping, Transport};
 
 use crate::machines::Machines;
 use crate::world::{N1, N2, PORT, SILENCE, World, word};

@@ -2,11 +2,19 @@
 
 use seedbed_sim::{CrashModel, Fault};
 
-use crate::puppet::{N1, World, ms};
+use crate::puppet::{Event, N1, World, ms};
 
-/// One host that would boot within 10 ms.
+/// One host that would boot within 10 ms. It then sets a timer of 5 ms.
 fn world() -> World {
-    World::tuned(1, |config| config.boot_spread = ms(10), |_, _, _| {})
+    World::tuned(
+        1,
+        |config| config.boot_spread = ms(10),
+        |_, ctx, event| {
+            if event == Event::Boot {
+                ctx.set_timer(1, ms(5));
+            }
+        },
+    )
 }
 
 #[test]
@@ -51,9 +59,7 @@ fn a_restart_or_a_heal_boots_the_host() {
 fn a_paused_host_boots_and_then_waits() {
     let mut world = world();
     let hold = world.sim.inject(Fault::Pause(N1)).expect("the fault must take effect");
-    world.order_at(50, N1, 7).until(99);
-    assert_eq!(world.log.take_boots().len(), 1);
-    assert!(world.log.take().is_empty());
+    assert!(world.stop_at(50).is_up(N1));
     world.stop_at(100).release(hold);
-    assert_eq!(world.seen(200).len(), 1);
+    assert_eq!(world.seen(200), ["100ms n1 timer 1"]);
 }

@@ -402,6 +402,10 @@ impl<S: TestableService> AnyService for Typed<S> {
         erase_operations::<S>(S::final_operations(members))
     }
 
+    fn final_operations_read_data(&self) -> bool {
+        S::FINAL_OPERATIONS_READ_DATA
+    }
+
     fn operation_kinds(&self) -> Vec<&'static str> {
         operation_kinds::<S>()
     }

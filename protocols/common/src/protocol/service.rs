@@ -104,6 +104,9 @@ pub trait TestableService: Service + Sized {
     /// The kinds of operation that a healthy system may refuse for ever, as serde names the
     /// variants of `Op`. The check [`OPERATIONS_RESUME`](crate::OPERATIONS_RESUME) ignores them.
     const REFUSABLE_OPERATIONS: &'static [&'static str] = &[];
+    /// Whether the final operations read back the data of the workloads. If they do not, a fault of
+    /// a host after the workloads gets a warning, unless that host answers a final operation.
+    const FINAL_OPERATIONS_READ_DATA: bool = true;
 
     /// The type-erased service, for the registry. Only `compile_once!` overrides it.
     #[doc(hidden)]

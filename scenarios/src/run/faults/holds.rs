@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, Probability, SimTime};
 
 use super::evidence::Evidence;
+use super::idle::Exposure;
 use super::phases::Phases;
 use super::{Action, FaultInjector, FireResult, Firing};
 use crate::format::{FaultKind, Nanos};
@@ -155,7 +156,7 @@ pub(super) struct ActiveFault {
     pub(super) text: String,
     pub(super) since: SimTime,
     /// The index of its entry in [`FaultInjector::spans`].
-    span: usize,
+    pub(super) span: usize,
     /// Each hold with its current id, keyed by its original id. A hold gets a new id when it is
     /// injected again.
     pub(super) holds: BTreeMap<HoldId, (HoldId, Box<Hold>)>,
@@ -182,19 +183,20 @@ impl ActiveFault {
 /// The interval in which a fault was active. It is empty for an instantaneous fault.
 #[derive(Clone, Debug)]
 pub(crate) struct Span {
-    from: SimTime,
+    pub(super) from: SimTime,
     until: Option<SimTime>,
-    kind: FaultKind,
+    pub(super) kind: FaultKind,
     /// The index of the fault's first trace line. Only `fault` lines count.
     line: Option<usize>,
     pub(super) source: Option<FaultSource>,
+    pub(super) exposure: Exposure,
 }
 
 impl Span {
     /// Starts a span at the latest `fault` line.
     fn new(kind: FaultKind, until: Option<SimTime>, world: &World) -> Span {
         let line = world.fault_hosts.as_ref().and_then(|lines| lines.len().checked_sub(1));
-        Span { from: world.now(), until, kind, line, source: None }
+        Span { from: world.now(), until, kind, line, source: None, exposure: Exposure::default() }
     }
 
     /// Returns `(from, until, kind)`. A fault that is still active lasts until `end`.
@@ -282,8 +284,9 @@ impl FaultInjector {
         self.spans.push(Span::new(kind, None, world));
         let mut entry =
             ActiveFault { kind, text, since: now, span, holds: BTreeMap::new(), phases: None };
-        for hold in holds {
-            entry.insert(hold);
+        for (id, hold) in holds {
+            self.spans[span].exposure.add(id, &hold);
+            entry.insert((id, hold));
         }
         self.active.insert(active, entry);
         if let Some(time) = lasts {
@@ -300,14 +303,17 @@ impl FaultInjector {
     pub(super) fn attribute(&mut self, first: usize, fault_id: usize, draw: Option<u32>) {
         for span in &mut self.spans[first..] {
             span.source = Some(FaultSource { draw, ..self.faults[fault_id].source });
+            span.exposure.fault_id = Some(fault_id);
         }
     }
 
     /// Copies the source of the `replaced` fault to the latest span.
     pub(super) fn inherit_source(&mut self, replaced: &ActiveFault) {
         let source = self.spans[replaced.span].source;
+        let fault_id = self.spans[replaced.span].exposure.fault_id;
         if let Some(span) = self.spans.last_mut() {
             span.source = source;
+            span.exposure.fault_id = fault_id;
         }
     }
 
@@ -377,6 +383,9 @@ impl FaultInjector {
                         Freed::All
                     }
                 };
+                if freed == Freed::Some {
+                    self.spans[active.span].exposure.add(*id, hold);
+                }
                 any |= freed != Freed::Nothing;
                 freed != Freed::All
             });

@@ -11,6 +11,7 @@ mod evidence;
 mod fire;
 mod holds;
 mod hosts;
+mod idle;
 mod keep_down;
 pub(super) mod manual;
 mod network;

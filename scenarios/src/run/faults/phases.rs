@@ -133,6 +133,7 @@ impl FaultInjector {
                     }
                     let again = world.inject(hold.fault.clone());
                     *id = again.unwrap_or(*id);
+                    self.spans[active.span].exposure.add(*id, hold);
                     again.is_some()
                 });
                 let what = if *is_on { "resumes" } else { "is suspended" };
@@ -153,6 +154,7 @@ impl FaultInjector {
                     if step.clogs {
                         if let Some((id, hold)) = self.clog_host(step.host, world) {
                             clogged.insert(step.host, id);
+                            self.spans[active.span].exposure.add(id, &hold);
                             active.holds.insert(id, (id, Box::new(hold)));
                         }
                     } else if let Some(hold) = clogged.remove(&step.host) {

@@ -7,7 +7,7 @@ use seedbed_sim::{MilestoneTimes, NodeId, VecMap, VecSet, Violation};
 use serde_json::Value;
 
 use self::digest::RunDigest;
-use self::run_record::{RECORD_VERSION, RunRecord};
+use self::run_record::{RECORD_VERSION, RunRecord, Verdict, Warning};
 use super::drive::FinishedRun;
 use super::host_names::use_names;
 use super::measure::Measurements;
@@ -75,6 +75,16 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
     let after_heal = |times: MilestoneTimes| {
         Some((times.name.to_owned(), times.after_heal?.nanos() - heal_at?.nanos()))
     };
+    // In any other run, a fault may be idle only because the run has ended early.
+    let mut idle_faults = VecMap::new();
+    if conclusion.verdict == Verdict::Pass {
+        idle_faults = injector.idle_faults(request.scenario, world);
+    }
+    let mut warnings = conclusion.warnings;
+    if !idle_faults.is_empty() {
+        let explanations: Vec<&str> = idle_faults.values().map(String::as_str).collect();
+        warnings.insert(Warning::IdleFault, explanations.join("\n"));
+    }
     RunRecord {
         format_version: RECORD_VERSION,
         scenario: request.scenario.name.clone(),
@@ -85,7 +95,8 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         message,
         also: further_properties(&conclusion.violations),
         checks: Some(conclusion.checks),
-        warnings: conclusion.warnings,
+        warnings,
+        idle_faults,
         digest: RunDigest(world.digest()),
         events: world.events(),
         virtual_time_ns: world.now().nanos(),

@@ -44,6 +44,9 @@ pub struct RunRecord {
     /// Findings that do not change the verdict, each with its explanation.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub warnings: VecMap<Warning, String>,
+    /// The explanation of each fault behind [`Warning::IdleFault`], by its path in the scenario.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub idle_faults: VecMap<String, String>,
     /// The digest of the whole run.
     pub digest: RunDigest,
     /// How many events were handled.
@@ -198,6 +201,8 @@ pub enum Warning {
     SlowConvergence,
     /// Fewer than a tenth of the operations succeeded.
     FewSuccesses,
+    /// A fault took effect, but met no message, no work and no stored data.
+    IdleFault,
 }
 
 impl fmt::Display for Warning {
@@ -206,6 +211,7 @@ impl fmt::Display for Warning {
             Warning::SlowRecovery => "slow recovery",
             Warning::SlowConvergence => "slow convergence",
             Warning::FewSuccesses => "few successes",
+            Warning::IdleFault => "idle fault",
         })
     }
 }

@@ -65,6 +65,7 @@ impl Core {
         if way_back == WayBack::Open {
             return;
         }
+        self.meet_blocks(id.peer());
         let sender = &mut self.connections[id].sender;
         sender.missed_ack_at.get_or_insert(self.now);
         sender.lacks_ack |= way_back == WayBack::Dead;

@@ -146,6 +146,9 @@ impl Kernel {
         if !end.is_timing_out || end.timeout_turn != turn {
             return;
         }
+        // The probes of keepalive are not segments, so they meet a fault only here.
+        self.core.meet_blocks(id);
+        self.core.meet_blocks(id.peer());
         if end.is_socket() {
             self.on_socket_timer(id);
         } else if self.core.is_probe_reset(id) {

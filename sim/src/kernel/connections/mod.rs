@@ -102,6 +102,13 @@ impl Core {
         from != to && (self.network.is_blocked(from, to) || self.is_port_cut(id))
     }
 
+    /// Records that the cuts and clogs on the link of an end have affected its connection.
+    fn meet_blocks(&self, id: EndId) {
+        let link = self.connections.link(id);
+        self.network.meet_cuts(link);
+        self.network.meet_clogs(link);
+    }
+
     fn is_port_cut(&self, id: EndId) -> bool {
         self.network.filters_ports
             && self.network.is_port_cut(self.connections.link(id), self.ports_of(id))

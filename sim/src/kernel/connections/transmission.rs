@@ -69,11 +69,16 @@ impl Kernel {
             let is_reset = segment.content == Content::Reset;
             let is_peer_closed = self.core.connections[id.peer()].phase == Phase::Closed;
             let is_needless_ack = segment.content == Content::Ack && is_peer_closed;
-            if is_needless_ack || (is_reset && self.core.is_cut(id)) {
+            if is_needless_ack {
                 self.core.skip_segment(id);
                 continue;
             }
             if self.core.is_blocked(id) {
+                self.core.meet_blocks(id);
+                if is_reset && self.core.is_cut(id) {
+                    self.core.skip_segment(id);
+                    continue;
+                }
                 if self.core.connections[id].is_socket() && self.core.is_cut(id) {
                     self.on_segment_lost(id);
                 }
