@@ -21,7 +21,7 @@ fn link_faults(at: &str, lasts: &str) -> Vec<Value> {
         json!({ "clog": link }),
         json!({ "loss": { "from": "n1", "to": "n2", "chance": "1%" } }),
         json!({ "delay": { "from": "n1", "to": "n2", "by": "1ms" } }),
-        json!({ "bandwidth": { "from": "n1", "to": "n2", "rate": "1Mbit/s" } }),
+        json!({ "bandwidth": { "from": "n1", "to": "n2", "rate": "1mbit" } }),
     ];
     for fault in &mut faults {
         for fields in fault.as_object_mut().expect("an object").values_mut() {
