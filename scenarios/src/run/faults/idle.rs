@@ -5,7 +5,7 @@
 //! | fault | must meet |
 //! |---|---|
 //! | of links | a message that it applies to |
-//! | of hosts or clocks | work at or after its start, or a final operation that could show its harm |
+//! | of hosts or clocks | work after its start, or a final operation that could show its harm |
 //! | any other | nothing more: it takes effect only if it meets an operation, a message or data |
 
 use std::fmt;
