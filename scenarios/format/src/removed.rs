@@ -11,9 +11,7 @@ use crate::{Document, Path, Segment};
 const OPTIONS: &[&str] = &["check_rules"];
 
 /// These invariants demanded the exact behaviour of one implementation.
-const INVARIANTS: &[&str] = &[
-    "REMOVED",
-];
+const INVARIANTS: &[&str] = &["REMOVED"];
 
 /// Drops the first removed name that one of the `errors` is about. Returns the warning for it.
 pub(crate) fn drop_one(document: &mut Document, errors: &Errors) -> Option<ErrorReport> {

@@ -149,6 +149,13 @@ fn a_limit_in_the_second_stage_gives_unknown() {
 }
 
 #[test]
+fn options_that_prevent_all_progress_are_named_and_no_bug() {
+    let params = json!({ "election_timeout": ["1ms", "2ms"], "heartbeat": "1s", "disk_timeout": "1ns" });
+    let record = raft(json!({ "params": params })).record;
+    assert_ne!(record.verdict, Verdict::Fail, "{:?}", record.message);
+}
+
+#[test]
 fn a_periodic_timer_and_periodic_work_are_no_progress() {
     for (seconds, works) in [(1, false), (3_600, false), (20, true)] {
         let record = sleeper(json!({ "seconds": seconds, "works": works }), json!([]));
@@ -171,7 +178,9 @@ fn work_that_will_end_is_progress() {
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
     assert!(record.warnings.is_empty(), "{:?}", record.warnings);
     // Nothing shows that this chain of work ends, but a fast processor gets through it.
-    assert!(sleeper(json!({ "seconds": 60, "rounds": 500, "works": true }), json!([])).is_too_slow());
+    assert!(
+        sleeper(json!({ "seconds": 60, "rounds": 500, "works": true }), json!([])).is_too_slow()
+    );
 }
 
 #[test]

@@ -22,6 +22,7 @@ mod erased_nodes;
 mod fast_world;
 mod faults;
 mod final_operations;
+mod first_boot;
 mod holds;
 mod host;
 mod hosted;
@@ -94,6 +95,8 @@ pub struct Kernel {
     silences: Vec<Range<SimTime>>,
     /// The final operations of every client, after the heal.
     finals: Vec<FinalStep>,
+    /// The hosts that have answered a final operation with a result.
+    final_repliers: BTreeSet<NodeId>,
     /// When the clients stopped their workloads.
     workloads_ended: Option<SimTime>,
     /// When a [`FastWorld`] replaced the base settings.
@@ -113,6 +116,8 @@ pub struct Kernel {
     away: BTreeSet<NodeId>,
     /// Spare hosts that have joined at some time.
     joined: BTreeSet<NodeId>,
+    /// The hosts that a fault has taken down before their first boot, and that have not booted.
+    delayed_boots: BTreeSet<NodeId>,
     /// Whether the configuration changes the processor of any host.
     has_slow_hosts: bool,
     /// Whether the kernel needs to see every step: a processor is slow, a fault waits for a step,
@@ -201,6 +206,7 @@ impl Kernel {
             clients: Vec::new(),
             silences: Vec::new(),
             finals: Vec::new(),
+            final_repliers: BTreeSet::new(),
             workloads_ended: None,
             fast_since: None,
             retry,
@@ -214,6 +220,7 @@ impl Kernel {
             interrupt: None,
             away: BTreeSet::new(),
             joined: BTreeSet::new(),
+            delayed_boots: BTreeSet::new(),
             always_slow: false,
             watches_sends: false,
             triggered: None,

@@ -52,7 +52,7 @@ use crate::failure::edit::{self, top};
 use crate::format::{Expect, ExpectedViolation, Scenario};
 use crate::load::ScenarioLoader;
 use crate::load::reference::pretty;
-use crate::run::{CLIENTS_FINISHED, Decision, RunRecord};
+use crate::run::{CLIENTS_FINISHED, Decision, RunRecord, TOO_SLOW};
 
 /// The number of extra seeds per candidate, in each successive pass.
 const SEEDS: [u64; 3] = [0, 12, 100];
@@ -335,7 +335,9 @@ fn strip_sweep_fields(scenario: &Value, property: &str) -> Value {
         }
     }
     edit::remove_empty_fields(&mut bare);
-    bare["expect"] = expectation(property, 1, expected_text(scenario));
+    if property != TOO_SLOW {
+        bare["expect"] = expectation(property, 1, expected_text(scenario));
+    }
     bare
 }
 
@@ -365,7 +367,8 @@ fn titled(case: &Case) -> Case {
     let within = case.seed.saturating_add(1);
     let property = case.record.property.as_deref().unwrap_or_default();
     // Beyond the contract, only `expect` turns the check of the property on.
-    if within <= LOWEST_MAX || scenario["contract"] == "beyond" {
+    let needs_expectation = within <= LOWEST_MAX || scenario["contract"] == "beyond";
+    if needs_expectation && !case.record.is_too_slow() {
         let text = expected_text(&case.scenario).filter(|text| message.contains(text));
         scenario["expect"] = expectation(property, within, text);
     } else if let Some(fields) = scenario.as_object_mut() {

@@ -40,10 +40,10 @@ pub(super) fn convergence_time(run: &FinishedRun<'_>) -> Option<(&'static str, f
     }
 }
 
-/// Whether the run was cut short, or did not converge after its heal.
+/// Whether the run was cut short, or did not converge in its own world after the heal.
 fn ends_busy(run: &FinishedRun<'_>) -> bool {
     let has_converged = convergence_time(run).is_none_or(|(_, time)| time.is_finite());
-    let has_settled = has_converged && run.world.clients_finished();
+    let has_settled = has_converged && run.world.clients_finished() && run.progress.stall.is_none();
     run.end != RunEnd::End || (run.injector.healed && !has_settled)
 }
 

@@ -42,7 +42,7 @@ impl Property for ClientsDone {
                 missing_at: now,
                 estimate: ESTIMATE,
             };
-            let Some(deadline) = run.deadline_for(&wait) else {
+            let Some(deadline) = run.deadline_for(&wait)? else {
                 return run.miss(Claim::Expectation, CLIENTS_DONE, message);
             };
             run.extend_while(deadline.min(now + ESTIMATE * PATIENCE), has_running_client)?;

@@ -45,7 +45,8 @@ impl ClientsFinished {
         };
         // After an action by hand, the final operations prove nothing.
         let is_hopeless = run.world.is_disturbed && run.is_at_end();
-        let Some(deadline) = (!is_hopeless).then(|| run.deadline_for(&wait)).flatten() else {
+        let deadline = if is_hopeless { None } else { run.deadline_for(&wait)? };
+        let Some(deadline) = deadline else {
             let after = approximate(now - heal_time(run));
             let mut message = format!("{after} after the heal, {}", client.description);
             message.extend(run.describe_fast_world());

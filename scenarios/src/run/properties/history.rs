@@ -106,7 +106,7 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
             missing_at: heal_at.saturating_add(waited),
             estimate,
         };
-        let Some(deadline) = run.deadline_for(&wait) else { return Ok(results) };
+        let Some(deadline) = run.deadline_for(&wait)? else { return Ok(results) };
         // The fast world gets one round soon, and one at the end of its budget.
         let elapsed = run.world.now() - heal_at;
         let next = match run.time_in_fast_world() {

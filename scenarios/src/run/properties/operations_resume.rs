@@ -129,7 +129,7 @@ fn longest_pause(
         missing_at: now,
         estimate,
     };
-    if let Some(deadline) = run.deadline_for(&wait) {
+    if let Some(deadline) = run.deadline_for(&wait)? {
         return Ok(Some(deadline - now));
     }
     let mut message = format!("after the heal, {description}");

@@ -101,8 +101,8 @@ fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> Strin
     let ExplainedRun { output: RunOutput { record, .. }, graph, explanation, .. } = explained;
     let property = console.red(record.property.as_deref().unwrap_or_default());
     let message = record.message.as_deref().unwrap_or_default();
-    let mut text =
-        format!("{property} violated at {}: {}\n", seconds(explanation.time_ns), explanation.title);
+    let what = if record.is_too_slow() { "stalled".to_owned() } else { property + " violated" };
+    let mut text = format!("{what} at {}: {}\n", seconds(explanation.time_ns), explanation.title);
     text.extend(message.lines().skip(1).map(|line| format!("{line}\n")));
     text += &indented(&explanation.how, 0);
     if !explanation.script.is_empty() {

@@ -146,6 +146,9 @@ impl Kernel {
         if !end.is_timing_out || end.timeout_turn != turn {
             return;
         }
+        // The probes of keepalive are not segments, so they meet a fault only here.
+        self.core.meet_blocks(id);
+        self.core.meet_blocks(id.peer());
         if end.is_socket() {
             self.on_socket_timer(id);
         } else if self.core.is_probe_reset(id) {
@@ -189,8 +192,9 @@ impl Core {
         let is_cut = self.is_cut(id) || self.is_cut(id.peer());
         for id in [id, id.peer()] {
             let is_peer_closed = self.connections[id.peer()].phase == Phase::Closed;
+            let is_ack_lost = self.review_missed_ack(id);
             let end = &mut self.connections[id];
-            let is_unanswered = is_cut || is_peer_closed || end.sender.ignored > 0;
+            let is_unanswered = is_cut || is_ack_lost || is_peer_closed || end.sender.ignored > 0;
             end.sender.lacks_ack &= is_unanswered;
             if end.is_socket() {
                 self.update_socket_timer(id, is_unanswered);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::kernel::Kernel;
+use crate::kernel::connections::acknowledgements::WayBack;
 use crate::kernel::core::{Core, InternalEvent};
 use crate::kernel::messages::InFlight;
 use crate::kernel::trace::MessageFate;
@@ -68,12 +69,25 @@ impl Kernel {
             let is_reset = segment.content == Content::Reset;
             let is_peer_closed = self.core.connections[id.peer()].phase == Phase::Closed;
             let is_needless_ack = segment.content == Content::Ack && is_peer_closed;
-            if is_needless_ack || (is_reset && self.core.is_cut(id)) {
+            if is_needless_ack {
                 self.core.skip_segment(id);
                 continue;
             }
             if self.core.is_blocked(id) {
+                self.core.meet_blocks(id);
+                if is_reset && self.core.is_cut(id) {
+                    self.core.skip_segment(id);
+                    continue;
+                }
                 if self.core.connections[id].is_socket() && self.core.is_cut(id) {
+                    self.on_segment_lost(id);
+                }
+                return;
+            }
+            if self.core.must_await_ack(id, segment.content) {
+                // A socket learns of the repair only from the answer to a retransmission.
+                if self.core.connections[id].is_socket() && self.core.way_back(id) == WayBack::Dead
+                {
                     self.on_segment_lost(id);
                 }
                 return;

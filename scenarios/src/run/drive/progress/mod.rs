@@ -12,13 +12,15 @@ mod cause;
 
 use std::time::Duration;
 
+use seedbed_interface::OptionsError;
 use seedbed_sim::{FastWorld, Outstanding, SimTime};
 
 use self::backlogs::BacklogTracker;
 pub(crate) use self::cause::saturated_link;
 use self::cause::{Cause, slowest_round_trip, slowest_sync};
-use super::driver::Driver;
+use super::driver::{Driver, RunEnd};
 use crate::format::{FaultKind, Nanos};
+use crate::run::Reason;
 use crate::run::world::World;
 
 /// The property of a run that made progress only in the fast world. Its verdict is unknown.
@@ -50,6 +52,8 @@ pub(crate) struct Progress {
     pub(crate) suspicion: Option<String>,
     /// Present in the second stage.
     pub(crate) stall: Option<Stall>,
+    /// The reason why the protocol's options may prevent progress in any world.
+    unsuitable_options: Option<OptionsError>,
     backlogs: BacklogTracker,
     grace: Option<Grace>,
 }
@@ -86,9 +90,10 @@ pub(crate) struct Wait<'a> {
 }
 
 impl Progress {
-    pub(super) fn new(estimate: Duration) -> Progress {
+    pub(super) fn new(estimate: Duration, unsuitable_options: Option<OptionsError>) -> Progress {
         Progress {
             estimate,
+            unsuitable_options,
             clients_finished_after: None,
             suspicion: None,
             stall: None,
@@ -113,7 +118,29 @@ impl Stall {
 impl Driver<'_> {
     /// The time until which the run should go on for `wait`, or `None` if the system is stuck.
     /// Begins the second stage if the first one is over.
-    pub(crate) fn deadline_for(&mut self, wait: &Wait<'_>) -> Option<SimTime> {
+    ///
+    /// # Errors
+    /// Ends the run without a verdict if the protocol promises no progress with its options.
+    pub(crate) fn deadline_for(&mut self, wait: &Wait<'_>) -> Result<Option<SimTime>, RunEnd> {
+        let deadline = self.deadline_of_stage(wait);
+        if deadline.is_some() {
+            return Ok(deadline);
+        }
+        if self.progress.stall.is_none() {
+            self.make_world_fast(wait);
+            return Ok(self.deadline_of_stage(wait));
+        }
+        let Some(problem) = &self.progress.unsuitable_options else { return Ok(None) };
+        let why = format!(
+            "no progress even in a fast world, but the options do not suit each other\n\
+             params.{problem}\n{}",
+            wait.description
+        );
+        Err(RunEnd::CutOff(Reason::new(wait.property, why)))
+    }
+
+    /// The end of the present stage. `None` if that is over.
+    fn deadline_of_stage(&mut self, wait: &Wait<'_>) -> Option<SimTime> {
         let now = self.world.now();
         let shrinkage = self.progress.backlogs.observe(self.world.run.backlogs(), now);
         let suspicion = shrinkage.unwrap_or_else(|| wait.description.to_owned());
@@ -135,15 +162,7 @@ impl Driver<'_> {
         if wait.missing_at < deadline {
             return Some(deadline);
         }
-        let grace_end = self.grace_end(since, estimate);
-        if wait.missing_at < grace_end {
-            return Some(grace_end);
-        }
-        if self.progress.stall.is_some() {
-            return None;
-        }
-        self.make_world_fast(wait);
-        Some(now.saturating_add(patience.max(BUDGET)))
+        Some(self.grace_end(since, estimate)).filter(|grace_end| wait.missing_at < *grace_end)
     }
 
     /// The time that a client may need for an operation after the heal.
