@@ -5,8 +5,9 @@
 //! | the code of a host | [`Node`], [`Context`], [`Message`](trait@Message) |
 //! | state that survives a crash | [`journal`], [`Context::sync`], [`DiskHandle`] |
 //! | a node that needs streams, or opens connections | [`Node::TRANSPORT`], [`Context::connect`] |
-//! | its name and options | [`Protocol`], [`options!`] |
-//! | properties of every moment | [`invariant`], [`state_invariant`], [`View`], [`ensure`] |
+//! | its name and options | [`Protocol`], [`ProtocolInfo`], [`options!`] |
+//! | the faults that it tolerates, and its guarantees | [`Protocol::contract`], [`Contract`] |
+//! | properties of every moment | [`invariant`], [`state_invariant`], [`Properties`], [`View`], [`ensure`] |
 //! | a standard client API, with its workloads and checks | [`services`](crate::services) |
 //! | your own client API | [`service!`], [`TestableService`], [`WorkloadKind`] |
 //! | properties of client histories | [`CheckKind`] |
@@ -25,9 +26,11 @@ pub use std::time::Duration;
 pub use seedbed_common::parts::journal;
 pub use seedbed_common::units::{self, Nanos};
 pub use seedbed_common::{
-    BugInfo, Call, CheckKind, ClientState, FaultClass, Measure, OperationMix, OptionsError,
-    Picture, Protocol, RoleKind, Schema, Selector, ShapeKind, Status, TestableService, Tile,
-    Tolerance, WorkloadKind, WorkloadPlan, bugs, options, planted, service, workload_options,
+    BeyondTolerance, BugInfo, Call, CheckKind, Circumstance, ClientState, ClockTolerance, Contract,
+    Guarantee, Measure, OperationMix, OptionsError, Picture, Properties, PropertySet, Protocol,
+    ProtocolInfo, RoleKind, Schema, Selector, ShapeKind, Status, TestableService, Tile, Tolerance,
+    Waiver, WorkloadKind, WorkloadPlan, bugs, default_contract, options, planted, service,
+    workload_options,
 };
 #[doc(no_inline)]
 pub use serde::{Deserialize, Serialize};
@@ -38,8 +41,8 @@ pub use crate::sim::{
     Answer, ClientConfig, ClientView, ConnectionEvent, ConnectionId, Context, DiskError,
     DiskHandle, DiskResult, DiskView, Embedded, EmbeddedOutput, Embeds, File, FileSystem, Foreign,
     Invariant, InvariantError, InvariantResult, LocalTime, LogLevel, Message, Milestone, Never,
-    Next, Node, NodeId, Observation, OpId, OpenFlags, Outcome, Probability, Retry, Rng, Service,
-    SimTime, SyncToken, Target, TransportNeeds, View, Watch, Workload, ensure, invariant, lift,
-    message_kinds, state_invariant, violation,
+    Next, Node, NodeId, Observation, OpId, OpenFlags, Outcome, Premise, Probability, Retry, Rng,
+    Service, SimTime, SyncToken, Target, TransportNeeds, View, Watch, Workload, ensure, invariant,
+    lift, message_kinds, state_invariant, violation,
 };
 pub use crate::{Registry, sweep, sweep_protocol};

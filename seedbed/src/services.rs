@@ -68,7 +68,7 @@
 //! }
 //!
 //! impl Protocol for Lone {
-//!     const NAME: &'static str = "lone";
+//!     const INFO: ProtocolInfo = ProtocolInfo::new("lone", "a counter on one host");
 //! }
 //! ```
 //!
@@ -92,12 +92,12 @@
 //! - **Delivered items.** `ctx.deliver(item)` reports progress to invariants, measures, scripts
 //!   and an enclosing protocol. Clients and history checks do not see these items.
 //! - **Final operations.** After the heal and the protocol's
-//!   [`convergence_bound`](crate::prelude::Protocol::convergence_bound), every client runs the
+//!   [`convergence_time`](crate::prelude::Contract::convergence_time), every client runs the
 //!   service's final operations. It repeats each until it succeeds, so a node must support them.
-//!   They should all succeed within [`liveness_bound`](crate::prelude::Protocol::liveness_bound).
+//!   They should all succeed within [`completion_time`](crate::prelude::Contract::completion_time).
 //! - **Invariants.** The invariants of a service apply to every protocol that offers it.
 //! - **Checks.** A scenario without `checks` runs those that
-//!   the protocol lists in [`guarantees`](crate::prelude::Protocol::guarantees).
+//!   the protocol lists in [`guarantees`](crate::prelude::Contract::guarantees).
 
 // Each module is named here, so that the compiler tells a user which feature is missing.
 #[cfg(feature = "services")]

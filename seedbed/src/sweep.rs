@@ -30,7 +30,7 @@ pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
     Sweep(TestSweep {
         registry: Registry::new().with::<P>().0,
         commit: env!("SEEDBED_SHORT_COMMIT"),
-        protocol: P::NAME,
+        protocol: P::INFO.name,
         scenario: scenario.into(),
         settings: Vec::new(),
         known: Vec::new(),

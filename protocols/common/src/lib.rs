@@ -27,12 +27,13 @@ pub use protocol::service::{
     CheckKind, CleanupOps, HistoryMeasure, HistoryMeasureFn, HistoryRecord, TestableService,
     WorkloadKind, WorkloadPlan, parse_options,
 };
-pub use protocol::{Protocol, Selector};
+pub use protocol::{Protocol, Selector, default_contract};
 pub use seedbed_interface::{
-    AnyProtocol, Backlog, BugInfo, CLIENTS_FINISHED, Content, Exemption, ExemptionKind, FaultClass,
-    FileRange, HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture,
+    AnyProtocol, Backlog, BeyondTolerance, BugInfo, CLIENTS_FINISHED, Circumstance, ClockTolerance,
+    Content, Contract, Exemption, ExemptionKind, FaultClass, FileRange, Guarantee, HostInfo,
+    InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture, PropertySet, ProtocolInfo,
     RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Shape, ShapeKind, Status, Tile, TileState, Tolerance,
-    units,
+    Waiver, units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

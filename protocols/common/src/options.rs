@@ -16,7 +16,7 @@ pub trait Options: serde::de::DeserializeOwned + 'static {
 
 /// Declares the options of a protocol or a workload: a struct, its `Default`, and its `schema()`.
 ///
-/// For a protocol, set [`Protocol::OPTIONS`](crate::Protocol::OPTIONS) to `schema`. A workload uses
+/// For a protocol, set [`options`](crate::ProtocolInfo::options) to `schema`. A workload uses
 /// its schema automatically. Validation rejects a value outside its range, and `seedbed validate`
 /// warns about a value outside the `usual` range. Ranges are inclusive.
 ///

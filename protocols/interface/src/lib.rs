@@ -1,11 +1,13 @@
-//! Types shared by protocols and scenario files: registry entries, units, input files, fault
-//! tolerance, and JSON decoding.
+//! Types shared by protocols and scenario files: registry entries, units, input files,
+//! contracts, and JSON decoding.
 
 mod backlog;
+mod contract;
 mod declaration;
 pub mod decode;
 mod encode;
 mod exemption;
+mod info;
 mod inputs;
 pub mod path;
 mod picture;
@@ -21,10 +23,12 @@ mod tolerance;
 pub mod units;
 
 pub use backlog::Backlog;
+pub use contract::{BeyondTolerance, Circumstance, Contract, Guarantee, PropertySet, Waiver};
 pub use declaration::{Declaration, DeclaredFields, DeclaredValue, JsonField};
 pub use decode::{DecodeError, DecodeErrorKind, decode};
 pub use encode::encode;
 pub use exemption::{Exemption, ExemptionKind};
+pub use info::ProtocolInfo;
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
 pub use picture::{Picture, Shape, ShapeKind, Tile, TileState};
@@ -38,4 +42,4 @@ pub use protocol::{
 pub use random_kind::RandomKind;
 pub use snapshot::{Part, PartKey, Snapshot};
 pub use test_commands::{FaultCommand, KEPT_FAULTS_PARAM, RunnerCommand, TestDefinition};
-pub use tolerance::{FaultClass, Tolerance};
+pub use tolerance::{ClockTolerance, FaultClass, Tolerance};

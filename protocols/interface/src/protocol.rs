@@ -8,7 +8,6 @@ use std::borrow::Cow;
 use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use seedbed_sim::{
     AnyWorkload, ClientConfig, ClientRecord, Config, Isolation, Kernel, NodeId, Retry, Rng,
@@ -18,8 +17,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::{
-    Backlog, Declaration, DecodeError, DecodeErrorKind, Exemption, FaultClass, InputFile, Picture,
-    Snapshot, Tolerance,
+    Backlog, Contract, Declaration, DecodeError, DecodeErrorKind, Exemption, InputFile, Picture,
+    ProtocolInfo, Snapshot,
 };
 
 /// A name used in scenario files, and its one-line description.
@@ -36,14 +35,12 @@ pub type ClientHistory = [ClientRecord<Value, Value>];
 
 /// A protocol in the registry.
 pub trait AnyProtocol: Sync {
-    /// Its name in scenario files, lower case with hyphens.
-    fn name(&self) -> &'static str;
-    /// A one-line description.
-    fn about(&self) -> &'static str;
-    /// The JSON schema of its `params`, with their [ranges](crate::ranges).
-    fn options(&self) -> Json;
-    /// Published bugs that `params.bug` plants.
-    fn bugs(&self) -> &'static [BugInfo];
+    /// The facts that do not depend on its options.
+    fn info(&self) -> ProtocolInfo;
+    /// Its name in scenario files.
+    fn name(&self) -> &'static str {
+        self.info().name
+    }
     /// The service that it offers to clients.
     fn service(&self) -> &'static dyn AnyService;
     /// The names that it adds to scenario files.
@@ -57,8 +54,6 @@ pub trait AnyProtocol: Sync {
     fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>>;
     /// How to get a fresh process for a run, if the protocol needs one.
     fn isolation(&self) -> Option<Isolation>;
-    /// The roles whose hosts support the cluster, but are not members.
-    fn auxiliary_roles(&self) -> &'static [&'static str];
     /// A function that returns this entry as a boxed `&'static dyn AnyProtocol`. Unlike the entry,
     /// a function can be named to another process.
     fn constructor(&self) -> fn() -> Box<dyn Any>;
@@ -124,8 +119,6 @@ impl fmt::Display for Status {
 /// The names that a protocol adds to scenario files.
 #[derive(Clone, Debug, Default)]
 pub struct Vocabulary {
-    /// Host roles; none if all hosts are alike.
-    pub roles: Vec<NameAndAbout>,
     /// Selectors that match hosts by state, such as `leader`.
     pub selectors: Vec<NameAndAbout>,
     /// The milestones that a run may reach.
@@ -142,10 +135,6 @@ pub struct Vocabulary {
     pub main_measures: &'static [&'static str],
     /// Message kinds.
     pub kinds: Vec<String>,
-    /// The message kinds that each role must receive in a sweep.
-    pub receives: &'static [(&'static str, &'static [&'static str])],
-    /// Whether the protocol reads a scenario's `inputs`.
-    pub takes_inputs: bool,
     /// The transports that the protocol depends on.
     pub transport: TransportNeeds,
 }
@@ -218,7 +207,7 @@ pub struct Setup<'a> {
     pub is_measured: &'a dyn Fn(&str) -> bool,
 }
 
-/// The params of a protocol, and the guarantees that depend on them.
+/// The params of a protocol, and all that depends on them.
 pub trait AnyParams {
     /// The params, for downcasting.
     fn as_any(&self) -> &dyn Any;
@@ -227,11 +216,8 @@ pub trait AnyParams {
     /// # Errors
     /// Returns the first inconsistency.
     fn check(&self) -> Result<(), OptionsError>;
-    /// Checks that the options suit each other, so that the protocol makes progress.
-    ///
-    /// # Errors
-    /// Returns the first unsuitable option.
-    fn check_usual(&self) -> Result<(), OptionsError>;
+    /// The contract of the protocol with these options.
+    fn contract(&self, hosts: usize) -> Contract;
     /// The scenario fields that the protocol declares for generated scenarios.
     fn generated_fields(&self) -> Declaration;
     /// The same for its service. The protocol's fields replace these.
@@ -243,25 +229,11 @@ pub trait AnyParams {
     fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String>;
     /// The external programs that a host with these options starts.
     fn programs(&self) -> Vec<String>;
-    /// The history checks and other properties that the protocol claims.
-    fn guarantees(&self) -> Vec<&'static str>;
-    /// The further history checks that it claims for a run in which no host goes down.
-    fn guarantees_without_crashes(&self) -> Vec<&'static str>;
-    /// Whether the guarantees hold only for clients that stay with one host.
-    fn needs_sticky_clients(&self) -> bool;
-    /// The faults that the protocol tolerates.
-    fn tolerance(&self, hosts: usize) -> Tolerance;
     /// Chooses a random core: hosts that can make progress regardless of the others. Returns `None`
     /// if the protocol defines no core. `hosts` pairs each host with its role.
     fn liveness_core(&self, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>>;
     /// The files on the disks of hosts before the first boot.
     fn place_inputs(&self, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile>;
-    /// Whether a property still holds when faults of this class exceed the tolerance.
-    fn holds_beyond_tolerance(&self, fault_class: FaultClass, property: &str) -> bool;
-    /// The usual time for hosts to converge after the heal.
-    fn convergence_bound(&self, hosts: usize) -> Duration;
-    /// The usual time that clients need for their final operations, after the convergence bound.
-    fn liveness_bound(&self, hosts: usize) -> Duration;
 }
 
 /// A host's role and zone, used to place input files.

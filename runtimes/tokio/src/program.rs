@@ -40,12 +40,13 @@ pub type Result<T = ()> = std::result::Result<T, Error>;
 /// }
 ///
 /// impl Protocol for Boots {
-///     const NAME: &'static str = "boots";
+///     const INFO: ProtocolInfo = ProtocolInfo::new("boots", "counts its boots");
 ///
-///     fn invariants(_: &()) -> Vec<Box<dyn Invariant<Boots>>> {
-///         vec![state_invariant::<Boots>("bounded", "at most 9 boots", |host, node, _| {
+///     fn properties(_: &()) -> Properties<Boots> {
+///         let bounded = state_invariant::<Boots>("bounded", "at most 9 boots", |host, node, _| {
 ///             ensure(node.count <= 9, || format!("{host} has booted {} times", node.count))
-///         })]
+///         });
+///         Properties { invariants: vec![bounded], ..Properties::default() }
 ///     }
 /// }
 /// ```
@@ -206,18 +207,17 @@ macro_rules! programs {
             }
 
             impl common::Protocol for $name {
-                const NAME: &'static str = stringify!($name);
+                const INFO: common::ProtocolInfo = common::ProtocolInfo {
+                    roles: &[$((stringify!($role), concat!("runs `", stringify!($main), "`"))),+],
+                    ..common::ProtocolInfo::new(stringify!($name), "")
+                };
 
-                fn roles() -> &'static [(&'static str, &'static str)] {
-                    &[$((stringify!($role), concat!("runs `", stringify!($main), "`"))),+]
-                }
-
-                fn invariants(_: &()) -> Vec<Box<dyn kernel::Invariant<Self>>> {
-                    plumbing::clients_return(&[$(stringify!($role)),+])
-                }
-
-                fn milestones() -> Vec<kernel::Milestone<Self>> {
-                    vec![plumbing::clients_done(|node: &Self| &node.0)]
+                fn properties(_: &()) -> common::Properties<Self> {
+                    common::Properties {
+                        invariants: plumbing::clients_return(&[$(stringify!($role)),+]),
+                        milestones: vec![plumbing::clients_done(|node: &Self| &node.0)],
+                        ..common::Properties::default()
+                    }
                 }
 
                 fn check_roles(

@@ -128,7 +128,9 @@ impl ManualAction {
     pub fn fault_class(&self) -> Option<FaultClass> {
         match self {
             ManualAction::Fault(fault) => fault.fault_class(),
-            ManualAction::FireTimer(_) | ManualAction::HoldTimers(_) => Some(FaultClass::Clocks),
+            ManualAction::FireTimer(_) | ManualAction::HoldTimers(_) => {
+                Some(FaultClass::FROZEN_CLOCKS)
+            }
             _ => None,
         }
     }

@@ -16,7 +16,7 @@ use super::ranges::Ranges;
 use super::selector::{Selector, Targets};
 use super::units::{Nanos, Quantity};
 
-/// The check that stands for those in `Protocol::guarantees`.
+/// The check that stands for those in `Contract::guarantees`.
 pub const PROMISED: &str = "promised";
 
 /// A check: `"linearizable"`, `{"name": {options}}`, `{"milestone": {..}}` or `{"without": [..]}`.
@@ -158,7 +158,8 @@ impl ExpectedViolation {
 /// Whether a scenario stays within the faults that the protocol claims to tolerate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Contract {
+#[schemars(rename = "Contract")]
+pub enum ContractMode {
     /// The scenario uses only faults that the protocol tolerates. Every property must hold.
     #[default]
     Within,

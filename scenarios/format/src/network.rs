@@ -218,7 +218,8 @@ impl NetworkSettings {
             | FaultClass::Amnesia
             | FaultClass::Disks
             | FaultClass::Rot
-            | FaultClass::Clocks => false,
+            | FaultClass::WallClock
+            | FaultClass::Drift { .. } => false,
         }
     }
 }

@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use seedbed_interface::FaultClass;
 use seedbed_sim::{VecMap, VecSet};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess, SeqAccess};
@@ -14,7 +13,7 @@ use serde_with::skip_serializing_none;
 
 use super::actions::TimedAction;
 use super::end::{End, Limits};
-use super::expect::{Check, Contract, Expect, Measure};
+use super::expect::{Check, ContractMode, Expect, Measure};
 use super::faults::{Fault, FaultKind, RandomKind};
 use super::generate::{GeneratedFields, Template};
 use super::host_names::NamedHost;
@@ -158,7 +157,7 @@ pub struct Scenario {
     pub known: Vec<KnownBug>,
     /// Whether the faults stay `within` the protocol's stated tolerance, or go `beyond` it.
     #[serde(default)]
-    pub contract: Contract,
+    pub contract: ContractMode,
     /// Enables swarm testing: each seed disables a random subset of the fault kinds.
     #[serde(default)]
     pub swarm: bool,
@@ -282,24 +281,6 @@ impl Scenario {
             std::iter::once((place, fault)).chain(inner)
         });
         with_inner.collect()
-    }
-
-    /// The classes of fault that a protocol must tolerate in this scenario, including those of the
-    /// network settings.
-    #[must_use]
-    pub fn fault_classes(&self) -> VecSet<FaultClass> {
-        let faults = self.all_faults().into_iter().flat_map(|(_, fault)| match fault {
-            Fault::Random(random) => random
-                .kinds
-                .iter()
-                .filter_map(|kind| FaultKind::from(*kind).fault_class())
-                .collect(),
-            other => other.fault_class().into_iter().collect::<Vec<_>>(),
-        });
-        let mut fault_classes: VecSet<FaultClass> = faults.collect();
-        fault_classes.extend(self.network.fault_classes());
-        fault_classes.retain(|fault_class| !self.network.shields_from(*fault_class));
-        fault_classes
     }
 
     /// The fault kinds that the scenario uses.

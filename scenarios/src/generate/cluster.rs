@@ -3,7 +3,7 @@
 //! These settings last beyond the heal, so they are mild: the protocol must make progress with
 //! them. Slow networks and disks come from faults.
 
-use seedbed_interface::AnyParams;
+use seedbed_interface::{AnyParams, ClockTolerance};
 use seedbed_sim::TransportNeeds;
 use serde_json::{Value, json};
 
@@ -64,7 +64,7 @@ fn generate_nodes(
     params: &dyn AnyParams,
     streams: GeneratorStreams,
 ) -> Value {
-    let roles = &generator.words.roles;
+    let roles = generator.protocol.info().roles;
     let mut rng = streams.open("nodes");
     if roles.is_empty() {
         return json!(pick(&mut rng, &HOST_COUNTS));
@@ -113,7 +113,7 @@ impl Draft<'_> {
         };
         let mut settings = vec![json!({ "select": "all", "disk": { "latency": latency } })];
 
-        if self.params.tolerance(self.hosts.len()).clocks && chance(&mut rng, 1, 3) {
+        if self.has_clock_faults() && chance(&mut rng, 1, 3) {
             for host in &self.hosts {
                 let offset = draw_between(&mut rng, 0, self.pace.bound) as i64;
                 let offset = SignedNanos(if chance(&mut rng, 1, 2) { offset } else { -offset });
@@ -129,7 +129,7 @@ impl Draft<'_> {
         let mut rng = self.streams.open("network");
         let slowest = (self.pace.shortest / 10).min(LATENCY_MAX);
         let mean = draw_between(&mut rng, slowest / 10, slowest);
-        let needs_synchrony = self.params.tolerance(self.hosts.len()).needs_synchrony;
+        let needs_synchrony = self.contract.tolerance.needs_synchrony;
         let is_calm = is_calm || self.declared.is_calm || needs_synchrony;
         let latency = if self.declared.is_calm {
             json!(CALM_NETWORK_LATENCY)
@@ -166,6 +166,11 @@ impl Draft<'_> {
         // longer than the protocol's timeouts, no leader would last.
         let retransmit = Nanos((self.pace.shortest / 5).clamp(1, 2 * LATENCY_MAX));
         merge_missing(network, json!({ "retransmit": retransmit }));
+    }
+
+    /// Whether seeds may generate wrong clocks. They do not yet fit them to a partial tolerance.
+    pub(super) fn has_clock_faults(&self) -> bool {
+        self.contract.tolerance.clocks == ClockTolerance::ANY
     }
 
     /// Streams never duplicate a message.

@@ -29,7 +29,7 @@ use std::sync::RwLock;
 
 use seedbed_interface::ranges::invalid;
 use seedbed_interface::{
-    AnyParams, AnyProtocol, Declaration, DeclaredValue, OptionsError, Vocabulary, decode,
+    AnyParams, AnyProtocol, Contract, Declaration, DeclaredValue, OptionsError, Vocabulary, decode,
 };
 use seedbed_sim::Rng;
 use serde_json::{Value, json};
@@ -118,6 +118,7 @@ struct Draft<'a> {
     generator: &'a Generator,
     streams: GeneratorStreams,
     params: Rc<dyn AnyParams>,
+    contract: Contract,
     /// The fields that the protocol and its service declare, without choices.
     declared: ChosenFields,
     /// The names of the hosts, without spare and auxiliary ones.
@@ -127,7 +128,7 @@ struct Draft<'a> {
 
 impl Generator {
     pub(crate) fn new(protocol: &'static dyn AnyProtocol) -> Generator {
-        let schema = protocol.options();
+        let schema = (protocol.info().options)();
         let service = protocol.service();
         let workload = |((name, _), schema): ((&'static str, _), Value)| {
             let problem_of = |options: &Value| service.plan(name, options)?.err();
@@ -191,7 +192,8 @@ impl Generator {
             }
         }
 
-        let draft = Draft { generator: self, streams, params, declared, hosts, pace };
+        let contract = params.contract(hosts.len());
+        let draft = Draft { generator: self, streams, params, contract, declared, hosts, pace };
         merge_missing(scenario, draft.remaining_fields(&given, request));
         Ok(())
     }
@@ -211,7 +213,7 @@ impl Generator {
             let message = format!("`generate` needs 1 to {} hosts", cluster::HOSTS_MAX);
             return Err(OptionsError::new("nodes", message));
         }
-        let is_auxiliary = |role: &str| self.protocol.auxiliary_roles().contains(&role);
+        let is_auxiliary = |role: &str| self.protocol.info().auxiliary_roles.contains(&role);
         let mut members = nodes.hosts();
         members.retain(|host| !host.role.as_deref().is_some_and(is_auxiliary));
         if members.is_empty() {
@@ -245,7 +247,7 @@ impl Generator {
         self.validate(&declaration, Declarer::Protocol, request.catalog)?;
         let is_usual = |candidate: &Value| {
             let params = self.protocol.params(candidate);
-            params.is_ok_and(|params| params.check().is_ok() && params.check_usual().is_ok())
+            params.is_ok_and(|params| params.check().is_ok() && are_suitable(&*params))
         };
         let default_cost = pace::cost(&*defaults, &self.params.times(&Value::Null));
         let mut cheapest: Option<(ParamsCost, Value)> = None;
@@ -277,7 +279,7 @@ impl Generator {
         let Ok(params) = self.protocol.params(options) else { return ParamsCost::Invalid };
         if params.check().is_err() {
             ParamsCost::Invalid
-        } else if params.check_usual().is_err() {
+        } else if !are_suitable(&*params) {
             ParamsCost::Unusual
         } else {
             ParamsCost::Usual(pace::cost(&*params, &self.params.times(options)))
@@ -292,6 +294,7 @@ impl Draft<'_> {
         let GivenFields { has_own_faults, has_own_workloads, has_own_settings, .. } = *given;
         let mut without = request.without.clone();
         without.extend(&self.declared.without_faults);
+        without.extend(self.contract.tolerance.excluded);
         // Any field of the scenario's own could give a leader a good reason to step down.
         let may_generate_all = !has_own_faults && !has_own_workloads && !has_own_settings;
         let allows_all_faults = without.is_empty() && !self.declared.is_calm;
@@ -350,6 +353,11 @@ pub(crate) fn excludes_crashes(params: &dyn AnyParams, seed: u64) -> bool {
     let (service, protocol) = (params.generated_fields_of_service(), params.generated_fields());
     let declared = ChosenFields::new(&service, &protocol, GeneratorStreams::new(seed));
     declared.is_calm || declared.without_faults.contains(&RandomKind::Crash)
+}
+
+/// Whether valid options also suit each other. The number of hosts is not yet known.
+fn are_suitable(params: &dyn AnyParams) -> bool {
+    params.contract(pace::TYPICAL_HOSTS).suitable_options.is_ok()
 }
 
 /// Whether the value of `network` asks for streams.

@@ -12,7 +12,7 @@ use crate::format::generate::draw_between;
 
 const MILLISECOND: u64 = 1_000_000;
 /// The cost of options is estimated for this many hosts.
-const TYPICAL_HOSTS: usize = 5;
+pub(super) const TYPICAL_HOSTS: usize = 5;
 /// Options with at most this cost are always acceptable.
 const COST_MAX: u64 = 600;
 
@@ -58,7 +58,7 @@ impl Pace {
 }
 
 fn bound_of(params: &dyn AnyParams, hosts: usize) -> u64 {
-    let bound = params.convergence_bound(hosts) + params.liveness_bound(hosts);
+    let bound = params.contract(hosts).recovery_time();
     // The upper limit keeps all multiples of the bound within the range of a duration.
     let bound = u64::try_from(bound.as_nanos()).unwrap_or(u64::MAX);
     bound.clamp(10 * MILLISECOND, 1_000_000_000 * MILLISECOND)

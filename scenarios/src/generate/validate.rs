@@ -95,7 +95,7 @@ impl Validator<'_> {
 
     /// A scenario with every host and role that a declaration may name.
     fn base_scenario(&self) -> Value {
-        let roles = &self.generator.words.roles;
+        let roles = self.generator.protocol.info().roles;
         let nodes = if roles.is_empty() {
             json!(HOSTS_MAX)
         } else {

@@ -89,7 +89,7 @@ impl Draft<'_> {
     pub(super) fn checks(&self, has_declared_world: bool, tests_leader: bool) -> Value {
         let declared = self.declared.checks.as_ref().filter(|_| has_declared_world);
         let mut checks = declared.cloned().unwrap_or_else(|| vec![json!(PROMISED)]);
-        if promised_checks(self.generator.protocol, &*self.params).is_empty() {
+        if promised_checks(self.generator.protocol, &self.contract).is_empty() {
             checks.retain(|check| check != PROMISED);
         }
 
@@ -125,7 +125,7 @@ impl Draft<'_> {
     }
 
     fn guarantees(&self, property: &str) -> bool {
-        self.params.guarantees().contains(&property)
+        self.contract.guarantee(property).is_some()
     }
 
     pub(super) fn has_selector(&self, selector: &str) -> bool {

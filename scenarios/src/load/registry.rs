@@ -7,7 +7,9 @@ use std::rc::Rc;
 use std::sync::{Arc, LazyLock};
 
 use seedbed_interface::ranges::invalid;
-use seedbed_interface::{AnyParams, AnyProtocol, AnyService, BugInfo, NameAndAbout, OptionsError};
+use seedbed_interface::{
+    AnyParams, AnyProtocol, AnyService, BugInfo, Contract, NameAndAbout, OptionsError,
+};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, Service, VecMap};
 use serde_json::Value;
@@ -141,7 +143,7 @@ impl Registry {
 
     /// The name and summary of each protocol, sorted by name.
     pub fn protocols(&self) -> impl Iterator<Item = (&'static str, &'static str)> + '_ {
-        self.known.values().map(|known| (known.name(), known.about()))
+        self.known.values().map(|known| (known.name(), known.info().about))
     }
 
     /// The protocol with this name.
@@ -153,7 +155,7 @@ impl Registry {
     /// The bugs that can be planted in a protocol. Empty for an unknown protocol.
     #[must_use]
     pub fn bugs(&self, protocol: &str) -> &'static [BugInfo] {
-        self.known.get(protocol).map_or(&[], |known| known.bugs())
+        self.known.get(protocol).map_or(&[], |known| known.info().bugs)
     }
 
     /// The milestones and message kinds that a sweep should reach. `None` for an unknown protocol.
@@ -251,7 +253,7 @@ fn has_clients(service: &dyn AnyService) -> bool {
 }
 
 fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
-    let words = protocol.vocabulary();
+    let (info, words) = (protocol.info(), protocol.vocabulary());
     let mut milestones = vec![
         (seedbed_sim::RESTARTED, "a host has booted again after a crash"),
         (seedbed_sim::UNSYNCED_DATA_LOST, "a crash has lost writes that were not synced"),
@@ -261,20 +263,20 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     let service = protocol.service();
     let mut measures = words.measures;
     measures.extend(service.history_measures());
-    let bugs: Vec<NameAndAbout> = protocol.bugs().iter().map(|bug| (bug.name, bug.about)).collect();
-    let names_cores = names_cores(protocol, &words.roles);
+    let bugs: Vec<NameAndAbout> = info.bugs.iter().map(|bug| (bug.name, bug.about)).collect();
+    let names_cores = names_cores(protocol, info.roles);
     ProtocolEntry {
-        about: protocol.about().to_owned(),
-        roles: entries(&words.roles),
+        about: info.about.to_owned(),
+        roles: entries(info.roles),
         selectors: entries(&words.selectors),
         milestones: entries(&milestones),
         kinds: words.kinds,
         bugs: entries(&bugs),
         invariants: entries(&words.invariants),
         measures: bounds(&measures),
-        schema: protocol.options(),
+        schema: (info.options)(),
         params: Some(params_check(protocol)),
-        takes_inputs: words.takes_inputs,
+        takes_inputs: info.takes_inputs,
         transport: words.transport,
         service: has_clients(service).then(|| service.name().to_owned()),
         names_cores,
@@ -283,7 +285,7 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
 }
 
 fn params_check(protocol: Protocol) -> OptionsCheck {
-    let schema = protocol.options();
+    let schema = (protocol.info().options)();
     OptionsCheck::new(move |document, path, value| {
         let mut wrong = document.errors_at(path, value, &|value| protocol.params(value).err());
         if wrong.is_empty() {
@@ -301,7 +303,7 @@ fn params_check(protocol: Protocol) -> OptionsCheck {
 /// An entry with the functions through which validation asks the protocol.
 fn callbacks(protocol: Protocol) -> ProtocolEntry {
     // Protocol code may panic on a value outside its range, so it sees only valid options.
-    let schema = Arc::new(protocol.options());
+    let schema = Arc::new((protocol.info().options)());
     let read = move |given: &Value| {
         protocol.params(given).ok().filter(|_| invalid(given, &schema).is_empty())
     };
@@ -310,15 +312,13 @@ fn callbacks(protocol: Protocol) -> ProtocolEntry {
     ProtocolEntry {
         tolerance: Some(Callback(Arc::new(move |given, hosts| {
             let params = read(given).or_else(|| read(&Value::Null)).expect("default params");
-            params.tolerance(usize::try_from(hosts).unwrap_or(usize::MAX))
+            contract_of(&*params, hosts).tolerance
         }))),
         check_roles: Some(Callback(Arc::new(move |given, count| {
             read_for_roles(given)?.check_roles(count).err()
         }))),
         liveness_bound: Some(Callback(Arc::new(move |given, hosts| {
-            let params = read_for_bound(given)?;
-            let hosts = usize::try_from(hosts).unwrap_or(usize::MAX);
-            let bound = params.convergence_bound(hosts) + params.liveness_bound(hosts);
+            let bound = contract_of(&*read_for_bound(given)?, hosts).recovery_time();
             u64::try_from(bound.as_nanos()).ok().map(Nanos)
         }))),
         completion: Some(Callback(Arc::new(
@@ -328,6 +328,11 @@ fn callbacks(protocol: Protocol) -> ProtocolEntry {
         ))),
         ..ProtocolEntry::default()
     }
+}
+
+/// Validation also asks about numbers of hosts that it rejects.
+fn contract_of(params: &dyn AnyParams, hosts: u64) -> Contract {
+    params.contract(hosts.clamp(1, format::HOSTS_MAX.into()) as usize)
 }
 
 /// Whether the protocol defines a core. Tests this on a cluster with every role and at least five

@@ -27,7 +27,8 @@ pub fn warnings(plan: &RunPlan) -> Vec<OptionsError> {
     if is_meant_to_fail || criteria.is_generated || !can_run {
         return Vec::new();
     }
-    let unusual = plan.params().check_usual().err().map(|error| error.inside("params"));
+    let contract = plan.params().contract(plan.scenario.nodes.count() as usize);
+    let unusual = contract.suitable_options.err().map(|error| error.inside("params"));
     let found = stuck_without_faults(plan).or_else(|| undecided_check(plan));
     unusual.into_iter().chain(found).collect()
 }

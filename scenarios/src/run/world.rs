@@ -135,7 +135,7 @@ impl World {
             hosts: built.topology.hosts.to_vec(),
             final_hosts: Vec::new(),
             last_round: None,
-            convergence: built.params.convergence_bound(built.topology.members.len()),
+            convergence: built.contract.convergence_time,
             meter: None,
             recorder: None,
             programs: built.programs.into_iter().collect(),

@@ -6,7 +6,7 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use seedbed_interface::{CLIENTS_FINISHED, FaultClass, STABLE_LEADER};
+use seedbed_interface::{FaultClass, STABLE_LEADER};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, PassedPoint};
 use serde_json::{Value, json};
@@ -105,9 +105,9 @@ impl<'a> CrashPoints<'a> {
         let plans = runner.registry.plans(scenario).map_err(|error| error.to_string())?;
         let index = scenario.protocol.names().position(|name| name == unit.protocol);
         let params = plans[index.unwrap_or(0)].params();
-        let tolerance = params.tolerance(scenario.nodes.count() as usize);
-        let survives_all = !tolerance.amnesia
-            && params.holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED);
+        let contract = params.contract(scenario.nodes.count() as usize);
+        let tolerance = contract.tolerance;
+        let survives_all = !tolerance.amnesia && contract.recovers_from_any_crashes();
         let has_crashes = scenario.fault_classes().contains(&FaultClass::Crashes);
         let protocol = &unit.protocol;
         let excludes_crashes = is_generated && generate::excludes_crashes(&*params, seed);

@@ -13,7 +13,6 @@ use crate::run::{Received, add_received};
 
 /// The parts of one protocol that no run has reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct Unreached {
     /// Milestones, including the places that `ctx.reached` marks.
     pub milestones: Vec<String>,
@@ -22,9 +21,6 @@ pub struct Unreached {
     /// Kinds of operation that have never succeeded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<String>,
-    /// For each role, the kinds from `Protocol::RECEIVES` that it never received. Omits those
-    /// already in `kinds`.
-    pub by_role: VecMap<String, Vec<String>>,
     /// For each status, the message kinds that no host received while in that status. Lists only
     /// kinds that hosts of the same role did receive in another status. A sweep need not reach
     /// these combinations, because they may be impossible.
@@ -40,7 +36,7 @@ pub struct Unreached {
 /// One list of an [`Unreached`], for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnreachedList<'a> {
-    /// A heading, such as `messages to candidate`.
+    /// A heading, such as `milestones`.
     pub label: String,
     /// Milestones, message kinds or operations; never empty.
     pub names: &'a [String],
@@ -58,9 +54,6 @@ impl Unreached {
             list("messages".to_owned(), &self.kinds, true),
             list("operations".to_owned(), &self.operations, true),
         ];
-        for (role, kinds) in &self.by_role {
-            lists.push(list(format!("messages to {role}"), kinds, true));
-        }
         for (role, kinds) in &self.by_role_optional {
             lists.push(list(format!("messages to {role} (optional)"), kinds, false));
         }
@@ -97,15 +90,8 @@ impl Unreached {
                 operations.push(kind.clone());
             }
         }
-        let (mut by_role, mut by_role_optional) = (VecMap::new(), VecMap::new());
-        for (name, expected) in &reachable.receives {
-            let is_named = |role: &str, status: &str| role == name || status == name;
-            let missing =
-                select(expected, &|kind| !kinds.contains(kind) && !is_received(kind, &is_named));
-            by_role.insert(name.clone(), missing);
-        }
-        let statuses = received.values().flat_map(|statuses| statuses.keys());
-        for name in statuses.filter(|name| !reachable.receives.contains_key(*name)) {
+        let mut by_role_optional = VecMap::new();
+        for name in received.values().flat_map(|statuses| statuses.keys()) {
             let is_alike = |role: &str, _: &str| {
                 received.get(role).is_some_and(|counts| counts.contains_key(name))
             };
@@ -115,14 +101,8 @@ impl Unreached {
             by_role_optional.insert(name.clone(), missing);
         }
 
-        let mut unreached = Unreached {
-            milestones,
-            kinds,
-            operations,
-            by_role,
-            by_role_optional,
-            ..Unreached::default()
-        };
+        let mut unreached =
+            Unreached { milestones, kinds, operations, by_role_optional, ..Unreached::default() };
         unreached.apply_exemptions(reachable);
         unreached.retain(&|name| {
             units.iter().any(|(unit, _)| !unit.criteria.unreachable.contains(name))
@@ -134,12 +114,10 @@ impl Unreached {
         for names in [&mut self.milestones, &mut self.kinds, &mut self.operations] {
             names.retain(is_wanted);
         }
-        for lists in [&mut self.by_role, &mut self.by_role_optional] {
-            for kinds in lists.values_mut() {
-                kinds.retain(is_wanted);
-            }
-            lists.retain(|_, kinds| !kinds.is_empty());
+        for kinds in self.by_role_optional.values_mut() {
+            kinds.retain(is_wanted);
         }
+        self.by_role_optional.retain(|_, kinds| !kinds.is_empty());
     }
 
     /// Moves the names that the protocol exempts to `exempt`.

@@ -116,14 +116,19 @@ pub fn read_only_answer(unit: &Unit, explained: &ExplainedRun, why: &str) -> Str
 
 pub(crate) fn describe(played: &PlayedRun, protocol: &dyn AnyProtocol, restarted: bool) -> String {
     let PlayedRun { session, unit, explained } = played;
-    let bugs = protocol.bugs().iter();
+    let bugs = protocol.info().bugs.iter();
     let bugs =
         bugs.map(|bug| json!({ "name": bug.name, "about": bug.about, "property": bug.property }));
     let answer = Answer {
         link: session.to_link(),
         restarted,
         examples: examples::suggest(protocol.service(), &unit.scenario),
-        options: list_options(&protocol.options(), &Path::root(), &unit.scenario.params, None),
+        options: list_options(
+            &(protocol.info().options)(),
+            &Path::root(),
+            &unit.scenario.params,
+            None,
+        ),
         bugs: bugs.collect(),
         challenge: played.challenge(),
         ..Answer::new(unit, explained)

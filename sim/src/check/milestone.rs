@@ -13,7 +13,7 @@ use crate::util::time::SimTime;
 /// A state that a run may reach. The kernel records when it first holds, and when it first holds
 /// after the heal.
 ///
-/// Return milestones from `Protocol::milestones`. To require one, name it in a scenario's `checks`
+/// Return milestones from `Protocol::properties`. To require one, name it in a scenario's `checks`
 /// or `sometimes`.
 ///
 /// ```

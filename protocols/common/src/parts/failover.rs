@@ -18,7 +18,7 @@ use crate::{Measure, Protocol, RunTotals};
 const FAILOVER_TIME: &str = "failover_time_ns";
 const FAILOVER_MESSAGES: &str = "failover_messages";
 
-/// The names of the [`measures`], for [`Protocol::MAIN_MEASURES`].
+/// The names of the [`measures`], for [`main_measures`](crate::ProtocolInfo::main_measures).
 pub const MEASURES: &[&str] = &[FAILOVER_TIME, FAILOVER_MESSAGES];
 
 /// How far a node has come in its replicated log.

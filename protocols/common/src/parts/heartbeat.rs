@@ -31,7 +31,7 @@ pub fn check_interval(
 }
 
 /// Like [`check_interval`], but the timeout must last at least three intervals, so that it survives
-/// a lost or late heartbeat. Use it in [`check_usual_params`](crate::Protocol::check_usual_params).
+/// a lost or late heartbeat. Use it for [`suitable_options`](crate::Contract::suitable_options).
 ///
 /// # Errors
 /// Fails at `option` if `interval` is longer than a third of `timeout`.

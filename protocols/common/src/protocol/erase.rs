@@ -8,13 +8,12 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::marker::PhantomData;
 use std::rc::Rc;
-use std::time::Duration;
 
 use seedbed_interface::{
-    AnyParams, AnyProtocol, AnyRun, AnyService, Backlog, BugInfo, ClientHistory, ClientPlan,
-    Declaration, DecodeError, Exemption, FaultClass, FileRange, HostInfo, InitialFile, InputFile,
-    NameAndAbout, OperationTally, OptionsError, Picture, Setup, Snapshot, Status, TargetedOp,
-    Tolerance, Verdict, Vocabulary, decode, encode,
+    AnyParams, AnyProtocol, AnyRun, AnyService, Backlog, ClientHistory, ClientPlan, Contract,
+    Declaration, DecodeError, Exemption, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout,
+    OperationTally, OptionsError, Picture, ProtocolInfo, Setup, Snapshot, Status, TargetedOp,
+    Verdict, Vocabulary, decode, encode,
 };
 use seedbed_sim::{
     ClientRecord, Invariant, InvariantResult, Isolation, Kernel, Message, NodeId, Observation,
@@ -24,7 +23,10 @@ use serde_json::Value as Json;
 
 use crate::protocol::history::{has_observation, subject_of};
 use crate::protocol::operation_kinds::{operation_kinds, tally_operations};
-use crate::{HistoryRecord, Measure, Properties, Protocol, RunTotals, Selector, TestableService};
+use crate::protocol::properties::ANY_HOSTS;
+use crate::{
+    Flow, HistoryRecord, Measure, Properties, Protocol, RunTotals, Selector, TestableService,
+};
 
 /// The registry entry of a protocol.
 #[must_use]
@@ -58,20 +60,8 @@ struct Typed<T>(PhantomData<fn() -> T>);
 struct TypedParams<P: Protocol>(Rc<P::Params>);
 
 impl<P: Protocol> AnyProtocol for Typed<P> {
-    fn name(&self) -> &'static str {
-        P::NAME
-    }
-
-    fn about(&self) -> &'static str {
-        P::ABOUT
-    }
-
-    fn options(&self) -> Json {
-        P::OPTIONS()
-    }
-
-    fn bugs(&self) -> &'static [BugInfo] {
-        P::bugs()
+    fn info(&self) -> ProtocolInfo {
+        P::INFO
     }
 
     fn service(&self) -> &'static dyn AnyService {
@@ -80,11 +70,8 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
 
     fn vocabulary(&self) -> Vocabulary {
         let mut words = Vocabulary {
-            roles: P::roles().to_vec(),
             kinds: P::Message::kinds().into_iter().map(String::from).collect(),
-            receives: P::RECEIVES,
-            main_measures: P::MAIN_MEASURES,
-            takes_inputs: P::TAKES_INPUTS,
+            main_measures: P::INFO.main_measures.unwrap_or(P::Service::MAIN_MEASURES),
             transport: P::TRANSPORT,
             ..Vocabulary::default()
         };
@@ -107,7 +94,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         for invariant in properties.invariants {
             words.invariants.push((invariant.name(), invariant.about()));
         }
-        for measure in measures::<P>() {
+        for measure in properties.measures {
             words.measures.push((measure.name(), measure.about()));
         }
         words
@@ -132,10 +119,6 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         P::ISOLATION
     }
 
-    fn auxiliary_roles(&self) -> &'static [&'static str] {
-        P::AUXILIARY_ROLES
-    }
-
     fn constructor(&self) -> fn() -> Box<dyn Any> {
         || Box::new(entry::<P>())
     }
@@ -143,12 +126,12 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
     fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun> {
         let params = setup.host_params.iter().map(|params| typed::<P>(&**params).clone());
         let mut sim = Sim::with_params(setup.config, params.collect());
-        let Properties { mut invariants, milestones, selectors, observer } =
+        let Properties { mut invariants, milestones, selectors, measures, flows, observer } =
             Properties::<P>::of_protocol(typed::<P>(&*setup.params));
         invariants.retain(|invariant| (setup.is_checked)(invariant.name()));
         invariants.extend(observer);
         let mut active = Vec::new();
-        for measure in measures::<P>() {
+        for measure in measures {
             if (setup.is_measured)(measure.name()) {
                 let measure = Rc::new(RefCell::new(measure));
                 invariants.push(Box::new(MeasureObserver(measure.clone())));
@@ -162,7 +145,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             // Drop computed status names. They could make the run's record grow without bound.
             Cow::Owned(_) => "",
         });
-        Box::new(TypedRun { sim, selectors, measures: active })
+        Box::new(TypedRun { sim, selectors, measures: active, flows })
     }
 
     fn status(&self, node: &dyn Any) -> Status {
@@ -196,8 +179,8 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
         P::check_params(&self.0)
     }
 
-    fn check_usual(&self) -> Result<(), OptionsError> {
-        P::check_usual_params(&self.0)
+    fn contract(&self, hosts: usize) -> Contract {
+        P::contract(&self.0, hosts)
     }
 
     fn generated_fields(&self) -> Declaration {
@@ -205,7 +188,7 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
     }
 
     fn generated_fields_of_service(&self) -> Declaration {
-        P::Service::generated_fields(&P::guarantees(&self.0))
+        P::Service::generated_fields(&self.contract(ANY_HOSTS).guaranteed_despite_crashes())
     }
 
     fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
@@ -216,22 +199,6 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
         P::programs(&self.0)
     }
 
-    fn guarantees(&self) -> Vec<&'static str> {
-        P::guarantees(&self.0)
-    }
-
-    fn guarantees_without_crashes(&self) -> Vec<&'static str> {
-        P::guarantees_without_crashes(&self.0)
-    }
-
-    fn needs_sticky_clients(&self) -> bool {
-        P::NEEDS_STICKY_CLIENTS
-    }
-
-    fn tolerance(&self, hosts: usize) -> Tolerance {
-        P::tolerance(&self.0, hosts)
-    }
-
     fn liveness_core(&self, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
         P::liveness_core(&self.0, hosts, rng)
     }
@@ -239,29 +206,10 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
     fn place_inputs(&self, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile> {
         P::place_inputs(&self.0, inputs, hosts)
     }
-
-    fn holds_beyond_tolerance(&self, fault_class: FaultClass, property: &str) -> bool {
-        P::holds_beyond_tolerance(&self.0, fault_class, property)
-    }
-
-    fn convergence_bound(&self, hosts: usize) -> Duration {
-        P::convergence_bound(&self.0, hosts)
-    }
-
-    fn liveness_bound(&self, hosts: usize) -> Duration {
-        P::liveness_bound(&self.0, hosts)
-    }
 }
 
 /// An active measure. It is shared because the simulation owns its observers.
 type SharedMeasure<P> = Rc<RefCell<Box<dyn Measure<P>>>>;
-
-/// The measures of a protocol and of its service.
-fn measures<P: Protocol>() -> Vec<Box<dyn Measure<P>>> {
-    let mut all = P::measures();
-    all.extend(P::Service::measures());
-    all
-}
 
 /// Feeds events to a measure. Unlike an invariant it never reports a violation.
 struct MeasureObserver<P: Protocol>(SharedMeasure<P>);
@@ -289,6 +237,7 @@ struct TypedRun<P: Protocol> {
     sim: Sim<P>,
     selectors: Vec<Selector<P>>,
     measures: Vec<SharedMeasure<P>>,
+    flows: Vec<Flow<P>>,
 }
 
 impl<P: Protocol> AnyRun for TypedRun<P> {
@@ -334,7 +283,7 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
         let view = self.sim.view();
         let of_hosts =
             |moved: fn(&P) -> u64| view.nodes().map(|(host, node)| (host, moved(node))).collect();
-        P::flows().into_iter().map(|flow| (flow.name, of_hosts(flow.moved))).collect()
+        self.flows.iter().map(|flow| (flow.name, of_hosts(flow.moved))).collect()
     }
 
     fn measures(&self) -> Vec<(&'static str, f64)> {

@@ -6,7 +6,7 @@ use seedbed_sim::{MessageCounts, Node, Observation, SimTime, View, Watch};
 
 /// A protocol-specific metric of a run, such as the time without a leader. A measure observes
 /// events like an invariant. It runs only if the scenario names it in `measures` or `checks`, or if
-/// it is one of the [main measures](crate::Protocol::MAIN_MEASURES).
+/// it is one of the [main measures](crate::ProtocolInfo::main_measures).
 ///
 /// ```
 /// # use {seedbed_common::{Measure, RunTotals}, seedbed_sim::*};

@@ -14,18 +14,18 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_interface::{
-    Backlog, BugInfo, Exemption, FaultClass, FileRange, HostInfo, InitialFile, InputFile,
-    OptionsError, Picture, Status, Tolerance,
+    Backlog, BeyondTolerance, Contract, Exemption, FileRange, Guarantee, HostInfo, InitialFile,
+    InputFile, OptionsError, Picture, ProtocolInfo, Status, Tolerance,
 };
-use seedbed_sim::{Embeds, Invariant, Milestone, Node, NodeId, Rng, View};
+use seedbed_sim::{Embeds, Node, NodeId, Rng, View};
 use serde::de::DeserializeOwned;
 
 use crate::generate::Declaration;
-use crate::{Flow, Measure, Schema, TestableService};
+use crate::{Properties, TestableService};
 
 /// A protocol that scenarios can name: a [`Node`] with its properties and its contract.
 ///
-/// Only `NAME` is required. The example also declares roles, which a scenario assigns with
+/// Only `INFO` is required. The example also declares roles, which a scenario assigns with
 /// `"nodes": {"relay": 1, "worker": 4}`. All hosts run the same node type. A node learns its role
 /// from `ctx.role()`.
 ///
@@ -39,91 +39,57 @@ use crate::{Flow, Measure, Schema, TestableService};
 /// #     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Msg) {}
 /// # }
 /// impl Protocol for Pool {
-///     const NAME: &'static str = "pool";
+///     const INFO: ProtocolInfo = ProtocolInfo {
+///         roles: &[("relay", "assigns jobs"), ("worker", "runs jobs")],
+///         ..ProtocolInfo::new("pool", "a relay hands jobs to workers")
+///     };
 ///
-///     fn roles() -> &'static [(&'static str, &'static str)] {
-///         &[("relay", "assigns jobs"), ("worker", "runs jobs")]
-///     }
-///     fn invariants(_: &()) -> Vec<Box<dyn Invariant<Self>>> {
-///         vec![state_invariant::<Self>("bounded", "at most 8 jobs per host", |host, node, _| {
+///     fn properties(_: &()) -> Properties<Self> {
+///         let bounded = state_invariant::<Self>("bounded", "at most 8 jobs", |host, node, _| {
 ///             ensure(node.jobs <= 8, || format!("{host} has {} jobs", node.jobs))
-///         })]
-///     }
-///     fn selectors() -> Vec<Selector<Self>> {
-///         vec![Selector::<Self>::new("busy", "hosts with a job", |world| {
+///         });
+///         let busy = Selector::<Self>::new("busy", "hosts with a job", |world| {
 ///             world.nodes().filter(|(_, node)| node.jobs > 0).map(|(host, _)| host).collect()
-///         })]
+///         });
+///         Properties { invariants: vec![bounded], selectors: vec![busy], ..Properties::default() }
+///     }
+///
+///     /// The jobs are in memory, so one host must survive.
+///     fn contract(_: &(), hosts: usize) -> Contract {
+///         Contract { tolerance: Tolerance::of_memory(hosts), ..default_contract::<Self>(hosts) }
 ///     }
 /// }
 /// ```
 pub trait Protocol:
     Node<Params: DeserializeOwned + Clone + Default, Service: TestableService>
 {
-    /// The name in scenario files, in kebab case.
-    const NAME: &'static str;
-    /// A one-line description.
-    const ABOUT: &'static str = "";
+    /// The name, and all else that does not depend on the options.
+    const INFO: ProtocolInfo;
 
-    /// The schema of `params`. If you declare the options with [`options!`](crate::options!), use
-    /// `Params::schema`. The default schema checks no ranges.
-    const OPTIONS: fn() -> Schema = Schema::default;
-    /// Whether a scenario may provide input files.
-    const TAKES_INPUTS: bool = false;
-    /// Whether the [`Protocol::guarantees`] hold only for clients that stay with one host. With
-    /// other clients, the check `promised` is unknown.
-    const NEEDS_STICKY_CLIENTS: bool = false;
-    /// The message kinds that a role must receive under `sweep --require-reached`, such as
-    /// `&[("candidate", &["vote", "vote-reply"])]`. A role is the name of a [`Protocol::status`] or
-    /// one of [`Protocol::roles`]. By default, it is enough that any host receives each kind.
-    #[doc(hidden)]
-    const RECEIVES: &'static [(&'static str, &'static [&'static str])] = &[];
-    /// The roles whose hosts support the cluster, such as a store that it relies on. These hosts
-    /// are not members: clients do not ask them, and a fault hits them only if it names them. Their
-    /// role must be the last one in alphabetical order.
-    const AUXILIARY_ROLES: &'static [&'static str] = &[];
-    /// The invariants of the service that do not apply to this protocol. Give the reason in a
-    /// comment.
-    const EXEMPT_FROM: &'static [&'static str] = &[];
-    /// The names of the measures that every run takes, and every sweep prints and plots first.
-    /// The default is the list of the service.
-    const MAIN_MEASURES: &'static [&'static str] =
-        <Self::Service as TestableService>::MAIN_MEASURES;
-
-    /// The properties that must hold at all times. If one event violates several, they are reported
-    /// in this order. The invariants of the service follow them.
-    fn invariants(_params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
-        Vec::new()
+    /// The protocol's own invariants, milestones, selectors and measures. Those of the service
+    /// follow them.
+    fn properties(params: &Self::Params) -> Properties<Self> {
+        let _ = params;
+        Properties::default()
     }
 
-    /// Options with which [`Protocol::invariants`] returns every invariant. Scenario files can
+    /// The faults, base settings and options that the protocol tolerates, and what it then
+    /// guarantees. Start from [`default_contract`], or from the contract of an embedded protocol.
+    /// See [`Protocol`] for an example.
+    fn contract(params: &Self::Params, hosts: usize) -> Contract {
+        let _ = params;
+        default_contract::<Self>(hosts)
+    }
+
+    /// Options with which [`Protocol::properties`] returns every invariant. Scenario files can
     /// name only those. Implement it if an invariant is off by default.
     fn params_with_all_invariants() -> Self::Params {
         Self::Params::default()
     }
 
-    /// The states that a run is expected to reach.
-    fn milestones() -> Vec<Milestone<Self>> {
-        Vec::new()
-    }
-
     /// The milestones, message kinds and operations that `sweep --require-reached` does not
     /// require, each with its reason. If one is only rare, widen [`Protocol::generated_fields`].
     fn exemptions() -> Vec<Exemption> {
-        Vec::new()
-    }
-
-    /// The protocol's own measures, in addition to those of its service.
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        Vec::new()
-    }
-
-    /// The byte counters that are plotted over time.
-    fn flows() -> Vec<Flow<Self>> {
-        Vec::new()
-    }
-
-    /// The selectors that pick hosts by their state, such as `leader`.
-    fn selectors() -> Vec<Selector<Self>> {
         Vec::new()
     }
 
@@ -137,17 +103,6 @@ pub trait Protocol:
     /// method. If it draws nothing, the pages show the picture of [`TestableService::view`].
     fn view(&self, picture: &mut Picture) {
         let _ = picture;
-    }
-
-    /// The roles that a scenario can assign to hosts, each with a one-line description. Empty if
-    /// all hosts are alike. If the first role is `node`, a scenario may omit the roles.
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[]
-    }
-
-    /// Published bugs that `params.bug` plants, one at a time.
-    fn bugs() -> &'static [BugInfo] {
-        &[]
     }
 
     /// Picks a random *core*: a set of hosts that can make progress even if all others fail.
@@ -184,16 +139,10 @@ pub trait Protocol:
         Ok(())
     }
 
-    /// Checks that valid options also suit each other, such as a heartbeat and its timeout.
-    /// `seedbed validate` warns of other combinations, and a seed never generates them.
-    fn check_usual_params(params: &Self::Params) -> Result<(), OptionsError> {
-        let _ = params;
-        Ok(())
-    }
-
     /// The fields that this protocol sets in the scenarios of `sweep --protocol`, written with the
     /// choices of [`generate`](crate::generate). Use them for the roles that a cluster needs, the
-    /// workloads that the protocol supports, or the kinds of faults to omit.
+    /// workloads that the protocol supports, or the faults that would make a check meaningless.
+    /// A fault that the protocol does not survive belongs in its [`Protocol::contract`].
     ///
     /// The seed generates `params` first, so that field comes from a call with the default options.
     ///
@@ -221,30 +170,6 @@ pub trait Protocol:
         Vec::new()
     }
 
-    /// The history checks that the protocol claims to pass with these options, such as
-    /// `linearizable`. A scenario without `checks` runs them, and so does the check `promised`. The
-    /// default is [`TestableService::guarantees`].
-    ///
-    /// The list may also have [`STABLE_LEADER`](crate::STABLE_LEADER),
-    /// [`STEADY_TRAFFIC`](crate::STEADY_TRAFFIC),
-    /// [`OPERATIONS_RESUME`](crate::OPERATIONS_RESUME) and
-    /// `DURABLE_TERM` of the service `log`. Generated scenarios check those only for a
-    /// protocol that lists them.
-    fn guarantees(_params: &Self::Params) -> Vec<&'static str> {
-        Self::Service::guarantees()
-    }
-
-    /// Further history checks that the protocol claims to pass if no host goes down, and the heal
-    /// reaches all hosts. A protocol without disks may list `nothing-lost` here.
-    fn guarantees_without_crashes(_params: &Self::Params) -> Vec<&'static str> {
-        Vec::new()
-    }
-
-    /// The tolerated faults. By default all hosts may crash, but keep their disks.
-    fn tolerance(_params: &Self::Params, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, ..Tolerance::default() }
-    }
-
     /// The byte ranges on the host's disk in which the protocol always detects a single flipped
     /// bit. A scenario within the contract flips at most one bit per range. `None` allows bit rot
     /// anywhere. Scenarios that go beyond the contract ignore these ranges.
@@ -253,56 +178,30 @@ pub trait Protocol:
         None
     }
 
-    /// Whether `property` still holds when faults of `fault_class` exceed the tolerance. If not,
-    /// the property is not checked. `property` names an invariant, a default check, or
-    /// [`CLIENTS_FINISHED`](crate::CLIENTS_FINISHED).
-    ///
-    /// By default, all properties still hold if too many hosts crash, because crashes only stall
-    /// progress. If any other class of fault exceeds the tolerance, no property is checked.
-    fn holds_beyond_tolerance(
-        params: &Self::Params,
-        fault_class: FaultClass,
-        property: &str,
-    ) -> bool {
-        let _ = (params, property);
-        match fault_class {
-            FaultClass::Crashes => true,
-            FaultClass::Amnesia
-            | FaultClass::Disks
-            | FaultClass::Rot
-            | FaultClass::Clocks
-            | FaultClass::Corruption
-            | FaultClass::Misdirection => false,
-        }
-    }
-
-    /// The time that hosts may need to converge after heal. Clients wait this long before their
-    /// final operations, which should then reflect all acknowledged updates. Zero by default.
-    ///
-    /// An estimate is enough. Hosts that need longer cause a warning. They violate a check only if
-    /// they have not converged after ten times this bound, or ten times the
-    /// [`Protocol::liveness_bound`] if this bound is zero.
-    fn convergence_bound(params: &Self::Params, hosts: usize) -> Duration {
-        let _ = (params, hosts);
-        Duration::ZERO
-    }
-
-    /// The time in which every client should complete its final operations, counted from the end of
-    /// [`Protocol::convergence_bound`]. Most services have one final operation per host.
-    /// The default is 5 s.
-    ///
-    /// An estimate is enough. Clients that need longer cause a warning. A client is stuck only if
-    /// it completes no operation for ten times the sum of both bounds.
-    fn liveness_bound(_params: &Self::Params, _hosts: usize) -> Duration {
-        Duration::from_secs(5)
-    }
-
     /// Unfinished work that may take longer than any bound, such as the rest of a snapshot
     /// transfer. The runner calls this method only in a run that has missed a bound. The run goes
     /// on while any backlog keeps falling below its own earlier minimum.
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         let _ = world;
         Vec::new()
+    }
+}
+
+/// The contract of a protocol that states none. See [`Protocol`] for an example.
+///
+/// - All hosts may crash, but keep their disks. Clocks are healthy.
+/// - The protocol guarantees [the checks of its service](TestableService::guarantees).
+/// - Hosts need no time to converge, and clients about 5 s for their final operations.
+#[must_use]
+pub fn default_contract<P: Protocol>(hosts: usize) -> Contract {
+    Contract {
+        tolerance: Tolerance { crashes: hosts, ..Tolerance::default() },
+        guarantees: Guarantee::all(P::Service::guarantees()),
+        waivers: Vec::new(),
+        beyond_tolerance: BeyondTolerance::default(),
+        suitable_options: Ok(()),
+        convergence_time: Duration::ZERO,
+        completion_time: Duration::from_secs(5),
     }
 }
 

@@ -2,7 +2,7 @@
 
 /// Generates the enum `Bug` and the table `BUGS` from one list.
 ///
-/// Return `BUGS` from [`Protocol::bugs`](crate::Protocol::bugs), and add the option
+/// Set [`bugs`](crate::ProtocolInfo::bugs) to `BUGS`, and add the option
 /// `bug: Option<Bug> = None`. A scenario then plants a bug with `"params": {"bug": "no-sync"}`.
 ///
 /// ```

@@ -95,7 +95,8 @@ macro_rules! service {
 pub trait TestableService: Service + Sized {
     /// A one-line description.
     const ABOUT: &'static str = "";
-    /// The default of [`Protocol::MAIN_MEASURES`]. These two measures apply to any service.
+    /// The default of [`main_measures`](crate::ProtocolInfo::main_measures). These two measures
+    /// apply to any service.
     const MAIN_MEASURES: &'static [&'static str] = &["longest_silence_ns", "latency_p50_ns"];
     /// The requests that the playground suggests, as JSON for [`TestableService::parse_op`]. Words
     /// are short for it: `put x 1` means `{"put": ["x", 1]}`, and a number may stand for a string.
@@ -127,7 +128,7 @@ pub trait TestableService: Service + Sized {
         Vec::new()
     }
 
-    /// The checks that a protocol must pass, unless it lists others in [`Protocol::guarantees`].
+    /// The checks that a protocol must pass, unless it lists others in its [`Protocol::contract`].
     /// The default is all of [`TestableService::checks`].
     fn guarantees() -> Vec<&'static str> {
         Self::checks().iter().map(|check| check.name).collect()
@@ -356,7 +357,7 @@ impl<S: Service> CheckKind<S> {
     ///
     /// If such a check fails, the hosts may only be slow. The clients therefore repeat their final
     /// operations later, up to ten times the protocol's
-    /// [`convergence_bound`](crate::Protocol::convergence_bound) after the heal. The check sees
+    /// [`convergence_time`](crate::Contract::convergence_time) after the heal. The check sees
     /// only the last round. Other checks see all rounds.
     #[must_use]
     pub fn eventual(self) -> Self {

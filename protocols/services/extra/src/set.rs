@@ -32,7 +32,7 @@
 //! # Final operations
 //!
 //! Every client sends `Read` to every host. Set the protocol's
-//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that every host
+//! [`convergence_time`](seedbed_common::Contract::convergence_time) to the time that every host
 //! needs to learn all updates.
 //!
 //! # Checks

@@ -31,7 +31,7 @@
 //! # Final operations
 //!
 //! Every client sends `Read` to every host. Set the protocol's
-//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that values need
+//! [`convergence_time`](seedbed_common::Contract::convergence_time) to the time that values need
 //! to reach all hosts.
 //!
 //! # Checks

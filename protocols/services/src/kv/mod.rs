@@ -64,7 +64,7 @@
 //! # Checks
 //!
 //! Each consistency model is a check of its own. A store promises `linearizable`, unless it lists
-//! other checks in [`Protocol::guarantees`].
+//! other checks in its [`Protocol::contract`].
 //!
 //! | name | demands |
 //! |---|---|

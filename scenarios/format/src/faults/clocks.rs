@@ -13,8 +13,8 @@ use crate::validate::Cursor;
 
 const AREA: Area = Area::Clocks;
 
-/// Every protocol must tolerate this much drift. It is the most that NTP corrects (RFC 5905).
-const GOOD_DRIFT_PPM: i64 = 500;
+/// The largest drift that `random` chooses.
+const RANDOM_DRIFT_PPM_MAX: u32 = 409_600;
 
 fault! {
     /// Steps the wall clock of hosts once, permanently. Timers are not affected. A clock with
@@ -29,7 +29,7 @@ fault! {
          clock nemesis: bump).",
     example: r#"{ "clock_step": { "at": "2s", "select": "leader", "by": "-500ms" } }"#,
     evidence: "The counter `faults.clock_step`. The trace shows the host and the size of the step.",
-    fault_class: Some(FaultClass::Clocks),
+    fault_class: Some(FaultClass::WallClock),
 }
 
 impl FaultSettings for ClockStep {
@@ -55,12 +55,12 @@ fault! {
         "2s" } }"#,
     evidence: "The counter `faults.clock_drift`. The trace shows the start, and the host's \
          timers fire early or late.",
-    fault_class: Some(FaultClass::Clocks),
+    fault_class: Some(FaultClass::Drift { ppm: RANDOM_DRIFT_PPM_MAX }),
 }
 
 impl FaultSettings for ClockDrift {
     fn fault_class(&self) -> Option<FaultClass> {
-        (self.drift.ppm.abs() > GOOD_DRIFT_PPM).then_some(FaultClass::Clocks)
+        Some(FaultClass::drift(self.drift.ppm))
     }
 
     fn check(&self, at: &Cursor<'_>) {
@@ -86,7 +86,7 @@ fault! {
     example: r#"{ "clock_strobe": { "at": "2s", "select": "all", "by": "200ms", "period": "10ms",
         "for": "2s" } }"#,
     evidence: "The counter `faults.clock_strobe`. The trace shows the start.",
-    fault_class: Some(FaultClass::Clocks),
+    fault_class: Some(FaultClass::WallClock),
 }
 
 impl FaultSettings for ClockStrobe {
@@ -113,10 +113,17 @@ fault! {
     example: r#"{ "clock_freeze": { "at": "2s", "select": "leader", "for": "1s" } }"#,
     evidence: "The counter `faults.clock_freeze`. The trace shows no timer on the host during \
          the freeze.",
-    fault_class: Some(FaultClass::Clocks),
+    fault_class: Some(FaultClass::FROZEN_CLOCKS),
 }
 
-impl FaultSettings for ClockFreeze {}
+impl FaultSettings for ClockFreeze {
+    fn fault_class(&self) -> Option<FaultClass> {
+        Some(match self.clock {
+            WhichClocks::Both => FaultClass::FROZEN_CLOCKS,
+            WhichClocks::Wall => FaultClass::WallClock,
+        })
+    }
+}
 
 /// The clocks to freeze.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

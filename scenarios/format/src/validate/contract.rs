@@ -1,82 +1,120 @@
-//! Checks that a scenario with `"contract": "within"` uses only faults that its protocols tolerate.
+//! Checks that a scenario with `"contract": "within"` has only faults and base settings that its
+//! protocols tolerate.
 
-use seedbed_interface::FaultClass;
+use seedbed_interface::{ClockTolerance, FaultClass, Tolerance};
 
-use crate::expect::Contract;
+use crate::expect::ContractMode;
 use crate::faults::{Fault, FaultKind};
+use crate::network::LinkSettings;
 use crate::selector::Targets;
 
 use super::Cursor;
 use super::hosts::static_hosts;
 
-/// With `"contract": "within"`, requires every protocol to tolerate this class of fault.
-/// [`check_crashes`] checks the number of crashes.
-pub(super) fn check_tolerated(fault_class: Option<FaultClass>, at: &Cursor<'_>) {
-    let scenario = at.scenario;
-    let is_checked = scenario.contract == Contract::Within;
-    let unshielded = fault_class.filter(|fault_class| !scenario.network.shields_from(*fault_class));
-    let Some(fault_class) = unshielded.filter(|_| is_checked) else {
-        return;
-    };
-    let hosts = scenario.nodes.count();
-    let mut protocols = at.vocabulary.protocols.iter();
-    let intolerant = protocols.find(|(name, entry)| {
-        let tolerance = entry.tolerance.as_ref().map(|of| (of.0)(scenario.params_of(name), hosts));
-        tolerance.is_some_and(|tolerance| !tolerance.tolerates(fault_class))
-    });
-    if let Some((protocol, _)) = intolerant {
-        let help = match fault_class {
-            FaultClass::Corruption => {
-                "write `\"checksum\": true` in `network`, or `\"contract\": \"beyond\"`"
+const SEE_WHAT_HAPPENS: &str = "write `\"contract\": \"beyond\"` to see what happens anyway";
+
+/// The tolerances that the scenario must respect, each with the name of its protocol. A protocol
+/// has several if `hosts` or faults change its options.
+fn tolerances<'a>(at: &Cursor<'a>) -> &'a [(String, Tolerance)] {
+    let (scenario, vocabulary) = (at.scenario, at.vocabulary);
+    if scenario.contract == ContractMode::Beyond {
+        return &[];
+    }
+    vocabulary.tolerances.get_or_init(|| {
+        let mut all = Vec::new();
+        for (name, entry) in &vocabulary.protocols {
+            let Some(tolerance_of) = &entry.tolerance else { continue };
+            for params in scenario.params_variants(name) {
+                all.push((name.clone(), (tolerance_of.0)(&params, scenario.nodes.count())));
             }
-            FaultClass::Misdirection => {
-                "write `\"addressee\": true` in `network`, or `\"contract\": \"beyond\"`"
-            }
-            FaultClass::Crashes
-            | FaultClass::Amnesia
-            | FaultClass::Disks
-            | FaultClass::Rot
-            | FaultClass::Clocks => {
-                "write `\"contract\": \"beyond\"` to check only the properties that survive this \
-                 fault"
-            }
-        };
-        let message = format!("`{protocol}` does not tolerate {}", describe(fault_class));
-        at.error_with_term(message, help, "contract");
+        }
+        all
+    })
+}
+
+/// Requires every protocol to tolerate these classes of fault. Reports only the first that it does
+/// not tolerate. [`check_crashes`] checks the number of crashes.
+pub(super) fn check_tolerated(
+    fault_classes: impl IntoIterator<Item = FaultClass>,
+    at: &Cursor<'_>,
+) {
+    for fault_class in fault_classes {
+        if at.scenario.network.shields_from(fault_class) {
+            continue;
+        }
+        let mut all = tolerances(at).iter();
+        if let Some((protocol, tolerance)) = all.find(|(_, own)| !own.tolerates(fault_class)) {
+            let fault = describe(fault_class, tolerance);
+            let message = format!("`{protocol}` does not tolerate {fault}");
+            return at.error_with_term(message, help_for(fault_class), "contract");
+        }
     }
 }
 
-/// With `"contract": "within"`, a protocol that needs synchrony must get every message in time.
+/// Requires that no protocol excludes this kind of fault.
+pub(super) fn check_not_excluded(kind: FaultKind, at: &Cursor<'_>) {
+    let Some(random) = kind.as_random() else { return };
+    let mut all = tolerances(at).iter();
+    if let Some((protocol, _)) = all.find(|(_, tolerance)| tolerance.excluded.contains(&random)) {
+        let message = format!("`{protocol}` does not tolerate the fault `{kind}`");
+        at.error_with_term(message, SEE_WHAT_HAPPENS, "contract");
+    }
+}
+
+/// A protocol that needs synchrony must get every message in time.
 pub(super) fn check_synchrony(root: &Cursor<'_>) {
-    let (scenario, mut protocols) = (root.scenario, root.vocabulary.protocols.iter());
-    let synchronous = protocols.find(|(name, entry)| {
-        let (params, hosts) = (scenario.params_of(name), scenario.nodes.count());
-        entry.tolerance.as_ref().is_some_and(|of| (of.0)(params, hosts).needs_synchrony)
-    });
-    let Some((protocol, _)) = synchronous.filter(|_| scenario.contract == Contract::Within) else {
-        return;
-    };
+    let scenario = root.scenario;
+    let mut all = tolerances(root).iter();
+    let Some((protocol, _)) = all.find(|(_, tolerance)| tolerance.needs_synchrony) else { return };
     let fault = scenario.fault_kinds().into_iter().find(|kind| !kind.keeps_synchrony());
     let fault = fault.map(FaultKind::key);
     let is_lossy = scenario.network.loss.is_some_and(|loss| loss.cases() > 0);
+    let is_lossy_link = |link: &LinkSettings| link.loss.is_some_and(|loss| loss.cases() > 0);
+    let link = scenario.network.links.iter().any(is_lossy_link).then_some("network.links[].loss");
     let search = (!scenario.search.is_empty()).then_some("search");
-    if let Some(cause) = fault.or(is_lossy.then_some("network.loss")).or(search) {
+    if let Some(cause) = fault.or(is_lossy.then_some("network.loss")).or(link).or(search) {
         let message =
             format!("`{protocol}` needs every message in time, and `{cause}` breaks that");
-        let help = "write `\"contract\": \"beyond\"` to see what happens anyway";
-        root.key("protocol").error_with_term(message, help, "contract");
+        root.key("protocol").error_with_term(message, SEE_WHAT_HAPPENS, "contract");
     }
 }
 
-fn describe(fault_class: FaultClass) -> &'static str {
-    match fault_class {
+fn describe(fault_class: FaultClass, tolerance: &Tolerance) -> String {
+    let text = match fault_class {
         FaultClass::Crashes => "hosts that are down",
         FaultClass::Amnesia => "hosts that restart with blank disks",
         FaultClass::Disks => "disks that lose acknowledged writes",
         FaultClass::Rot => "bit rot on disks",
-        FaultClass::Clocks => "faulty clocks",
+        FaultClass::WallClock => "wrong wall clocks",
+        FaultClass::Drift { ppm: ClockTolerance::FROZEN_PPM } => "clocks that stop",
+        FaultClass::Drift { ppm } => {
+            let limit = tolerance.clocks.drift_ppm;
+            return format!(
+                "a clock drift of {ppm}ppm: with these options, its limit is {limit}ppm"
+            );
+        }
         FaultClass::Corruption => "corrupted messages",
         FaultClass::Misdirection => "misdirected messages",
+    };
+    text.to_owned()
+}
+
+fn help_for(fault_class: FaultClass) -> &'static str {
+    match fault_class {
+        FaultClass::Corruption => {
+            "write `\"checksum\": true` in `network`, or `\"contract\": \"beyond\"`"
+        }
+        FaultClass::Misdirection => {
+            "write `\"addressee\": true` in `network`, or `\"contract\": \"beyond\"`"
+        }
+        FaultClass::Crashes
+        | FaultClass::Amnesia
+        | FaultClass::Disks
+        | FaultClass::Rot
+        | FaultClass::WallClock
+        | FaultClass::Drift { .. } => {
+            "write `\"contract\": \"beyond\"` to check only the properties that survive this fault"
+        }
     }
 }
 
@@ -101,16 +139,9 @@ fn joins_later(join: &Fault, left: &Fault) -> bool {
 /// check ignores hosts that are selected at run time.
 pub(super) fn check_crashes(at: &Cursor<'_>) {
     let scenario = at.scenario;
-    if scenario.contract == Contract::Beyond {
-        return;
-    }
     let hosts = scenario.nodes.count();
-    let tolerances = at.vocabulary.protocols.iter();
-    let tolerances = tolerances.filter_map(|(name, entry)| {
-        let tolerance = (entry.tolerance.as_ref()?.0)(scenario.params_of(name), hosts);
-        Some((tolerance.crashes as u64, name.clone()))
-    });
-    let Some((tolerated, protocol)) = tolerances.min() else {
+    let limits = tolerances(at).iter().map(|(name, tolerance)| (tolerance.crashes as u64, name));
+    let Some((tolerated, protocol)) = limits.min() else {
         return;
     };
     let mut faults = scenario.all_faults();

@@ -61,7 +61,8 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     // A graceful restart loses no data, but the protocol must be able to recover.
     let restarts = matches!(fault, Fault::RollingRestart(_)).then_some(FaultClass::Crashes);
     if place != FaultContext::Manual {
-        contract::check_tolerated(fault.fault_class().or(restarts), at);
+        contract::check_tolerated(at.scenario.classes_of(fault).into_iter().chain(restarts), at);
+        contract::check_not_excluded(fault.kind(), at);
     }
     for (index, inner) in fault.inner() {
         check_fault(inner, &at.key("steps").index(index), FaultContext::Inline);
@@ -178,6 +179,7 @@ pub(crate) fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
         at.error_if(random.kinds[..index].contains(kind), "this kind is listed twice");
         check_transport(FaultKind::from(*kind), &at);
         contract::check_tolerated(FaultKind::from(*kind).fault_class(), &at);
+        contract::check_not_excluded(FaultKind::from(*kind), &at);
     }
 }
 

@@ -7,12 +7,13 @@ use serde_json::Value;
 
 use crate::catalog::Entry;
 use crate::host_names::NamedHost;
-use crate::hosts::{DiskSettings, HOSTS_MAX, HostSet, Nodes, PAIRWISE_HOSTS_MAX};
+use crate::hosts::{ClockSettings, DiskSettings, HOSTS_MAX, HostSet, Nodes, PAIRWISE_HOSTS_MAX};
 use crate::names::list_names;
 use crate::selector::Selector;
 use crate::units::{Nanos, Size};
 
 use super::Cursor;
+use super::contract::check_tolerated;
 use super::network::check_latency;
 
 /// The kernel numbers zones with 16 bits.
@@ -34,6 +35,9 @@ pub(super) fn check(root: &Cursor<'_>) {
                 let help = "write `latency`, `throughput` or `capacity`";
                 at.error_with_help("`disk` is empty", help);
             }
+        }
+        for (key, fault_class) in host.clock.iter().flat_map(ClockSettings::fault_classes) {
+            check_tolerated([fault_class], &at.key("clock").key(key));
         }
         if let Some(uncertainty) = host.clock.as_ref().and_then(|clock| clock.uncertainty) {
             let at = at.key("clock").key("uncertainty");

@@ -12,7 +12,7 @@ use crate::selector::Targets;
 use crate::units::{Nanos, Probability};
 
 use super::Cursor;
-use super::contract::check_tolerated;
+use super::contract::{check_not_excluded, check_tolerated};
 use super::hosts::{check_pairwise, check_range};
 
 /// The maximum number of priority changes.
@@ -139,12 +139,13 @@ fn check_link(link: &LinkFields<'_>, general: &LinkFields<'_>, at: &Cursor<'_>) 
     }
     if is_on(link.duplicate, None) {
         check_effect_on_streams(FaultKind::Duplicate, &at.key("duplicate"));
+        check_not_excluded(FaultKind::Duplicate, &at.key("duplicate"));
     }
     if is_on(link.corrupt, None) {
-        check_tolerated(Some(FaultClass::Corruption), &at.key("corrupt"));
+        check_tolerated([FaultClass::Corruption], &at.key("corrupt"));
     }
     if is_on(link.misdirect, None) {
-        check_tolerated(Some(FaultClass::Misdirection), &at.key("misdirect"));
+        check_tolerated([FaultClass::Misdirection], &at.key("misdirect"));
     }
 }
 

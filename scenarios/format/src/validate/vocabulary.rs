@@ -1,5 +1,8 @@
 //! The names that a scenario's protocols define.
 
+use std::cell::OnceCell;
+
+use seedbed_interface::Tolerance;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, TransportNeeds};
 
 use crate::catalog::{Catalog, Entry, ProtocolEntry, ServiceEntry};
@@ -32,6 +35,8 @@ pub(super) struct Vocabulary<'a> {
     pub(super) zones: Vec<String>,
     /// The number of clients, if every workload specifies it.
     pub(super) clients: Option<u64>,
+    /// The cache of `contract::tolerances`.
+    pub(super) tolerances: OnceCell<Vec<(String, Tolerance)>>,
 }
 
 fn names(entries: &[Entry]) -> Vec<&str> {
@@ -84,6 +89,7 @@ impl<'a> Vocabulary<'a> {
         Vocabulary {
             hosts: hosts.chain(scenario.spare_hosts()).collect(),
             is_complete,
+            tolerances: OnceCell::new(),
             service,
             roles: common(|entry| names(&entry.roles)),
             selectors: common(|entry| names(&entry.selectors)),

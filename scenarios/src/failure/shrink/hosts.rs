@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::values::counts_below;
 use super::{Case, losses};
 use crate::failure::edit::{chunks, entries, top, value_at, with};
-use crate::format::{Contract, Fault, FaultKind, Host, SampleSize, Selector};
+use crate::format::{ContractMode, Fault, FaultKind, Host, SampleSize, Selector};
 
 /// Larger clusters shrink only by count, because a list of their names would be too long.
 const NAMED_MAX: usize = 50;
@@ -56,7 +56,7 @@ fn needs_all_hosts(case: &Case) -> bool {
     });
     let changes_members = scenario.spare > 0 || scenario.fault_kinds().contains(&FaultKind::Leave);
     let is_placed = !scenario.zones.is_empty();
-    let is_strained = case.has_lasting_faults() || scenario.contract == Contract::Beyond;
+    let is_strained = case.has_lasting_faults() || scenario.contract == ContractMode::Beyond;
     // A protocol that never retransmits relies on other hosts to make up for random loss.
     let is_lossy = case.record.messages.lost > losses::count(&case.scenario) as u64;
     let needs_other_paths = is_lossy && !case.is_invariant;

@@ -6,7 +6,7 @@
 
 mod triggered;
 
-use seedbed_interface::{CLIENTS_FINISHED, FaultClass, Tolerance};
+use seedbed_interface::{FaultClass, Tolerance};
 use seedbed_sim::Rng;
 use serde_json::{Value, json};
 use strum::EnumCount;
@@ -100,18 +100,22 @@ struct FaultDraft<'a> {
 impl Draft<'_> {
     /// The value of `faults`. Each of the `spare` hosts joins at some time.
     pub(super) fn faults(&self, without: &[RandomKind], spare: u64, is_stream: bool) -> Value {
-        let tolerance = self.params.tolerance(self.hosts.len());
+        let tolerance = self.contract.tolerance;
         let mut kinds: Vec<RandomKind> = KINDS.iter().map(|(kind, _)| *kind).collect();
         kinds.retain(|kind| is_tolerated(*kind, tolerance) && !without.contains(kind));
+        if !self.has_clock_faults() {
+            let class_of = |kind: &RandomKind| FaultKind::from(*kind).fault_class();
+            kinds.retain(|kind| !class_of(kind).is_some_and(FaultClass::is_of_clocks));
+        }
         if is_stream || !self.can_duplicate() {
             kinds.retain(|kind| *kind != RandomKind::Duplicate);
         }
         // A protocol without disks loses its state if all hosts are down at once.
-        let survives_any_crashes =
-            self.params.holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED);
+        let survives_any_crashes = self.contract.recovers_from_any_crashes();
+        let of_larger_cluster = self.params.contract(self.hosts.len() + 2).tolerance;
         let survives_outage = !tolerance.amnesia
             && !tolerance.lacks_recovery
-            && (tolerance.crashes > 0 || self.params.tolerance(self.hosts.len() + 2).crashes > 0)
+            && (tolerance.crashes > 0 || of_larger_cluster.crashes > 0)
             && survives_any_crashes
             && !without.contains(&RandomKind::Crash);
         let has_rolling_restart = (survives_outage || kinds.contains(&RandomKind::Crash))

@@ -1,7 +1,6 @@
 //! The milestones, message kinds and operations that the runs of a protocol can reach.
 
 use seedbed_interface::{AnyProtocol, Exemption};
-use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::run::MainMeasure;
@@ -17,8 +16,6 @@ pub struct Reachable {
     /// The message kinds. Invariant: entry `i` matches digit `i` of a
     /// [`KindSet`](crate::run::KindSet).
     pub(crate) kinds: Vec<String>,
-    /// The message kinds that each role should receive, from `Protocol::RECEIVES`.
-    pub(crate) receives: VecMap<String, Vec<String>>,
     /// The kinds of the service's operations, in the order of a record's `succeeded`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) operations: Vec<String>,
@@ -44,13 +41,6 @@ pub struct Convergence {
 impl Reachable {
     pub(crate) fn new(protocol: &dyn AnyProtocol) -> Reachable {
         let words = protocol.vocabulary();
-        let mut receives: VecMap<String, Vec<String>> = VecMap::new();
-        for &(role, kinds) in words.receives {
-            receives
-                .entry(role.to_owned())
-                .or_default()
-                .extend(kinds.iter().map(|&kind| kind.into()));
-        }
         let milestones = words.milestones.iter().map(|&(name, _)| name.to_owned()).collect();
         let owned = |names: Vec<&str>| names.into_iter().map(str::to_owned).collect();
         let convergence = Some(Convergence {
@@ -61,7 +51,6 @@ impl Reachable {
         Reachable {
             milestones,
             kinds: words.kinds,
-            receives,
             operations: owned(protocol.service().operation_kinds()),
             exemptions: protocol.exemptions(),
             convergence,

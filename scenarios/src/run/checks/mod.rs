@@ -3,6 +3,7 @@
 pub(super) mod growing;
 pub(super) mod plan;
 pub(super) mod report;
+pub(crate) mod terms;
 
 use std::time::Duration;
 

@@ -1,10 +1,11 @@
 //! Decides before a run which checks it makes.
 
-use seedbed_interface::{AnyParams, AnyProtocol, Vocabulary};
+use seedbed_interface::{AnyProtocol, Circumstance, Contract, Guarantee, Vocabulary};
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
-use crate::format::{Check, Contract, Expect, Named, PROMISED, Scenario};
+use super::terms::Terms;
+use crate::format::{Check, Named, PROMISED, Scenario};
 use crate::run::QUALITY_CHECKS;
 
 /// The names under which reports list the criteria of a whole sweep.
@@ -13,12 +14,11 @@ pub(crate) const MEASURES: &str = "measure-bounds";
 
 const NEEDS_SWEEP: &str = "needs a full sweep of the scenario's `seeds`";
 const NOT_NAMED: &str = "not named in `checks`";
-const BEYOND_CONTRACT: &str = "not promised beyond the contract";
 const NOT_STICKY: &str =
     "the protocol promises its checks only to sticky clients: set `sticky` in the workload";
 const NO_PROMISE: &str = "with these options, the protocol promises no check: name the checks";
-const INVARIANT_OFF: &str = "this invariant is off: set the option that enables it, such as \
-     `check_rules`, and do not name it in `without`";
+const INVARIANT_OFF: &str = "this invariant is off: set the option that enables it, and do not \
+     name it in `without`";
 
 /// The reason why a run makes a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,70 +58,80 @@ pub(crate) struct CheckPlan {
 impl CheckPlan {
     /// `has_sticky_clients` says whether each client stays with one host.
     pub(crate) fn new(
-        scenario: &Scenario,
+        terms: &Terms<'_>,
         protocol: &dyn AnyProtocol,
-        params: &dyn AnyParams,
         has_sticky_clients: bool,
     ) -> CheckPlan {
-        let promised = promised_checks(protocol, params);
-        let conditional = params.guarantees_without_crashes();
-        let needs_sticky_clients = params.needs_sticky_clients();
-        let lacks_sticky_clients = needs_sticky_clients && !has_sticky_clients;
+        let (scenario, contract) = (terms.scenario, &terms.contract);
+        let guarantees = history_guarantees(protocol, contract);
+        let needs_sticky_clients = guarantees.iter().any(|promise| promise.needs_sticky_clients);
 
         let mut plan = CheckPlan { needs_sticky_clients, ..CheckPlan::default() };
         for check in scenario.named_checks() {
             let Check::Checker(check) = check else { continue };
             if check.name != PROMISED {
                 plan.checks.push(PlannedCheck { check: check.clone(), origin: Origin::Requested });
-            } else if promised.is_empty() && conditional.is_empty() {
-                plan.add(PROMISED, Origin::Impossible(NO_PROMISE));
-            } else if lacks_sticky_clients {
+            } else if needs_sticky_clients && !has_sticky_clients {
                 plan.add(PROMISED, Origin::Impossible(NOT_STICKY));
             } else {
-                for name in &promised {
-                    plan.add(name, Origin::Promised);
-                }
+                plan.add_promised(terms, &guarantees);
             }
         }
 
         // Each remaining promise is either checked by default, or listed as skipped.
         let wants_promises = scenario.checks_promises();
-        let is_core_only = scenario.end.as_ref().is_some_and(|end| end.core_only);
-        for (names, origin) in [(promised, Origin::Default), (conditional, Origin::WithoutCrashes)]
-        {
-            for name in names {
-                if plan.has(name) {
-                    continue;
-                }
-                if !wants_promises {
-                    plan.skip(name, NOT_NAMED);
-                } else if lacks_sticky_clients {
-                    plan.skip(name, NOT_STICKY);
-                } else if !applies(scenario, params, name) {
-                    plan.skip(name, BEYOND_CONTRACT);
-                } else if origin == Origin::WithoutCrashes && is_core_only {
-                    plan.skip(name, "promised only if the heal reaches all hosts");
-                } else {
-                    plan.add(name, origin);
-                }
+        let is_core_only = scenario.has_circumstance(Circumstance::CoreOnly);
+        for Guarantee { name, needs_no_crashes, needs_sticky_clients } in guarantees {
+            if plan.has(name) {
+                continue;
+            }
+            if !wants_promises {
+                plan.skip(name, NOT_NAMED);
+            } else if needs_sticky_clients && !has_sticky_clients {
+                plan.skip(name, NOT_STICKY);
+            } else if let Some(reason) = terms.why_unpromised(name) {
+                plan.skip(name, reason);
+            } else if !needs_no_crashes {
+                plan.add(name, Origin::Default);
+            } else if is_core_only {
+                plan.skip(name, "promised only if the heal reaches all hosts");
+            } else {
+                plan.add(name, Origin::WithoutCrashes);
             }
         }
         // One of these holds only for some faults, and the others make the run longer.
-        for name in params.guarantees() {
-            if QUALITY_CHECKS.iter().any(|(quality, _)| *quality == name) && !plan.has(name) {
+        for Guarantee { name, .. } in &contract.guarantees {
+            if QUALITY_CHECKS.iter().any(|(quality, _)| quality == name) && !plan.has(name) {
                 plan.skip(name, NOT_NAMED);
             }
         }
-        plan.skip_forfeited_promises(protocol);
+        plan.skip_forfeited_promises(protocol, scenario.nodes.count() as usize);
         plan.skip_sweep_criteria(scenario);
         plan
     }
 
+    /// Adds the checks that `promised` stands for.
+    fn add_promised(&mut self, terms: &Terms<'_>, guarantees: &[Guarantee]) {
+        let mut why_none = Some(NO_PROMISE);
+        for guarantee in guarantees {
+            if let Some(reason) = terms.why_waived(guarantee.name) {
+                why_none = why_none.and(Some(reason));
+                continue;
+            }
+            why_none = None;
+            if !guarantee.needs_no_crashes {
+                self.add(guarantee.name, Origin::Promised);
+            }
+        }
+        if let Some(reason) = why_none {
+            self.add(PROMISED, Origin::Impossible(reason));
+        }
+    }
+
     /// Lists the checks that the protocol promises with its default options, but not with these.
-    fn skip_forfeited_promises(&mut self, protocol: &dyn AnyProtocol) {
+    fn skip_forfeited_promises(&mut self, protocol: &dyn AnyProtocol, hosts: usize) {
         let Ok(defaults) = protocol.params(&json!({})) else { return };
-        let promised = promised_checks(protocol, &*defaults);
-        for name in promised.into_iter().chain(defaults.guarantees_without_crashes()) {
+        for Guarantee { name, .. } in history_guarantees(protocol, &defaults.contract(hosts)) {
             if !self.has(name) && !self.skipped.contains_key(name) {
                 self.skip(name, "not promised with these options");
             }
@@ -138,13 +148,8 @@ impl CheckPlan {
     }
 
     /// Counts an invariant of the protocol, and returns whether the run checks it.
-    pub(crate) fn add_invariant(
-        &mut self,
-        scenario: &Scenario,
-        params: &dyn AnyParams,
-        name: &str,
-    ) -> bool {
-        let reason = why_unchecked(scenario, params, name);
+    pub(crate) fn add_invariant(&mut self, terms: &Terms<'_>, name: &str) -> bool {
+        let reason = terms.why_unchecked(name);
         match reason {
             Some(reason) => self.skip(name, reason),
             None => self.invariants.push(name.to_owned()),
@@ -183,45 +188,19 @@ impl CheckPlan {
     }
 }
 
-/// The reason why a run does not check an invariant or the clients' progress, if there is one.
-pub(crate) fn why_unchecked(
-    scenario: &Scenario,
-    params: &dyn AnyParams,
-    name: &str,
-) -> Option<&'static str> {
-    if scenario.is_without(name) {
-        Some("disabled by `without`")
-    } else if !applies(scenario, params, name) {
-        Some(BEYOND_CONTRACT)
-    } else {
-        None
-    }
+/// The guarantees that are history checks.
+fn history_guarantees(protocol: &dyn AnyProtocol, contract: &Contract) -> Vec<Guarantee> {
+    let checks = protocol.service().checks();
+    let mut guarantees = contract.guarantees.clone();
+    guarantees.retain(|guarantee| checks.iter().any(|(name, _)| *name == guarantee.name));
+    guarantees
 }
 
-/// Whether a property is checked. Beyond the contract, it is checked only if the protocol still
-/// guarantees it, or if the scenario names it in `checks` or `expect`.
-fn applies(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
-    let is_expected = match &scenario.expect {
-        Expect::Violation(expected) => expected.property == property,
-        Expect::Pass => false,
-    };
-    let is_promised = match scenario.contract {
-        Contract::Within => true,
-        Contract::Beyond => scenario
-            .fault_classes()
-            .into_iter()
-            .all(|fault_class| params.holds_beyond_tolerance(fault_class, property)),
-    };
-    is_expected || is_promised || scenario.has_check(property)
-}
-
-/// The checks that `promised` stands for: the guarantees that are history checks.
+/// The checks that `promised` stands for in every run.
 pub(crate) fn promised_checks(
     protocol: &dyn AnyProtocol,
-    params: &dyn AnyParams,
+    contract: &Contract,
 ) -> Vec<&'static str> {
-    let checks = protocol.service().checks();
-    let mut promised = params.guarantees();
-    promised.retain(|guarantee| checks.iter().any(|(name, _)| name == guarantee));
-    promised
+    let guarantees = history_guarantees(protocol, contract).into_iter();
+    guarantees.filter(|promise| !promise.needs_no_crashes).map(|promise| promise.name).collect()
 }

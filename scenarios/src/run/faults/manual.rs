@@ -134,9 +134,12 @@ impl FaultInjector {
         let tolerance = self.manual.tolerance;
         let down = self.topology.members.iter().filter(|host| !world.is_up(**host)).count();
         let is_crash = matches!(action, ManualAction::Fault(f) if f.kind() == FaultKind::Crash);
+        let is_excluded = matches!(action, ManualAction::Fault(fault)
+            if fault.kind().as_random().is_some_and(|kind| tolerance.excluded.contains(&kind)));
         // Other protocols recover from any number of crashes.
         let may_lose_state = self.are_crashes_unsafe || tolerance.amnesia || tolerance.crashes == 0;
         action.fault_class().is_some_and(|class| !tolerance.tolerates(class))
+            || is_excluded
             || (tolerance.needs_synchrony && !action.keeps_synchrony())
             || (is_crash && down > tolerance.crashes && may_lose_state)
     }

@@ -32,7 +32,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_interface::{CLIENTS_FINISHED, FaultClass, Tolerance};
+use seedbed_interface::Tolerance;
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{Condition, HoldId, NodeId, SimTime, VecMap, VecSet};
 
@@ -51,7 +51,7 @@ use super::setup::build::{RunSetup, duration};
 use super::setup::topology::Topology;
 use super::world::World;
 use crate::format::{
-    self, Contract, Every, Fault, FaultKind, MilestoneCheck, Nanos, Placement, Scenario,
+    self, ContractMode, Every, Fault, FaultKind, MilestoneCheck, Nanos, Placement, Scenario,
     SequenceStep,
 };
 
@@ -190,7 +190,7 @@ pub(crate) struct FaultInjector {
 impl FaultInjector {
     pub(crate) fn new(scenario: &Scenario, seed: u64, built: &RunSetup) -> FaultInjector {
         let (streams, topology) = (Streams::new(seed), built.topology.clone());
-        let tolerance = built.params.tolerance(topology.members.len());
+        let tolerance = built.contract.tolerance;
         let mut swarm_off = VecSet::new();
         if scenario.swarm {
             swarm_off = plan::draw_swarm(&streams, &scenario.faults);
@@ -208,10 +208,8 @@ impl FaultInjector {
             streams,
             topology,
             swarm_off,
-            tolerance: Some(tolerance).filter(|_| scenario.contract == Contract::Within),
-            are_crashes_unsafe: !built
-                .params
-                .holds_beyond_tolerance(FaultClass::Crashes, CLIENTS_FINISHED),
+            tolerance: Some(tolerance).filter(|_| scenario.contract == ContractMode::Within),
+            are_crashes_unsafe: !built.contract.recovers_from_any_crashes(),
             core,
             manual: ActionLog::new(tolerance),
             ..FaultInjector::default()

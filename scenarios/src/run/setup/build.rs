@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_interface::{
-    AnyParams, AnyProtocol, AnyRun, ClientPlan, HostInfo, OptionsError, Setup,
+    AnyParams, AnyProtocol, AnyRun, ClientPlan, Contract, HostInfo, OptionsError, Setup,
 };
 use seedbed_sim::clock::Uncertainty;
 use seedbed_sim::{
@@ -22,6 +22,8 @@ use crate::format::{self, FileSystemRules, Nanos, Scenario, Silence, Speed};
 pub(crate) struct RunSetup {
     pub(crate) config: Config,
     pub(crate) params: Rc<dyn AnyParams>,
+    /// The contract of the protocol with `params`.
+    pub(crate) contract: Contract,
     /// The params of each host, parsed and as JSON. Faults merge their overrides into the JSON.
     pub(crate) host_params: Vec<(Rc<dyn AnyParams>, Rc<Value>)>,
     pub(crate) workloads: Vec<ClientPlan>,
@@ -41,7 +43,7 @@ pub(crate) fn build(
     let params = read_params(protocol, "params", scenario.params_of(name))?;
     let workloads = build_workloads(protocol, scenario)?;
     let clients = count_clients(scenario, &workloads)?;
-    let topology = Topology::new(scenario, clients, protocol.auxiliary_roles());
+    let topology = Topology::new(scenario, clients, protocol.info().auxiliary_roles);
     let mut hosts = empty_hosts(scenario);
     for host in &topology.auxiliary {
         hosts[host.index()].auxiliary = true;
@@ -88,7 +90,8 @@ pub(crate) fn build(
         buggify: Buggify { on: scenario.buggify.on, fires: scenario.buggify.fires },
     };
     let silences = scenario.silences.clone();
-    Ok(RunSetup { config, params, host_params, workloads, silences, topology, programs })
+    let contract = params.contract(topology.members.len());
+    Ok(RunSetup { config, params, contract, host_params, workloads, silences, topology, programs })
 }
 
 /// Counts the clients. Fails if clients and hosts together exceed the memory limit.

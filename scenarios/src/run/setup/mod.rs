@@ -12,7 +12,8 @@ use seedbed_interface::CLIENTS_FINISHED;
 use seedbed_sim::Kernel;
 
 use self::build::{RunSetup, build};
-use super::checks::plan::{CheckPlan, why_unchecked};
+use super::checks::plan::CheckPlan;
+use super::checks::terms::Terms;
 use super::faults::FaultInjector;
 use super::measure::meter::Meter;
 use super::programs::{AllowedPrograms, NOT_ALLOWED};
@@ -52,10 +53,10 @@ pub(super) fn prepare<'a>(
 
 fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     let RunRequest { protocol, scenario, seed, options } = request;
-    let params = built.params.clone();
+    let terms = Terms::new(scenario, protocol, &built);
     let is_sticky = built.workloads.iter().all(|workload| workload.is_sticky);
-    let plan = CheckPlan::new(scenario, protocol, &*params, is_sticky);
-    let is_checked = |name: &str| why_unchecked(scenario, &*params, name).is_none();
+    let plan = CheckPlan::new(&terms, protocol, is_sticky);
+    let is_checked = |name: &str| terms.why_unchecked(name).is_none();
     let factory =
         |checks| built.simulation(protocol, &|name| checks && is_checked(name), &|_| false);
     let interrupt = options.interrupt.as_ref();
@@ -70,7 +71,7 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
         interrupt,
     );
     let plan = RefCell::new(plan);
-    let is_checked = |name: &str| plan.borrow_mut().add_invariant(scenario, &*params, name);
+    let is_checked = |name: &str| plan.borrow_mut().add_invariant(&terms, name);
 
     let vocabulary = protocol.vocabulary();
     let mut run =
@@ -96,14 +97,13 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     });
 
     let injector = FaultInjector::new(scenario, seed, &built);
-    let hosts = built.topology.members.len();
     let mut world = World::new(protocol, run, built, vocabulary, scenario.protocol.is_list());
     world.meter = meter;
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
     world.recorder = recorder;
-    let liveness_bound = world.convergence + params.liveness_bound(hosts);
+    let liveness_bound = terms.contract.recovery_time();
     world.check_plan = plan;
-    let without_liveness = why_unchecked(scenario, &*params, CLIENTS_FINISHED);
+    let without_liveness = terms.why_unchecked(CLIENTS_FINISHED);
     if let Some(reason) = without_liveness {
         world.check_plan.skip(CLIENTS_FINISHED, reason);
     }

@@ -1,6 +1,6 @@
 //! The output of `sweep` and `merge`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -146,13 +146,11 @@ fn unreached_line(summary: &Summary, is_shard: bool) -> String {
     let (mut milestones, mut kinds) = (0, 0);
     for (protocol, unreached) in &summary.unreached {
         let Some(unreached) = unreached else { continue };
-        let of_roles = unreached.by_role.values().flatten();
-        let own_kinds: BTreeSet<&String> = unreached.kinds.iter().chain(of_roles).collect();
-        if !unreached.milestones.is_empty() || !own_kinds.is_empty() {
+        if !unreached.milestones.is_empty() || !unreached.kinds.is_empty() {
             protocols.push(protocol);
         }
         milestones += unreached.milestones.len() as u64;
-        kinds += own_kinds.len() as u64;
+        kinds += unreached.kinds.len() as u64;
     }
     let owner = match protocols[..] {
         [] => return String::new(),

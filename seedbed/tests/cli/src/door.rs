@@ -74,8 +74,6 @@ impl Node for Door {
 impl Protocol for Door {
     const NAME: &'static str = "door";
     const ABOUT: &'static str = "a guest knocks and rings";
-    const RECEIVES: &'static [(&'static str, &'static [&'static str])] =
-        &[("open", &["ring"]), ("door", &["knock"])];
 
     fn invariants(_: &DoorParams) -> Vec<Box<dyn Invariant<Self>>> {
         Vec::new()

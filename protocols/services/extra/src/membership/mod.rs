@@ -38,7 +38,7 @@
 //! # Final operations
 //!
 //! Every client sends `Members` to every host. Set the protocol's
-//! [`convergence_bound`](seedbed_common::Protocol::convergence_bound) to the time that the lists
+//! [`convergence_time`](seedbed_common::Contract::convergence_time) to the time that the lists
 //! need to agree.
 //!
 //! # Checks

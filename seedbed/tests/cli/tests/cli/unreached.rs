@@ -25,8 +25,7 @@ fn unreached_names_are_listed_and_fail_only_on_request() {
     let lab = lab(json!([["knock"]]));
     let list = "  not reached in door: 1 milestone, 1 message kind (see --require-reached)\n";
     lab.expect_words(0, "sweep a.json --out out", list);
-    let expected =
-        json!({ "milestones": ["rang"], "kinds": ["ring"], "by_role": {}, "by_role_optional": {} });
+    let expected = json!({ "milestones": ["rang"], "kinds": ["ring"], "by_role_optional": {} });
     assert_eq!(unreached(&lab, "out"), expected);
     let finding = "no seed of `door` reached these milestones: rang";
     lab.expect_words(5, "sweep a.json --require-reached --junit junit.xml", finding);
@@ -40,13 +39,14 @@ fn unreached_names_are_listed_and_fail_only_on_request() {
 }
 
 #[test]
-fn only_declared_pairs_of_role_and_kind_are_required() {
+fn pairs_of_role_and_kind_are_not_required() {
     let lab = lab(json!([["ring", "knock"]]));
-    lab.expect_words(5, "sweep a.json --require-reached", "these messages to open: ring\n");
+    lab.expect(0, "sweep a.json --require-reached");
     // The kernel's milestones, such as `stream-broken`, are not required either.
     write(&lab, "b.json", json!([["knock", "ring"]]), &["kick"]);
     lab.expect(0, "sweep b.json --set network.transport=stream --require-reached --out out");
-    assert_eq!(unreached(&lab, "out")["by_role_optional"], json!({ "closed": ["ring"] }));
+    let optional = json!({ "closed": ["ring"], "open": ["knock"] });
+    assert_eq!(unreached(&lab, "out")["by_role_optional"], optional);
     let both = lab.expect(0, "sweep a.json b.json --require-reached");
     assert!(!both.contains("not reached"), "{both}");
 }
