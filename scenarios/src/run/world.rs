@@ -125,7 +125,7 @@ impl World {
             slowest_disk,
             run,
             service: protocol.service(),
-            promises: promised_checks(protocol, &*built.params),
+            promises: promised_checks(protocol, &built.contract),
             check_plan: CheckPlan::default(),
             submissions: Vec::new(),
             asked_hosts: VecSet::new(),

@@ -105,7 +105,10 @@ pub const PLACEMENTS: &[Section] = &[
         text: "Each protocol declares the faults that it tolerates. By default, a scenario must \
                stay within that contract: `validate` examines the explicit faults, and `random` \
                limits how many are active at once. An explicit `bit_rot` is reduced to the \
-               damage that the protocol tolerates at that moment. With `beyond`, seedbed checks \
+               damage that the protocol tolerates at that moment. \
+               A base setting counts as the fault with the same effect, such as the `drift` of \
+               a clock in `hosts`. If `hosts` or a fault changes `params`, the scenario must \
+               respect the contract of each variant. With `beyond`, seedbed checks \
                only the properties that the protocol still guarantees, and those that `checks` \
                or `expect` names.",
         definitions: &["Contract"],

@@ -225,3 +225,114 @@ fn the_contract_limits_permanent_crashes() {
     let beyond = crash(r#""n1", "n2", "n3""#, "") + r#""contract": "beyond","#;
     assert!(accepted(&beyond));
 }
+
+/// Three hosts of a standard protocol, healed at 5 s. `fields` add to that scenario.
+fn standard(protocol: &str, fields: Value) -> Result<RunPlan, String> {
+    let mut scenario = json!({ "format_version": 1, "name": "x", "protocol": protocol, "nodes": 3,
+        "end": { "heal_at": "5s", "settle": "30s" } });
+    for (key, value) in fields.as_object().expect("an object") {
+        scenario[key] = value.clone();
+    }
+    let registry = Registry::from_iter(seedbed_protocols::standard());
+    let loaded = load_text(Path::new("x.json"), &scenario.to_string(), &[], &registry.catalog());
+    let scenario = loaded.map_err(|errors| errors.to_string())?.scenario;
+    Ok(registry.plans(&scenario).expect("a plan").remove(0))
+}
+
+fn assert_refused(protocol: &str, fields: Value, words: &str) {
+    let error = standard(protocol, fields).err().expect("an error");
+    assert!(error.contains(words), "{error}");
+}
+
+/// Runs a scenario that must pass. Returns why it has skipped `property`, if it has.
+fn why_skipped(protocol: &str, fields: Value, property: &str) -> Option<String> {
+    let record = standard(protocol, fields).unwrap().run(0, &RunOptions::default()).record;
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+    record.checks.expect("a report").skipped.get(property).cloned()
+}
+
+fn with_drift(base: &str, faults: Value) -> Value {
+    json!({ "params": { "reads": "lease", "clock_drift_ppm": 2000 }, "faults": faults,
+        "hosts": [{ "select": "n1", "clock": { "drift": base } }] })
+}
+
+#[test]
+fn a_base_drift_counts_as_the_fault_does() {
+    let fault = |drift| json!([{ "clock_drift": { "at": "1s", "select": "n1", "drift": drift } }]);
+    assert!(standard("raft", with_drift("-2000ppm", json!([]))).is_ok());
+    assert!(standard("raft", with_drift("0ppm", fault("2000ppm"))).is_ok());
+    let error = "hosts[0].clock.drift: `raft` does not tolerate a clock drift of 2001ppm";
+    assert_refused("raft", with_drift("-2001ppm", json!([])), error);
+    assert_refused("raft", with_drift("0ppm", fault("2001ppm")), "its limit is 2000ppm");
+    // The fault adds to the base drift.
+    assert_refused("raft", with_drift("1500ppm", fault("1500ppm")), "drift of 3000ppm");
+
+    let mut beyond = with_drift("-200000ppm", json!([]));
+    beyond["contract"] = json!("beyond");
+    let reason = why_skipped("raft", beyond, "lease-disjoint");
+    assert_eq!(reason.as_deref(), Some("not promised beyond the contract"));
+}
+
+#[test]
+fn steps_of_the_wall_clock_differ_from_drift() {
+    let step = json!([{ "clock_step": { "at": "2s", "select": "n1", "by": "5s" } }]);
+    let freeze =
+        |clock| json!([{ "clock_freeze": { "at": "2s", "select": "n1", "clock": clock } }]);
+    assert!(standard("raft", with_drift("0ppm", step.clone())).is_ok());
+    assert!(standard("raft", with_drift("0ppm", freeze("wall"))).is_ok());
+    assert_refused("raft", with_drift("0ppm", freeze("both")), "clocks that stop");
+
+    let gossip = json!({ "faults": step, "workloads": [{ "broadcast": { "rate": "5/s" } }] });
+    assert_eq!(why_skipped("epidemic", gossip, "reads-sound"), None);
+}
+
+#[test]
+fn a_clock_must_stay_within_its_uncertainty() {
+    let with = |clock| json!({ "hosts": [{ "select": "all", "clock": clock }] });
+    assert!(standard("spanner", with(json!({ "uncertainty": {}, "drift": "200ppm" }))).is_ok());
+    let drift = json!({ "uncertainty": {}, "drift": "300ppm" });
+    assert_refused("spanner", with(drift), "clock.drift: `spanner` does not tolerate wrong wall");
+    let offset = json!({ "uncertainty": {}, "offset": "50ms" });
+    assert_refused("spanner", with(offset), "clock.offset: `spanner` does not tolerate wrong wall");
+}
+
+#[test]
+fn the_options_of_single_hosts_count() {
+    let leases = json!({
+        "hosts": [{ "select": "n2", "params": { "reads": "lease" } }],
+        "faults": [{ "clock_drift": { "at": "1s", "select": "n1", "drift": "50000ppm" } }],
+    });
+    assert_refused("raft", leases, "its limit is 500ppm");
+
+    let clients = json!([{ "log": { "clients": 2, "rate": "20/s" } }]);
+    let hosts = json!([{ "select": "n2", "params": { "noop": false } }]);
+    let reason =
+        why_skipped("raft", json!({ "hosts": hosts, "workloads": clients }), "clients-finished");
+    assert!(reason.is_some_and(|reason| reason.contains("`noop`")));
+}
+
+/// The leader crashes just before the heal, so no client writes in the next term.
+#[test]
+fn a_protocol_can_waive_progress_for_some_options() {
+    let reason = |noop: bool| {
+        let fields = json!({ "params": { "noop": noop },
+            "workloads": [{ "log": { "clients": 2, "rate": "20/s" } }],
+            "faults": [{ "crash": { "at": "4900ms", "select": "leader" } }] });
+        why_skipped("raft", fields, "clients-finished")
+    };
+    assert!(reason(false).is_some_and(|reason| reason.starts_with("without `noop`")));
+    assert_eq!(reason(true), None);
+}
+
+#[test]
+fn a_waiver_applies_only_in_its_circumstances() {
+    let reason = |pre_vote: bool, core_only: bool| {
+        let fields = json!({ "params": { "pre_vote": pre_vote },
+            "workloads": [{ "log": { "clients": 2, "rate": "20/s" } }],
+            "end": { "heal_at": "2s", "settle": "5s", "core_only": core_only } });
+        why_skipped("raft", fields, "clients-finished")
+    };
+    assert!(reason(false, true).is_some_and(|reason| reason.contains("outside of the core")));
+    assert_eq!(reason(false, false), None);
+    assert_eq!(reason(true, true), None);
+}

@@ -135,14 +135,13 @@ fn has_target(package: &Package, kind: &TargetKind, name: &str) -> bool {
     package.targets.iter().any(|target| target.name == name && target.kind.contains(kind))
 }
 
-/// Reads the constants `NAME` from the sources, because asking the program would need a build.
+/// Reads the names from the sources, because asking the program would need a build.
 fn declared_protocols(package: &Path) -> Result<Vec<String>> {
-    let declaration = Regex::new(r#"const NAME: &.*str = "([^"]+)""#)?;
+    let declaration = Regex::new(r#"(?:const NAME: &.*str = |ProtocolInfo::new\(\s*)"([^"]+)""#)?;
     let mut names = Vec::new();
     for file in find_files(&root().join(package), "src/**/*.rs")? {
-        for line in fs::read_to_string(file)?.lines().filter(|line| line.contains("NAME")) {
-            names.extend(declaration.captures(line).map(|found| found[1].to_owned()));
-        }
+        let source = fs::read_to_string(file)?;
+        names.extend(declaration.captures_iter(&source).map(|found| found[1].to_owned()));
     }
     Ok(names)
 }

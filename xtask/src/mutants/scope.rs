@@ -125,5 +125,6 @@ fn only_the_algorithm_is_mutated() {
     assert!(!is_mutated("node.rs", "<impl Node for Raft>::describe_timer"));
     assert!(!is_mutated("bugs/faulty_code.rs", "vote_twice"));
     assert!(!is_mutated("kv/invariants.rs", "first_difference"));
-    assert!(!is_mutated("lib.rs", "<impl Protocol for Raft>::liveness_bound"));
+    assert!(!is_mutated("lib.rs", "<impl Protocol for Raft>::contract"));
+    assert!(!is_mutated("contract.rs", "waivers"));
 }

@@ -34,6 +34,7 @@ pub(super) fn all<P: Protocol<Service = Log>>(guarantees: &[&str]) -> Properties
         milestones: milestones(&deliveries),
         selectors: leader::selectors(),
         observer: Some(observer(deliveries)),
+        ..Properties::default()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Applies the contract of a protocol to one scenario.
 
-use seedbed_interface::{AnyProtocol, CLIENTS_FINISHED, Contract, FaultClass, Waiver};
+use seedbed_interface::{AnyProtocol, Contract, FaultClass, Waiver};
 use seedbed_sim::VecSet;
 
 use crate::format::{ContractMode, Expect, Scenario};
@@ -8,7 +8,6 @@ use crate::run::setup::build::RunSetup;
 
 const BEYOND_CONTRACT: &str = "not promised beyond the contract";
 const OTHER_OPTIONS: &str = "not promised with the options of some hosts";
-const FULL_DISK: &str = "not promised, because a disk with a `capacity` may stay full for ever";
 
 /// The terms under which a scenario runs: which properties the protocol promises in it.
 pub(crate) struct Terms<'a> {
@@ -64,11 +63,6 @@ impl<'a> Terms<'a> {
             if self.variants.iter().any(|variant| variant.guarantee(guarantee.name).is_none()) {
                 waivers.push(Waiver::new(guarantee.name, OTHER_OPTIONS));
             }
-        }
-        // The fault `disk_full` ends at the heal, but this setting does not.
-        let mut disks = scenario.hosts.iter().filter_map(|host| host.disk.as_ref());
-        if disks.any(|disk| disk.capacity.is_some()) {
-            waivers.push(Waiver::new(CLIENTS_FINISHED, FULL_DISK));
         }
         waivers
     }
