@@ -63,7 +63,6 @@ pub(crate) fn options(noop: &Json) -> Json {
     ];
     for options in &mut alternatives {
         options["noop"] = noop.clone();
-        options["check_rules"] = json!(true);
     }
     one_of(alternatives)
 }

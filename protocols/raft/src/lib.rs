@@ -237,12 +237,8 @@ impl Protocol for Raft {
         self.draw(picture, |tile, entry| tile.note(&entry.payload));
     }
 
-    fn invariants(params: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::enabled(params)
-    }
-
-    fn params_with_all_invariants() -> RaftParams {
-        RaftParams { check_rules: true, ..RaftParams::default() }
+    fn invariants(_: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
+        invariants::all()
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -305,9 +301,7 @@ impl Protocol for Raft {
         match fault_class {
             FaultClass::Crashes => true,
             FaultClass::Clocks => {
-                let needs_lease =
-                    ["lease-disjoint", "lease-quorum", "read-confirmed", "log-consistent"]
-                        .contains(&property);
+                let needs_lease = ["lease-disjoint", "log-consistent"].contains(&property);
                 let needs_clocks = params.reads == Reads::Lease && needs_lease;
                 !needs_clocks && property != CLIENTS_FINISHED
             }

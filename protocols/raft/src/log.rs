@@ -123,6 +123,13 @@ pub struct LogCursor {
     last_index: Index,
 }
 
+impl LogCursor {
+    /// The log's last index at the latest read.
+    pub(crate) fn last_index(&self) -> Index {
+        self.last_index
+    }
+}
+
 /// Reading.
 impl Log {
     /// Creates the log of an incarnation from the recovered `entries`, which follow `base`.

@@ -165,7 +165,12 @@ impl ConfigHistory {
 
     /// The configuration in effect at `index`.
     pub fn at(&self, index: Index) -> &Members {
-        &self.changes[self.position_at(index)].members
+        &self.entry_at(index).members
+    }
+
+    /// The configuration in effect at `index`, with the index of its own entry.
+    pub(crate) fn entry_at(&self, index: Index) -> &ConfigEntry {
+        &self.changes[self.position_at(index)]
     }
 
     pub(crate) fn append(&mut self, index: Index, members: Members) {

@@ -122,6 +122,7 @@ pub(crate) fn measures() -> Vec<Box<dyn Measure<Raft>>> {
         Box::<FirstElections>::default(),
         Box::<EntriesCommitted>::default(),
         Box::new(MessagesPerEntry(EntriesCommitted::default())),
+        Box::new(LogEntries),
     ]);
     measures
 }
@@ -237,5 +238,30 @@ impl Measure<Raft> for MessagesPerEntry {
     fn value(&self, run: &RunTotals<'_>, _: &View<'_, Raft>) -> Option<f64> {
         let sent: u64 = run.messages.by_kind.iter().sum();
         (self.0.index > 0).then(|| sent as f64 / self.0.index as f64)
+    }
+}
+
+/// The size of the logs in memory, which snapshots bound (section 7).
+#[derive(Clone, Copy, Debug)]
+struct LogEntries;
+
+impl Measure<Raft> for LogEntries {
+    fn name(&self) -> &'static str {
+        "log_entries"
+    }
+
+    fn about(&self) -> &'static str {
+        "entries in the longest log at the end of the run, without the compacted ones"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::empty()
+    }
+
+    fn observe(&mut self, _: &Observation<'_, Raft>, _: &View<'_, Raft>) {}
+
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, Raft>) -> Option<f64> {
+        let longest = world.all_nodes().map(|(_, node)| node.log().entries().len()).max()?;
+        Some(longest as f64)
     }
 }

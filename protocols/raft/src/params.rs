@@ -81,11 +81,6 @@ options! {
         /// round trip.
         #[range("1B..1GiB", usual = "16B..16MiB")]
         pub snapshot_chunk: Size = Size(16 << 10),
-        /// Whether the protocols `raft` and `kv` also check each server's rules for elections,
-        /// reads, leases, stepping down, flow control, recovery and compaction. A bug then fails at
-        /// its first wrong step, before it does any harm. It does not change the servers'
-        /// behaviour.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
         /// Whether another protocol embeds Raft and supplies the snapshots. That protocol sets this

@@ -47,16 +47,6 @@ fn report_of_pass(record: RunRecord) -> CheckReport {
 }
 
 #[test]
-fn an_invariant_that_is_off_does_not_count_as_checked() {
-    let off = raft(json!({ "checks": ["vote-rule"] }), 0).record;
-    assert_eq!((off.verdict, off.property.as_deref()), (Verdict::Unknown, Some("vote-rule")));
-    assert!(off.checks.expect("a report").skipped["vote-rule"].contains("`check_rules`"));
-
-    let on = raft(json!({ "checks": ["vote-rule"], "params": { "check_rules": true } }), 0).record;
-    assert!(report_of_pass(on).checked.contains("vote-rule"));
-}
-
-#[test]
 fn a_scenario_without_checks_gets_the_promised_ones() {
     assert!(stale_store(json!({})).violates("linearizable"));
     let report = report_of_pass(stale_store(json!({ "params": {} })));

@@ -222,12 +222,6 @@ fn a_loss_of_one_kind_does_not_starve_the_core() {
     passing_saved("raft", 1396);
 }
 
-/// `requests-answered` once blamed a leader for a lease that its new members had just given it.
-#[test]
-fn a_leader_may_gain_its_lease_while_it_starts_a_round() {
-    passing_saved("raft", 5001911);
-}
-
 /// A delayed request once removed a host again, after the cleanup had made all hosts voters.
 #[test]
 fn the_cleanup_follows_all_requests_of_the_operator() {

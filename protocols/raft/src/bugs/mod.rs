@@ -61,7 +61,7 @@ bugs! {
         about: "A leader whose disk hangs keeps sending heartbeats, so no election starts.",
         source: "hashicorp/raft#503",
     }
-    StallNeverEnds = "stall-never-ends" breaks "campaign-rule" {
+    StallNeverEnds = "stall-never-ends" breaks "expect-leader" {
         about: "A leader that has stepped down because of a disk stall never campaigns again.",
         source: "a flag that is never cleared, planted blind by a reviewer",
     }
@@ -163,11 +163,11 @@ bugs! {
         about: "A snapshot file is renamed, and the old one deleted, before its data is synced.",
         source: "Pillai et al., OSDI 2014, section 4",
     }
-    LogNeverCompacted = "log-never-compacted" breaks "log-bounded" {
+    LogNeverCompacted = "log-never-compacted" breaks "log_entries" {
         about: "A host takes snapshots, but keeps the entries that they cover.",
         source: "the paper, section 7, omitting the deletion of the log",
     }
-    ChunksNotKept = "chunks-not-kept" breaks "snapshot-transfer" {
+    ChunksNotKept = "chunks-not-kept" breaks "agree" {
         about: "A follower acknowledges a chunk of a snapshot but drops it, so a snapshot of \
              several chunks never arrives.",
         source: "the paper, figure 13, creating the snapshot file again for each chunk",
@@ -208,10 +208,10 @@ bugs! {
         about: "A leader answers reads without confirming that it is still the leader.",
         source: "deventlab/d-engine#381",
     }
-    ReadIdsReused = "read-ids-reused" breaks "requests-answered" {
+    ReadIdsReused = "read-ids-reused" breaks "log-consistent" {
         about: "A restarted follower numbers its reads from 1 again, so a late reply can match a \
              new read.",
-        source: "a counter that ignores restarts, added to test the invariant",
+        source: "a counter that ignores restarts, added to test the checker",
     }
     RoundConfirmedByHalf = "round-confirmed-by-half" breaks "heartbeat-quorum" {
         about: "A leader confirms its leadership with half of the hosts instead of a majority.",

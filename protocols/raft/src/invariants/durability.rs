@@ -1,77 +1,62 @@
-//! Invariants that check that acknowledged state is durable and never regresses.
+//! Invariants that check that acknowledged state is durable.
 
-use std::mem::replace;
-
+use seedbed_common::parts::host_map::HostMap;
 use seedbed_common::words;
-use seedbed_sim::{InvariantError, InvariantResult, NodeId, VecMap, View, ensure, violation};
+use seedbed_sim::Observation::{Crashed, Durable, Handled, Sent};
+use seedbed_sim::{
+    Invariant, InvariantError, InvariantResult, NodeId, View, Watch, ensure, invariant,
+};
 
-use super::check::{Check, DiskChange, Outgoing, Step};
-use super::history::History;
-use super::slot_for;
+use super::commitment::{Decisions, may_decide};
+use super::history::{History, SharedHistory};
 use crate::log::{Index, Term};
 use crate::members::Members;
-use crate::message::{AppendOutcome, Message};
+use crate::message::AppendOutcome::Matched;
+use crate::message::Message::{AppendReply, Persisted, VoteReply};
 use crate::node::Raft;
-use crate::pipelining::Progress;
 
 /// Persist before you send (figure 2: persistent state is "updated on stable storage before
 /// responding to RPCs").
 ///
-/// Checks each message against the sender's durable disk when the message leaves:
+/// Checks these messages against the sender's durable disk when they leave:
 ///
 /// - a granted vote: term and vote are durable;
 /// - an acknowledgement up to index n, including a leader's `Persisted`: the durable log matches
-///   the leader's up to n;
-/// - no message carries a term above its sender's.
+///   the leader's up to n.
 ///
 /// A host whose disk lost acknowledged writes is not checked any further.
-#[derive(Default)]
-pub(super) struct PersistBeforeSend {
-    /// Each host's last verified acknowledgement. Cleared when the host's disk changes.
-    verified: Vec<Option<Ack>>,
-}
-
-impl Check for PersistBeforeSend {
-    const NAME: &'static str = "persist-before-send";
-    const ABOUT: &'static str = "a host persists votes and entries before it acknowledges them";
-
-    #[inline]
-    fn on_send(&mut self, outgoing: &Outgoing<'_>, history: &mut History) -> InvariantResult {
-        let Outgoing { from, to, message, sender, world } = *outgoing;
-        let term = message.term();
-        ensure(sender.is_none_or(|node| node.term() >= term), || {
-            let message =
-                format!("{from} sends a message with term {term} before reaching that term");
-            InvariantError::new(message).hosts(&[from]).item(format!("term {term}"))
-        })?;
-        let result = match *message {
-            Message::VoteReply { granted: true, .. } => check_vote(from, to, term, history, world),
-            Message::AppendReply { outcome: AppendOutcome::Matched { index }, .. }
-            | Message::Persisted { index, .. } => {
-                self.check_ack(from, to, Ack { term, index }, history, world)
+pub(super) fn persist_before_send(history: SharedHistory) -> Box<dyn Invariant<Raft>> {
+    // Each host's last verified acknowledgement since its disk has changed.
+    let mut verified: HostMap<Option<Ack>> = HostMap::default();
+    let about = "a host persists votes and entries before it acknowledges them";
+    let watches = History::WATCHES | Watch::SENT;
+    invariant::<Raft>("persist-before-send", about, watches, move |seen, world| {
+        let mut history = history.borrow_mut();
+        history.observe(seen);
+        let (host, result) = match *seen {
+            Sent { from, to, message: &VoteReply { term, granted: true } } => {
+                (from, check_vote(from, to, term, &mut history, world))
             }
-            Message::PreVote { .. }
-            | Message::PreVoteReply { .. }
-            | Message::Vote { .. }
-            | Message::VoteReply { granted: false, .. }
-            | Message::AppendEntries(_)
-            | Message::AppendReply { outcome: AppendOutcome::Conflict { .. }, .. }
-            | Message::InstallSnapshot(_)
-            | Message::InstallReply { .. }
-            | Message::TimeoutNow { .. }
-            | Message::UnreachableVoter { .. }
-            | Message::SnapshotSaved { .. }
-            | Message::ReadIndex { .. }
-            | Message::ReadIndexReply { .. } => Ok(()),
+            Sent {
+                from,
+                to,
+                message:
+                    &(AppendReply { term, outcome: Matched { index }, .. } | Persisted { term, index }),
+            } => {
+                let ack = Ack { term, index };
+                if verified.insert(from, Some(ack)) == Some(Some(ack)) {
+                    return Ok(());
+                }
+                (from, check_ack(from, to, ack, &mut history, world))
+            }
+            Durable { host } | Crashed { host } => {
+                verified.insert(host, None);
+                return Ok(());
+            }
+            _ => return Ok(()),
         };
-        if result.is_err() && world.disk_has_lost_writes(from) { Ok(()) } else { result }
-    }
-
-    #[inline]
-    fn on_disk_change(&mut self, change: &DiskChange<'_>, _: &mut History) -> InvariantResult {
-        *slot_for(&mut self.verified, change.host) = None;
-        Ok(())
-    }
+        if result.is_err() && world.disk_has_lost_writes(host) { Ok(()) } else { result }
+    })
 }
 
 /// A host's claim, made in `term`, that it has the leader's log up to `index` on its disk.
@@ -81,6 +66,7 @@ struct Ack {
     index: Index,
 }
 
+#[cold]
 fn check_vote(
     host: NodeId,
     candidate: NodeId,
@@ -100,55 +86,47 @@ fn check_vote(
     })
 }
 
-impl PersistBeforeSend {
-    fn check_ack(
-        &mut self,
-        host: NodeId,
-        leader: NodeId,
-        ack: Ack,
-        history: &mut History,
-        world: &View<'_, Raft>,
-    ) -> InvariantResult {
-        let verified = slot_for(&mut self.verified, host);
-        if *verified == Some(ack) {
-            return Ok(());
-        }
-        let Ack { term, index } = ack;
-        let durable_term = history.durable_state(host, world).map_or(0, |state| state.term);
-        ensure(durable_term >= term, || {
-            let message = format!(
-                "{host} acknowledges entries in term {term}, but only term {durable_term} is on \
-                 its disk"
-            );
-            InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
-        })?;
-        // A paused host sends the message long after its sync. A later leader may have replaced the
-        // entries by then, as it may while the message is in flight.
-        if durable_term > term {
-            return Ok(());
-        }
-        let len = history.durable_log(host, world).len();
-        ensure(len >= index, || {
-            let message = format!(
-                "{host} acknowledges entries up to {index}, but its durable log ends at {len}"
-            );
-            InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
-        })?;
-        // A deposed leader's log may have changed since it sent the entries.
-        if let Some(node) = world.node(leader)
-            && node.leading_term() == Some(term)
-        {
-            ensure(history.is_replicated(leader, node, host, index, world), || {
-                let message = format!(
-                    "{host} acknowledges entries up to {index}, but its durable log differs from \
-                     the log of {leader}"
-                );
-                InvariantError::new(message).hosts(&[host, leader]).item(format!("index {index}"))
-            })?;
-        }
-        *verified = Some(ack);
-        Ok(())
+#[inline(never)]
+fn check_ack(
+    host: NodeId,
+    leader: NodeId,
+    ack: Ack,
+    history: &mut History,
+    world: &View<'_, Raft>,
+) -> InvariantResult {
+    let Ack { term, index } = ack;
+    let durable_term = history.durable_state(host, world).map_or(0, |state| state.term);
+    ensure(durable_term >= term, move || {
+        let message = format!(
+            "{host} acknowledges entries in term {term}, but only term {durable_term} is on its \
+             disk"
+        );
+        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
+    })?;
+    // A paused host sends the message long after its sync. A later leader may have replaced the
+    // entries by then, as it may while the message is in flight.
+    if durable_term > term {
+        return Ok(());
     }
+    let log = history.durable_log(host, world);
+    let len = log.len();
+    let copy = log.get(index);
+    ensure(len >= index, move || {
+        let message =
+            format!("{host} acknowledges entries up to {index}, but its durable log ends at {len}");
+        InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
+    })?;
+    // A deposed leader's log may have changed since it sent the entries.
+    let Some(node) = world.node(leader).filter(|node| node.leading_term() == Some(term)) else {
+        return Ok(());
+    };
+    ensure(history.memory_log(leader, node).get(index) == copy, move || {
+        let message = format!(
+            "{host} acknowledges entries up to {index}, but its durable log differs from the log \
+             of {leader}"
+        );
+        InvariantError::new(message).hosts(&[host, leader]).item(format!("index {index}"))
+    })
 }
 
 /// Quorum log (section 5.4.3): a committed entry is on a majority of disks, so every election
@@ -157,79 +135,100 @@ impl PersistBeforeSend {
 /// Checks the durable log of every host, up or down. When a leader commits, a quorum must have all
 /// committed entries. When a disk loses committed entries, the hosts without those entries must not
 /// form a quorum.
-#[derive(Default)]
-pub(super) struct QuorumLog {
-    /// For each host, whether its disk had all committed entries at the last check.
-    holders: Vec<bool>,
-    /// The number of committed entries at the last check.
-    counted: Index,
-    /// The configuration that defines the quorum.
-    members: Members,
-    /// The hosts of `members`.
-    hosts: Vec<NodeId>,
+pub(super) fn quorum_log(history: SharedHistory) -> Box<dyn Invariant<Raft>> {
+    let mut decisions = Decisions::default();
+    let mut copies = Copies::default();
+    let about = "a committed entry is on the disks of a majority";
+    invariant::<Raft>("quorum-log", about, History::WATCHES, move |seen, world| {
+        let mut history = history.borrow_mut();
+        history.observe(seen);
+        match *seen {
+            Handled { node, .. } => match decisions.record(node) {
+                Some(before) => copies.check_commit(node, before, &mut history, world),
+                None => Ok(()),
+            },
+            Durable { host } | Crashed { host } => copies.check_disk(host, &mut history, world),
+            _ => Ok(()),
+        }
+    })
 }
 
-impl Check for QuorumLog {
-    const NAME: &'static str = "quorum-log";
-    const ABOUT: &'static str = "a committed entry is on the disks of a majority";
+/// The copies of the committed log at the last count.
+#[derive(Default)]
+struct Copies {
+    /// The number of committed entries.
+    counted: Index,
+    /// The configuration at that index.
+    members: Members,
+    /// By the host's index: whether its disk had all those entries.
+    holders: Vec<bool>,
+}
 
-    #[inline]
-    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
-        if step.node.commit() <= self.counted {
-            return Ok(());
+impl Copies {
+    /// `node` has raised the highest commit index from `before`.
+    #[inline(never)]
+    fn check_commit(
+        &mut self,
+        node: &Raft,
+        before: Index,
+        history: &mut History,
+        world: &View<'_, Raft>,
+    ) -> InvariantResult {
+        let members = node.configs().at(node.commit());
+        if self.members != *members {
+            self.members = members.clone();
         }
-        self.set_members(step.members_before());
-        self.recount(history, step.world);
-        // A follower learns of a commit late, so its configuration may be another one.
-        if step.node.is_leader() { self.check_quorum_holds() } else { self.check_no_quorum_lacks() }
+        self.recount(history, world);
+        // A host that does not lead may know another configuration than the deciding one.
+        if !node.is_leader() {
+            return self.check_no_quorum_lacks();
+        }
+        // An uncommitted configuration may have further voters.
+        if node.configs().latest_index() > node.commit() {
+            for &host in &node.members().voters {
+                self.holders[host.index()] = holds_all(history, host, world);
+            }
+        }
+        let is_held = |members: &Members| members.is_quorum(|host| self.holds(host));
+        ensure(may_decide(node, before, is_held), || self.too_few_copies())
     }
 
-    #[inline]
-    fn on_disk_change(
+    #[inline(never)]
+    fn check_disk(
         &mut self,
-        change: &DiskChange<'_>,
+        host: NodeId,
         history: &mut History,
+        world: &View<'_, Raft>,
     ) -> InvariantResult {
-        let DiskChange { host, world } = *change;
-        let held_all = *slot_for(&mut self.holders, host);
-        if !held_all || holds_all(history, host, world) {
+        if !self.holds(host) || holds_all(history, host, world) {
             return Ok(());
         }
         self.recount(history, world);
         self.check_no_quorum_lacks()
     }
-}
-
-impl QuorumLog {
-    fn set_members(&mut self, members: &Members) {
-        if self.members != *members {
-            self.members = members.clone();
-            self.hosts = members.hosts();
-        }
-    }
 
     fn recount(&mut self, history: &mut History, world: &View<'_, Raft>) {
         self.counted = history.committed();
-        for &host in &self.hosts {
-            *slot_for(&mut self.holders, host) = holds_all(history, host, world);
+        self.holders.resize(world.host_count(), false);
+        for hosts in [&self.members.voters, &self.members.outgoing] {
+            for &host in hosts {
+                self.holders[host.index()] = holds_all(history, host, world);
+            }
         }
     }
 
     fn holds(&self, host: NodeId) -> bool {
-        self.holders[host.index()]
-    }
-
-    fn check_quorum_holds(&self) -> InvariantResult {
-        ensure(self.members.is_quorum(|host| self.holds(host)), || self.too_few_copies())
+        self.holders.get(host.index()) == Some(&true)
     }
 
     fn check_no_quorum_lacks(&self) -> InvariantResult {
         ensure(!self.members.is_quorum(|host| !self.holds(host)), || self.too_few_copies())
     }
 
+    #[cold]
     fn too_few_copies(&self) -> InvariantError {
         let index = self.counted;
-        let holders = self.hosts.iter().filter(|host| self.holds(**host));
+        let holders = self.members.hosts().into_iter().filter(|host| self.holds(*host));
         let message = format!(
             "index {index} is committed, but is durable only on {}, which is not a quorum of {}",
             words::bracketed(holders),
@@ -245,144 +244,4 @@ fn holds_all(history: &mut History, host: NodeId, world: &View<'_, Raft>) -> boo
     let index = history.committed();
     let committed = history.ledger(index).map(|committed| committed.entry);
     history.durable_log(host, world).get(index) == committed || world.disk_has_lost_writes(host)
-}
-
-/// Monotone (figure 2): the term and the commit index never decrease within an incarnation. A match
-/// index never decreases within a term.
-///
-/// A crash may roll back the term if the host acknowledged nothing in that term.
-/// `persist-before-send` covers the other cases.
-#[derive(Default)]
-pub(super) struct Monotone {
-    /// For each host, its followers in the last term that it led, with their match indices.
-    matches: Vec<Vec<(NodeId, Index)>>,
-}
-
-impl Check for Monotone {
-    const NAME: &'static str = "monotone";
-    const ABOUT: &'static str = "terms, commit indices and match indices never decrease";
-
-    #[inline]
-    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
-        let Step { host, node, before, .. } = *step;
-        ensure(node.term() >= before.term, || {
-            format!("the term of {host} fell from {} to {}", before.term, node.term())
-        })?;
-        ensure(node.commit() >= before.commit, || {
-            format!("the commit index of {host} fell from {} to {}", before.commit, node.commit())
-        })?;
-        let Some(leader) = node.as_leader() else { return Ok(()) };
-        let known = slot_for(&mut self.matches, host);
-        if step.is_elected() {
-            known.clear();
-        }
-        check_matches(step, &leader.progress, known)
-    }
-}
-
-/// Compares the followers of a leader with their `known` match indices, and updates those.
-fn check_matches(
-    step: &Step<'_>,
-    followers: &[Progress],
-    known: &mut Vec<(NodeId, Index)>,
-) -> InvariantResult {
-    let are_same = known.len() == followers.len()
-        && known.iter().zip(followers).all(|((host, _), progress)| *host == progress.host);
-    if !are_same {
-        // If a member is removed and added again, its match index restarts at 0.
-        let old: VecMap<NodeId, Index> = known.drain(..).collect();
-        for progress in followers {
-            known.push((progress.host, old.get(&progress.host).copied().unwrap_or(0)));
-        }
-    }
-    for ((_, known), progress) in known.iter_mut().zip(followers) {
-        if progress.matched < *known {
-            return violation(format!(
-                "{} leads term {}, and its match index for {} fell from {known} to {}",
-                step.host,
-                step.node.term(),
-                progress.host,
-                progress.matched
-            ));
-        }
-        *known = progress.matched;
-    }
-    Ok(())
-}
-
-/// Progress truth (section 5.3):
-///
-/// - each follower's disk has the leader's log up to `matchIndex`;
-/// - the leader's disk has its log up to `persisted`;
-/// - `nextIndex` is greater than `matchIndex`;
-/// - the leader's commit index is within its log.
-///
-/// Checks only the newest leader. An older leader's match indices may be out of date, because its
-/// successor can overwrite the followers' entries.
-#[derive(Default)]
-pub(super) struct ProgressTruth {
-    /// The term of the newest leader.
-    newest: Term,
-    /// Each host's last verified match index.
-    verified: Vec<Index>,
-}
-
-impl Check for ProgressTruth {
-    const NAME: &'static str = "progress-truth";
-    const ABOUT: &'static str = "a follower's disk has the leader's log up to its match index";
-
-    #[inline]
-    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
-        let Step { host, node, .. } = *step;
-        let Some(leader) = node.as_leader().filter(|_| node.term() >= self.newest) else {
-            return Ok(());
-        };
-        if replace(&mut self.newest, node.term()) != node.term() {
-            self.verified.clear();
-        }
-        ensure(node.commit() <= node.log().last_index(), || {
-            format!("{host} committed beyond its log")
-        })?;
-        for &Progress { host: follower, matched, next, .. } in &leader.progress {
-            ensure(next > matched, move || {
-                let message = format!(
-                    "{host} has next index {next} for {follower}, which is not above the match \
-                     index {matched}"
-                );
-                InvariantError::new(message).hosts(&[host, follower])
-            })?;
-            if self.record_change(follower, matched) {
-                check_copy(step, follower, matched, history)?;
-            }
-        }
-        if self.record_change(host, leader.persisted) {
-            check_copy(step, host, leader.persisted, history)?;
-        }
-        Ok(())
-    }
-}
-
-impl ProgressTruth {
-    /// Records the match index of `host`, and returns whether it has changed.
-    fn record_change(&mut self, host: NodeId, matched: Index) -> bool {
-        replace(slot_for(&mut self.verified, host), matched) != matched
-    }
-}
-
-/// The disk of `follower` must have the log of the stepping leader up to `matched`.
-fn check_copy(
-    step: &Step<'_>,
-    follower: NodeId,
-    matched: Index,
-    history: &mut History,
-) -> InvariantResult {
-    let Step { host, node, world, .. } = *step;
-    let is_true = history.is_replicated(host, node, follower, matched, world);
-    ensure(is_true || world.disk_has_lost_writes(follower), || {
-        let message = format!(
-            "{host} has match index {matched} for {follower}, whose durable log does not match up \
-             to that index"
-        );
-        InvariantError::new(message).hosts(&[host, follower])
-    })
 }

@@ -5,16 +5,19 @@
 //! two prefixes takes constant time. An entry is hashed once when it appears in a host's memory,
 //! and once when it becomes durable. Compacted entries are hashed from the snapshot.
 
-use seedbed_sim::digest::Digest;
-use seedbed_sim::{NodeId, View, codec};
+use std::cell::RefCell;
+use std::rc::Rc;
 
-use super::durable_log::DurableLog;
-use super::slot_for;
+use seedbed_common::parts::host_map::HostMap;
+use seedbed_services::log::Command;
+use seedbed_sim::digest::Digest;
+use seedbed_sim::{NodeId, Observation, View, Watch, codec};
+
 use crate::compaction::{Content, Snapshot};
 use crate::log::{Entry, EntryId, Index, LogCursor, Payload, Term};
 use crate::members::{ConfigEntry, Members};
 use crate::node::Raft;
-use crate::storage::State;
+use crate::storage::{DiskReader, State};
 
 /// A log entry with a hash that covers this entry and all earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,8 +30,6 @@ pub(super) struct HashedEntry {
 #[derive(Debug, Default)]
 pub(super) struct HashedLog {
     entries: Vec<HashedEntry>,
-    /// A reusable buffer for encoding entries in their disk format.
-    bytes: Vec<u8>,
 }
 
 impl HashedLog {
@@ -70,21 +71,14 @@ impl HashedLog {
     }
 
     pub(super) fn push(&mut self, entry: &Entry) {
-        self.bytes.clear();
-        codec::encode_into(entry, &mut self.bytes);
-        self.entries.push(self.successor(entry.term, &self.bytes));
-    }
-
-    pub(super) fn push_encoded(&mut self, term: Term, bytes: &[u8]) {
-        self.entries.push(self.successor(term, bytes));
-    }
-
-    /// Hashes an encoded entry that follows the log.
-    fn successor(&self, term: Term, bytes: &[u8]) -> HashedEntry {
-        let last = self.entries.last().map_or(0, |last| last.hash);
-        let mut digest = Digest::from_value(last);
-        digest.fold_bytes(bytes);
-        HashedEntry { term, hash: digest.value() }
+        let mut digest = Digest::from_value(self.entries.last().map_or(0, |last| last.hash));
+        digest.fold(entry.term);
+        match &entry.payload {
+            Payload::Command(Command::Number(number)) => digest.fold(*number),
+            Payload::Command(Command::Bytes(bytes)) => digest.fold_bytes(bytes),
+            payload => digest.fold(codec::digest_of(payload)),
+        }
+        self.entries.push(HashedEntry { term: entry.term, hash: digest.value() });
     }
 }
 
@@ -100,15 +94,17 @@ pub(super) struct LedgerEntry {
     pub(super) host: NodeId,
 }
 
+/// A scenario may disable any invariant, so each user of the history keeps it up to date itself.
+/// It calls [`History::record_commits`] at every step, or [`History::observe`] if it reads disks.
+pub(super) type SharedHistory = Rc<RefCell<History>>;
+
 /// The logs and commits observed so far.
 #[derive(Debug, Default)]
 pub(super) struct History {
-    /// By host.
-    memories: Vec<CachedMemory>,
-    /// By host.
-    disks: Vec<CachedDisk>,
+    memories: HostMap<CachedMemory>,
+    disks: HostMap<CachedDisk>,
     ledger: Ledger,
-    /// The committed configurations, in order.
+    /// The initial configuration and the committed ones, in order.
     configs: Vec<ConfigEntry>,
 }
 
@@ -134,16 +130,49 @@ impl CachedMemory {
 /// A cached view of a host's durable disk.
 #[derive(Debug, Default)]
 struct CachedDisk {
-    content: DurableLog,
+    reader: DiskReader,
+    /// The log, including the entries that the snapshot covers.
+    log: HashedLog,
     /// False if the disk may have changed since it was last read.
     is_fresh: bool,
 }
 
+impl CachedDisk {
+    /// Hashes the entries that have changed since the last call.
+    #[inline(never)]
+    fn refresh(&mut self, host: NodeId, world: &View<'_, Raft>, ledger: &Ledger) {
+        self.is_fresh = true;
+        self.log.truncate(self.reader.refresh(&world.durable(host)));
+        let DiskReader { snapshot, base, entries, .. } = &self.reader;
+        self.log.fill(snapshot, ledger, base.index);
+        for entry in &entries[(self.log.len() - base.index) as usize..] {
+            self.log.push(entry);
+        }
+    }
+}
+
 impl History {
+    /// The observations that [`History::observe`] needs.
+    pub(super) const WATCHES: Watch = Watch::HANDLED.union(Watch::DURABLE).union(Watch::CRASHED);
+
+    /// Records commits, and notes that a sync or a crash has changed a durable disk.
+    #[inline(always)]
+    pub(super) fn observe(&mut self, seen: &Observation<'_, Raft>) {
+        match *seen {
+            Observation::Handled { host, node } => self.record_commits(host, node),
+            Observation::Durable { host } | Observation::Crashed { host } => {
+                if let Some(disk) = self.disks.get_mut(host) {
+                    disk.is_fresh = false;
+                }
+            }
+            _ => {}
+        }
+    }
+
     /// The in-memory log of `node`, including the entries that its snapshot covers.
     #[inline]
     pub(super) fn memory_log(&mut self, host: NodeId, node: &Raft) -> &HashedLog {
-        let memory = slot_for(&mut self.memories, host);
+        let memory = self.memories.get_or_insert_with(host, CachedMemory::default);
         if !node.log().seen_by(&memory.cursor) {
             memory.refresh(node, &self.ledger);
         }
@@ -161,11 +190,6 @@ impl History {
         log
     }
 
-    /// Invalidates the cached disk of `host` after a sync or a crash.
-    pub(super) fn disk_changed(&mut self, host: NodeId) {
-        slot_for(&mut self.disks, host).is_fresh = false;
-    }
-
     /// The log that recovery would read from the durable disk of `host`.
     pub(super) fn durable_log(&mut self, host: NodeId, world: &View<'_, Raft>) -> &HashedLog {
         &self.disk(host, world).log
@@ -173,17 +197,16 @@ impl History {
 
     /// Term and vote on the durable disk of `host`.
     pub(super) fn durable_state(&mut self, host: NodeId, world: &View<'_, Raft>) -> Option<State> {
-        self.disk(host, world).state
+        self.disk(host, world).reader.state
     }
 
     #[inline]
-    fn disk(&mut self, host: NodeId, world: &View<'_, Raft>) -> &DurableLog {
-        let disk = slot_for(&mut self.disks, host);
+    fn disk(&mut self, host: NodeId, world: &View<'_, Raft>) -> &CachedDisk {
+        let disk = self.disks.get_or_insert_with(host, CachedDisk::default);
         if !disk.is_fresh {
-            disk.is_fresh = true;
-            disk.content.refresh(host, world, &self.ledger);
+            disk.refresh(host, world, &self.ledger);
         }
-        &disk.content
+        disk
     }
 
     /// Whether the disk of `follower` has the in-memory log of `leader` up to `index`.
@@ -201,17 +224,21 @@ impl History {
     }
 
     /// Extends the ledger with any newly committed entries of `node`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn record_commits(&mut self, host: NodeId, node: &Raft) {
-        let known = self.committed();
-        if node.commit() <= known {
-            return;
+        if node.commit() > self.committed() {
+            self.extend_ledger(host, node);
         }
-        self.memory_log(host, node);
-        let log = &self.memories[host.index()].log;
-        for index in known + 1..=node.commit() {
+    }
+
+    #[inline(never)]
+    fn extend_ledger(&mut self, host: NodeId, node: &Raft) {
+        if self.configs.is_empty() {
+            self.configs.push(ConfigEntry { index: 0, members: node.configs().at(0).clone() });
+        }
+        for index in self.committed() + 1..node.commit() + 1 {
             // The commit index may lie beyond the log. `committed-prefix` reports that.
-            let Some(entry) = log.get(index) else { break };
+            let Some(entry) = self.memory_log(host, node).get(index) else { break };
             self.ledger.push(LedgerEntry { entry, term: node.term(), host });
             if let Some(Entry { payload: Payload::Members(members), .. }) = node.log().get(index) {
                 self.configs.push(ConfigEntry { index, members: Members::clone(members) });
@@ -219,7 +246,7 @@ impl History {
         }
     }
 
-    /// The last committed configuration at or below `index`, if any.
+    /// The configuration at a committed index.
     pub(super) fn members_at(&self, index: Index) -> Option<&Members> {
         let count = self.configs.partition_point(|config| config.index <= index);
         self.configs[..count].last().map(|config| &config.members)

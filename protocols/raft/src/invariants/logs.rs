@@ -1,10 +1,82 @@
-//! Invariants of the logs and of the applied entries (figure 3).
+//! Invariants of the logs (figure 3).
 
-use seedbed_sim::{InvariantError, InvariantResult, NodeId, VecMap, ensure};
+use seedbed_common::parts::host_map::HostMap;
+use seedbed_sim::Observation::{Crashed, Handled};
+use seedbed_sim::{
+    Invariant, InvariantError, InvariantResult, NodeId, VecMap, Watch, ensure, invariant,
+    state_invariant,
+};
 
-use super::check::{Check, Step};
-use super::history::{HashedEntry, History};
-use crate::log::{Index, Term};
+use super::history::{HashedEntry, HashedLog, SharedHistory};
+use crate::log::{Index, LogCursor, Term};
+use crate::node::Raft;
+
+/// A leader's log after its previous step.
+#[derive(Default)]
+struct LeaderLog {
+    term: Term,
+    cursor: LogCursor,
+}
+
+/// Leader Append-Only (figure 3): a leader never overwrites or deletes entries in its log; it only
+/// appends new entries.
+pub(super) fn leader_append_only() -> Box<dyn Invariant<Raft>> {
+    let mut logs: HostMap<LeaderLog> = HostMap::default();
+    let about = "a leader only appends to its log, and never overwrites or deletes entries";
+    let watches = Watch::HANDLED | Watch::CRASHED;
+    invariant::<Raft>("leader-append-only", about, watches, move |seen, _| match *seen {
+        Handled { host, node } if node.is_leader() => {
+            logs.get_or_insert_with(host, LeaderLog::default).check(host, node)
+        }
+        // A host that loses its disk may lead the same term again.
+        Crashed { host } => {
+            logs.remove(host);
+            Ok(())
+        }
+        _ => Ok(()),
+    })
+}
+
+impl LeaderLog {
+    fn check(&mut self, host: NodeId, node: &Raft) -> InvariantResult {
+        let term = node.term();
+        // Before its election, the host was a follower and may have truncated its log.
+        let is_elected = std::mem::replace(&mut self.term, term) != term;
+        if node.log().seen_by(&self.cursor) {
+            return Ok(());
+        }
+        let previous_last = self.cursor.last_index();
+        let from = node.log().changed_since(&mut self.cursor);
+        ensure(is_elected || from > previous_last, move || {
+            let message = format!(
+                "{host}, leader of term {term}, rewrote its log from index {from} (last \
+                 index: {previous_last})"
+            );
+            InvariantError::new(message).hosts(&[host]).item(format!("index {from}"))
+        })
+    }
+}
+
+/// Log Matching (figure 3): if two logs contain an entry with the same index and term, then the
+/// logs are identical in all entries up through the given index.
+///
+/// Checks every change of an in-memory log against all logs seen so far. It stores one prefix hash
+/// for each pair of index and term.
+pub(super) fn log_matching(history: SharedHistory) -> Box<dyn Invariant<Raft>> {
+    let mut cursors: HostMap<LogCursor> = HostMap::default();
+    let mut prefixes = SeenPrefixes::default();
+    let about = "logs that have an entry with the same index and term are identical up to it";
+    state_invariant::<Raft>("log-matching", about, move |host, node, _| {
+        let mut history = history.borrow_mut();
+        history.record_commits(host, node);
+        let cursor = cursors.get_or_insert_with(host, LogCursor::default);
+        if node.log().seen_by(cursor) {
+            return Ok(());
+        }
+        let from = node.log().changed_since(cursor);
+        prefixes.check(host, history.memory_log(host, node), from)
+    })
+}
 
 /// An entry, and the first host on which an invariant saw the entry.
 #[derive(Clone, Copy)]
@@ -34,60 +106,13 @@ impl SeenPrefixes {
         }
         *self.others.entry((index, seen.entry.term)).or_insert(seen)
     }
-}
 
-/// Leader Append-Only (figure 3): a leader never overwrites or deletes entries in its log; it only
-/// appends new entries.
-#[derive(Default)]
-pub(super) struct LeaderAppendOnly;
-
-impl Check for LeaderAppendOnly {
-    const NAME: &'static str = "leader-append-only";
-    const ABOUT: &'static str =
-        "a leader only appends to its log, and never overwrites or deletes entries";
-
-    #[inline]
-    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
-        let Some(from) = step.log_changed_from else { return Ok(()) };
-        let Step { host, node, .. } = *step;
-        let previous_last = step.before.last_index;
-        // Before its election, the host was a follower and may have truncated its log.
-        ensure(!step.keeps_leading() || from > previous_last, || {
-            let term = node.term();
-            let message = format!(
-                "{host}, leader of term {term}, rewrote its log from index {from} (last \
-                 index: {previous_last})"
-            );
-            InvariantError::new(message).hosts(&[host]).item(format!("index {from}"))
-        })
-    }
-}
-
-/// Log Matching (figure 3): if two logs contain an entry with the same index and term, then the
-/// logs are identical in all entries up through the given index.
-///
-/// Checks every change of an in-memory log against all logs seen so far. It stores one prefix hash
-/// for each pair of index and term.
-#[derive(Default)]
-pub(super) struct LogMatching {
-    prefixes: SeenPrefixes,
-}
-
-impl Check for LogMatching {
-    const NAME: &'static str = "log-matching";
-    const ABOUT: &'static str =
-        "logs that have an entry with the same index and term are identical up to it";
-
-    #[inline]
-    fn after_step(&mut self, step: &Step<'_>, history: &mut History) -> InvariantResult {
-        let Some(from) = step.log_changed_from else { return Ok(()) };
-        let Step { host, node, .. } = *step;
-        let log = history.memory_log(host, node);
-        for index in from..=log.len() {
-            let Some(entry) = log.get(index) else { break };
-            let term = entry.term;
-            let first = self.prefixes.first_seen(index, FirstSeen { entry, host });
-            ensure(first.entry == entry, || {
+    /// Checks the log of `host` from index `from` on.
+    fn check(&mut self, host: NodeId, log: &HashedLog, from: Index) -> InvariantResult {
+        let mut index = from;
+        while let Some(entry) = log.get(index) {
+            let first = self.first_seen(index, FirstSeen { entry, host });
+            ensure(first.entry == entry, move || {
                 let other = if first.host == host {
                     "its earlier log".to_owned()
                 } else {
@@ -95,12 +120,14 @@ impl Check for LogMatching {
                 };
                 let message = format!(
                     "the log of {host} differs from {other} up to index {index}, although both \
-                     have an entry of term {term} there"
+                     have an entry of term {} there",
+                    entry.term
                 );
                 InvariantError::new(message)
                     .hosts(&[host, first.host])
                     .item(format!("index {index}"))
             })?;
+            index += 1;
         }
         Ok(())
     }

@@ -26,12 +26,11 @@
 //! | `quorum-log` | disks | section 5.4.3: any two majorities overlap |
 //! | `state-machine-safety` | applied entries | figure 3 |
 //!
+//! Each of them holds for every correct implementation. Decisions that are ours, such as timeouts
+//! and the size of batches, have assertions in the node instead.
+//!
 //! `progress-truth` and `electable` detect a bug long before it loses data. To disable an
 //! invariant, add `{"without": ["electable"]}` to the `checks` of a scenario.
-//!
-//! To add an invariant, implement the trait in `check.rs`, and list the type in `checker.rs`.
-//!
-//! The option `check_rules` adds the invariants in `rules/`. Generated scenarios set it.
 //!
 //! The history checker (`log-consistent`) verifies acknowledged operations. Milestones and
 //! `clients-finished` verify liveness after a heal:
@@ -42,7 +41,7 @@
 //! | every operation is answered, on every member | `clients-finished` |
 //! | all members have the same log, all of it committed | milestone `logs-agree` |
 //! | a change of members is completed | `clients-finished`, with the workload `operator` |
-//! | a follower catches up, by entries or snapshot | `clients-finished`; `snapshot-transfer` |
+//! | a follower catches up, by entries or snapshot | `clients-finished` |
 //! | a leadership transfer completes or is aborted | scenario `raft/handover` |
 //! | a connected majority makes progress | scenarios with `core_only` |
 //!
@@ -60,53 +59,48 @@
 //!   term 2 and is more up-to-date. It still cannot be elected, because a majority of logs end in
 //!   term 3.
 
-mod check;
-mod checker;
 mod commitment;
 mod configurations;
 mod durability;
-mod durable_log;
 mod elections;
 mod history;
 mod logs;
+mod progress;
 mod quorums;
-mod rules;
 
-use seedbed_services::log::state_machine_safety;
-use seedbed_sim::{Invariant, NodeId};
+use seedbed_services::log::{election_safety, state_machine_safety};
+use seedbed_sim::{Invariant, Premise};
 
 use crate::node::Raft;
-use crate::params::RaftParams;
+use history::SharedHistory;
 
-pub(crate) use checker::Checker;
-
-/// The invariants of [`all`], and the rules of a single server if the options ask for them.
-pub(crate) fn enabled(params: &RaftParams) -> Vec<Box<dyn Invariant<Raft>>> {
-    let mut invariants = all();
-    if params.check_rules {
-        invariants.extend(rules::all());
-    }
-    invariants
-}
+/// Only a leader creates and commits entries.
+pub(crate) const LEADER_ELECTED: Premise = Premise::Milestone("leader-elected");
 
 /// All invariants of the table, in its order. The list repeats two of the service `log`, because
 /// protocols that embed Raft lift it.
 pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
-    let mut invariants = checker::invariants();
-    invariants.push(state_machine_safety());
-    invariants
-}
-
-/// The slot of `host` in a per-host table that grows on demand.
-#[inline(always)]
-fn slot_for<T: Default>(table: &mut Vec<T>, host: NodeId) -> &mut T {
-    if table.len() <= host.index() {
-        grow(table, host.index() + 1);
-    }
-    &mut table[host.index()]
-}
-
-#[cold]
-fn grow<T: Default>(table: &mut Vec<T>, len: usize) {
-    table.resize_with(len, T::default);
+    let history = SharedHistory::default();
+    vec![
+        durability::persist_before_send(history.clone()),
+        elections::one_vote(),
+        progress::monotone(),
+        quorums::election_quorum().given(LEADER_ELECTED),
+        election_safety().given(LEADER_ELECTED),
+        quorums::heartbeat_quorum().given(LEADER_ELECTED),
+        elections::lease_disjoint().given(LEADER_ELECTED),
+        logs::leader_append_only().given(LEADER_ELECTED),
+        logs::log_matching(history.clone()).given(LEADER_ELECTED),
+        configurations::members_from_log().given(LEADER_ELECTED),
+        configurations::members_change_in_order().given(LEADER_ELECTED),
+        configurations::snapshot_truth(history.clone()).given(Premise::Milestone("snapshot-taken")),
+        commitment::commit_rule().given(LEADER_ELECTED),
+        progress::progress_truth(history.clone()).given(LEADER_ELECTED),
+        commitment::leader_completeness(history.clone()).given(LEADER_ELECTED),
+        commitment::committed_prefix(history.clone()).given(LEADER_ELECTED),
+        commitment::electable(history.clone()).given(LEADER_ELECTED),
+        quorums::commit_quorum().given(LEADER_ELECTED),
+        durability::quorum_log(history).given(LEADER_ELECTED),
+        state_machine_safety().given(LEADER_ELECTED),
+    ]
 }

@@ -1,175 +1,151 @@
 //! Invariants that count the replies that hosts have sent. None of them reads a node's own tally.
 
-use std::mem::replace;
-
+use seedbed_common::parts::host_map::HostMap;
 use seedbed_common::words;
-use seedbed_sim::{InvariantError, InvariantResult, NodeId, VecMap, VecSet, ensure};
+use seedbed_sim::Observation::{Handled, Sent};
+use seedbed_sim::{
+    Invariant, InvariantError, InvariantResult, NodeId, VecMap, VecSet, View, Watch, ensure,
+    invariant,
+};
 
-use super::check::{Check, Outgoing, Step};
-use super::history::History;
-use super::slot_for;
+use super::commitment::{Decisions, may_decide};
+use super::elections::Victories;
 use crate::log::{Index, Term};
 use crate::members::Members;
 use crate::message::AppendOutcome::Matched;
-use crate::message::Message::{AppendEntries, AppendReply, Persisted, VoteReply};
+use crate::message::Message::{AppendEntries, AppendReply, VoteReply};
 use crate::node::Raft;
+use crate::storage::DiskReader;
 
 /// Election quorum (section 5.2): a candidate wins with the votes of a majority in the same term.
 ///
-/// A candidate's vote for itself is also a message. A vote stays valid if its sender crashes.
-#[derive(Default)]
-pub(super) struct ElectionQuorum {
-    /// For each term and candidate, the hosts that have sent it a vote.
-    votes: VecMap<(Term, NodeId), VecSet<NodeId>>,
+/// A vote stays valid if its sender crashes. The candidate's own vote needs no message if it is on
+/// the candidate's disk.
+pub(super) fn election_quorum() -> Box<dyn Invariant<Raft>> {
+    // For each term and candidate, the hosts that have sent it a vote.
+    let mut votes: VecMap<(Term, NodeId), VecSet<NodeId>> = VecMap::new();
+    let mut victories = Victories::default();
+    let about = "a host leads a term only after a quorum has sent it votes in that term";
+    let watches = Watch::SENT | Watch::HANDLED;
+    invariant::<Raft>("election-quorum", about, watches, move |seen, world| match *seen {
+        Sent { from, to, message: &VoteReply { term, granted: true } } => {
+            votes.entry((term, to)).or_default().insert(from);
+            Ok(())
+        }
+        Handled { host, node } if victories.is_new(host, node) => {
+            check_votes(host, node, votes.entry((node.term(), host)).or_default(), world)
+        }
+        _ => Ok(()),
+    })
 }
 
-impl Check for ElectionQuorum {
-    const NAME: &'static str = "election-quorum";
-    const ABOUT: &'static str =
-        "a host leads a term only after a quorum has sent it votes in that term";
-
-    #[inline]
-    fn on_send(&mut self, outgoing: &Outgoing<'_>, _: &mut History) -> InvariantResult {
-        if let VoteReply { term, granted: true } = *outgoing.message {
-            self.votes.entry((term, outgoing.to)).or_default().insert(outgoing.from);
-        }
-        Ok(())
-    }
-
-    #[inline]
-    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
-        if !step.is_elected() {
-            return Ok(());
-        }
-        let Step { host, node, .. } = *step;
-        let term = node.term();
-        let voters = self.votes.entry((term, host)).or_default();
-        let has_voted = |voter| voters.contains(&voter);
-        ensure(is_quorum(node.members(), has_voted), || {
-            let voters = describe_minority(node.members(), has_voted);
-            let message = format!("{host} leads term {term} with the votes of {voters}");
-            InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
-        })
-    }
+#[cold]
+fn check_votes(
+    host: NodeId,
+    node: &Raft,
+    voters: &VecSet<NodeId>,
+    world: &View<'_, Raft>,
+) -> InvariantResult {
+    let term = node.term();
+    let has_stored_own_vote = || {
+        let mut reader = DiskReader::default();
+        reader.refresh(&world.durable(host));
+        reader.state.is_some_and(|state| state.term == term && state.voted_for == Some(host))
+    };
+    let has_voted = |voter| voters.contains(&voter) || (voter == host && has_stored_own_vote());
+    ensure(is_quorum(node.members(), has_voted), || {
+        let voters = describe_minority(node.members(), has_voted);
+        let message = format!("{host} leads term {term} with the votes of {voters}");
+        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
+    })
 }
 
 /// Commit quorum (section 5.3): a leader commits an entry that a majority has acknowledged.
 ///
-/// Unlike `quorum-log`, this also applies to hosts whose disks have lost writes.
-#[derive(Default)]
-pub(super) struct CommitQuorum {
-    acks: HighestReplies,
+/// The leader counts without a message; `quorum-log` checks its disk. Unlike `quorum-log`, this
+/// invariant also applies to followers whose disks have lost writes.
+pub(super) fn commit_quorum() -> Box<dyn Invariant<Raft>> {
+    let mut acks = HighestReplies::default();
+    let mut decisions = Decisions::default();
+    let about = "a leader commits an entry only after a quorum has sent acknowledgements of it";
+    let watches = Watch::SENT | Watch::HANDLED;
+    invariant::<Raft>("commit-quorum", about, watches, move |seen, _| match *seen {
+        Sent { from, to, message: &AppendReply { term, outcome: Matched { index }, .. } } => {
+            acks.record(term, to, from, index);
+            Ok(())
+        }
+        Handled { host, node } => match decisions.record(node) {
+            Some(before) => check_acks(host, node, before, &acks),
+            None => Ok(()),
+        },
+        _ => Ok(()),
+    })
 }
 
-impl Check for CommitQuorum {
-    const NAME: &'static str = "commit-quorum";
-    const ABOUT: &'static str =
-        "a leader commits an entry only after a quorum has sent acknowledgements of it";
-
-    #[inline]
-    fn on_send(&mut self, outgoing: &Outgoing<'_>, _: &mut History) -> InvariantResult {
-        if let AppendReply { term, outcome: Matched { index }, .. } | Persisted { term, index } =
-            *outgoing.message
-        {
-            self.acks.record(term, outgoing.to, outgoing.from, index);
-        }
-        Ok(())
-    }
-
-    #[inline]
-    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
-        let Step { host, node, .. } = *step;
-        let index = node.commit();
-        // The role before the step counts: a leader steps down when it commits its own removal.
-        if index <= step.before.commit || !step.was_leading() {
-            return Ok(());
-        }
-        let members = step.members_before();
-        let has_acknowledged = self.acks.reached(node.term(), host, index);
-        ensure(is_quorum(members, &has_acknowledged), || {
-            let senders = describe_minority(members, &has_acknowledged);
-            let message =
-                format!("{host} commits index {index} with the acknowledgements of {senders}");
-            InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
-        })
-    }
+#[inline(never)]
+fn check_acks(host: NodeId, node: &Raft, before: Index, acks: &HighestReplies) -> InvariantResult {
+    // A leader steps down in the step that commits its own removal. It then follows no other host.
+    let has_led = node.voted_for() == Some(host) && node.leader().is_none();
+    let index = node.commit();
+    let has_acknowledged = acks.reached(node.term(), host, index);
+    let is_decided = may_decide(node, before, |members| is_quorum(members, &has_acknowledged));
+    ensure(is_decided || !has_led, || {
+        let senders = describe_minority(node.configs().at(index), &has_acknowledged);
+        let message =
+            format!("{host} commits index {index} with the acknowledgements of {senders}");
+        InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
+    })
 }
 
 /// Heartbeat quorum (thesis, section 6.4): a majority has answered each round that a leader
 /// considers confirmed. Reads, leases and `check_quorum` rely on these rounds.
 ///
 /// A confirmation does not change the node's fingerprint, so the invariant may miss that step. It
-/// then checks the round at the leader's next AppendEntries.
-#[derive(Default)]
-pub(super) struct HeartbeatQuorum {
-    replies: HighestReplies,
-    /// By host.
-    checked: Vec<CheckedRound>,
-}
-
-impl Check for HeartbeatQuorum {
-    const NAME: &'static str = "heartbeat-quorum";
-    const ABOUT: &'static str =
-        "a leader relies on a heartbeat round only after a quorum has sent replies to it";
-
-    #[inline]
-    fn on_send(&mut self, outgoing: &Outgoing<'_>, _: &mut History) -> InvariantResult {
-        match (outgoing.message, outgoing.sender) {
-            (&AppendReply { term, round, .. }, _) => {
-                self.replies.record(term, outgoing.to, outgoing.from, round);
-                Ok(())
-            }
-            (AppendEntries(_), Some(node)) => self.check(outgoing.from, node),
-            _ => Ok(()),
+/// then checks the round when the leader starts its next one.
+pub(super) fn heartbeat_quorum() -> Box<dyn Invariant<Raft>> {
+    let mut rounds = RoundReplies::default();
+    // The term and the round of the latest AppendEntries.
+    let mut latest = (0, 0);
+    let about = "a leader relies on a heartbeat round only after a quorum has sent replies to it";
+    let watches = Watch::SENT | Watch::HANDLED;
+    invariant::<Raft>("heartbeat-quorum", about, watches, move |seen, world| match *seen {
+        Sent { from, to, message: &AppendReply { term, round, .. } } => {
+            rounds.replies.record(term, to, from, round);
+            Ok(())
         }
-    }
-
-    #[inline]
-    fn after_step(&mut self, step: &Step<'_>, _: &mut History) -> InvariantResult {
-        self.check(step.host, step.node)
-    }
+        Sent { from, message: AppendEntries(append), .. }
+            if latest != (append.term, append.round) =>
+        {
+            latest = (append.term, append.round);
+            world.node(from).map_or(Ok(()), |node| rounds.check(from, node))
+        }
+        Handled { host, node } if node.is_leader() => rounds.check(host, node),
+        _ => Ok(()),
+    })
 }
 
-/// The state of a leader at its last check.
 #[derive(Default)]
-struct CheckedRound {
-    term: Term,
-    round: u64,
-    /// The log index of its latest configuration.
-    config_index: Index,
+struct RoundReplies {
+    replies: HighestReplies,
+    /// The term and the round that each leader had confirmed at its last check.
+    checked: HostMap<(Term, u64)>,
 }
 
-impl HeartbeatQuorum {
-    #[inline(always)]
+impl RoundReplies {
+    #[inline(never)]
     fn check(&mut self, host: NodeId, node: &Raft) -> InvariantResult {
         let Some(leader) = node.as_leader() else { return Ok(()) };
         let term = node.term();
         let round = leader.rounds.confirmed();
-        let config_index = node.configs().latest_index();
-        let before =
-            replace(slot_for(&mut self.checked, host), CheckedRound { term, round, config_index });
-        if round == 0 || (before.term == term && before.round == round) {
+        if round == 0 || self.checked.insert(host, (term, round)) == Some((term, round)) {
             return Ok(());
         }
-        self.check_replies(host, node, round, before.config_index)
-    }
-
-    /// `config_index` is that of the leader's previous check.
-    fn check_replies(
-        &self,
-        host: NodeId,
-        node: &Raft,
-        round: u64,
-        config_index: Index,
-    ) -> InvariantResult {
-        let term = node.term();
         let has_replied = self.replies.reached(term, host, round);
-        let confirms = |voter| voter == host || has_replied(voter);
-        // The leader may have changed the configuration since it confirmed the round.
-        let is_confirmed = is_quorum(node.members(), confirms)
-            || is_quorum(node.configs().at(config_index), confirms);
+        // The leader may have started a change of the members since it confirmed the round.
+        let is_confirmed = is_quorum(node.members(), &has_replied)
+            || is_quorum(node.configs().at(node.commit()), &has_replied);
         ensure(is_confirmed, || {
-            let senders = describe_minority(node.members(), confirms);
+            let senders = describe_minority(node.members(), &has_replied);
             let message =
                 format!("{host} confirms heartbeat round {round} of term {term} with {senders}");
             InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
@@ -178,25 +154,45 @@ impl HeartbeatQuorum {
 }
 
 /// For each term and leader, the highest index or round that each host has sent to that leader.
+/// A search starts at the end, where the latest term is.
 #[derive(Default)]
-struct HighestReplies(VecMap<(Term, NodeId), Vec<u64>>);
+struct HighestReplies(Vec<RepliesToLeader>);
+
+struct RepliesToLeader {
+    term: Term,
+    leader: NodeId,
+    /// By the sender's index.
+    highest: Vec<u64>,
+}
 
 impl HighestReplies {
-    #[inline]
-    fn record(&mut self, term: Term, leader: NodeId, sender: NodeId, value: u64) {
-        let highest = slot_for(self.0.entry((term, leader)).or_default(), sender);
-        *highest = value.max(*highest);
+    fn position(&self, term: Term, leader: NodeId) -> Option<usize> {
+        self.0.iter().rposition(|replies| replies.term == term && replies.leader == leader)
     }
 
-    /// Returns a test of whether a host has sent at least `value`.
+    #[inline(never)]
+    fn record(&mut self, term: Term, leader: NodeId, sender: NodeId, value: u64) {
+        let position = self.position(term, leader).unwrap_or_else(|| {
+            self.0.push(RepliesToLeader { term, leader, highest: Vec::new() });
+            self.0.len() - 1
+        });
+        let highest = &mut self.0[position].highest;
+        if highest.len() <= sender.index() {
+            highest.resize(sender.index() + 1, 0);
+        }
+        highest[sender.index()] = value.max(highest[sender.index()]);
+    }
+
+    /// Returns a test of whether a host is the leader, or has sent it at least `value`.
     fn reached(&self, term: Term, leader: NodeId, value: u64) -> impl Fn(NodeId) -> bool {
-        let highest = self.0.get(&(term, leader)).map(Vec::as_slice).unwrap_or_default();
-        move |sender| highest.get(sender.index()).is_some_and(|sent| *sent >= value)
+        let position = self.position(term, leader);
+        let highest = position.map(|position| &self.0[position].highest[..]).unwrap_or_default();
+        move |host| host == leader || highest.get(host.index()).is_some_and(|sent| *sent >= value)
     }
 }
 
 /// This repeats [`Members::is_quorum`], so that a mistake in the node's rule shows.
-pub(super) fn is_quorum(members: &Members, has_sent: impl Fn(NodeId) -> bool) -> bool {
+fn is_quorum(members: &Members, has_sent: impl Fn(NodeId) -> bool) -> bool {
     let has_majority = |voters: &[NodeId]| {
         2 * voters.iter().filter(|voter| has_sent(**voter)).count() > voters.len()
     };

@@ -1,7 +1,8 @@
 //! The invariants that the store adds to Raft's.
 //!
-//! They compare the hosts with a reference state machine, or with its requests. The reference
-//! applies each entry once, when the first host commits it.
+//! They compare the hosts with each other, and with a reference state machine. The reference
+//! applies each entry once, when the first host commits it. It keeps every reply, because each host
+//! has its own `session_timeout`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -9,38 +10,40 @@ use std::rc::Rc;
 
 use seedbed_common::parts::host_map::HostMap;
 use seedbed_services::kv::{KvRet, Text};
+use seedbed_sim::digest::Digest;
 use seedbed_sim::{
-    Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, OpId, Watch, codec,
-    ensure, invariant, lift, state_invariant, violation,
+    Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, OpId, VecSet, Watch,
+    codec, ensure, invariant, lift, violation,
 };
 
-use super::machine::{ENTRIES_UNTIL_EXPIRY, Machine, Request};
+use super::machine::{Machine, Request};
 use super::node::{Kv, RAFT};
-use super::params::KvParams;
-use super::rules::{self, Balances};
-use crate::{Index, invariants as raft};
+use crate::Index;
+use crate::invariants::{self as raft, LEADER_ELECTED};
+
+/// The session timeout of the reference, in nanoseconds.
+const NO_EXPIRY: u64 = u64::MAX;
 
 /// All invariants. Raft's come first because they detect problems earlier.
-pub(super) fn all(params: &KvParams) -> Vec<Box<dyn Invariant<Kv>>> {
-    let reference = Rc::new(RefCell::new(Reference::new(params)));
-    let lifted =
-        raft::enabled(&params.raft).into_iter().map(|invariant| lift(invariant, RAFT, Kv::raft));
+pub(super) fn all() -> Vec<Box<dyn Invariant<Kv>>> {
+    let reference = Rc::new(RefCell::new(Reference::new()));
+    let lifted = raft::all().into_iter().map(|invariant| lift(invariant, RAFT, Kv::raft));
     let mut all: Vec<_> = lifted.collect();
-    all.extend([state_from_log(reference.clone()), answer_truth(reference.clone())]);
-    if params.raft.check_rules {
-        all.extend([session_rule(reference), rules::read_path()]);
-    }
+    all.push(state_from_log(reference.clone()).given(LEADER_ELECTED));
+    all.push(answer_truth(reference).given(LEADER_ELECTED));
     all
 }
 
 type SharedReference = Rc<RefCell<Reference>>;
 
 /// The result of applying the committed log.
+#[derive(Default)]
 struct Reference {
     machine: Machine,
-    session_timeout_ns: u64,
-    /// The digest of the state after each entry, from index 0 on.
-    states: Vec<u64>,
+    /// The clients of all requests so far.
+    clients: VecSet<NodeId>,
+    /// The result of [`Reference::outline`] after each entry, from index 0 on.
+    outlines: Vec<u64>,
     /// The request of each entry, from index 1 on.
     requests: Vec<Option<Request>>,
     /// The digest of the answer to each operation.
@@ -48,17 +51,10 @@ struct Reference {
 }
 
 impl Reference {
-    fn new(params: &KvParams) -> Self {
-        let machine = Machine::default();
-        let states = vec![codec::digest_of(&machine)];
-        let session_timeout_ns = params.session_timeout.0;
-        Reference {
-            machine,
-            session_timeout_ns,
-            states,
-            requests: Vec::new(),
-            answers: BTreeMap::new(),
-        }
+    fn new() -> Self {
+        let mut reference = Reference::default();
+        reference.outlines.push(reference.outline(&reference.machine));
+        reference
     }
 
     /// Applies the committed entries of `server` that the reference has not applied yet.
@@ -68,20 +64,47 @@ impl Reference {
             let index = self.machine.applied() + 1;
             let Some(entry) = raft.log().get(index) else { return };
             let request = entry.as_command().and_then(Request::from_command);
-            let id = request.as_ref().map(|request| request.id);
-            self.machine.apply(index, request.as_ref(), self.session_timeout_ns);
-            self.states.push(codec::digest_of(&self.machine));
-            self.requests.push(request);
-            if let Some(id) = id
+            let is_executed = self.machine.apply(index, request.as_ref(), NO_EXPIRY);
+            if is_executed
+                && let Some(Request { id, .. }) = request
                 && let Some(answer) = self.machine.sessions().cached_reply(id)
             {
-                self.answers.entry(id).or_insert_with(|| codec::digest_of(answer));
+                self.clients.insert(id.client);
+                self.answers.insert(id, codec::digest_of(answer));
             }
+            self.outlines.push(self.outline(&self.machine));
+            self.requests.push(request);
         }
     }
 
-    fn state_after(&self, index: Index) -> Option<u64> {
-        self.states.get(index as usize).copied()
+    /// The latest operation that `machine` has executed for each client.
+    fn latest_ids(&self, machine: &Machine) -> impl Iterator<Item = OpId> {
+        let latest = |&client| Some(OpId { client, number: machine.sessions().latest(client)? });
+        self.clients.iter().filter_map(latest)
+    }
+
+    /// A digest of the state that never expires: the keys, and each client's latest operation.
+    fn outline(&self, machine: &Machine) -> u64 {
+        let mut digest = Digest::from_value(codec::digest_of(&machine.keys));
+        for id in self.latest_ids(machine) {
+            digest.fold2(id.client.number().into(), id.number);
+        }
+        digest.value()
+    }
+
+    /// Whether `machine` is the result of the log up to its applied index, except for expired
+    /// replies.
+    fn explains(&self, machine: &Machine) -> bool {
+        // Usually this host is the first to apply the entry, and no reply has expired.
+        if *machine == self.machine {
+            return true;
+        }
+        let is_reply_right = |id| {
+            let reply = machine.sessions().cached_reply(id);
+            reply.is_none_or(|reply| self.answers.get(&id) == Some(&codec::digest_of(reply)))
+        };
+        self.outlines.get(machine.applied() as usize) == Some(&self.outline(machine))
+            && self.latest_ids(machine).all(is_reply_right)
     }
 
     /// Replays the log and describes how the state of `host` differs from the replayed state.
@@ -92,7 +115,7 @@ impl Reference {
         let mut expected = Machine::default();
         let mut ids = Vec::new();
         for (entry_index, request) in (1..=index).zip(&self.requests) {
-            expected.apply(entry_index, request.as_ref(), self.session_timeout_ns);
+            expected.apply(entry_index, request.as_ref(), NO_EXPIRY);
             if let Some(request) = request {
                 ids.push(request.id);
             }
@@ -146,7 +169,9 @@ fn first_difference(found: &Machine, expected: &Machine, ids: &[OpId]) -> Option
     for &id in ids.iter().rev() {
         let actual = describe_reply(found, id);
         let wanted = describe_reply(expected, id);
-        if actual != wanted {
+        let has_expired = found.sessions.latest(id.client) == Some(id.number)
+            && found.sessions.cached_reply(id).is_none();
+        if actual != wanted && !has_expired {
             return Some(format!("the stored reply to {id} is {actual} instead of {wanted}"));
         }
     }
@@ -164,32 +189,66 @@ fn describe_reply(machine: &Machine, id: OpId) -> String {
     machine.sessions.cached_reply(id).map_or_else(|| "missing".to_owned(), KvRet::to_string)
 }
 
-/// Hosts that have applied the same entries have the same keys and sessions, even if they loaded a
-/// snapshot. Each operation takes effect once (thesis, section 6.3).
+/// Each host's keys and sessions are the result of the log, even if it has loaded a snapshot. Each
+/// operation takes effect once. Hosts with the same options also expire the same replies (thesis,
+/// section 6.3).
 ///
 /// Checks a host's state machine whenever its applied index changes.
 fn state_from_log(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
-    // How far each host had applied the log at its last step.
-    let mut applied: HostMap<Index> = HostMap::default();
+    let mut replicas = Replicas::default();
     let about = "every host's state equals the result of the committed log, without duplicates";
-    invariant::<Kv>("state-from-log", about, Watch::HANDLED | Watch::CRASHED, move |seen, _| {
-        let (host, node) = match *seen {
-            Observation::Handled { host, node } => (host, node),
-            Observation::Crashed { host } => {
-                applied.remove(host);
+    let watches = Watch::HANDLED | Watch::CRASHED;
+    invariant::<Kv>("state-from-log", about, watches, move |seen, _| match *seen {
+        Observation::Handled { host, node } => {
+            let index = node.machine().applied();
+            if replicas.applied.insert(host, index) == Some(index) {
                 return Ok(());
             }
-            _ => return Ok(()),
-        };
+            replicas.check(host, node, &mut reference.borrow_mut())
+        }
+        Observation::Crashed { host } => {
+            replicas.applied.remove(host);
+            Ok(())
+        }
+        _ => Ok(()),
+    })
+}
+
+/// The states that the hosts have had.
+#[derive(Default)]
+struct Replicas {
+    /// How far each host had applied the log at its last step.
+    applied: HostMap<Index>,
+    /// By applied index: the first host that was seen there, and the digest of its state.
+    states: Vec<Option<(NodeId, u64)>>,
+    /// Each `session_timeout` that a host has had, in nanoseconds. Snapshots spread the effects of
+    /// each to other hosts.
+    timeouts: VecSet<u64>,
+}
+
+impl Replicas {
+    fn check(&mut self, host: NodeId, node: &Kv, reference: &mut Reference) -> InvariantResult {
+        self.timeouts.insert(node.params.session_timeout.0);
         let index = node.machine().applied();
-        if applied.insert(host, index) == Some(index) {
+        let digest = codec::digest_of(node.machine());
+        let first = self.states.get(index as usize).copied().flatten();
+        if first.is_some_and(|(_, verified)| verified == digest) {
             return Ok(());
         }
-        let mut reference = reference.borrow_mut();
         reference.catch_up(node);
-        let is_equal = reference.state_after(index) == Some(codec::digest_of(node.machine()));
-        ensure(is_equal, || reference.mismatch(host, node))
-    })
+        ensure(reference.explains(node.machine()), || reference.mismatch(host, node))?;
+        let Some((other, _)) = first else {
+            self.states.resize(reference.outlines.len(), None);
+            self.states[index as usize] = Some((host, digest));
+            return Ok(());
+        };
+        ensure(self.timeouts.len() > 1, || {
+            let message = format!(
+                "the sessions of {host} at index {index} differ from those that {other} had there"
+            );
+            InvariantError::new(message).hosts(&[host, other]).item(format!("index {index}"))
+        })
+    }
 }
 
 /// The reply to a write must equal the result of the write's first execution. The history checker
@@ -221,83 +280,4 @@ fn answer_truth(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
 /// Whether only a read can have this result.
 fn is_of_read(reply: &KvRet) -> bool {
     matches!(reply, KvRet::Value(_) | KvRet::All(_) | KvRet::Versioned(..) | KvRet::Siblings(..))
-}
-
-/// A session has its client's latest operation. It keeps the reply for `session_timeout`, and drops
-/// it at the next scan after that (thesis, section 6.3). Each new transfer takes effect once.
-///
-/// The reference shares its code with the servers, so `state-from-log` misses a mistake that they
-/// all make. This invariant derives the sessions from the requests alone. It checks the first host
-/// that applies each entry.
-fn session_rule(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
-    let mut expected = ExpectedSessions::default();
-    let about = "a session keeps the latest reply until it expires, and its number for ever";
-    state_invariant::<Kv>("session-rule", about, move |host, node, _| {
-        let applied = node.machine().applied();
-        if applied <= expected.applied {
-            return Ok(());
-        }
-        let mut reference = reference.borrow_mut();
-        reference.catch_up(node);
-        let new = expected.applied as usize..applied as usize;
-        let Some(requests) = reference.requests.get(new) else { return Ok(()) };
-        for request in requests {
-            expected.apply(request.as_ref(), reference.session_timeout_ns);
-        }
-        expected.check(host, node.machine())
-    })
-}
-
-#[derive(Default)]
-struct ExpectedSessions {
-    applied: Index,
-    /// The log time.
-    time_ns: u64,
-    clients: BTreeMap<NodeId, ExpectedSession>,
-    balances: Balances,
-}
-
-struct ExpectedSession {
-    id: OpId,
-    /// The log time until which the reply must stay.
-    until_ns: u64,
-    /// The first index with a later log time.
-    expired_at: Option<Index>,
-}
-
-impl ExpectedSessions {
-    fn apply(&mut self, request: Option<&Request>, timeout_ns: u64) {
-        self.applied += 1;
-        let Some(&Request { id, at_ns, ref op }) = request else { return };
-        self.time_ns = self.time_ns.max(at_ns);
-        if self.clients.get(&id.client).is_none_or(|session| session.id.number < id.number) {
-            let until_ns = self.time_ns.saturating_add(timeout_ns);
-            self.clients.insert(id.client, ExpectedSession { id, until_ns, expired_at: None });
-            self.balances.apply(op);
-        }
-        for session in self.clients.values_mut() {
-            if session.until_ns < self.time_ns {
-                session.expired_at.get_or_insert(self.applied);
-            }
-        }
-    }
-
-    fn check(&self, host: NodeId, machine: &Machine) -> InvariantResult {
-        for &ExpectedSession { id, expired_at, .. } in self.clients.values() {
-            let has_reply = machine.sessions().cached_reply(id).is_some();
-            let is_overdue =
-                expired_at.is_some_and(|index| self.applied >= index + ENTRIES_UNTIL_EXPIRY);
-            let message = if machine.sessions().latest(id.client) != Some(id.number) {
-                format!("{host} does not have {id} as the latest operation of its client")
-            } else if !has_reply && expired_at.is_none() {
-                format!("{host} has dropped the reply to {id} before it expired")
-            } else if has_reply && is_overdue {
-                format!("{host} keeps the expired reply to {id}")
-            } else {
-                continue;
-            };
-            return violation(InvariantError::new(message).hosts(&[host]).item(id));
-        }
-        self.balances.check(host, machine)
-    }
 }

@@ -47,7 +47,6 @@ mod machine;
 mod message;
 mod node;
 mod params;
-mod rules;
 mod snapshots;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
@@ -96,12 +95,8 @@ impl Protocol for Kv {
         self.machine.keys.draw(picture);
     }
 
-    fn invariants(params: &KvParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all(params)
-    }
-
-    fn params_with_all_invariants() -> KvParams {
-        KvParams { raft: Raft::params_with_all_invariants(), ..KvParams::default() }
+    fn invariants(_: &KvParams) -> Vec<Box<dyn Invariant<Self>>> {
+        invariants::all()
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -5,18 +5,19 @@ use std::mem::take;
 use seedbed_common::parts::host_map::HostMap;
 use seedbed_sim::Observation::{self, Booted, Crashed, Durable, Handled, Sent};
 use seedbed_sim::{
-    Invariant, InvariantResult, Node, NodeId, VecMap, VecSet, View, Watch, invariant, violation,
+    Invariant, InvariantResult, Node, NodeId, VecMap, VecSet, View, Watch, invariant,
 };
 
 use super::{GroupHost, GroupId, directory};
-use crate::Raft;
-use crate::invariants::Checker;
+use crate::{Raft, invariants};
 
 /// Raft's invariants for one group.
 struct GroupChecks {
     group: GroupId,
     directory: String,
-    checker: Checker,
+    invariants: Vec<Box<dyn Invariant<Raft>>>,
+    /// The observations that each of them receives.
+    watches: Vec<Watch>,
     /// The fingerprint of each replica at its last check. Most heartbeats do not change it.
     fingerprints: HostMap<Option<u64>>,
 }
@@ -58,7 +59,7 @@ impl RaftSafety {
                 let (Some(group), Some(message)) = (N::group_of(message), N::inner(message)) else {
                     return Ok(());
                 };
-                self.checks_of(group).observe(&Sent { from, to, message }, world)
+                self.checks_of(group).observe(Watch::SENT, &Sent { from, to, message }, world)
             }
             _ => Ok(()),
         }
@@ -78,7 +79,7 @@ impl RaftSafety {
             if previous != Some(fingerprint) {
                 self.unsynced.get_or_insert_with(host, VecSet::new).insert(group);
                 let step = Handled { host, node: raft };
-                self.checks_of(group).observe(&step, world)?;
+                self.checks_of(group).observe(Watch::HANDLED, &step, world)?;
             }
         }
         Ok(())
@@ -88,7 +89,7 @@ impl RaftSafety {
         for group in self.placement.get(&host).cloned().unwrap_or_default() {
             let checks = self.checks_of(group);
             checks.fingerprints.remove(host);
-            checks.observe(&Crashed { host }, world)?;
+            checks.observe(Watch::CRASHED, &Crashed { host }, world)?;
         }
         Ok(())
     }
@@ -100,7 +101,7 @@ impl RaftSafety {
             groups.extend(node.groups().active.iter().copied());
         }
         for &group in &groups {
-            self.checks_of(group).observe(&Durable { host }, world)?;
+            self.checks_of(group).observe(Watch::DURABLE, &Durable { host }, world)?;
         }
         if !world.disk_has_unsynced_writes(host) {
             groups.clear();
@@ -119,15 +120,17 @@ impl RaftSafety {
 
 impl GroupChecks {
     fn new(group: GroupId) -> GroupChecks {
-        let checker = Checker::with_all_invariants();
+        let invariants = invariants::all();
+        let watches = invariants.iter().map(|invariant| invariant.watches()).collect();
         let directory = directory(group);
-        GroupChecks { group, directory, checker, fingerprints: HostMap::default() }
+        GroupChecks { group, directory, invariants, watches, fingerprints: HostMap::default() }
     }
 
     /// Shows an observation to the group's invariants. They see only the replicas and the directory
     /// of this group.
     fn observe<N: GroupHost>(
         &mut self,
+        kind: Watch,
         seen: &Observation<'_, Raft>,
         world: &View<'_, N>,
     ) -> InvariantResult {
@@ -135,13 +138,18 @@ impl GroupChecks {
         world.project_instance(
             &self.directory,
             &|node| node.groups().replicas.get(&group).map(|replica| &*replica.raft),
-            |view| self.checker.observe(seen, view),
-        );
-        if self.checker.violations.is_empty() {
-            return Ok(());
-        }
-        let (name, mut error) = take(&mut self.checker.violations).remove(0);
-        error.message = format!("group {group}, {name}: {}", error.message);
-        violation(error)
+            |view| {
+                for (invariant, watches) in self.invariants.iter_mut().zip(&self.watches) {
+                    if watches.contains(kind)
+                        && let Err(mut error) = invariant.observe(seen, view)
+                    {
+                        let name = invariant.name();
+                        error.message = format!("group {group}, {name}: {}", error.message);
+                        return Err(error);
+                    }
+                }
+                Ok(())
+            },
+        )
     }
 }

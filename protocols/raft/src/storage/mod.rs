@@ -31,6 +31,7 @@
 //! Two cases cannot be detected locally. Several flipped bits in the last record look like a torn
 //! write. A write that the disk acknowledged but dropped leaves no trace.
 
+mod reader;
 mod segment;
 mod snapshot;
 mod state;
@@ -43,14 +44,13 @@ use seedbed_sim::{Context, DiskError, DiskHandle, DiskResult, DiskView, Node, No
 use crate::bugs::{self, Bug};
 use crate::compaction::Snapshot;
 use crate::log::{Entry, EntryId, Index, Term};
-use segment::Segment;
+use segment::{LOG, Segment, first_index_of};
+use snapshot::SNAPSHOT;
+use state::STATE;
 
-pub(crate) use segment::{
-    LOG, Record, RecoveredLog, first_index_of, next_payload, read_segment_header, segment_name,
-    wipe,
-};
-pub(crate) use snapshot::{SNAPSHOT, read_snapshot};
-pub(crate) use state::{STATE, State, read_state};
+pub(crate) use reader::DiskReader;
+pub(crate) use segment::{RecoveredLog, wipe};
+pub(crate) use state::State;
 
 /// The write positions in the node's files.
 #[derive(Clone, Debug, Default)]

@@ -22,7 +22,7 @@ use crate::bugs::Bug;
 use crate::log::{Entry, EntryId, Index, Term};
 
 /// The file name prefix of segments.
-pub(crate) const LOG: &str = "log-";
+pub(super) const LOG: &str = "log-";
 
 /// The size of a segment header: the preceding term, the seed and a checksum. The checksum covers
 /// the term, the seed and the first index.
@@ -46,26 +46,33 @@ pub(crate) struct Segment {
 
 /// The end offset and checksum of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Record {
-    pub(crate) end: u64,
-    pub(crate) checksum: u64,
+pub(super) struct Record {
+    pub(super) end: u64,
+    pub(super) checksum: u64,
 }
 
 /// The content of a valid segment header.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SegmentHeader {
+pub(super) struct SegmentHeader {
     /// The term of the entry before the segment.
-    prev_term: Term,
+    pub(super) prev_term: Term,
     /// The offset and checksum seed of the first record.
-    pub(crate) start: Record,
+    pub(super) start: Record,
 }
 
-pub(crate) fn segment_name(first: Index) -> String {
+impl SegmentHeader {
+    /// Whether the segment continues the checksum chain after `record`.
+    pub(super) fn follows(&self, record: Record) -> bool {
+        self.start.checksum == record.checksum
+    }
+}
+
+pub(super) fn segment_name(first: Index) -> String {
     format!("{LOG}{first}")
 }
 
 /// The index in the name of a segment.
-pub(crate) fn first_index_of(name: &str) -> Option<Index> {
+pub(super) fn first_index_of(name: &str) -> Option<Index> {
     name.strip_prefix(LOG)?.parse().ok()
 }
 
@@ -203,7 +210,7 @@ impl RecoveredLog {
             // A crash tore the segment's first write.
             return Ok(false);
         };
-        if !self.connect(disk, first, header.start)? {
+        if !self.connect(disk, first, header)? {
             return Ok(false);
         }
         if self.segments.is_empty() {
@@ -236,12 +243,12 @@ impl RecoveredLog {
         &mut self,
         disk: &mut DiskHandle<'_>,
         first: Index,
-        start: Record,
+        header: SegmentHeader,
     ) -> DiskResult<bool> {
         let Some(last) = self.segments.last_mut() else { return Ok(true) };
         let kept = (first - last.first) as usize;
         let prev_record = last.records.get(kept - 1);
-        if prev_record.is_none_or(|record| record.checksum != start.checksum) {
+        if !prev_record.is_some_and(|record| header.follows(*record)) {
             return Ok(false);
         }
         if kept < last.records.len() {
@@ -263,7 +270,7 @@ impl RecoveredLog {
 }
 
 /// Parses the header of the segment that starts at index `first`.
-pub(crate) fn read_segment_header(first: Index, bytes: &[u8]) -> Option<SegmentHeader> {
+pub(super) fn read_segment_header(first: Index, bytes: &[u8]) -> Option<SegmentHeader> {
     let [prev_term, seed, checksum] = read_words(bytes)?;
     let start = Record { end: SEGMENT_HEADER_BYTES as u64, checksum: seed };
     let is_valid = checksum == header_checksum(first, prev_term, seed);
@@ -271,16 +278,11 @@ pub(crate) fn read_segment_header(first: Index, bytes: &[u8]) -> Option<SegmentH
 }
 
 /// The record after `last`, if it is valid. `bytes` is the file's content from offset `base`.
-fn next_record(bytes: &[u8], base: u64, last: Record) -> Option<(Entry, Record)> {
-    let (payload, record) = next_payload(bytes, base, last)?;
-    Some((codec::decode(payload).ok()?, record))
-}
-
-/// Like [`next_record`], without decoding the entry.
-pub(crate) fn next_payload(bytes: &[u8], base: u64, last: Record) -> Option<(&[u8], Record)> {
+pub(super) fn next_record(bytes: &[u8], base: u64, last: Record) -> Option<(Entry, Record)> {
     let rest = bytes.get(usize::try_from(last.end.checked_sub(base)?).ok()?..)?;
     let (payload, checksum) = journal::first_payload(rest, last.checksum)?;
-    Some((payload, Record { end: last.end + (HEADER_BYTES + payload.len()) as u64, checksum }))
+    let record = Record { end: last.end + (HEADER_BYTES + payload.len()) as u64, checksum };
+    Some((codec::decode(payload).ok()?, record))
 }
 
 /// Whether the bytes after the segment's last valid record are corrupt rather than torn.

@@ -11,7 +11,7 @@ use crate::compaction::Snapshot;
 use crate::log::Index;
 
 /// The file name prefix of snapshots.
-pub(crate) const SNAPSHOT: &str = "snapshot-";
+pub(super) const SNAPSHOT: &str = "snapshot-";
 /// The suffix of a snapshot file that may be incomplete.
 const PART: &str = ".part";
 const CHECKSUM_BYTES: usize = 8;
@@ -77,7 +77,7 @@ pub(super) fn recover(disk: &mut DiskHandle<'_>) -> Result<Option<Snapshot>, Rec
 }
 
 /// Decodes a snapshot file if its checksum is valid.
-pub(crate) fn read_snapshot(bytes: &[u8]) -> Option<Snapshot> {
+pub(super) fn read_snapshot(bytes: &[u8]) -> Option<Snapshot> {
     let [checksum] = read_words(bytes)?;
     let content = &bytes[CHECKSUM_BYTES..];
     if checksum == checksum_of(content) { Snapshot::decode(content) } else { None }

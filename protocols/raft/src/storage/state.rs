@@ -11,7 +11,7 @@ use seedbed_sim::{DiskHandle, DiskResult, NodeId};
 use super::{RecoveryError, read_words, with_one_bit_flipped};
 use crate::log::Term;
 
-pub(crate) const STATE: &str = "state";
+pub(super) const STATE: &str = "state";
 
 /// The offset of the second slot: one sector after the first.
 const SLOT_BYTES: u64 = 512;
@@ -54,7 +54,7 @@ pub(super) fn write(mut disk: DiskHandle<'_>, state: State) -> DiskResult {
 }
 
 /// The newest valid slot.
-pub(crate) fn read_state(bytes: &[u8]) -> Option<State> {
+pub(super) fn read_state(bytes: &[u8]) -> Option<State> {
     slots(bytes).filter_map(read_slot).max_by_key(|state| state.sequence)
 }
 

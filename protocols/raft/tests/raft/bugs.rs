@@ -39,7 +39,6 @@ const BY_SCENARIO: &[Bug] = &[
     Bug::DamagedLogStartsEmpty,
     Bug::SnapshotRenamedBeforeSync,
     Bug::RecoveredLogTrusted,
-    // Their scenarios set `check_rules`.
     Bug::LogNeverCompacted,
     Bug::ChunksNotKept,
     Bug::ReadIdsReused,

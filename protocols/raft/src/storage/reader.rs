@@ -1,28 +1,29 @@
-//! Reads a host's durable files, for the invariants that compare messages and memory with the disk.
+//! Reads a host's files from outside, for the invariants. They know nothing about the formats.
 
-use seedbed_sim::{Cursor, DiskView, NodeId, View, codec};
+use seedbed_sim::{Cursor, DiskView};
 
-use super::history::{HashedLog, Ledger};
+use super::segment::{LOG, Record, first_index_of, next_record, read_segment_header, segment_name};
+use super::snapshot::{SNAPSHOT, read_snapshot};
+use super::state::{STATE, State, read_state};
 use crate::compaction::Snapshot;
-use crate::log::{Index, Term};
-use crate::node::Raft;
-use crate::storage::{
-    LOG, Record, SNAPSHOT, STATE, State, first_index_of, next_payload, read_segment_header,
-    read_snapshot, read_state, segment_name,
-};
+use crate::log::{Entry, EntryId, Index};
 
-/// The term, vote and log that recovery would read from a host's durable disk.
+/// The term, vote, snapshot and log that recovery would find on a disk.
 ///
-/// This type parses the files instead of trusting the node. It rereads only changed data, usually
-/// the tail of the newest segment.
+/// Unlike recovery, the reader changes no file. It rereads only changed data, usually the tail of
+/// the newest segment.
 #[derive(Debug, Default)]
-pub(super) struct DurableLog {
-    pub(super) state: Option<State>,
+pub(crate) struct DiskReader {
+    pub(crate) state: Option<State>,
+    pub(crate) snapshot: Snapshot,
+    /// The entry before the first of `entries`.
+    pub(crate) base: EntryId,
+    pub(crate) entries: Vec<Entry>,
+    /// The last index up to which the log is unchanged since the previous refresh.
+    unchanged: Index,
     state_cursor: Cursor,
     /// The length of the file `state` when it was last read.
     state_len: u64,
-    /// The log, including the entries that the snapshot covers.
-    pub(super) log: HashedLog,
     /// The names of all segments and snapshots.
     names: Vec<String>,
     /// The value of [`DiskView::names_version`] when `names` was read.
@@ -44,20 +45,21 @@ struct SegmentReader {
     ends: Vec<Record>,
 }
 
-impl DurableLog {
-    /// Reads the changes since the last call.
-    #[inline(never)]
-    pub(super) fn refresh(&mut self, host: NodeId, world: &View<'_, Raft>, ledger: &Ledger) {
-        let disk = &world.durable(host);
+impl DiskReader {
+    /// Reads the changes since the last call. Returns the last index up to which the log is
+    /// unchanged.
+    pub(crate) fn refresh(&mut self, disk: &DiskView<'_>) -> Index {
         self.refresh_state(disk);
+        self.unchanged = self.base.index + self.entries.len() as u64;
         let names = || disk.list(LOG).chain(disk.list(SNAPSHOT));
         let previous_version = self.names_version.replace(disk.names_version());
         let has_same_files = previous_version == self.names_version
             || names().eq(self.names.iter().map(String::as_str));
         if !has_same_files || !self.read_tail(disk) {
             self.names = names().map(str::to_owned).collect();
-            self.read_all(disk, ledger);
+            self.read_all(disk);
         }
+        self.unchanged
     }
 
     /// Reads term and vote, if their file has changed.
@@ -76,12 +78,11 @@ impl DurableLog {
             return false;
         }
         let Some((last, others)) = self.segments.split_last_mut() else { return true };
-        let has_changed = |segment: &mut SegmentReader| {
+        for segment in others {
             let changes = disk.changed_since(&segment.name, &mut segment.cursor);
-            !changes.new.is_empty() || segment.end().end > changes.keep
-        };
-        if others.iter_mut().any(has_changed) {
-            return false;
+            if !changes.new.is_empty() || segment.end().end > changes.keep {
+                return false;
+            }
         }
         let changes = disk.changed_since(&last.name, &mut last.cursor);
         // The file was replaced by another with the same name.
@@ -91,74 +92,76 @@ impl DurableLog {
         // Forget the records that reach into the changed part.
         while last.ends.len() > 1 && last.end().end > changes.keep {
             last.ends.pop();
+            self.entries.pop();
+            self.unchanged -= 1;
         }
-        let record_count = last.ends.len() as u64 - 1;
-        self.log.truncate(last.first + record_count - 1);
         // The new bytes may start in the middle of a record.
         if last.end().end == changes.keep {
-            last.read(&changes.new, changes.keep, &mut self.log);
+            last.read(&changes.new, changes.keep, &mut self.entries);
         } else if !changes.new.is_empty() {
             let whole = disk.read(&last.name).unwrap_or_default();
-            last.read(&whole, 0, &mut self.log);
+            last.read(&whole, 0, &mut self.entries);
         }
         true
     }
 
     /// Reads everything, as a recovery does.
-    fn read_all(&mut self, disk: &DiskView<'_>, ledger: &Ledger) {
+    fn read_all(&mut self, disk: &DiskView<'_>) {
         let found = disk.list(SNAPSHOT).filter_map(|name| read_snapshot(&disk.read(name).ok()?));
-        let snapshot = found.max_by_key(|snapshot| snapshot.index).unwrap_or_default();
+        self.snapshot = found.max_by_key(|snapshot| snapshot.index).unwrap_or_default();
+        let covered = self.snapshot.last_entry();
+        self.unchanged = 0;
+        self.start_after(covered);
+
         let mut firsts: Vec<Index> = disk.list(LOG).filter_map(first_index_of).collect();
         firsts.sort_unstable();
-        let started = firsts.partition_point(|first| *first <= snapshot.index + 1);
-        self.log = HashedLog::default();
-        self.segments.clear();
-        self.is_whole = true;
-        for &first in &firsts[started.saturating_sub(1)..] {
-            if !self.read_segment(disk, first, &snapshot, ledger) {
-                self.is_whole = false;
-                break;
-            }
-        }
+        // The log starts with the last segment that leaves no gap after the snapshot.
+        self.is_whole = match firsts.iter().rposition(|first| *first <= covered.index + 1) {
+            Some(start) => firsts[start..].iter().all(|first| self.read_segment(disk, *first)),
+            None => firsts.is_empty(),
+        };
         // Recovery discards a log that lacks the snapshot's last entry.
-        let term_in_log = self.log.get(snapshot.index).map_or(0, |entry| entry.term);
-        if term_in_log != snapshot.term {
-            if !self.segments.is_empty() {
-                self.is_whole = false;
-            }
-            self.segments.clear();
-            self.log = HashedLog::default();
+        if !self.contains(covered) {
+            self.is_whole = false;
+            self.start_after(covered);
         }
-        self.log.fill(&snapshot, ledger, snapshot.index);
+    }
+
+    fn start_after(&mut self, base: EntryId) {
+        self.base = base;
+        self.entries.clear();
+        self.segments.clear();
+    }
+
+    /// Whether the log has this entry. The base counts as one.
+    fn contains(&self, id: EntryId) -> bool {
+        if id.index <= self.base.index {
+            return id == self.base;
+        }
+        let offset = (id.index - self.base.index - 1) as usize;
+        self.entries.get(offset).is_some_and(|entry| entry.term == id.term)
     }
 
     /// Reads a whole segment. Returns false if it does not continue the log read so far.
-    fn read_segment(
-        &mut self,
-        disk: &DiskView<'_>,
-        first: Index,
-        snapshot: &Snapshot,
-        ledger: &Ledger,
-    ) -> bool {
+    fn read_segment(&mut self, disk: &DiskView<'_>, first: Index) -> bool {
         let name = segment_name(first);
         let bytes = disk.read(&name).unwrap_or_default();
         let Some(header) = read_segment_header(first, &bytes) else { return false };
-        let start = header.start;
         if let Some(last) = self.segments.last_mut() {
             // A segment may supersede the tail of the previous one.
-            let kept = (first - last.first) as usize + 1;
-            if last.ends.get(kept - 1).is_none_or(|end| end.checksum != start.checksum) {
+            let kept = (first - last.first) as usize;
+            if !last.ends.get(kept).is_some_and(|record| header.follows(*record)) {
                 return false;
             }
-            last.ends.truncate(kept);
-            self.log.truncate(first - 1);
+            last.ends.truncate(kept + 1);
+            self.entries.truncate((first - self.base.index - 1) as usize);
         } else {
-            self.log.fill(snapshot, ledger, first - 1);
+            self.base = EntryId { index: first - 1, term: header.prev_term };
         }
-        let mut segment =
-            SegmentReader { name, cursor: Cursor::default(), first, ends: vec![start] };
+        let ends = vec![header.start];
+        let mut segment = SegmentReader { name, cursor: Cursor::default(), first, ends };
         disk.changed_since(&segment.name, &mut segment.cursor);
-        segment.read(&bytes, 0, &mut self.log);
+        segment.read(&bytes, 0, &mut self.entries);
         self.segments.push(segment);
         true
     }
@@ -170,11 +173,9 @@ impl SegmentReader {
     }
 
     /// Reads further records. `bytes` is the file's content from offset `base`.
-    fn read(&mut self, bytes: &[u8], base: u64, log: &mut HashedLog) {
-        while let Some((entry, record)) = next_payload(bytes, base, self.end()) {
-            // An entry begins with its term.
-            let Ok((term, _)) = codec::decode_prefix::<Term>(entry) else { return };
-            log.push_encoded(term, entry);
+    fn read(&mut self, bytes: &[u8], base: u64, entries: &mut Vec<Entry>) {
+        while let Some((entry, record)) = next_record(bytes, base, self.end()) {
+            entries.push(entry);
             self.ends.push(record);
         }
     }
