@@ -241,8 +241,10 @@ impl Raft {
     /// Sends the next chunk, if the follower is receiving a snapshot and no chunk is in flight.
     pub(crate) fn send_chunk(&mut self, ctx: &mut Ctx<'_>, slot: usize) {
         let term = self.term;
-        let chunk_size = self.params.snapshot_chunk.0;
-        let progress = &mut self.leader_mut().progress[slot];
+        let Role::Leader(leader) = &mut self.role else {
+            unreachable!("only a leader sends chunks")
+        };
+        let progress = &mut leader.progress[slot];
         let Flow::Install(install) = &mut progress.flow else { return };
         if install.is_in_flight {
             return;
@@ -250,7 +252,7 @@ impl Raft {
         install.is_in_flight = true;
         let offset = install.received;
         let size = install.bytes.len() as u64;
-        let end = size.min(offset.saturating_add(chunk_size));
+        let end = size.min(offset + self.params.snapshot_chunk.0.min(progress.throttle.limit()));
         let chunk = SnapshotChunk {
             term,
             index: install.last.index,
@@ -259,6 +261,7 @@ impl Raft {
             size,
             bytes: install.bytes[offset as usize..end as usize].to_vec(),
         };
+        progress.record_chunk(offset..end, leader.rounds.current(), ctx.monotonic_clock());
         ctx.send(progress.host, Message::InstallSnapshot(chunk));
     }
 
@@ -269,9 +272,11 @@ impl Raft {
         index: Index,
         received: u64,
     ) {
+        let timeout = self.params.election_timeout_min();
         let leader = self.leader_mut();
         let Some(slot) = leader.slot_of(follower) else { return };
-        let Flow::Install(install) = &mut leader.progress[slot].flow else { return };
+        let progress = &mut leader.progress[slot];
+        let Flow::Install(install) = &mut progress.flow else { return };
         if index != install.last.index || received > install.bytes.len() as u64 {
             return;
         }
@@ -281,6 +286,11 @@ impl Raft {
         if received > install.received || received == 0 {
             install.received = received;
             install.is_in_flight = false;
+            if received == 0 {
+                progress.throttle.restart();
+            } else {
+                progress.throttle.record_ack(received, ctx.monotonic_clock(), timeout);
+            }
             self.send_chunk(ctx, slot);
         }
     }

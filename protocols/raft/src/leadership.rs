@@ -70,7 +70,9 @@ impl Raft {
         // has missed entries rejects the heartbeat.
         self.expire_transfer(ctx, now);
         self.send_timeout_now_if_ready(ctx);
+        let timeout = self.params.election_timeout_min();
         for progress in &mut self.leader_mut().progress {
+            progress.throttle.on_heartbeat(now, timeout);
             progress.on_heartbeat();
         }
         self.send_heartbeats(ctx);
@@ -260,9 +262,13 @@ impl Raft {
     pub(crate) fn on_unreachable_voter(&mut self, ctx: &mut Ctx<'_>, from: NodeId, voter: NodeId) {
         let Some(leader) = self.as_leader() else { return };
         let are_both_voters = self.members().is_voter(voter) && self.members().is_voter(from);
+        let Some(slot) = leader.slot_of(voter) else { return };
         // The report may be old, so the leader checks it against its own records.
-        let is_confirmed = self.is_silent(leader, voter) == Some(true);
-        if are_both_voters && is_confirmed && leader.transfer.is_none() {
+        let progress = &leader.progress[slot];
+        let silence = self.params.heartbeat() * progress.missed_heartbeats;
+        let patience = self.params.election_timeout_max() * progress.throttle.patience();
+        if are_both_voters && silence >= patience && leader.transfer.is_none() {
+            self.leader_mut().progress[slot].throttle.back_off();
             self.begin_transfer(ctx, from, None);
         }
     }

@@ -24,6 +24,7 @@
 //! | `compaction.rs` | snapshots | 5 |
 //! | `clients.rs` | client writes, reads and leases | 6 |
 //! | `pipelining.rs` | follower progress and flow control | 10.2.2 |
+//! | `throttle.rs` | congestion control on thin links | |
 //!
 //! The other modules support the algorithm: `params` (options), `storage` (file formats),
 //! [`invariants`], `metrics` (milestones, selectors and measures), `generated`, `backlog` and
@@ -142,6 +143,7 @@
 //!   [`RaftParams`]. Without pre-vote, check-quorum and the no-op, and with a window of 1, this is
 //!   the Raft of figure 2.
 //! - A leader that cannot reach a voter transfers leadership to a follower that can.
+//! - The leader adapts the size of batches and snapshot chunks to each follower's link.
 //! - With leases, a restarted host ignores candidates as if it had just heard from a leader. The
 //!   thesis does not cover this case.
 //!
@@ -150,6 +152,9 @@
 //! A host with a corrupt log stays down until the log is readable again; other replicas do not
 //! repair it. Members are identified only by name. A host that returns with a blank disk needs a
 //! new name, or it may vote twice.
+//!
+//! An entry is never split. The links to a majority must carry the largest entry well within an
+//! election timeout (section 5.6).
 
 mod backlog;
 mod bugs;
@@ -173,6 +178,7 @@ mod pipelining;
 mod replication;
 mod storage;
 mod terms;
+mod throttle;
 mod view;
 
 use seedbed_common::generate::Declaration;
@@ -197,7 +203,7 @@ pub use message::{Append, AppendOutcome, Message, ReadId, SnapshotChunk};
 pub use metrics::reported_milestones;
 pub use node::{Candidate, Follower, Leader, Raft, Role, Timer};
 pub use params::{Membership, RaftParams, Reads};
-pub use pipelining::{Flow, Install, Progress};
+pub use pipelining::{Batch, Flow, Install, Progress};
 
 /// The protocols of this package, for the registry.
 #[must_use]

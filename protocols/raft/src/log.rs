@@ -77,6 +77,16 @@ impl Entry {
         Entry { term, payload: Payload::Command(command) }
     }
 
+    /// The approximate size in a message, in bytes.
+    pub(crate) fn size(&self) -> u64 {
+        const SMALLEST: u64 = 4;
+        match &self.payload {
+            Payload::Command(Command::Text(text)) => SMALLEST + text.len() as u64,
+            Payload::Command(Command::Bytes(bytes)) => SMALLEST + bytes.len() as u64,
+            Payload::Command(Command::Number(_)) | Payload::Noop | Payload::Members(_) => SMALLEST,
+        }
+    }
+
     /// The client's command, if the entry has one.
     pub fn as_command(&self) -> Option<&Command> {
         match &self.payload {

@@ -163,14 +163,15 @@ impl Raft {
     pub(crate) fn track_members(&mut self, ctx: &mut Ctx<'_>, next: Index) {
         let mut followers = self.members().hosts();
         followers.retain(|host| *host != ctx.me());
-        let leader = self.leader_mut();
-        let mut previous = std::mem::take(&mut leader.progress);
+        let mut previous = std::mem::take(&mut self.leader_mut().progress);
         for host in followers {
             let progress = match previous.iter().position(|progress| progress.host == host) {
                 Some(slot) => previous.swap_remove(slot),
-                None => Progress::new(host, next),
+                None => {
+                    Progress::new(host, next, self.links.get(&host).copied().unwrap_or_default())
+                }
             };
-            leader.progress.push(progress);
+            self.leader_mut().progress.push(progress);
         }
     }
 }

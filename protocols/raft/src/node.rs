@@ -7,7 +7,7 @@ use std::time::Duration;
 use seedbed_common::planted;
 use seedbed_services::log::{Log as LogService, LogOp};
 use seedbed_sim::digest::Digest;
-use seedbed_sim::{Context, DiskError, Node, NodeId, OpId, VecSet};
+use seedbed_sim::{Context, DiskError, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
 use crate::bugs::{Bug, BugState};
@@ -21,6 +21,7 @@ use crate::message::{Message, ReadId};
 use crate::params::RaftParams;
 use crate::pipelining::Progress;
 use crate::storage::Storage;
+use crate::throttle::LinkEstimate;
 
 pub(crate) type Ctx<'a> = Context<'a, Raft>;
 
@@ -61,6 +62,9 @@ pub struct Raft {
     pub(crate) has_disk_failed: bool,
     /// The node stepped down because of a stalled sync, and that sync is still in flight.
     pub(crate) is_disk_stalled: bool,
+    /// The links to the followers of this host's earlier terms as leader.
+    #[serde(skip)]
+    pub(crate) links: VecMap<NodeId, LinkEstimate>,
     /// Always `None` unless a scenario plants a bug.
     pub(crate) bug_state: Option<Box<BugState>>,
 }

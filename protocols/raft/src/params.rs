@@ -33,6 +33,11 @@ options! {
         /// needs one message for each missed entry.
         #[range("1..1000000", usual = "1..10000")]
         pub batch_max: u32 = 64,
+        /// The maximum size of the entries in an append-entries message. The entry that reaches it
+        /// is the last one. A leader starts with smaller messages, and keeps them small on a thin
+        /// link.
+        #[range("1B..1GiB", usual = "1KiB..16MiB")]
+        pub batch_size: Size = Size(64 << 10),
         /// The maximum number of unacknowledged messages with entries per follower (thesis, section
         /// 10.2.2). With 1, requests accumulate into batches, which saves messages but adds up to a
         /// round trip of latency. A larger window causes more retransmissions on a network that
@@ -78,7 +83,7 @@ options! {
         #[range("0B..1024GiB", usual = "100B..1GiB")]
         pub snapshot_size: Option<Size> = None,
         /// The maximum size of a snapshot chunk. One chunk is in flight at a time, so each takes a
-        /// round trip.
+        /// round trip. A leader starts with smaller chunks, and keeps them small on a thin link.
         #[range("1B..1GiB", usual = "16B..16MiB")]
         pub snapshot_chunk: Size = Size(16 << 10),
         /// A published bug to plant.

@@ -5,7 +5,7 @@
 //! `send_after_sync` requests before any message that promises something.
 
 use seedbed_common::planted;
-use seedbed_sim::{DiskResult, NodeId};
+use seedbed_sim::{DiskResult, NodeId, VecMap};
 
 use crate::bugs::{self, Bug};
 use crate::log::{Entry, Index, Log, Payload};
@@ -185,6 +185,7 @@ impl Raft {
             is_recovering: ctx.incarnation() > 1,
             has_disk_failed: false,
             is_disk_stalled: false,
+            links: VecMap::new(),
             bug_state: None,
         }
     }

@@ -1,12 +1,15 @@
 //! Follower progress and flow control at the leader (section 5.3; thesis, section 10.2.2).
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::rc::Rc;
+use std::time::Duration;
 
 use seedbed_sim::NodeId;
 use serde::Serialize;
 
 use crate::log::{EntryId, Index};
+use crate::throttle::{LIMIT_MIN, LinkEstimate, Throttle, Transmission};
 
 /// The leader's view of one follower's log.
 ///
@@ -26,6 +29,11 @@ pub struct Progress {
     pub(crate) missed_heartbeats: u32,
     /// The replication mode.
     pub flow: Flow,
+    #[serde(skip)]
+    pub(crate) throttle: Throttle,
+    /// The round in which the latest message with data was sent, if that message was large.
+    #[serde(skip)]
+    large_round: Option<u64>,
 }
 
 /// The replication mode for a follower.
@@ -40,11 +48,25 @@ pub enum Flow {
     /// The leader sends messages without waiting for replies. If a message is lost, the follower
     /// rejects the next one.
     Pipeline {
-        /// The last index of each unacknowledged message.
-        in_flight: VecDeque<Index>,
+        /// The unacknowledged messages, oldest first.
+        in_flight: VecDeque<Batch>,
+        /// The size of their entries, in bytes.
+        #[serde(skip)]
+        bytes: u64,
     },
     /// The follower needs compacted entries, so it receives a snapshot (section 7).
     Install(Install),
+}
+
+/// The entries of one message.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(transparent)]
+pub struct Batch {
+    /// The index of the last entry.
+    pub last: Index,
+    /// The size of the entries, in bytes.
+    #[serde(skip)]
+    pub bytes: u64,
 }
 
 /// A snapshot transfer in progress.
@@ -64,9 +86,17 @@ pub struct Install {
 
 impl Progress {
     /// Starts probing at `next`.
-    pub(crate) fn new(host: NodeId, next: Index) -> Self {
-        let flow = Flow::Probe { is_in_flight: false };
-        Progress { host, next, matched: 0, round: 0, missed_heartbeats: 0, flow }
+    pub(crate) fn new(host: NodeId, next: Index, link: LinkEstimate) -> Self {
+        Progress {
+            host,
+            next,
+            matched: 0,
+            round: 0,
+            missed_heartbeats: 0,
+            flow: Flow::Probe { is_in_flight: false },
+            throttle: Throttle::new(link),
+            large_round: None,
+        }
     }
 
     pub(crate) fn is_installing(&self) -> bool {
@@ -77,22 +107,57 @@ impl Progress {
     pub(crate) fn may_send(&self, window: u32) -> bool {
         match &self.flow {
             Flow::Probe { is_in_flight } => !is_in_flight,
-            Flow::Pipeline { in_flight } => in_flight.len() < window as usize,
+            Flow::Pipeline { in_flight, bytes } => {
+                in_flight.len() < window as usize && self.throttle.has_room(*bytes)
+            }
             Flow::Install(_) => false,
         }
     }
 
-    /// Records that entries up to `last` were sent.
-    pub(crate) fn record_sent(&mut self, last: Index) {
-        match &mut self.flow {
+    /// Records that entries were sent in a heartbeat `round`.
+    pub(crate) fn record_sent(&mut self, batch: Batch, round: u64, now: Duration) {
+        let bytes = match &mut self.flow {
             // A probe may be rejected, so the next index stays until the reply arrives.
-            Flow::Probe { is_in_flight } => *is_in_flight = true,
-            // Thesis, section 10.2.2: the leader assumes that the follower will accept the entries.
-            Flow::Pipeline { in_flight } => {
-                in_flight.push_back(last);
-                self.next = last + 1;
+            Flow::Probe { is_in_flight } => {
+                *is_in_flight = true;
+                batch.bytes
             }
-            Flow::Install(_) => {}
+            // Thesis, section 10.2.2: the leader assumes that the follower will accept the entries.
+            Flow::Pipeline { in_flight, bytes } => {
+                in_flight.push_back(batch);
+                self.next = batch.last + 1;
+                *bytes += batch.bytes;
+                *bytes
+            }
+            Flow::Install(_) => unreachable!("a follower that needs the snapshot gets no entries"),
+        };
+        let is_large = self.throttle.is_large(bytes);
+        self.record_transmission(Transmission { end: batch.last, bytes, is_large }, round, now);
+    }
+
+    /// Records that these bytes of the snapshot were sent in a heartbeat `round`.
+    pub(crate) fn record_chunk(&mut self, chunk: Range<u64>, round: u64, now: Duration) {
+        // Every heartbeat would repeat a chunk, so only the smallest cannot congest a link.
+        let bytes = chunk.end - chunk.start;
+        let is_large = bytes > LIMIT_MIN || self.throttle.is_large(bytes);
+        self.record_transmission(Transmission { end: chunk.end, bytes, is_large }, round, now);
+    }
+
+    fn record_transmission(&mut self, message: Transmission, round: u64, now: Duration) {
+        self.large_round = message.is_large.then_some(round);
+        self.throttle.record_sent(message, now);
+    }
+
+    /// Whether the latest probe or chunk may be sent again. Copies of a large one would pile up on
+    /// a thin link. It counts as lost only when the follower has answered a later heartbeat.
+    fn may_repeat(&self) -> bool {
+        self.large_round.is_none_or(|sent_in| self.round > sent_in)
+    }
+
+    /// Tells the throttle that the match index has advanced at time `now`.
+    pub(crate) fn time_match(&mut self, now: Duration, timeout: Duration) {
+        if !self.is_installing() {
+            self.throttle.record_ack(self.matched, now, timeout);
         }
     }
 
@@ -109,21 +174,28 @@ impl Progress {
         // Replies may arrive out of order. A late one must not lower the match index.
         let has_advanced = index > self.matched;
         self.matched = self.matched.max(index);
+        let may_repeat = self.may_repeat();
         match &mut self.flow {
             // An acknowledgement covers all earlier messages, even if their replies were lost.
-            Flow::Pipeline { in_flight } => {
-                while in_flight.front().is_some_and(|last| *last <= index) {
+            Flow::Pipeline { in_flight, bytes } => {
+                while let Some(oldest) = in_flight.front()
+                    && oldest.last <= index
+                {
+                    *bytes -= oldest.bytes;
                     in_flight.pop_front();
                 }
                 self.next = self.next.max(index + 1);
             }
             // The probe has found the point where the logs match.
-            Flow::Probe { .. } if index + 1 >= self.next => self.begin_pipeline(index + 1),
+            Flow::Probe { .. } if index + 1 >= self.next => self.begin_pipeline(),
             // The reply belongs to an earlier message, so the search continues.
-            Flow::Probe { is_in_flight } => *is_in_flight = false,
+            Flow::Probe { is_in_flight } if may_repeat => *is_in_flight = false,
             // The follower has everything that the snapshot covers.
-            Flow::Install(install) if index >= install.last.index => self.begin_pipeline(index + 1),
-            Flow::Install(_) => {}
+            Flow::Install(install) if index >= install.last.index => {
+                self.throttle.restart();
+                self.begin_pipeline();
+            }
+            Flow::Probe { .. } | Flow::Install(_) => {}
         }
         has_advanced
     }
@@ -149,18 +221,22 @@ impl Progress {
     /// Starts a snapshot transfer. Replication resumes after the snapshot's last entry.
     pub(crate) fn begin_install(&mut self, last: EntryId, bytes: Rc<[u8]>) {
         self.next = last.index + 1;
+        self.throttle.restart();
         self.flow =
             Flow::Install(Install { last, bytes, received: 0, reported: 0, is_in_flight: false });
     }
 
-    fn begin_pipeline(&mut self, next: Index) {
-        self.next = next;
-        self.flow = Flow::Pipeline { in_flight: VecDeque::new() };
+    fn begin_pipeline(&mut self) {
+        self.next = self.matched + 1;
+        self.flow = Flow::Pipeline { in_flight: VecDeque::new(), bytes: 0 };
     }
 
     /// Allows a retransmission, because the last message may have been lost.
     pub(crate) fn on_heartbeat(&mut self) {
         self.missed_heartbeats = self.missed_heartbeats.saturating_add(1);
+        if !self.may_repeat() {
+            return;
+        }
         match &mut self.flow {
             Flow::Probe { is_in_flight } => *is_in_flight = false,
             // The follower may have lost chunks that it had acknowledged. It accepts no later chunk
@@ -179,31 +255,39 @@ impl Progress {
 mod tests {
     use super::*;
 
+    fn probing(next: Index) -> Progress {
+        Progress::new(NodeId::host(1), next, LinkEstimate::default())
+    }
+
+    fn send(progress: &mut Progress, last: Index, bytes: u64) {
+        progress.record_sent(Batch { last, bytes }, 1, Duration::ZERO);
+    }
+
     fn pipelining(matched: Index) -> Progress {
-        let mut progress = Progress::new(NodeId::host(1), matched + 1);
+        let mut progress = probing(matched + 1);
         assert!(progress.record_match(matched));
         progress
     }
 
     fn in_flight(progress: &Progress) -> Option<usize> {
         match &progress.flow {
-            Flow::Pipeline { in_flight } => Some(in_flight.len()),
+            Flow::Pipeline { in_flight, .. } => Some(in_flight.len()),
             Flow::Probe { .. } | Flow::Install(_) => None,
         }
     }
 
     #[test]
     fn probing_sends_one_message_at_a_time() {
-        let mut progress = Progress::new(NodeId::host(1), 10);
+        let mut progress = probing(10);
         assert!(progress.may_send(4));
-        progress.record_sent(12);
+        send(&mut progress, 12, 1);
         assert!(!progress.may_send(4) && progress.next == 10);
         progress.record_conflict(9, 5);
         assert!(progress.may_send(4) && progress.next == 5);
         // Late replies to the first probe change nothing.
         progress.record_conflict(9, 2);
         assert_eq!(progress.next, 5);
-        progress.record_sent(6);
+        send(&mut progress, 6, 1);
         assert!(progress.record_match(6));
         assert_eq!((progress.matched, progress.next, in_flight(&progress)), (6, 7, Some(0)));
     }
@@ -213,7 +297,7 @@ mod tests {
         let mut progress = pipelining(6);
         for last in [7, 9, 10] {
             assert!(progress.may_send(3));
-            progress.record_sent(last);
+            send(&mut progress, last, 1);
         }
         assert!(!progress.may_send(3) && progress.next == 11);
         // Acknowledgements are cumulative.
@@ -224,15 +308,35 @@ mod tests {
     }
 
     #[test]
+    fn the_bytes_in_flight_are_limited() {
+        let mut progress = pipelining(6);
+        send(&mut progress, 7, 1_000_000);
+        assert!(!progress.may_send(100));
+        assert!(progress.record_match(7) && progress.may_send(100));
+    }
+
+    #[test]
+    fn a_large_probe_is_repeated_only_after_its_loss() {
+        let mut progress = probing(10);
+        send(&mut progress, 12, 1_000_000);
+        progress.record_reply(1);
+        progress.on_heartbeat();
+        assert!(!progress.may_send(4));
+        progress.record_reply(2);
+        progress.on_heartbeat();
+        assert!(progress.may_send(4));
+    }
+
+    #[test]
     fn a_rejection_resumes_after_the_match_index() {
         let mut progress = pipelining(6);
-        progress.record_sent(8);
-        progress.record_sent(9);
+        send(&mut progress, 8, 1);
+        send(&mut progress, 9, 1);
         progress.record_conflict(8, 7);
         assert_eq!((progress.next, in_flight(&progress)), (7, None));
         // A rejection never lowers the match index.
         let mut progress = pipelining(6);
-        progress.record_sent(8);
+        send(&mut progress, 8, 1);
         progress.record_conflict(6, 1);
         assert_eq!((progress.next, progress.matched), (9, 6));
         progress.record_conflict(8, 2);
@@ -241,7 +345,7 @@ mod tests {
 
     #[test]
     fn entries_follow_a_snapshot() {
-        let mut progress = Progress::new(NodeId::host(1), 3);
+        let mut progress = probing(3);
         progress.begin_install(EntryId { index: 20, term: 4 }, Rc::from([1, 2, 3]));
         progress.record_conflict(2, 1);
         assert!(!progress.record_match(0) && !progress.may_send(9));

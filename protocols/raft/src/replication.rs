@@ -9,6 +9,7 @@ use crate::log::{Entry, EntryId, Index, Term};
 use crate::message::{Append, AppendOutcome, Message};
 use crate::metrics;
 use crate::node::{Ctx, Raft, Role};
+use crate::pipelining::Batch;
 
 /// The leader: sending entries.
 impl Raft {
@@ -50,7 +51,7 @@ impl Raft {
         }
     }
 
-    /// Sends at most `count` entries. A count of 0 sends a heartbeat.
+    /// Sends at most `count` entries, within the limits on bytes. A count of 0 sends a heartbeat.
     pub(crate) fn send_append(&mut self, ctx: &mut Ctx<'_>, slot: usize, mut count: usize) {
         // Any batch size is legal.
         if count > 0 && ctx.buggify("append-one") {
@@ -67,21 +68,37 @@ impl Raft {
             Some(term) if !progress.is_installing() => EntryId { index, term },
             _ => EntryId::default(),
         };
-        let entries =
-            if count == 0 { Vec::new() } else { self.log.from(prev.index + 1, count).to_vec() };
-        if !entries.is_empty() {
-            progress.record_sent(prev.index + entries.len() as u64);
+        let round = leader.rounds.current();
+        let mut entries = Vec::new();
+        if count > 0 {
+            let limit = self.params.batch_size.0.min(progress.throttle.limit());
+            let (batch, bytes) = first_bytes(self.log.from(prev.index + 1, count), limit);
+            let last = prev.index + batch.len() as u64;
+            progress.record_sent(Batch { last, bytes }, round, ctx.monotonic_clock());
+            entries = batch.to_vec();
         }
         let append = Append {
             term: self.term,
             prev_index: prev.index,
             prev_term: prev.term,
             commit: self.commit,
-            round: leader.rounds.current(),
+            round,
             entries,
         };
         ctx.send(progress.host, Message::AppendEntries(append));
     }
+}
+
+/// The leading entries up to the one that reaches `limit` bytes, and their size.
+fn first_bytes(entries: &[Entry], limit: u64) -> (&[Entry], u64) {
+    let mut bytes = 0;
+    for (position, entry) in entries.iter().enumerate() {
+        bytes += entry.size();
+        if bytes >= limit {
+            return (&entries[..=position], bytes);
+        }
+    }
+    (entries, bytes)
 }
 
 /// The follower: accepting entries. The numbered rules are those of AppendEntries in figure 2.
@@ -230,6 +247,11 @@ impl Raft {
                 false
             }
         };
+
+        if has_match_advanced {
+            let timeout = self.params.election_timeout_min();
+            self.leader_mut().progress[slot].time_match(ctx.monotonic_clock(), timeout);
+        }
 
         // The reply has made room in the window, or has lowered the next index.
         self.replicate(ctx, slot);

@@ -24,6 +24,11 @@ impl Raft {
             (Message::PreVoteReply { has_leader: true, .. }, Role::Follower(follower)) => {
                 follower.hosts_with_leader.insert(from);
             }
+            (Message::PreVote { .. } | Message::Vote { .. }, Role::Leader(leader)) => {
+                if let Some(slot) = leader.slot_of(from) {
+                    leader.progress[slot].throttle.on_campaign();
+                }
+            }
             _ => {}
         }
 
@@ -177,6 +182,9 @@ impl Raft {
                 self.note(ctx, || "steps down".to_owned());
                 ctx.cancel_timer(Timer::Heartbeat);
                 self.reset_election_timer(ctx);
+                for progress in &deposed.progress {
+                    self.links.insert(progress.host, progress.throttle.link);
+                }
                 self.finish_pending_requests(ctx, deposed);
             }
         }
