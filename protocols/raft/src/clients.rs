@@ -40,7 +40,9 @@ impl Raft {
         // commit, because until then another leader can overwrite the entry.
         let index = self.append_own_entry(ctx, Payload::Command(command));
         ctx.accepted(client, index);
-        self.leader_mut().writes.push_back(PendingWrite { index, client });
+        let writes = &mut self.leader_mut().writes;
+        assert!(writes.back().is_none_or(|last| last.index <= index), "writes wait in log order");
+        writes.push_back(PendingWrite { index, client });
         planted!(self, AnswersOnAppend => bugs::reply_early(self, ctx));
         self.replicate_and_sync(ctx);
         planted!(self, FailedWriteTakenBack => bugs::undo_failed_write(self, ctx, index));
@@ -139,6 +141,7 @@ impl Raft {
         // arrived, because a new leader could have been elected since an earlier round.
         let leader = self.leader_mut();
         let round = leader.rounds.current() + 1;
+        assert!(leader.reads.last().is_none_or(|last| last.round <= round), "reads wait in order");
         leader.reads.push(LeaderRead { reader, read_index, round });
         self.send_heartbeats(ctx);
     }
@@ -188,6 +191,8 @@ impl Raft {
     /// Steps 4 and 5. The leader applies entries as soon as they commit, so its state already
     /// includes the read index. A follower must still wait for that index.
     fn finish_read(&self, ctx: &mut Ctx<'_>, reader: Reader, read_index: Index) {
+        assert!(self.is_leader(), "only a leader confirms a read");
+        assert!(read_index <= self.commit, "a read index is committed");
         match reader {
             Reader::Client { client, kind } => self.reply_to_read(ctx, client, kind),
             Reader::Follower { host, read_id } => {
@@ -257,6 +262,7 @@ impl Raft {
         }
         self.last_read_id += 1;
         let read_id = self.last_read_id;
+        assert!(follower.reads.last().is_none_or(|last| last.read_id < read_id), "ids increase");
         let now = ctx.monotonic_clock();
         follower.reads.push(FollowerRead {
             client,
@@ -266,6 +272,7 @@ impl Raft {
             asked_at: now,
             read_index: None,
         });
+        assert!(follower.reads.len() <= FOLLOWER_READS_MAX, "the pending reads are bounded");
         ctx.send(leader, Message::ReadIndex { term: self.term, read_id });
     }
 

@@ -133,6 +133,7 @@ impl Raft {
 
     fn take_snapshot(&mut self, ctx: &mut Ctx<'_>, index: Index, content: Content) {
         assert!(self.pending_snapshot.is_none(), "a host takes one snapshot at a time");
+        assert!(index > self.snapshot.index, "a new snapshot covers more than the previous one");
         // Section 7: the snapshot keeps its last term for the next consistency check. It also keeps
         // the configuration as of its last index; a later one may still be truncated.
         let term = self.log.term_at(index).unwrap_or_default();
@@ -193,6 +194,8 @@ impl Raft {
         self.snapshot = snapshot;
         planted!(self, InstallRollsBack if sender.is_some() => bugs::roll_back(self, index));
         self.advance_commit(ctx, index);
+        assert!(self.commit >= index, "the commit index covers the snapshot");
+        assert!(self.log.contains(self.snapshot.last_entry()), "the log continues the snapshot");
 
         let Some(sender) = sender else { return };
         self.note(ctx, || format!("loads a snapshot up to index {index} from {sender}"));
@@ -253,6 +256,7 @@ impl Raft {
         let offset = install.received;
         let size = install.bytes.len() as u64;
         let end = size.min(offset + self.params.snapshot_chunk.0.min(progress.throttle.limit()));
+        assert!(offset <= end, "a chunk lies within the snapshot");
         let chunk = SnapshotChunk {
             term,
             index: install.last.index,
@@ -313,6 +317,7 @@ impl Raft {
     }
 
     fn accept_chunk(&mut self, ctx: &mut Ctx<'_>, leader: NodeId, chunk: &SnapshotChunk) {
+        assert_eq!(self.leader(), Some(leader), "a snapshot comes from the current leader");
         let term = self.term;
         let index = chunk.index;
         // The leader repeats the last chunk until the snapshot is durable and acknowledged.

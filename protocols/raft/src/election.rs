@@ -70,6 +70,8 @@ impl Raft {
     /// Thesis, section 9.6: asks the voters whether they would elect this host. The host keeps its
     /// term until a majority agrees. A host that cannot win therefore does not disrupt the cluster.
     fn start_pre_vote(&mut self, ctx: &mut Ctx<'_>) {
+        assert!(!self.is_leader(), "a leader has no election timer");
+        assert!(self.may_campaign(ctx.me()), "only a voter campaigns");
         // These hosts had a leader at the last attempt, and this host still has not heard from it.
         let hosts_with_leader = match &mut self.role {
             Role::Follower(follower) => std::mem::take(&mut follower.hosts_with_leader),
@@ -152,6 +154,7 @@ impl Raft {
     fn become_leader(&mut self, ctx: &mut Ctx<'_>) {
         assert!(matches!(self.role, Role::Candidate(_)), "only a candidate can become leader");
         assert_eq!(self.voted_for, Some(ctx.me()), "a leader must have voted for itself");
+        assert!(self.term > 0, "an election starts a new term");
         self.note(ctx, || format!("leads term {}", self.term));
         self.role = Role::Leader(Leader::new(ctx.monotonic_clock()));
         planted!(self, ProgressSurvivesLeadership => bugs::restore_progress(self));
@@ -208,6 +211,7 @@ impl Raft {
     }
 
     fn grant_vote(&mut self, ctx: &mut Ctx<'_>, candidate: NodeId) {
+        assert!(matches!(self.role, Role::Follower(_)), "only a follower votes for another host");
         if self.voted_for.is_none() {
             self.voted_for = Some(candidate);
             self.save_term_and_vote(ctx);

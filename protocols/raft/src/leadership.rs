@@ -28,11 +28,11 @@ use crate::node::{Ctx, Leader, Raft, Timer};
 /// A sync counts as stalled after this multiple of the longest election timeout. Shorter latency
 /// spikes cause no election. The limit leaves time to elect a new leader within the liveness bound
 /// of ten timeouts.
-pub(crate) const ELECTION_TIMEOUTS_UNTIL_STALLED: u32 = 4;
+const ELECTION_TIMEOUTS_UNTIL_STALLED: u32 = 4;
 
 /// After this multiple, a stalled leader steps down even if it hears too few followers to be sure
 /// of a successor.
-pub(crate) const ELECTION_TIMEOUTS_UNTIL_HUNG: u32 = 8;
+const ELECTION_TIMEOUTS_UNTIL_HUNG: u32 = 8;
 
 /// Heartbeats.
 impl Raft {
@@ -140,7 +140,7 @@ impl Raft {
 
 /// The maximum number of unconfirmed rounds that a leader tracks. Dropping the oldest is safe,
 /// because confirming a round also confirms all earlier ones.
-pub(crate) const OPEN_ROUNDS_MAX: usize = 64;
+const OPEN_ROUNDS_MAX: usize = 64;
 
 /// The heartbeat rounds of one term. Times are on the leader's monotonic clock.
 ///
@@ -193,6 +193,7 @@ impl Rounds {
             self.open.pop_front();
         }
         self.open.push_back(OpenRound { number: self.current, started_at: now });
+        assert!(self.open.len() <= OPEN_ROUNDS_MAX, "the open rounds are bounded");
     }
 
     /// Records that a quorum has acknowledged `round`. Returns whether the confirmed round
@@ -214,6 +215,7 @@ impl Rounds {
 impl Raft {
     /// Answers the pending requests of a deposed leader.
     pub(crate) fn finish_pending_requests(&mut self, ctx: &mut Ctx<'_>, deposed: Leader) {
+        assert!(!self.is_leader(), "a leader keeps its requests");
         // A read has no effect, so the client can safely repeat it elsewhere.
         for read in deposed.reads {
             read.redirect(ctx);
@@ -310,6 +312,7 @@ impl Raft {
     }
 
     fn send_timeout_now(&mut self, ctx: &mut Ctx<'_>, target: NodeId) {
+        assert_ne!(target, ctx.me(), "a leader cannot succeed itself");
         // This also ends the lease; see `lease_until`.
         self.leader_mut().has_sent_timeout_now = true;
         ctx.reached(metrics::LEADERSHIP_HANDED_OVER);

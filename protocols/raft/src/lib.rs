@@ -33,6 +33,10 @@
 //! Skip every `planted!` line when reading. It is the hook for a planted bug, and does nothing
 //! unless a scenario selects that bug.
 //!
+//! Assertions check the node's own logic, so they hold under every fault. They never check the
+//! content of a message or a file. A few obvious ones are missing, such as "a leader never
+//! truncates its log". Those are promises of the paper, and [`invariants`] checks them.
+//!
 //! # The log
 //!
 //! Every host stores a log of commands. Once an entry is *committed*, every later leader has it at

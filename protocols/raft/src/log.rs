@@ -229,16 +229,20 @@ impl Log {
     /// Removes the entry at `index` and all that follow.
     pub(crate) fn truncate_from(&mut self, index: Index) {
         assert!(index > self.base.index, "compacted entries are committed and cannot conflict");
+        assert!(index <= self.last_index() + 1, "a truncation leaves no gap");
         self.record_truncation(index);
         self.entries.truncate((index - self.base.index) as usize - 1);
+        assert_eq!(self.last_index() + 1, index, "the log ends before the removed entries");
     }
 
     /// Discards the entries up to `index`, which a snapshot covers. Cursors stay valid.
     pub(crate) fn compact(&mut self, index: Index) {
         if let Some(entry) = self.get(index) {
             let new_base = EntryId { index, term: entry.term };
+            let last = self.last();
             self.entries.drain(..(index - self.base.index) as usize);
             self.base = new_base;
+            assert_eq!(self.last(), last, "compaction keeps the end of the log");
         }
     }
 

@@ -88,6 +88,9 @@ impl Raft {
 
     fn take_next_step(&mut self, ctx: &mut Ctx<'_>) {
         let Some(next) = self.next_members() else { return self.finish_change_if_done(ctx) };
+        assert_ne!(next, *self.members(), "a step changes the members");
+        assert!(!next.voters.is_empty(), "a configuration needs a voter");
+        assert!(!(next.is_joint() && self.members().is_joint()), "joint changes do not nest");
         self.note(ctx, || {
             format!("changes the members to {next} at index {}", self.log.last_index() + 1)
         });
@@ -144,6 +147,7 @@ impl Raft {
     /// Called when the latest configuration is committed, and no further step is possible.
     fn finish_change_if_done(&mut self, ctx: &mut Ctx<'_>) {
         let members = self.members().clone();
+        assert!(!members.is_joint(), "a change does not end in a joint configuration");
         let is_reached = |change: &mut Change| change.target == members;
         if let Some(change) = self.leader_mut().change.take_if(is_reached) {
             ctx.reached(metrics::MEMBERS_CHANGED);
@@ -163,6 +167,7 @@ impl Raft {
     pub(crate) fn track_members(&mut self, ctx: &mut Ctx<'_>, next: Index) {
         let mut followers = self.members().hosts();
         followers.retain(|host| *host != ctx.me());
+        assert!(followers.is_sorted(), "the slots follow the order of the hosts");
         let mut previous = std::mem::take(&mut self.leader_mut().progress);
         for host in followers {
             let progress = match previous.iter().position(|progress| progress.host == host) {
@@ -189,7 +194,11 @@ fn change_one_voter(current: &Members, target: &Members) -> Members {
     }
     // A step that does not approach the target would make the change endless.
     let remaining = count_differences(&current.voters, &target.voters);
-    assert_eq!(count_differences(&voters, &target.voters), remaining.saturating_sub(1));
+    assert_eq!(
+        count_differences(&voters, &target.voters),
+        remaining.saturating_sub(1),
+        "a step changes one voter"
+    );
     Members::new(voters, current.learners.clone())
 }
 

@@ -8,7 +8,7 @@ use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId, VecMap};
 
 use crate::bugs::{self, Bug};
-use crate::log::{Entry, Index, Log, Payload};
+use crate::log::{Entry, EntryId, Index, Log, Payload};
 use crate::members::{ConfigHistory, Members};
 use crate::message::Message;
 use crate::metrics;
@@ -42,8 +42,10 @@ impl Raft {
     /// Creates an entry of the current term, and returns its index.
     pub(crate) fn append_own_entry(&mut self, ctx: &mut Ctx<'_>, payload: Payload) -> Index {
         assert!(self.is_leader(), "only a leader creates entries");
+        let id = EntryId { index: self.log.last_index() + 1, term: self.term };
         self.append_entries(ctx, vec![Entry { term: self.term, payload }]);
-        self.log.last_index()
+        assert_eq!(self.log.last(), id, "a new entry ends the log, and has the leader's term");
+        id.index
     }
 
     /// Appends entries on disk and in memory.
@@ -78,6 +80,7 @@ impl Raft {
         planted!(self, RemovedMembersStay => return);
         // Thesis, section 4.1: if a configuration is removed, the previous one applies again.
         self.configs.truncate_from(index);
+        assert!(self.configs.latest_index() < index, "a removed configuration does not apply");
     }
 
     /// Crashes the host if a write failed, because its memory and its disk now differ. A supervisor
@@ -166,6 +169,7 @@ impl Raft {
             }
         };
         let snapshot = snapshot.unwrap_or_default();
+        assert!(log.contains(snapshot.last_entry()), "recovery leaves no gap after the snapshot");
         Raft {
             params: params.clone(),
             storage,

@@ -87,6 +87,7 @@ pub struct Install {
 impl Progress {
     /// Starts probing at `next`.
     pub(crate) fn new(host: NodeId, next: Index, link: LinkEstimate) -> Self {
+        assert!(next > 0, "a log starts at index 1");
         Progress {
             host,
             next,
@@ -116,9 +117,12 @@ impl Progress {
 
     /// Records that entries were sent in a heartbeat `round`.
     pub(crate) fn record_sent(&mut self, batch: Batch, round: u64, now: Duration) {
+        assert!(self.matched < self.next, "the follower lacks the next entry");
+        assert!(batch.last >= self.next, "a batch has at least the next entry");
         let bytes = match &mut self.flow {
             // A probe may be rejected, so the next index stays until the reply arrives.
             Flow::Probe { is_in_flight } => {
+                assert!(!*is_in_flight, "one probe is in flight at a time");
                 *is_in_flight = true;
                 batch.bytes
             }
@@ -185,6 +189,8 @@ impl Progress {
                     in_flight.pop_front();
                 }
                 self.next = self.next.max(index + 1);
+                assert!(self.matched < self.next, "the pipeline continues after the match");
+                assert_eq!(in_flight.is_empty(), *bytes == 0, "only batches count as in flight");
             }
             // The probe has found the point where the logs match.
             Flow::Probe { .. } if index + 1 >= self.next => self.begin_pipeline(),
@@ -215,11 +221,13 @@ impl Progress {
         }
         // Section 5.3: back up by at least one entry, but not into the part known to match.
         self.next = hint.min(rejected).max(self.matched + 1);
+        assert!(self.matched < self.next && self.next <= rejected, "a rejection backs up");
         self.flow = Flow::Probe { is_in_flight: false };
     }
 
     /// Starts a snapshot transfer. Replication resumes after the snapshot's last entry.
     pub(crate) fn begin_install(&mut self, last: EntryId, bytes: Rc<[u8]>) {
+        assert!(!self.is_installing(), "a follower receives one snapshot at a time");
         self.next = last.index + 1;
         self.throttle.restart();
         self.flow =
@@ -242,6 +250,7 @@ impl Progress {
             // The follower may have lost chunks that it had acknowledged. It accepts no later chunk
             // until it has them again.
             Flow::Install(install) => {
+                assert!(install.reported <= install.received, "a retry skips no bytes");
                 install.received = install.reported;
                 install.is_in_flight = false;
             }

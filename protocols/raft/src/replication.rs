@@ -74,6 +74,8 @@ impl Raft {
             let limit = self.params.batch_size.0.min(progress.throttle.limit());
             let (batch, bytes) = first_bytes(self.log.from(prev.index + 1, count), limit);
             let last = prev.index + batch.len() as u64;
+            assert_eq!(prev.index + 1, progress.next, "a batch starts at the next index");
+            assert!(last <= self.log.last_index(), "a batch lies within the log");
             progress.record_sent(Batch { last, bytes }, round, ctx.monotonic_clock());
             entries = batch.to_vec();
         }
@@ -146,6 +148,7 @@ impl Raft {
             }
             Role::Leader(_) => unreachable!("a leader never accepts entries"),
         }
+        assert_eq!(self.leader(), Some(leader), "the host follows the sender");
         self.reset_election_timer(ctx);
     }
 
@@ -191,7 +194,9 @@ impl Raft {
 
         // Rule 4: append the entries that are not in the log yet.
         assert_eq!(first, self.log.last_index() + 1, "new entries must directly follow the log");
+        let last = first + entries.len() as u64 - 1;
         self.append_entries(ctx, entries);
+        assert_eq!(self.log.last_index(), last, "the log ends with the new entries");
         planted!(self, AppliesUncommitted => self.deliver_up_to(ctx, self.log.last_index()));
     }
 
@@ -307,6 +312,8 @@ impl Raft {
     }
 
     fn commit_as_leader(&mut self, ctx: &mut Ctx<'_>, index: Index) {
+        assert!(self.is_leader(), "only a leader decides a commit");
+        assert!(index > self.commit, "a commit covers a new entry");
         self.advance_commit(ctx, index);
         self.answer_committed_writes(ctx);
         // The commit may have completed a step of a membership change.

@@ -48,6 +48,7 @@ impl Raft {
         } else if term < self.term {
             return self.on_stale(ctx, from, message);
         }
+        assert_eq!(term, self.term, "the handlers see only messages of the current term");
         self.on_current(ctx, from, message);
     }
 
@@ -114,6 +115,7 @@ impl Raft {
     /// reply carries the current term, so that the sender steps down.
     fn on_stale(&mut self, ctx: &mut Ctx<'_>, from: NodeId, message: Message) {
         let term = self.term;
+        assert!(message.term() < term, "only a message of an earlier term is stale");
         if message.term() + 2 <= term {
             ctx.reached(metrics::STALE_TERM_MESSAGE);
         }
@@ -167,6 +169,7 @@ impl Raft {
         self.voted_for = None;
         self.save_term_and_vote(ctx);
         self.become_follower(ctx, None);
+        assert!(self.voted_for.is_none() && self.leader().is_none(), "a new term starts blank");
     }
 
     /// Ends the current role. The term and the vote stay as they are.

@@ -92,6 +92,7 @@ impl Machine {
         session_timeout_ns: u64,
         bug: Option<Bug>,
     ) -> bool {
+        assert!(index > self.applied, "a machine applies each entry once, in order");
         self.applied = index;
         // Thesis, section 6.3: all replicas must expire the same replies at the same index. They
         // therefore use the time in the log, not their own clocks.
@@ -121,6 +122,7 @@ impl Machine {
     pub(super) fn execute(&mut self, request: &Request) {
         let reply = self.keys.apply(&request.op);
         self.sessions.record(request.id, self.time_ns, reply);
+        assert!(self.sessions.cached_reply(request.id).is_some(), "a retry finds the reply");
     }
 
     /// Executes a read.

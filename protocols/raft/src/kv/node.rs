@@ -132,6 +132,7 @@ impl Kv {
     /// Passes a request to Raft, which appends it or redirects the client to the leader. An earlier
     /// attempt may be in the log too, so the state machine checks for duplicates.
     fn append_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: KvOp) {
+        assert!(!op.is_read() || self.raft.is_leader(), "only a leader puts a read into its log");
         let at_ns = ctx.wall_clock().nanos().max(0) as u64;
         let request = Request { id, at_ns, op };
         planted!(self, AnswersOnAppend => bugs::reply_early(self, ctx, &request));

@@ -21,6 +21,7 @@ impl Kv {
             planted!(self, SessionsNotInSnapshot => let state = bugs::omit_sessions(&self.machine));
             planted!(self, AppliedIndexApart => let state = bugs::lower_applied(&self.machine));
             self.run_raft(ctx, |raft, ctx| raft.take_embedded_snapshot(ctx, state));
+            assert!(!self.raft.is_snapshot_due(), "a server takes one snapshot at a time");
         }
     }
 

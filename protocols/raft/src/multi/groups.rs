@@ -146,7 +146,8 @@ impl<M: GroupMachine> Groups<M> {
     ) {
         let (raft, outputs) = Embedded::boot_instance(ctx, &directory(group), group, params);
         let replica = GroupReplica { raft, machine: M::default(), applied: EntryId::default() };
-        self.replicas.insert(group, Box::new(replica));
+        let previous = self.replicas.insert(group, Box::new(replica));
+        assert!(previous.is_none(), "a host has one replica of a group");
         self.process_outputs(ctx, group, outputs);
     }
 }

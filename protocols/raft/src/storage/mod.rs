@@ -158,6 +158,9 @@ impl Storage {
         last: EntryId,
         entries: &[Entry],
     ) -> DiskResult {
+        if let Some(segment) = self.segments.last() {
+            assert_eq!(segment.next_index(), last.index + 1, "the files end where the log ends");
+        }
         // A new segment's header and its first records are one write.
         self.buffer.clear();
         if self.needs_new_segment || self.segments.is_empty() {
@@ -181,6 +184,7 @@ impl Storage {
         }
         let Some(last) = self.segments.last_mut() else { return Ok(()) };
         last.records.truncate((index - last.first) as usize);
+        assert!(last.next_index() <= index, "the files keep no removed entry");
         // Appending here would overwrite bytes, and a crash could then mix old and new records.
         self.needs_new_segment = true;
         disk.truncate(last.name(), last.end().end)

@@ -113,7 +113,7 @@ impl Segment {
     }
 
     /// The index after the last entry.
-    fn next_index(&self) -> Index {
+    pub(super) fn next_index(&self) -> Index {
         self.first + self.records.len() as u64
     }
 

@@ -43,6 +43,7 @@ pub(super) fn recover(disk: &mut DiskHandle<'_>) -> Result<Option<State>, Recove
 /// Overwrites the older slot.
 pub(super) fn write(mut disk: DiskHandle<'_>, state: State) -> DiskResult {
     let State { sequence, term, voted_for } = state;
+    assert!(sequence > 0, "a slot with the number 0 counts as blank");
     // On disk, 0 means no vote, and hosts count from 1.
     let vote = voted_for.map_or(0, |host| u64::from(host.number()) + 1);
     let words = [sequence, term, vote, checksum_of(sequence, term, vote)];
