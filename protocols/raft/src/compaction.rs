@@ -94,6 +94,7 @@ pub(crate) struct IncomingSnapshot {
 /// Taking a snapshot. Section 7: each host does this on its own, without the leader.
 impl Raft {
     /// Whether the log has reached the `snapshot_entries` or `snapshot_size` threshold.
+    #[inline(always)]
     pub fn is_snapshot_due(&self) -> bool {
         let new_entries = self.commit - self.snapshot.index;
         if new_entries == 0 || self.pending_snapshot.is_some() || self.has_disk_failed {

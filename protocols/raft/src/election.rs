@@ -34,10 +34,13 @@ impl Raft {
     }
 
     /// Whether this host may start elections. Learners, removed hosts and spare hosts may not.
+    #[inline(always)]
     pub(crate) fn may_campaign(&self, me: NodeId) -> bool {
-        if self.members().is_voter(me) {
-            return true;
-        }
+        self.members().is_voter(me) || self.is_removal_pending(me)
+    }
+
+    #[cold]
+    fn is_removal_pending(&self, me: NodeId) -> bool {
         planted!(self, RemovedTooEarly => return false);
         // Thesis, section 4.2.2 and figure 4.6: a host campaigns until its removal commits, because
         // it might be the only host with the removal entry. Its own vote then does not count.

@@ -3,6 +3,8 @@
 use std::fmt;
 
 use seedbed_services::log::Command;
+use seedbed_sim::codec;
+use seedbed_sim::digest::Digest;
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -49,6 +51,13 @@ pub struct Entry {
     pub payload: Payload,
 }
 
+/// The term of an entry, and a hash of its payload.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EntryDigest {
+    pub(crate) term: Term,
+    pub(crate) payload: u64,
+}
+
 /// The content of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -85,6 +94,17 @@ impl Entry {
             Payload::Command(Command::Bytes(bytes)) => SMALLEST + bytes.len() as u64,
             Payload::Command(Command::Number(_)) | Payload::Noop | Payload::Members(_) => SMALLEST,
         }
+    }
+
+    /// Identifies the entry's content, for invariants.
+    pub(crate) fn digest(&self) -> EntryDigest {
+        let mut digest = Digest::new();
+        match &self.payload {
+            Payload::Command(Command::Number(number)) => digest.fold(*number),
+            Payload::Command(Command::Bytes(bytes)) => digest.fold_bytes(bytes),
+            payload => digest.fold(codec::digest_of(payload)),
+        }
+        EntryDigest { term: self.term, payload: digest.value() }
     }
 
     /// The client's command, if the entry has one.

@@ -252,10 +252,12 @@ impl Node for Raft {
         let vote = self.voted_for.map_or(0, |host| u64::from(host.number()) + 1);
         fingerprint.fold2(self.snapshot.index, vote);
         if let Role::Leader(leader) = &self.role {
-            fingerprint.fold2(1, leader.persisted);
+            // One step changes one match index, so their sum shows every change.
+            let mut matched: u64 = 1;
             for progress in &leader.progress {
-                fingerprint.fold2(progress.next, progress.matched);
+                matched = matched.wrapping_add(progress.matched);
             }
+            fingerprint.fold2(matched, leader.persisted);
         }
         Some(fingerprint.value())
     }

@@ -297,6 +297,10 @@ impl Raft {
 
     /// The commit rule (section 5.4.2; the leader's last rule in figure 2).
     pub(crate) fn maybe_commit(&mut self, ctx: &mut Ctx<'_>) {
+        // Acknowledgements from the slower followers often arrive after the commit.
+        if self.commit == self.log.last_index() {
+            return;
+        }
         let index = self.quorum_index(ctx.me());
         if index <= self.commit {
             return;

@@ -1,5 +1,7 @@
 //! Invariants of configurations (section 6), and of the snapshots that store them (section 7).
 
+use std::mem::replace;
+
 use seedbed_common::parts::host_map::HostMap;
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, ensure, state_invariant, violation,
@@ -123,7 +125,7 @@ pub(super) fn snapshot_truth(history: SharedHistory) -> Box<dyn Invariant<Raft>>
         if snapshot.index == 0 || node.has_disk_failed {
             return Ok(());
         }
-        if checked.insert(host, snapshot.index) == Some(snapshot.index) {
+        if replace(checked.get_or_insert_with(host, || 0), snapshot.index) == snapshot.index {
             return Ok(());
         }
         check_snapshot(host, snapshot, &history)

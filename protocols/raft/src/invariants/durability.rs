@@ -44,13 +44,13 @@ pub(super) fn persist_before_send(history: SharedHistory) -> Box<dyn Invariant<R
                     &(AppendReply { term, outcome: Matched { index }, .. } | Persisted { term, index }),
             } => {
                 let ack = Ack { term, index };
-                if verified.insert(from, Some(ack)) == Some(Some(ack)) {
+                if verified.get_or_insert_with(from, || None).replace(ack) == Some(ack) {
                     return Ok(());
                 }
                 (from, check_ack(from, to, ack, &mut history, world))
             }
             Durable { host } | Crashed { host } => {
-                verified.insert(host, None);
+                *verified.get_or_insert_with(host, || None) = None;
                 return Ok(());
             }
             _ => return Ok(()),

@@ -1,7 +1,8 @@
 //! Invariants of elections and leases.
 
 use seedbed_common::words;
-use seedbed_sim::Observation::Sent;
+use seedbed_services::log as service;
+use seedbed_sim::Observation::{Handled, Sent};
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, VecMap, VecSet, View, Watch, ensure,
     invariant, state_invariant, violation,
@@ -46,12 +47,32 @@ pub(super) fn one_vote() -> Box<dyn Invariant<Raft>> {
         let Sent { from, to, message: &VoteReply { term, granted: true } } = *seen else {
             return Ok(());
         };
-        let first = *granted.entry((from, term)).or_insert(to);
-        ensure(first == to, move || {
-            InvariantError::new(format!("{from} voted in term {term} for {first} and for {to}"))
-                .hosts(&[from, first, to])
-                .item(format!("term {term}"))
-        })
+        check_vote(&mut granted, from, term, to)
+    })
+}
+
+#[cold]
+fn check_vote(
+    granted: &mut VecMap<(NodeId, Term), NodeId>,
+    voter: NodeId,
+    term: Term,
+    candidate: NodeId,
+) -> InvariantResult {
+    let first = *granted.entry((voter, term)).or_insert(candidate);
+    ensure(first == candidate, || {
+        let message = format!("{voter} voted in term {term} for {first} and for {candidate}");
+        InvariantError::new(message).hosts(&[voter, first, candidate]).item(format!("term {term}"))
+    })
+}
+
+/// Election Safety (figure 3). Shows each new leader to the invariant of the service `log`.
+pub(super) fn election_safety() -> Box<dyn Invariant<Raft>> {
+    let mut victories = Victories::default();
+    let mut shared = service::election_safety();
+    invariant::<Raft>(shared.name(), shared.about(), Watch::HANDLED, move |seen, world| match *seen
+    {
+        Handled { host, node } if victories.is_new(host, node) => shared.observe(seen, world),
+        _ => Ok(()),
     })
 }
 

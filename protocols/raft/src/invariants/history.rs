@@ -9,15 +9,14 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use seedbed_common::parts::host_map::HostMap;
-use seedbed_services::log::Command;
 use seedbed_sim::digest::Digest;
-use seedbed_sim::{NodeId, Observation, View, Watch, codec};
+use seedbed_sim::{DiskView, NodeId, Observation, View, Watch};
 
 use crate::compaction::{Content, Snapshot};
-use crate::log::{Entry, EntryId, Index, LogCursor, Payload, Term};
+use crate::log::{Entry, EntryDigest, EntryId, Index, LogCursor, Payload, Term};
 use crate::members::{ConfigEntry, Members};
 use crate::node::Raft;
-use crate::storage::{DiskReader, State};
+use crate::storage::{DiskReader, RecordCache, State};
 
 /// A log entry with a hash that covers this entry and all earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +60,7 @@ impl HashedLog {
         while self.len() < index {
             let offset = self.entries.len();
             if let Some(entry) = snapshot.applied().get(offset) {
-                self.push(entry);
+                self.push(entry.digest());
             } else if is_embedded && let Some(committed) = ledger.get(offset) {
                 self.entries.push(committed.entry);
             } else {
@@ -70,14 +69,9 @@ impl HashedLog {
         }
     }
 
-    pub(super) fn push(&mut self, entry: &Entry) {
+    fn push(&mut self, entry: EntryDigest) {
         let mut digest = Digest::from_value(self.entries.last().map_or(0, |last| last.hash));
-        digest.fold(entry.term);
-        match &entry.payload {
-            Payload::Command(Command::Number(number)) => digest.fold(*number),
-            Payload::Command(Command::Bytes(bytes)) => digest.fold_bytes(bytes),
-            payload => digest.fold(codec::digest_of(payload)),
-        }
+        digest.fold2(entry.term, entry.payload);
         self.entries.push(HashedEntry { term: entry.term, hash: digest.value() });
     }
 }
@@ -102,7 +96,9 @@ pub(super) type SharedHistory = Rc<RefCell<History>>;
 #[derive(Debug, Default)]
 pub(super) struct History {
     memories: HostMap<CachedMemory>,
-    disks: HostMap<CachedDisk>,
+    /// By the host's index.
+    disks: Vec<CachedDisk>,
+    records: RecordCache,
     ledger: Ledger,
     /// The initial configuration and the committed ones, in order.
     configs: Vec<ConfigEntry>,
@@ -122,7 +118,7 @@ impl CachedMemory {
         self.log.truncate(node.log().changed_since(&mut self.cursor) - 1);
         self.log.fill(node.snapshot(), ledger, node.log().base());
         for entry in node.log().from(self.log.len() + 1, usize::MAX) {
-            self.log.push(entry);
+            self.log.push(entry.digest());
         }
     }
 }
@@ -139,14 +135,13 @@ struct CachedDisk {
 
 impl CachedDisk {
     /// Hashes the entries that have changed since the last call.
-    #[inline(never)]
-    fn refresh(&mut self, host: NodeId, world: &View<'_, Raft>, ledger: &Ledger) {
+    fn refresh(&mut self, disk: &DiskView<'_>, records: &mut RecordCache, ledger: &Ledger) {
         self.is_fresh = true;
-        self.log.truncate(self.reader.refresh(&world.durable(host)));
+        self.log.truncate(self.reader.refresh(disk, records));
         let DiskReader { snapshot, base, entries, .. } = &self.reader;
         self.log.fill(snapshot, ledger, base.index);
         for entry in &entries[(self.log.len() - base.index) as usize..] {
-            self.log.push(entry);
+            self.log.push(*entry);
         }
     }
 }
@@ -160,9 +155,15 @@ impl History {
     pub(super) fn observe(&mut self, seen: &Observation<'_, Raft>) {
         match *seen {
             Observation::Handled { host, node } => self.record_commits(host, node),
-            Observation::Durable { host } | Observation::Crashed { host } => {
-                if let Some(disk) = self.disks.get_mut(host) {
+            Observation::Durable { host } => {
+                if let Some(disk) = self.disks.get_mut(host.index()) {
                     disk.is_fresh = false;
+                }
+            }
+            Observation::Crashed { host } => {
+                if let Some(disk) = self.disks.get_mut(host.index()) {
+                    disk.is_fresh = false;
+                    disk.reader.on_crash();
                 }
             }
             _ => {}
@@ -191,22 +192,31 @@ impl History {
     }
 
     /// The log that recovery would read from the durable disk of `host`.
+    #[inline(always)]
     pub(super) fn durable_log(&mut self, host: NodeId, world: &View<'_, Raft>) -> &HashedLog {
         &self.disk(host, world).log
     }
 
     /// Term and vote on the durable disk of `host`.
+    #[inline(always)]
     pub(super) fn durable_state(&mut self, host: NodeId, world: &View<'_, Raft>) -> Option<State> {
         self.disk(host, world).reader.state
     }
 
-    #[inline]
+    #[inline(always)]
     fn disk(&mut self, host: NodeId, world: &View<'_, Raft>) -> &CachedDisk {
-        let disk = self.disks.get_or_insert_with(host, CachedDisk::default);
-        if !disk.is_fresh {
-            disk.refresh(host, world, &self.ledger);
+        if !self.disks.get(host.index()).is_some_and(|disk| disk.is_fresh) {
+            self.read_disk(host, world);
         }
-        disk
+        &self.disks[host.index()]
+    }
+
+    #[inline(never)]
+    fn read_disk(&mut self, host: NodeId, world: &View<'_, Raft>) {
+        if self.disks.is_empty() {
+            self.disks.resize_with(world.host_count(), CachedDisk::default);
+        }
+        self.disks[host.index()].refresh(&world.durable(host), &mut self.records, &self.ledger);
     }
 
     /// Whether the disk of `follower` has the in-memory log of `leader` up to `index`.

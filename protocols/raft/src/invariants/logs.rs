@@ -30,7 +30,7 @@ pub(super) fn leader_append_only() -> Box<dyn Invariant<Raft>> {
         }
         // A host that loses its disk may lead the same term again.
         Crashed { host } => {
-            logs.remove(host);
+            logs.insert(host, LeaderLog::default());
             Ok(())
         }
         _ => Ok(()),

@@ -68,7 +68,7 @@ mod logs;
 mod progress;
 mod quorums;
 
-use seedbed_services::log::{election_safety, state_machine_safety};
+use seedbed_services::log::state_machine_safety;
 use seedbed_sim::{Invariant, Premise};
 
 use crate::node::Raft;
@@ -86,7 +86,7 @@ pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
         elections::one_vote(),
         progress::monotone(),
         quorums::election_quorum().given(LEADER_ELECTED),
-        election_safety().given(LEADER_ELECTED),
+        elections::election_safety().given(LEADER_ELECTED),
         quorums::heartbeat_quorum().given(LEADER_ELECTED),
         elections::lease_disjoint().given(LEADER_ELECTED),
         logs::leader_append_only().given(LEADER_ELECTED),

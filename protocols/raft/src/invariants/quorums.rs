@@ -1,6 +1,7 @@
 //! Invariants that count the replies that hosts have sent. None of them reads a node's own tally.
 
-use seedbed_common::parts::host_map::HostMap;
+use std::mem::replace;
+
 use seedbed_common::words;
 use seedbed_sim::Observation::{Handled, Sent};
 use seedbed_sim::{
@@ -15,7 +16,7 @@ use crate::members::Members;
 use crate::message::AppendOutcome::Matched;
 use crate::message::Message::{AppendEntries, AppendReply, VoteReply};
 use crate::node::Raft;
-use crate::storage::DiskReader;
+use crate::storage::{DiskReader, RecordCache};
 
 /// Election quorum (section 5.2): a candidate wins with the votes of a majority in the same term.
 ///
@@ -49,7 +50,7 @@ fn check_votes(
     let term = node.term();
     let has_stored_own_vote = || {
         let mut reader = DiskReader::default();
-        reader.refresh(&world.durable(host));
+        reader.refresh(&world.durable(host), &mut RecordCache::default());
         reader.state.is_some_and(|state| state.term == term && state.voted_for == Some(host))
     };
     let has_voted = |voter| voters.contains(&voter) || (voter == host && has_stored_own_vote());
@@ -75,7 +76,7 @@ pub(super) fn commit_quorum() -> Box<dyn Invariant<Raft>> {
             Ok(())
         }
         Handled { host, node } => match decisions.record(node) {
-            Some(before) => check_acks(host, node, before, &acks),
+            Some(before) => check_acks(host, node, before, &mut acks),
             None => Ok(()),
         },
         _ => Ok(()),
@@ -83,14 +84,20 @@ pub(super) fn commit_quorum() -> Box<dyn Invariant<Raft>> {
 }
 
 #[inline(never)]
-fn check_acks(host: NodeId, node: &Raft, before: Index, acks: &HighestReplies) -> InvariantResult {
+fn check_acks(
+    host: NodeId,
+    node: &Raft,
+    before: Index,
+    acks: &mut HighestReplies,
+) -> InvariantResult {
     // A leader steps down in the step that commits its own removal. It then follows no other host.
     let has_led = node.voted_for() == Some(host) && node.leader().is_none();
     let index = node.commit();
-    let has_acknowledged = acks.reached(node.term(), host, index);
-    let is_decided = may_decide(node, before, |members| is_quorum(members, &has_acknowledged));
+    let acks = acks.to(node.term(), host);
+    let has_acknowledged = |voter| acks.has_reached(voter, index);
+    let is_decided = may_decide(node, before, |members| is_quorum(members, has_acknowledged));
     ensure(is_decided || !has_led, || {
-        let senders = describe_minority(node.configs().at(index), &has_acknowledged);
+        let senders = describe_minority(node.configs().at(index), has_acknowledged);
         let message =
             format!("{host} commits index {index} with the acknowledgements of {senders}");
         InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
@@ -103,54 +110,46 @@ fn check_acks(host: NodeId, node: &Raft, before: Index, acks: &HighestReplies) -
 /// A confirmation does not change the node's fingerprint, so the invariant may miss that step. It
 /// then checks the round when the leader starts its next one.
 pub(super) fn heartbeat_quorum() -> Box<dyn Invariant<Raft>> {
-    let mut rounds = RoundReplies::default();
+    let mut replies = HighestReplies::default();
     // The term and the round of the latest AppendEntries.
     let mut latest = (0, 0);
     let about = "a leader relies on a heartbeat round only after a quorum has sent replies to it";
     let watches = Watch::SENT | Watch::HANDLED;
     invariant::<Raft>("heartbeat-quorum", about, watches, move |seen, world| match *seen {
         Sent { from, to, message: &AppendReply { term, round, .. } } => {
-            rounds.replies.record(term, to, from, round);
+            replies.record(term, to, from, round);
             Ok(())
         }
         Sent { from, message: AppendEntries(append), .. }
             if latest != (append.term, append.round) =>
         {
             latest = (append.term, append.round);
-            world.node(from).map_or(Ok(()), |node| rounds.check(from, node))
+            world.node(from).map_or(Ok(()), |node| check_round(from, node, &mut replies))
         }
-        Handled { host, node } if node.is_leader() => rounds.check(host, node),
+        Handled { host, node } if node.is_leader() => check_round(host, node, &mut replies),
         _ => Ok(()),
     })
 }
 
-#[derive(Default)]
-struct RoundReplies {
-    replies: HighestReplies,
-    /// The term and the round that each leader had confirmed at its last check.
-    checked: HostMap<(Term, u64)>,
-}
-
-impl RoundReplies {
-    #[inline(never)]
-    fn check(&mut self, host: NodeId, node: &Raft) -> InvariantResult {
-        let Some(leader) = node.as_leader() else { return Ok(()) };
-        let term = node.term();
-        let round = leader.rounds.confirmed();
-        if round == 0 || self.checked.insert(host, (term, round)) == Some((term, round)) {
-            return Ok(());
-        }
-        let has_replied = self.replies.reached(term, host, round);
-        // The leader may have started a change of the members since it confirmed the round.
-        let is_confirmed = is_quorum(node.members(), &has_replied)
-            || is_quorum(node.configs().at(node.commit()), &has_replied);
-        ensure(is_confirmed, || {
-            let senders = describe_minority(node.members(), &has_replied);
-            let message =
-                format!("{host} confirms heartbeat round {round} of term {term} with {senders}");
-            InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
-        })
+#[inline(never)]
+fn check_round(host: NodeId, node: &Raft, replies: &mut HighestReplies) -> InvariantResult {
+    let Some(leader) = node.as_leader() else { return Ok(()) };
+    let term = node.term();
+    let round = leader.rounds.confirmed();
+    let replies = replies.to(term, host);
+    if replace(&mut replies.checked, round) == round {
+        return Ok(());
     }
+    let has_replied = |voter| replies.has_reached(voter, round);
+    // The leader may have started a change of the members since it confirmed the round.
+    let is_confirmed = is_quorum(node.members(), has_replied)
+        || is_quorum(node.configs().at(node.commit()), has_replied);
+    ensure(is_confirmed, || {
+        let senders = describe_minority(node.members(), has_replied);
+        let message =
+            format!("{host} confirms heartbeat round {round} of term {term} with {senders}");
+        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
+    })
 }
 
 /// For each term and leader, the highest index or round that each host has sent to that leader.
@@ -163,31 +162,39 @@ struct RepliesToLeader {
     leader: NodeId,
     /// By the sender's index.
     highest: Vec<u64>,
+    /// The latest round that `heartbeat-quorum` has checked.
+    checked: u64,
 }
 
 impl HighestReplies {
-    fn position(&self, term: Term, leader: NodeId) -> Option<usize> {
-        self.0.iter().rposition(|replies| replies.term == term && replies.leader == leader)
+    #[inline(always)]
+    fn to(&mut self, term: Term, leader: NodeId) -> &mut RepliesToLeader {
+        let is_wanted =
+            |replies: &RepliesToLeader| replies.term == term && replies.leader == leader;
+        let position = self.0.iter().rposition(is_wanted).unwrap_or_else(|| self.add(term, leader));
+        &mut self.0[position]
+    }
+
+    #[cold]
+    fn add(&mut self, term: Term, leader: NodeId) -> usize {
+        self.0.push(RepliesToLeader { term, leader, highest: Vec::new(), checked: 0 });
+        self.0.len() - 1
     }
 
     #[inline(never)]
     fn record(&mut self, term: Term, leader: NodeId, sender: NodeId, value: u64) {
-        let position = self.position(term, leader).unwrap_or_else(|| {
-            self.0.push(RepliesToLeader { term, leader, highest: Vec::new() });
-            self.0.len() - 1
-        });
-        let highest = &mut self.0[position].highest;
+        let highest = &mut self.to(term, leader).highest;
         if highest.len() <= sender.index() {
             highest.resize(sender.index() + 1, 0);
         }
         highest[sender.index()] = value.max(highest[sender.index()]);
     }
+}
 
-    /// Returns a test of whether a host is the leader, or has sent it at least `value`.
-    fn reached(&self, term: Term, leader: NodeId, value: u64) -> impl Fn(NodeId) -> bool {
-        let position = self.position(term, leader);
-        let highest = position.map(|position| &self.0[position].highest[..]).unwrap_or_default();
-        move |host| host == leader || highest.get(host.index()).is_some_and(|sent| *sent >= value)
+impl RepliesToLeader {
+    /// Whether `host` is the leader, or has sent it at least `value`.
+    fn has_reached(&self, host: NodeId, value: u64) -> bool {
+        host == self.leader || self.highest.get(host.index()).is_some_and(|sent| *sent >= value)
     }
 }
 

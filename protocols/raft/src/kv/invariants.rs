@@ -18,8 +18,8 @@ use seedbed_sim::{
 
 use super::machine::{Machine, Request};
 use super::node::{Kv, RAFT};
-use crate::Index;
 use crate::invariants::{self as raft, LEADER_ELECTED};
+use crate::{Index, Raft};
 
 /// The session timeout of the reference, in nanoseconds.
 const NO_EXPIRY: u64 = u64::MAX;
@@ -58,8 +58,14 @@ impl Reference {
     }
 
     /// Applies the committed entries of `server` that the reference has not applied yet.
+    #[inline(always)]
     fn catch_up(&mut self, server: &Kv) {
-        let raft = server.raft();
+        if self.machine.applied() < server.raft().commit() {
+            self.apply_committed(server.raft());
+        }
+    }
+
+    fn apply_committed(&mut self, raft: &Raft) {
         while self.machine.applied() < raft.commit() {
             let index = self.machine.applied() + 1;
             let Some(entry) = raft.log().get(index) else { return };
@@ -201,13 +207,13 @@ fn state_from_log(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
     invariant::<Kv>("state-from-log", about, watches, move |seen, _| match *seen {
         Observation::Handled { host, node } => {
             let index = node.machine().applied();
-            if replicas.applied.insert(host, index) == Some(index) {
+            if replicas.applied.get_or_insert_with(host, || None).replace(index) == Some(index) {
                 return Ok(());
             }
             replicas.check(host, node, &mut reference.borrow_mut())
         }
         Observation::Crashed { host } => {
-            replicas.applied.remove(host);
+            replicas.applied.insert(host, None);
             Ok(())
         }
         _ => Ok(()),
@@ -218,7 +224,7 @@ fn state_from_log(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
 #[derive(Default)]
 struct Replicas {
     /// How far each host had applied the log at its last step.
-    applied: HostMap<Index>,
+    applied: HostMap<Option<Index>>,
     /// By applied index: the first host that was seen there, and the digest of its state.
     states: Vec<Option<(NodeId, u64)>>,
     /// Each `session_timeout` that a host has had, in nanoseconds. Snapshots spread the effects of
@@ -227,6 +233,7 @@ struct Replicas {
 }
 
 impl Replicas {
+    #[inline(never)]
     fn check(&mut self, host: NodeId, node: &Kv, reference: &mut Reference) -> InvariantResult {
         self.timeouts.insert(node.params.session_timeout.0);
         let index = node.machine().applied();

@@ -144,8 +144,19 @@ impl Kv {
     fn process_outputs(&mut self, ctx: &mut Context<'_, Self>, outputs: Vec<EmbeddedOutput<Raft>>) {
         // The snapshot comes first, because Raft delivers only the entries after it.
         self.load_snapshot(ctx);
-        // Raft delivers an entry before it answers the entry's request or a barrier behind it. The
-        // state machine is therefore current at each answer.
+        if !outputs.is_empty() {
+            self.apply_and_answer(ctx, outputs);
+        }
+        self.take_snapshot_if_due(ctx);
+    }
+
+    /// Raft delivers an entry before it answers the entry's request or a barrier behind it. The
+    /// state machine is therefore current at each answer.
+    fn apply_and_answer(
+        &mut self,
+        ctx: &mut Context<'_, Self>,
+        outputs: Vec<EmbeddedOutput<Raft>>,
+    ) {
         for output in outputs {
             match output {
                 EmbeddedOutput::Delivered(entry) => self.apply(ctx, entry),
@@ -153,7 +164,6 @@ impl Kv {
                 EmbeddedOutput::Accepted(id, index) => ctx.accepted(id, index),
             }
         }
-        self.take_snapshot_if_due(ctx);
     }
 
     fn apply(&mut self, ctx: &mut Context<'_, Self>, entry: Committed) {

@@ -48,7 +48,7 @@ use segment::{LOG, Segment, first_index_of};
 use snapshot::SNAPSHOT;
 use state::STATE;
 
-pub(crate) use reader::DiskReader;
+pub(crate) use reader::{DiskReader, RecordCache};
 pub(crate) use segment::{RecoveredLog, wipe};
 pub(crate) use state::State;
 
@@ -200,8 +200,13 @@ impl Storage {
 
     /// The bytes appended since the last snapshot was started.
     pub(crate) fn bytes_since_snapshot(&self) -> u64 {
-        let newer = self.segments.iter().filter(|segment| segment.first > self.snapshot_index);
-        newer.map(|segment| segment.end().end).sum()
+        let mut bytes = 0;
+        for segment in &self.segments {
+            if segment.first > self.snapshot_index {
+                bytes += segment.end().end;
+            }
+        }
+        bytes
     }
 
     pub(crate) fn last_segment(&self) -> Option<&Segment> {

@@ -1,24 +1,27 @@
 //! Reads a host's files from outside, for the invariants. They know nothing about the formats.
 
+use seedbed_sim::digest::Digest;
 use seedbed_sim::{Cursor, DiskView};
 
-use super::segment::{LOG, Record, first_index_of, next_record, read_segment_header, segment_name};
+use super::segment::{
+    LOG, Record, decode_entry, first_index_of, next_payload, read_segment_header, segment_name,
+};
 use super::snapshot::{SNAPSHOT, read_snapshot};
 use super::state::{STATE, State, read_state};
 use crate::compaction::Snapshot;
-use crate::log::{Entry, EntryId, Index};
+use crate::log::{EntryDigest, EntryId, Index};
 
 /// The term, vote, snapshot and log that recovery would find on a disk.
 ///
-/// Unlike recovery, the reader changes no file. It rereads only changed data, usually the tail of
-/// the newest segment.
+/// Unlike recovery, the reader changes no file. It rereads only the tail of the newest segment,
+/// unless a file is created or removed, or the host crashes.
 #[derive(Debug, Default)]
 pub(crate) struct DiskReader {
     pub(crate) state: Option<State>,
     pub(crate) snapshot: Snapshot,
     /// The entry before the first of `entries`.
     pub(crate) base: EntryId,
-    pub(crate) entries: Vec<Entry>,
+    pub(crate) entries: Vec<EntryDigest>,
     /// The last index up to which the log is unchanged since the previous refresh.
     unchanged: Index,
     state_cursor: Cursor,
@@ -48,18 +51,23 @@ struct SegmentReader {
 impl DiskReader {
     /// Reads the changes since the last call. Returns the last index up to which the log is
     /// unchanged.
-    pub(crate) fn refresh(&mut self, disk: &DiskView<'_>) -> Index {
+    pub(crate) fn refresh(&mut self, disk: &DiskView<'_>, cache: &mut RecordCache) -> Index {
         self.refresh_state(disk);
         self.unchanged = self.base.index + self.entries.len() as u64;
         let names = || disk.list(LOG).chain(disk.list(SNAPSHOT));
         let previous_version = self.names_version.replace(disk.names_version());
         let has_same_files = previous_version == self.names_version
             || names().eq(self.names.iter().map(String::as_str));
-        if !has_same_files || !self.read_tail(disk) {
+        if !has_same_files || !self.read_tail(disk, cache) {
             self.names = names().map(str::to_owned).collect();
-            self.read_all(disk);
+            self.read_all(disk, cache);
         }
         self.unchanged
+    }
+
+    /// Makes the next refresh read everything, because a crash may change any file.
+    pub(crate) fn on_crash(&mut self) {
+        self.is_whole = false;
     }
 
     /// Reads term and vote, if their file has changed.
@@ -72,18 +80,12 @@ impl DiskReader {
         }
     }
 
-    /// Reads the changed tail of the last segment. Returns false if anything else changed.
-    fn read_tail(&mut self, disk: &DiskView<'_>) -> bool {
+    /// Reads the changed tail of the last segment. Returns false if that is not enough.
+    fn read_tail(&mut self, disk: &DiskView<'_>, cache: &mut RecordCache) -> bool {
         if !self.is_whole {
             return false;
         }
-        let Some((last, others)) = self.segments.split_last_mut() else { return true };
-        for segment in others {
-            let changes = disk.changed_since(&segment.name, &mut segment.cursor);
-            if !changes.new.is_empty() || segment.end().end > changes.keep {
-                return false;
-            }
-        }
+        let Some(last) = self.segments.last_mut() else { return true };
         let changes = disk.changed_since(&last.name, &mut last.cursor);
         // The file was replaced by another with the same name.
         if changes.keep < last.ends[0].end {
@@ -97,16 +99,16 @@ impl DiskReader {
         }
         // The new bytes may start in the middle of a record.
         if last.end().end == changes.keep {
-            last.read(&changes.new, changes.keep, &mut self.entries);
+            last.read(&changes.new, changes.keep, &mut self.entries, cache);
         } else if !changes.new.is_empty() {
             let whole = disk.read(&last.name).unwrap_or_default();
-            last.read(&whole, 0, &mut self.entries);
+            last.read(&whole, 0, &mut self.entries, cache);
         }
         true
     }
 
     /// Reads everything, as a recovery does.
-    fn read_all(&mut self, disk: &DiskView<'_>) {
+    fn read_all(&mut self, disk: &DiskView<'_>, cache: &mut RecordCache) {
         let found = disk.list(SNAPSHOT).filter_map(|name| read_snapshot(&disk.read(name).ok()?));
         self.snapshot = found.max_by_key(|snapshot| snapshot.index).unwrap_or_default();
         let covered = self.snapshot.last_entry();
@@ -117,7 +119,9 @@ impl DiskReader {
         firsts.sort_unstable();
         // The log starts with the last segment that leaves no gap after the snapshot.
         self.is_whole = match firsts.iter().rposition(|first| *first <= covered.index + 1) {
-            Some(start) => firsts[start..].iter().all(|first| self.read_segment(disk, *first)),
+            Some(start) => {
+                firsts[start..].iter().all(|first| self.read_segment(disk, *first, cache))
+            }
             None => firsts.is_empty(),
         };
         // Recovery discards a log that lacks the snapshot's last entry.
@@ -143,7 +147,7 @@ impl DiskReader {
     }
 
     /// Reads a whole segment. Returns false if it does not continue the log read so far.
-    fn read_segment(&mut self, disk: &DiskView<'_>, first: Index) -> bool {
+    fn read_segment(&mut self, disk: &DiskView<'_>, first: Index, cache: &mut RecordCache) -> bool {
         let name = segment_name(first);
         let bytes = disk.read(&name).unwrap_or_default();
         let Some(header) = read_segment_header(first, &bytes) else { return false };
@@ -161,7 +165,7 @@ impl DiskReader {
         let ends = vec![header.start];
         let mut segment = SegmentReader { name, cursor: Cursor::default(), first, ends };
         disk.changed_since(&segment.name, &mut segment.cursor);
-        segment.read(&bytes, 0, &mut self.entries);
+        segment.read(&bytes, 0, &mut self.entries, cache);
         self.segments.push(segment);
         true
     }
@@ -173,10 +177,45 @@ impl SegmentReader {
     }
 
     /// Reads further records. `bytes` is the file's content from offset `base`.
-    fn read(&mut self, bytes: &[u8], base: u64, entries: &mut Vec<Entry>) {
-        while let Some((entry, record)) = next_record(bytes, base, self.end()) {
+    fn read(
+        &mut self,
+        bytes: &[u8],
+        base: u64,
+        entries: &mut Vec<EntryDigest>,
+        cache: &mut RecordCache,
+    ) {
+        while let Some((payload, record)) = next_payload(bytes, base, self.end()) {
+            let index = self.first + self.ends.len() as u64 - 1;
+            let Some(entry) = cache.decode(index, payload) else { return };
             entries.push(entry);
             self.ends.push(record);
         }
+    }
+}
+
+/// By log index, the latest record that a reader has decoded. All hosts store the same entries, so
+/// their readers share the work.
+#[derive(Debug, Default)]
+pub(crate) struct RecordCache(Vec<Option<CachedRecord>>);
+
+#[derive(Clone, Copy, Debug)]
+struct CachedRecord {
+    /// The hash of the encoded entry.
+    hash: Digest,
+    entry: EntryDigest,
+}
+
+impl RecordCache {
+    fn decode(&mut self, index: Index, payload: &[u8]) -> Option<EntryDigest> {
+        let mut hash = Digest::new();
+        hash.fold_bytes(payload);
+        let index = index as usize;
+        if self.0.len() <= index {
+            self.0.resize(index + 1, None);
+        }
+        if self.0[index].is_none_or(|cached| cached.hash != hash) {
+            self.0[index] = Some(CachedRecord { hash, entry: decode_entry(payload)?.digest() });
+        }
+        self.0[index].map(|cached| cached.entry)
     }
 }

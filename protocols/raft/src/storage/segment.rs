@@ -278,11 +278,20 @@ pub(super) fn read_segment_header(first: Index, bytes: &[u8]) -> Option<SegmentH
 }
 
 /// The record after `last`, if it is valid. `bytes` is the file's content from offset `base`.
-pub(super) fn next_record(bytes: &[u8], base: u64, last: Record) -> Option<(Entry, Record)> {
+fn next_record(bytes: &[u8], base: u64, last: Record) -> Option<(Entry, Record)> {
+    let (payload, record) = next_payload(bytes, base, last)?;
+    Some((decode_entry(payload)?, record))
+}
+
+/// Like [`next_record`], without decoding the entry.
+pub(super) fn next_payload(bytes: &[u8], base: u64, last: Record) -> Option<(&[u8], Record)> {
     let rest = bytes.get(usize::try_from(last.end.checked_sub(base)?).ok()?..)?;
     let (payload, checksum) = journal::first_payload(rest, last.checksum)?;
-    let record = Record { end: last.end + (HEADER_BYTES + payload.len()) as u64, checksum };
-    Some((codec::decode(payload).ok()?, record))
+    Some((payload, Record { end: last.end + (HEADER_BYTES + payload.len()) as u64, checksum }))
+}
+
+pub(super) fn decode_entry(payload: &[u8]) -> Option<Entry> {
+    codec::decode(payload).ok()
 }
 
 /// Whether the bytes after the segment's last valid record are corrupt rather than torn.
