@@ -1,6 +1,9 @@
 //! Leader election (sections 5.2 and 5.4.1) with pre-vote (thesis, section 9.6).
 
+use std::time::Duration;
+
 use seedbed_common::planted;
+use seedbed_common::units::Nanos;
 use seedbed_sim::{NodeId, VecSet};
 
 use crate::bugs::{self, Bug};
@@ -24,13 +27,13 @@ impl Raft {
             return;
         }
         // Section 5.2: the timeout is random, so one host usually wins before the others time out.
-        let shortest = self.params.election_timeout_min();
-        let mut timeout = ctx.rng().duration(shortest, self.params.election_timeout_max());
+        let [Nanos(shortest), Nanos(longest)] = self.params.election_timeout;
+        let mut timeout = ctx.rng().range(shortest..longest.max(shortest) + 1);
         // The shortest timeout provokes a split vote when several hosts choose it.
         if ctx.buggify("shortest-election-timeout") {
             timeout = shortest;
         }
-        ctx.set_timer(Timer::Election, timeout);
+        ctx.set_timer(Timer::Election, Duration::from_nanos(timeout));
     }
 
     /// Whether this host may start elections. Learners, removed hosts and spare hosts may not.

@@ -303,12 +303,12 @@ impl Log {
             return 1;
         }
         let first_unread = cursor.last_index + 1;
+        if self.truncations.last().is_none_or(|latest| latest.version <= cursor.version) {
+            return first_unread;
+        }
         // Of the truncations that the reader has not seen, the oldest has the lowest index.
         let seen_count = self.truncations.partition_point(|past| past.version <= cursor.version);
-        match self.truncations.get(seen_count) {
-            Some(truncation) => truncation.index.min(first_unread),
-            None => first_unread,
-        }
+        self.truncations[seen_count].index.min(first_unread)
     }
 
     fn record_truncation(&mut self, index: Index) {

@@ -252,10 +252,11 @@ impl Node for Raft {
         let vote = self.voted_for.map_or(0, |host| u64::from(host.number()) + 1);
         fingerprint.fold2(self.snapshot.index, vote);
         if let Role::Leader(leader) = &self.role {
-            // One step changes one match index, so their sum shows every change.
+            // One step changes one match index, so a sum suffices. An index below the commit index
+            // decides nothing, so the invariants check it at the next change.
             let mut matched: u64 = 1;
             for progress in &leader.progress {
-                matched = matched.wrapping_add(progress.matched);
+                matched = matched.wrapping_add(progress.matched.max(self.commit));
             }
             fingerprint.fold2(matched, leader.persisted);
         }

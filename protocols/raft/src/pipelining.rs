@@ -141,14 +141,14 @@ impl Progress {
 
     /// Records that these bytes of the snapshot were sent in a heartbeat `round`.
     pub(crate) fn record_chunk(&mut self, chunk: Range<u64>, round: u64, now: Duration) {
-        // Every heartbeat would repeat a chunk, so only the smallest cannot congest a link.
+        // Heartbeats repeat a chunk, so even a modest one must shrink if its reply is late.
         let bytes = chunk.end - chunk.start;
         let is_large = bytes > LIMIT_MIN || self.throttle.is_large(bytes);
         self.record_transmission(Transmission { end: chunk.end, bytes, is_large }, round, now);
     }
 
     fn record_transmission(&mut self, message: Transmission, round: u64, now: Duration) {
-        self.large_round = message.is_large.then_some(round);
+        self.large_round = self.throttle.is_large(message.bytes).then_some(round);
         self.throttle.record_sent(message, now);
     }
 

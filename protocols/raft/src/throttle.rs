@@ -80,8 +80,8 @@ impl Throttle {
         bytes < self.link.limit * MESSAGES_IN_FLIGHT
     }
 
-    /// Whether `bytes` of entries may congest the link. A batch of small entries does not, unless
-    /// the link has already proved to be thin.
+    /// Whether `bytes` may congest the link. A batch of small entries does not, unless the link has
+    /// already proved to be thin.
     pub(crate) fn is_large(&self, bytes: u64) -> bool {
         bytes >= self.link.limit.min(LIMIT_START)
     }

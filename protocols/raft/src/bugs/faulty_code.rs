@@ -180,8 +180,8 @@ pub(crate) fn discard_log(node: &mut Raft, ctx: &mut Ctx<'_>) {
 
 /// Resets the state to the leader's snapshot, even if the snapshot is older.
 pub(crate) fn roll_back(node: &mut Raft, index: Index) {
-    node.commit = index;
-    node.delivered = index;
+    node.commit = node.commit.min(index);
+    node.delivered = node.delivered.min(index);
 }
 
 /// Discards the entries up to `index` before the snapshot is durable.

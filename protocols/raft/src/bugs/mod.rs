@@ -155,7 +155,7 @@ bugs! {
              index.",
         source: "the paper, section 7: the latest configuration as of the last included index",
     }
-    LogCutBeforeSnapshot = "log-cut-before-snapshot" breaks "progress-truth" {
+    LogCutBeforeSnapshot = "log-cut-before-snapshot" breaks "log-matching" {
         about: "Entries are removed before the snapshot that covers them is durable.",
         source: "baidu/braft, commit 10cd9e3",
     }

@@ -1,6 +1,5 @@
 //! Invariants that check that acknowledged state is durable.
 
-use seedbed_common::parts::host_map::HostMap;
 use seedbed_common::words;
 use seedbed_sim::Observation::{Crashed, Durable, Handled, Sent};
 use seedbed_sim::{
@@ -26,37 +25,56 @@ use crate::node::Raft;
 ///
 /// A host whose disk lost acknowledged writes is not checked any further.
 pub(super) fn persist_before_send(history: SharedHistory) -> Box<dyn Invariant<Raft>> {
-    // Each host's last verified acknowledgement since its disk has changed.
-    let mut verified: HostMap<Option<Ack>> = HostMap::default();
+    let mut verified = VerifiedAcks::default();
     let about = "a host persists votes and entries before it acknowledges them";
     let watches = History::WATCHES | Watch::SENT;
-    invariant::<Raft>("persist-before-send", about, watches, move |seen, world| {
-        let mut history = history.borrow_mut();
-        history.observe(seen);
-        let (host, result) = match *seen {
-            Sent { from, to, message: &VoteReply { term, granted: true } } => {
-                (from, check_vote(from, to, term, &mut history, world))
+    invariant::<Raft>("persist-before-send", about, watches, move |seen, world| match *seen {
+        Sent { from, to, message } => match *message {
+            VoteReply { term, granted: true } => check_vote(from, to, term, &history, world),
+            AppendReply { term, outcome: Matched { index }, .. } | Persisted { term, index } => {
+                verified.check(from, to, Ack { term, index }, &history, world)
             }
-            Sent {
-                from,
-                to,
-                message:
-                    &(AppendReply { term, outcome: Matched { index }, .. } | Persisted { term, index }),
-            } => {
-                let ack = Ack { term, index };
-                if verified.get_or_insert_with(from, || None).replace(ack) == Some(ack) {
-                    return Ok(());
-                }
-                (from, check_ack(from, to, ack, &mut history, world))
+            _ => Ok(()),
+        },
+        _ => {
+            if let Durable { host } | Crashed { host } = *seen {
+                verified.forget(host);
             }
-            Durable { host } | Crashed { host } => {
-                *verified.get_or_insert_with(host, || None) = None;
-                return Ok(());
-            }
-            _ => return Ok(()),
-        };
-        if result.is_err() && world.disk_has_lost_writes(host) { Ok(()) } else { result }
+            history.borrow_mut().observe(seen);
+            Ok(())
+        }
     })
+}
+
+/// By the host's index, its last verified acknowledgement since its disk has changed.
+#[derive(Default)]
+struct VerifiedAcks(Vec<Option<Ack>>);
+
+impl VerifiedAcks {
+    fn forget(&mut self, host: NodeId) {
+        if let Some(ack) = self.0.get_mut(host.index()) {
+            *ack = None;
+        }
+    }
+
+    #[inline(never)]
+    fn check(
+        &mut self,
+        host: NodeId,
+        leader: NodeId,
+        ack: Ack,
+        history: &SharedHistory,
+        world: &View<'_, Raft>,
+    ) -> InvariantResult {
+        if self.0.is_empty() {
+            self.0.resize(world.host_count(), None);
+        }
+        if self.0[host.index()].replace(ack) == Some(ack) {
+            return Ok(());
+        }
+        let result = check_ack(host, leader, ack, &mut history.borrow_mut(), world);
+        if result.is_err() && world.disk_has_lost_writes(host) { Ok(()) } else { result }
+    }
 }
 
 /// A host's claim, made in `term`, that it has the leader's log up to `index` on its disk.
@@ -71,22 +89,21 @@ fn check_vote(
     host: NodeId,
     candidate: NodeId,
     term: Term,
-    history: &mut History,
+    history: &SharedHistory,
     world: &View<'_, Raft>,
 ) -> InvariantResult {
-    let state = history.durable_state(host, world);
+    let state = history.borrow_mut().durable_state(host, world);
     // A later durable term also prevents a second vote in this term.
     let is_durable = state.is_some_and(|state| {
         state.term > term || (state.term == term && state.voted_for == Some(candidate))
     });
-    ensure(is_durable, || {
+    ensure(is_durable || world.disk_has_lost_writes(host), || {
         let message =
             format!("{host} votes for {candidate} in term {term}, but has not persisted the vote");
         InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
     })
 }
 
-#[inline(never)]
 fn check_ack(
     host: NodeId,
     leader: NodeId,

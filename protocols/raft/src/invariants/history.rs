@@ -8,7 +8,6 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_common::parts::host_map::HostMap;
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{DiskView, NodeId, Observation, View, Watch};
 
@@ -55,9 +54,10 @@ impl HashedLog {
     /// The snapshot of an enclosing protocol has no entries, so they come from the ledger instead.
     /// That protocol checks its own snapshots. If the ledger also lacks an entry, the log gets a
     /// placeholder that matches no real entry.
-    pub(super) fn fill(&mut self, snapshot: &Snapshot, ledger: &Ledger, index: Index) {
-        let is_embedded = matches!(snapshot.content, Content::Embedded(_));
+    #[inline(always)]
+    fn fill(&mut self, snapshot: &Snapshot, ledger: &Ledger, index: Index) {
         while self.len() < index {
+            let is_embedded = matches!(snapshot.content, Content::Embedded(_));
             let offset = self.entries.len();
             if let Some(entry) = snapshot.applied().get(offset) {
                 self.push(entry.digest());
@@ -69,6 +69,7 @@ impl HashedLog {
         }
     }
 
+    #[inline(always)]
     fn push(&mut self, entry: EntryDigest) {
         let mut digest = Digest::from_value(self.entries.last().map_or(0, |last| last.hash));
         digest.fold2(entry.term, entry.payload);
@@ -95,7 +96,8 @@ pub(super) type SharedHistory = Rc<RefCell<History>>;
 /// The logs and commits observed so far.
 #[derive(Debug, Default)]
 pub(super) struct History {
-    memories: HostMap<CachedMemory>,
+    /// By the host's index.
+    memories: Vec<CachedMemory>,
     /// By the host's index.
     disks: Vec<CachedDisk>,
     records: RecordCache,
@@ -173,11 +175,19 @@ impl History {
     /// The in-memory log of `node`, including the entries that its snapshot covers.
     #[inline]
     pub(super) fn memory_log(&mut self, host: NodeId, node: &Raft) -> &HashedLog {
-        let memory = self.memories.get_or_insert_with(host, CachedMemory::default);
+        if self.memories.len() <= host.index() {
+            self.add_memories(host);
+        }
+        let memory = &mut self.memories[host.index()];
         if !node.log().seen_by(&memory.cursor) {
             memory.refresh(node, &self.ledger);
         }
         &memory.log
+    }
+
+    #[cold]
+    fn add_memories(&mut self, last: NodeId) {
+        self.memories.resize_with(last.index() + 1, CachedMemory::default);
     }
 
     /// The entries that a snapshot covers.

@@ -5,8 +5,7 @@ use std::mem::replace;
 use seedbed_common::words;
 use seedbed_sim::Observation::{Handled, Sent};
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, VecMap, VecSet, View, Watch, ensure,
-    invariant,
+    Invariant, InvariantError, InvariantResult, NodeId, VecSet, View, Watch, ensure, invariant,
 };
 
 use super::commitment::{Decisions, may_decide};
@@ -23,28 +22,38 @@ use crate::storage::{DiskReader, RecordCache};
 /// A vote stays valid if its sender crashes. The candidate's own vote needs no message if it is on
 /// the candidate's disk.
 pub(super) fn election_quorum() -> Box<dyn Invariant<Raft>> {
-    // For each term and candidate, the hosts that have sent it a vote.
-    let mut votes: VecMap<(Term, NodeId), VecSet<NodeId>> = VecMap::new();
+    let mut votes = Votes::default();
     let mut victories = Victories::default();
     let about = "a host leads a term only after a quorum has sent it votes in that term";
     let watches = Watch::SENT | Watch::HANDLED;
     invariant::<Raft>("election-quorum", about, watches, move |seen, world| match *seen {
         Sent { from, to, message: &VoteReply { term, granted: true } } => {
-            votes.entry((term, to)).or_default().insert(from);
+            votes.add(term, to, from);
             Ok(())
         }
         Handled { host, node } if victories.is_new(host, node) => {
-            check_votes(host, node, votes.entry((node.term(), host)).or_default(), world)
+            check_votes(host, node, &votes, world)
         }
         _ => Ok(()),
     })
+}
+
+/// The term, the candidate and the voter of each vote that has left its host.
+#[derive(Default)]
+struct Votes(VecSet<(Term, NodeId, NodeId)>);
+
+impl Votes {
+    #[cold]
+    fn add(&mut self, term: Term, candidate: NodeId, voter: NodeId) {
+        self.0.insert((term, candidate, voter));
+    }
 }
 
 #[cold]
 fn check_votes(
     host: NodeId,
     node: &Raft,
-    voters: &VecSet<NodeId>,
+    votes: &Votes,
     world: &View<'_, Raft>,
 ) -> InvariantResult {
     let term = node.term();
@@ -53,7 +62,8 @@ fn check_votes(
         reader.refresh(&world.durable(host), &mut RecordCache::default());
         reader.state.is_some_and(|state| state.term == term && state.voted_for == Some(host))
     };
-    let has_voted = |voter| voters.contains(&voter) || (voter == host && has_stored_own_vote());
+    let has_voted =
+        |voter| votes.0.contains(&(term, host, voter)) || (voter == host && has_stored_own_vote());
     ensure(is_quorum(node.members(), has_voted), || {
         let voters = describe_minority(node.members(), has_voted);
         let message = format!("{host} leads term {term} with the votes of {voters}");

@@ -152,6 +152,7 @@ impl Kv {
 
     /// Raft delivers an entry before it answers the entry's request or a barrier behind it. The
     /// state machine is therefore current at each answer.
+    #[inline(never)]
     fn apply_and_answer(
         &mut self,
         ctx: &mut Context<'_, Self>,

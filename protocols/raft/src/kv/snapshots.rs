@@ -13,16 +13,22 @@ use crate::Content;
 
 impl Kv {
     /// Passes the encoded state to Raft if a snapshot is due.
+    #[inline(always)]
     pub(super) fn take_snapshot_if_due(&mut self, ctx: &mut Context<'_, Self>) {
         if self.raft.is_snapshot_due() {
-            // The snapshot must include the sessions. Otherwise a server that loads it would
-            // execute a duplicate that the other servers skip (thesis, section 6.3).
-            let state = self.machine.encode();
-            planted!(self, SessionsNotInSnapshot => let state = bugs::omit_sessions(&self.machine));
-            planted!(self, AppliedIndexApart => let state = bugs::lower_applied(&self.machine));
-            self.run_raft(ctx, |raft, ctx| raft.take_embedded_snapshot(ctx, state));
-            assert!(!self.raft.is_snapshot_due(), "a server takes one snapshot at a time");
+            self.take_snapshot(ctx);
         }
+    }
+
+    #[cold]
+    fn take_snapshot(&mut self, ctx: &mut Context<'_, Self>) {
+        // The snapshot must include the sessions. Otherwise a server that loads it would execute a
+        // duplicate that the other servers skip (thesis, section 6.3).
+        let state = self.machine.encode();
+        planted!(self, SessionsNotInSnapshot => let state = bugs::omit_sessions(&self.machine));
+        planted!(self, AppliedIndexApart => let state = bugs::lower_applied(&self.machine));
+        self.run_raft(ctx, |raft, ctx| raft.take_embedded_snapshot(ctx, state));
+        assert!(!self.raft.is_snapshot_due(), "a server takes one snapshot at a time");
     }
 
     /// Loads Raft's snapshot if it is ahead of the state machine, as after a restart or

@@ -199,12 +199,14 @@ impl Storage {
     }
 
     /// The bytes appended since the last snapshot was started.
+    #[inline]
     pub(crate) fn bytes_since_snapshot(&self) -> u64 {
         let mut bytes = 0;
-        for segment in &self.segments {
-            if segment.first > self.snapshot_index {
-                bytes += segment.end().end;
+        for segment in self.segments.iter().rev() {
+            if segment.first <= self.snapshot_index {
+                break;
             }
+            bytes += segment.end().end;
         }
         bytes
     }
