@@ -24,6 +24,7 @@
 //! | `compaction.rs` | snapshots | 5 |
 //! | `clients.rs` | client writes, reads and leases | 6 |
 //! | `pipelining.rs` | follower progress and flow control | 10.2.2 |
+//! | `throttle.rs` | congestion control on thin links | |
 //!
 //! The other modules support the algorithm: `params` (options), `storage` (file formats),
 //! [`invariants`], `metrics` (milestones, selectors and measures), `generated`, `backlog` and
@@ -31,6 +32,10 @@
 //!
 //! Skip every `planted!` line when reading. It is the hook for a planted bug, and does nothing
 //! unless a scenario selects that bug.
+//!
+//! Assertions check the node's own logic, so they hold under every fault. They never check the
+//! content of a message or a file. A few obvious ones are missing, such as "a leader never
+//! truncates its log". Those are promises of the paper, and [`invariants`] checks them.
 //!
 //! # The log
 //!
@@ -142,6 +147,7 @@
 //!   [`RaftParams`]. Without pre-vote, check-quorum and the no-op, and with a window of 1, this is
 //!   the Raft of figure 2.
 //! - A leader that cannot reach a voter transfers leadership to a follower that can.
+//! - The leader adapts the size of batches and snapshot chunks to each follower's link.
 //! - With leases, a restarted host ignores candidates as if it had just heard from a leader. The
 //!   thesis does not cover this case.
 //!
@@ -150,6 +156,9 @@
 //! A host with a corrupt log stays down until the log is readable again; other replicas do not
 //! repair it. Members are identified only by name. A host that returns with a blank disk needs a
 //! new name, or it may vote twice.
+//!
+//! An entry is never split. The links to a majority must carry the largest entry well within an
+//! election timeout (section 5.6).
 
 mod backlog;
 mod bugs;
@@ -173,6 +182,7 @@ mod pipelining;
 mod replication;
 mod storage;
 mod terms;
+mod throttle;
 mod view;
 
 use seedbed_common::generate::Declaration;
@@ -197,7 +207,7 @@ pub use message::{Append, AppendOutcome, Message, ReadId, SnapshotChunk};
 pub use metrics::reported_milestones;
 pub use node::{Candidate, Follower, Leader, Raft, Role, Timer};
 pub use params::{Membership, RaftParams, Reads};
-pub use pipelining::{Flow, Install, Progress};
+pub use pipelining::{Batch, Flow, Install, Progress};
 
 /// The protocols of this package, for the registry.
 #[must_use]
@@ -237,12 +247,8 @@ impl Protocol for Raft {
         self.draw(picture, |tile, entry| tile.note(&entry.payload));
     }
 
-    fn invariants(params: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::enabled(params)
-    }
-
-    fn params_with_all_invariants() -> RaftParams {
-        RaftParams { check_rules: true, ..RaftParams::default() }
+    fn invariants(_: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
+        invariants::all()
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -305,9 +311,7 @@ impl Protocol for Raft {
         match fault_class {
             FaultClass::Crashes => true,
             FaultClass::Clocks => {
-                let needs_lease =
-                    ["lease-disjoint", "lease-quorum", "read-confirmed", "log-consistent"]
-                        .contains(&property);
+                let needs_lease = ["lease-disjoint", "log-consistent"].contains(&property);
                 let needs_clocks = params.reads == Reads::Lease && needs_lease;
                 !needs_clocks && property != CLIENTS_FINISHED
             }

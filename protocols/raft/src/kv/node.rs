@@ -132,6 +132,7 @@ impl Kv {
     /// Passes a request to Raft, which appends it or redirects the client to the leader. An earlier
     /// attempt may be in the log too, so the state machine checks for duplicates.
     fn append_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: KvOp) {
+        assert!(!op.is_read() || self.raft.is_leader(), "only a leader puts a read into its log");
         let at_ns = ctx.wall_clock().nanos().max(0) as u64;
         let request = Request { id, at_ns, op };
         planted!(self, AnswersOnAppend => bugs::reply_early(self, ctx, &request));
@@ -143,8 +144,20 @@ impl Kv {
     fn process_outputs(&mut self, ctx: &mut Context<'_, Self>, outputs: Vec<EmbeddedOutput<Raft>>) {
         // The snapshot comes first, because Raft delivers only the entries after it.
         self.load_snapshot(ctx);
-        // Raft delivers an entry before it answers the entry's request or a barrier behind it. The
-        // state machine is therefore current at each answer.
+        if !outputs.is_empty() {
+            self.apply_and_answer(ctx, outputs);
+        }
+        self.take_snapshot_if_due(ctx);
+    }
+
+    /// Raft delivers an entry before it answers the entry's request or a barrier behind it. The
+    /// state machine is therefore current at each answer.
+    #[inline(never)]
+    fn apply_and_answer(
+        &mut self,
+        ctx: &mut Context<'_, Self>,
+        outputs: Vec<EmbeddedOutput<Raft>>,
+    ) {
         for output in outputs {
             match output {
                 EmbeddedOutput::Delivered(entry) => self.apply(ctx, entry),
@@ -152,7 +165,6 @@ impl Kv {
                 EmbeddedOutput::Accepted(id, index) => ctx.accepted(id, index),
             }
         }
-        self.take_snapshot_if_due(ctx);
     }
 
     fn apply(&mut self, ctx: &mut Context<'_, Self>, entry: Committed) {

@@ -31,6 +31,7 @@
 //! Two cases cannot be detected locally. Several flipped bits in the last record look like a torn
 //! write. A write that the disk acknowledged but dropped leaves no trace.
 
+mod reader;
 mod segment;
 mod snapshot;
 mod state;
@@ -43,14 +44,13 @@ use seedbed_sim::{Context, DiskError, DiskHandle, DiskResult, DiskView, Node, No
 use crate::bugs::{self, Bug};
 use crate::compaction::Snapshot;
 use crate::log::{Entry, EntryId, Index, Term};
-use segment::Segment;
+use segment::{LOG, Segment, first_index_of};
+use snapshot::SNAPSHOT;
+use state::STATE;
 
-pub(crate) use segment::{
-    LOG, Record, RecoveredLog, first_index_of, next_payload, read_segment_header, segment_name,
-    wipe,
-};
-pub(crate) use snapshot::{SNAPSHOT, read_snapshot};
-pub(crate) use state::{STATE, State, read_state};
+pub(crate) use reader::{DiskReader, RecordCache};
+pub(crate) use segment::{RecoveredLog, wipe};
+pub(crate) use state::State;
 
 /// The write positions in the node's files.
 #[derive(Clone, Debug, Default)]
@@ -158,6 +158,9 @@ impl Storage {
         last: EntryId,
         entries: &[Entry],
     ) -> DiskResult {
+        if let Some(segment) = self.segments.last() {
+            assert_eq!(segment.next_index(), last.index + 1, "the files end where the log ends");
+        }
         // A new segment's header and its first records are one write.
         self.buffer.clear();
         if self.needs_new_segment || self.segments.is_empty() {
@@ -181,6 +184,7 @@ impl Storage {
         }
         let Some(last) = self.segments.last_mut() else { return Ok(()) };
         last.records.truncate((index - last.first) as usize);
+        assert!(last.next_index() <= index, "the files keep no removed entry");
         // Appending here would overwrite bytes, and a crash could then mix old and new records.
         self.needs_new_segment = true;
         disk.truncate(last.name(), last.end().end)
@@ -195,9 +199,16 @@ impl Storage {
     }
 
     /// The bytes appended since the last snapshot was started.
+    #[inline]
     pub(crate) fn bytes_since_snapshot(&self) -> u64 {
-        let newer = self.segments.iter().filter(|segment| segment.first > self.snapshot_index);
-        newer.map(|segment| segment.end().end).sum()
+        let mut bytes = 0;
+        for segment in self.segments.iter().rev() {
+            if segment.first <= self.snapshot_index {
+                break;
+            }
+            bytes += segment.end().end;
+        }
+        bytes
     }
 
     pub(crate) fn last_segment(&self) -> Option<&Segment> {
