@@ -1,7 +1,6 @@
 //! Gossip protocols: epidemic broadcast and Plumtree.
 
 pub mod epidemic;
-mod invariants;
 pub mod plumtree;
 mod properties;
 

@@ -78,7 +78,10 @@ impl Epidemic {
     }
 
     fn full_state(&self, ctx: &EpidemicCtx<'_>, wants_reply: bool) -> EpidemicMessage {
-        EpidemicMessage::Everything { updates: self.updates_since(ctx, 0), wants_reply }
+        let updates = self.updates_since(ctx, 0);
+        // Only this message repairs a difference of any age.
+        assert!(updates.len() >= self.known.len(), "the full state has every value");
+        EpidemicMessage::Everything { updates, wants_reply }
     }
 
     fn recent_updates(&self, ctx: &EpidemicCtx<'_>, wants_reply: bool) -> EpidemicMessage {

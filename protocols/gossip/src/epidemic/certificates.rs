@@ -21,7 +21,8 @@ pub struct Certificates(VecMap<u64, Certificate>);
 /// The record of one withdrawal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Certificate {
-    /// The time of the withdrawal or reactivation, on the monotonic clock.
+    /// The time of the withdrawal or reactivation, on the monotonic clock. Invariant: it never
+    /// decreases, and never lies in the future.
     pub since: Duration,
     /// Dormant certificates are not spread.
     pub is_dormant: bool,
@@ -41,19 +42,12 @@ impl Certificates {
         self.0.is_empty()
     }
 
-    /// The certificate of `value`.
-    pub fn get(&self, value: u64) -> Option<Certificate> {
-        self.0.get(&value).copied()
-    }
-
-    /// All certificates, each with its value.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = (u64, Certificate)> + '_ {
-        self.0.iter().map(|(value, certificate)| (*value, *certificate))
-    }
-
     /// Records that a client withdrew `value` at this host.
     pub fn issue(&mut self, value: u64, now: Duration) {
-        self.0.insert(value, Certificate { since: now, is_dormant: false, is_own: true });
+        let certificate = Certificate { since: now, is_dormant: false, is_own: true };
+        if let Some(earlier) = self.0.insert(value, certificate) {
+            assert!(earlier.since <= now, "a second withdrawal makes no certificate older");
+        }
     }
 
     /// Records a peer's certificate, and returns true if the certificate is new or reactivated.
@@ -82,6 +76,7 @@ impl Certificates {
     pub fn reactivate(&mut self, value: u64, now: Duration) -> bool {
         match self.0.get_mut(&value) {
             Some(certificate) if certificate.is_dormant => {
+                assert!(certificate.since <= now, "a reactivation makes no certificate older");
                 certificate.since = now;
                 certificate.is_dormant = false;
                 true
@@ -122,7 +117,8 @@ impl Certificates {
         self.0.retain(|&value, certificate| {
             // Section 2.1 has two thresholds. At the first, all hosts but the keepers drop the
             // certificate. At the second, the keepers drop it too.
-            let age = now.saturating_sub(certificate.since);
+            assert!(certificate.since <= now, "no certificate is dated in the future");
+            let age = now - certificate.since;
             let is_kept = if certificate.is_dormant {
                 age < keep_for + dormant_for
             } else if age < keep_for {

@@ -1,4 +1,4 @@
-//! The paper's measures: residue, traffic, delay and distance.
+//! The paper's measures: residue, traffic, delay, distance and death certificates.
 
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ pub(super) fn all() -> Vec<Box<dyn Measure<Epidemic>>> {
         Box::new(RumorMeasure::new(RumorMetric::AverageDelay)),
         Box::new(RumorMeasure::new(RumorMetric::LastDelay)),
         Box::new(DistanceMeasure::default()),
+        Box::new(ActiveCertificates),
     ]
 }
 
@@ -151,5 +152,30 @@ impl Measure<Epidemic> for DistanceMeasure {
 
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, Epidemic>) -> Option<f64> {
         (self.messages > 0).then(|| self.total_distance as f64 / self.messages as f64)
+    }
+}
+
+/// Section 2.1: certificates must expire, or they fill the memory and the messages.
+#[derive(Clone, Copy, Debug)]
+struct ActiveCertificates;
+
+impl Measure<Epidemic> for ActiveCertificates {
+    fn name(&self) -> &'static str {
+        "active_certificates"
+    }
+
+    fn about(&self) -> &'static str {
+        "the number of death certificates that hosts still spread at the end"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::empty()
+    }
+
+    fn observe(&mut self, _: &Observation<'_, Epidemic>, _: &View<'_, Epidemic>) {}
+
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, Epidemic>) -> Option<f64> {
+        let counts = world.nodes().map(|(_, node)| node.certificates.active().count());
+        Some(counts.sum::<usize>() as f64)
     }
 }

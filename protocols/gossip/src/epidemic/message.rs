@@ -34,7 +34,7 @@ pub struct RumorFeedback {
 /// Messages between hosts.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
 #[message(display)]
-// Each monitor matches on each message, and an explicit tag makes that cheaper.
+// An explicit tag makes each match on a message cheaper.
 #[repr(u8)]
 pub enum EpidemicMessage {
     /// The sender's hot rumors (section 1.4).

@@ -24,21 +24,20 @@ pub struct Epidemic {
     /// `params.rumors`, or the defaults. A host without rumors still answers those of its peers.
     #[serde(skip)]
     pub(super) rumor_options: Rumors,
-    /// The known values, each with the cycle in which it arrived.
+    /// The known values, each with the cycle in which it arrived. Invariant: none of them has a
+    /// death certificate.
     pub(super) known: VecMap<u64, u64>,
     /// An order-independent checksum of the known values.
     #[serde(skip)]
     pub(super) checksum: u64,
     pub(super) certificates: Certificates,
-    /// The rumors that this host is still spreading.
+    /// The rumors that this host is still spreading. Invariant: it has the update of each.
     pub(super) hot_rumors: Vec<Rumor>,
     pub(super) incoming_contacts: IncomingContacts,
     /// How many more refused contacts this host may retry in this cycle.
     pub(super) hunts_left: u32,
+    /// Whether the timer `Cycle` is set. Invariant: it is, while any rumor is hot.
     pub(super) is_cycle_scheduled: bool,
-    /// The number of cycles since the boot. It shows the invariants where a cycle ends.
-    #[serde(skip)]
-    pub(super) cycles_begun: u64,
 }
 
 /// The node's timers.
@@ -67,7 +66,6 @@ impl Node for Epidemic {
             incoming_contacts: IncomingContacts::default(),
             hunts_left: 0,
             is_cycle_scheduled: false,
-            cycles_begun: 0,
         };
         // A host that only pushes needs no cycles until it has a rumor.
         if params.rumors.is_some_and(|rumors| rumors.exchange.pulls()) {
@@ -117,6 +115,7 @@ impl Node for Epidemic {
             BroadcastOp::Publish(value) => {
                 self.learn_and_spread(ctx, Update::published(value));
                 self.mail(ctx, Update::published(value));
+                assert!(self.has_update(value), "a value is stored before it is acknowledged");
                 ctx.reply(id, BroadcastRet::Published);
             }
             // Section 2: the death certificate spreads like any other update.
@@ -125,6 +124,7 @@ impl Node for Epidemic {
                 self.delete_value(ctx, value);
                 self.make_hot(ctx, value);
                 self.mail(ctx, Update { value, withdrawn_ns: Some(0) });
+                assert!(!self.known.contains_key(&value), "a withdrawn value is deleted");
                 ctx.reply(id, BroadcastRet::Withdrawn);
             }
             BroadcastOp::Read => {
@@ -146,6 +146,11 @@ impl Epidemic {
     /// Whether this host knows any value.
     pub fn knows_anything(&self) -> bool {
         !self.known.is_empty()
+    }
+
+    /// Whether this host has the value or its death certificate.
+    pub(super) fn has_update(&self, value: u64) -> bool {
+        self.known.contains_key(&value) || self.certificates.has(value)
     }
 
     /// Section 1.2: the host at which an update enters sends it to all others, once.
@@ -178,6 +183,7 @@ impl Epidemic {
         if !self.certificates.has(value) {
             return self.store_value(ctx, value);
         }
+        assert!(!self.known.contains_key(&value), "a value with a certificate is not known");
 
         // Section 2.1: the sender has missed the withdrawal. If the certificate is dormant, the
         // other hosts have dropped theirs, so it must spread again.
@@ -206,6 +212,7 @@ impl Epidemic {
         if is_new {
             self.delete_value(ctx, value);
         }
+        assert!(!self.known.contains_key(&value), "a death certificate cancels its value");
         is_new
     }
 
@@ -220,6 +227,8 @@ impl Epidemic {
 
     /// The update to send about a value: its death certificate if there is one.
     pub(super) fn update_about(&self, ctx: &EpidemicCtx<'_>, value: u64) -> Update {
+        // Without its certificate, a withdrawn value would go out as a published one.
+        assert!(self.has_update(value), "a host sends only updates that it has");
         let age = self.certificates.age(value, ctx.monotonic_clock());
         Update { value, withdrawn_ns: age.map(|age| age.as_nanos() as u64) }
     }
@@ -227,6 +236,7 @@ impl Epidemic {
     fn expire_certificates(&mut self, ctx: &mut EpidemicCtx<'_>) {
         let now = ctx.monotonic_clock();
         for value in self.certificates.expire(&self.params, ctx.me(), ctx.members(), now) {
+            assert!(!self.has_update(value), "an expired certificate leaves nothing behind");
             ctx.note(|| format!("drops its expired death certificate for {value}"));
             self.hot_rumors.retain(|rumor| rumor.value != value);
         }
@@ -254,6 +264,7 @@ impl Epidemic {
             let now_ns = wall_clock_ns(ctx);
             let period_ns = period.as_nanos() as u64;
             let delay_ns = period_ns - now_ns % period_ns;
+            assert!(delay_ns > 0, "a periodic task lets time pass");
             Duration::from_nanos(delay_ns)
         } else {
             period

@@ -29,7 +29,9 @@ pub(super) fn choose(ctx: &mut EpidemicCtx<'_>, nearness: Option<NonZeroU32>) ->
             if ctx.members()[drawn] < ctx.me() { drawn } else { drawn + 1 }
         }
     };
-    Some(ctx.members()[index])
+    let partner = ctx.members()[index];
+    assert_ne!(partner, ctx.me(), "a partner is another host");
+    Some(partner)
 }
 
 /// Picks a random offset on a ring of hosts. Distance d has weight `1/d^exponent`.
@@ -61,6 +63,7 @@ fn random_offset(hosts: usize, exponent: NonZeroU32, rng: &mut Rng) -> Option<us
         // Keep the distance with probability (first_in_bucket / distance)^exponent.
         let is_kept = (0..exponent).all(|_| rng.below(distance) < first_in_bucket);
         if is_kept {
+            assert!(0 < distance && distance < hosts as u64, "an offset leads to another host");
             let is_clockwise = rng.below(2) == 0;
             return Some(if is_clockwise { distance as usize } else { hosts - distance as usize });
         }

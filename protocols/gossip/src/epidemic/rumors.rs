@@ -35,6 +35,7 @@ pub(super) struct IncomingContacts {
 impl Epidemic {
     /// Starts to spread the update about `value`. It replaces an earlier rumor about that value.
     pub(super) fn make_hot(&mut self, ctx: &mut EpidemicCtx<'_>, value: u64) {
+        assert!(self.has_update(value), "a host spreads only updates that it has");
         if self.params.rumors.is_none() {
             return;
         }
@@ -44,6 +45,7 @@ impl Epidemic {
             None => self.hot_rumors.push(rumor),
         }
         self.start_cycles(ctx);
+        assert!(self.is_cycle_scheduled, "a hot rumor has a next cycle");
     }
 
     fn hot_rumor(&mut self, value: u64) -> Option<&mut Rumor> {
@@ -51,6 +53,7 @@ impl Epidemic {
     }
 
     pub(super) fn start_cycles(&mut self, ctx: &mut EpidemicCtx<'_>) {
+        assert!(self.params.rumors.is_some(), "only rumor mongering has cycles");
         if !self.is_cycle_scheduled {
             self.is_cycle_scheduled = true;
             let delay = self.first_delay(ctx, self.params.cycle.duration());
@@ -61,7 +64,6 @@ impl Epidemic {
     pub(super) fn begin_cycle(&mut self, ctx: &mut EpidemicCtx<'_>) {
         assert!(self.is_cycle_scheduled, "a cycle begins only when its timer was set");
         let options = self.rumor_options;
-        self.cycles_begun += 1;
         self.lose_interest(ctx);
         self.hunts_left = options.hunt;
 

@@ -37,7 +37,6 @@
 
 mod bugs;
 mod generated;
-mod invariants;
 mod measures;
 mod message;
 mod node;
@@ -52,7 +51,7 @@ use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{Exemption, FaultClass, Measure, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
 pub use message::{PlumtreeMessage, ViewMessage};
@@ -71,10 +70,6 @@ impl Protocol for Plumtree {
     const NAME: &'static str = "plumtree";
     const ABOUT: &'static str = "self-repairing broadcast trees (Plumtree on HyParView)";
     const OPTIONS: fn() -> Schema = PlumtreeParams::schema;
-
-    fn invariants(_: &PlumtreeParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all()
-    }
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![

@@ -19,7 +19,7 @@ pub(super) type PlumtreeCtx<'a> = Context<'a, Plumtree>;
 #[derive(Debug, Serialize)]
 pub struct Plumtree {
     #[serde(skip)]
-    pub(super) params: PlumtreeParams,
+    params: PlumtreeParams,
     pub(super) known: VecSet<u64>,
     /// Values that this host learned through a comparison. The tree may still deliver such a value
     /// once. That delivery does not count as a duplicate, so it must not prune the link.
@@ -28,22 +28,23 @@ pub struct Plumtree {
     #[serde(skip)]
     pub(super) digest: u64,
     /// The neighbours that receive values. Invariant: no host is in both `eager` and `lazy`.
-    pub(super) eager: VecSet<NodeId>,
+    eager: VecSet<NodeId>,
     /// The neighbours that receive only announcements.
-    pub(super) lazy: VecSet<NodeId>,
+    lazy: VecSet<NodeId>,
     /// For each value that has not arrived yet, the peers that announced it, earliest first.
-    pub(super) missing: VecMap<u64, VecDeque<NodeId>>,
+    /// Invariant: none of these values is in `known`.
+    missing: VecMap<u64, VecDeque<NodeId>>,
     /// The values that wait to be forwarded.
-    pub(super) batch: Vec<NewValue>,
+    batch: Vec<NewValue>,
     /// `None` if the overlay is fixed.
-    pub(super) views: Option<Views>,
+    views: Option<Views>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct NewValue {
-    pub(super) value: u64,
+struct NewValue {
+    value: u64,
     /// `None` if a client published the value at this host.
-    pub(super) sender: Option<NodeId>,
+    sender: Option<NodeId>,
 }
 
 /// The node's timers.
@@ -79,6 +80,7 @@ impl Node for Plumtree {
             ctx.set_timer(PlumtreeTimer::Compare, first_delay);
         }
         let mut neighbours = topology::neighbours(params.overlay, ctx.members(), ctx.me());
+        assert!(!neighbours.contains(&ctx.me()), "a host is not its own neighbour");
         planted!(in params.bug, OneWayLinks => neighbours.retain(|peer| *peer > ctx.me()));
         Plumtree {
             params: params.clone(),
@@ -132,6 +134,7 @@ impl Node for Plumtree {
         match op {
             BroadcastOp::Publish(value) => {
                 self.learn(ctx, value, None);
+                assert!(self.known.contains(&value), "a value is stored before it is acknowledged");
                 ctx.reply(id, BroadcastRet::Published);
             }
             BroadcastOp::Withdraw(_) => ctx.reject(id),
@@ -211,6 +214,9 @@ impl Plumtree {
     /// No value goes back to its sender.
     fn forward_batch(&mut self, ctx: &mut PlumtreeCtx<'_>) {
         let batch = std::mem::take(&mut self.batch);
+        for new in &batch {
+            assert!(self.known.contains(&new.value), "a host forwards only values that it has");
+        }
         let values_for = |peer: NodeId| -> Vec<u64> {
             batch.iter().filter(|new| new.sender != Some(peer)).map(|new| new.value).collect()
         };
@@ -268,6 +274,7 @@ impl Plumtree {
     /// fires again, it tries the next announcer.
     fn request_missing(&mut self, ctx: &mut PlumtreeCtx<'_>, value: u64) {
         let Some(announcers) = self.missing.get_mut(&value) else { return };
+        assert!(!self.known.contains(&value), "a host requests only values that it lacks");
         ctx.note(|| format!("still lacks the announced value {value}"));
         planted!(self, NeverGrafts => return);
         let Some(peer) = announcers.pop_front() else {
@@ -347,5 +354,7 @@ impl Plumtree {
                 self.eager.insert(peer);
             }
         }
+        let link_count = self.eager.len() + self.lazy.len();
+        assert_eq!(link_count, views.active_count(), "each neighbour is either eager or lazy");
     }
 }

@@ -17,20 +17,20 @@ use super::node::{PlumtreeCtx, PlumtreeTimer};
 use super::params::HyParView;
 
 /// A neighbour has failed if it is silent for more than this many keep-alive intervals.
-pub(super) const SILENT_INTERVALS_MAX: u32 = 3;
+const SILENT_INTERVALS_MAX: u32 = 3;
 
 /// A host's active and passive views. Invariant: the two are disjoint, and neither has the host.
 #[derive(Clone, Debug, Serialize)]
 pub struct Views {
     #[serde(skip)]
-    pub(super) params: HyParView,
+    params: HyParView,
     #[serde(skip)]
     bug: Option<Bug>,
     /// The neighbours, each with the time of its last message.
-    pub(super) active: VecMap<NodeId, Duration>,
-    pub(super) passive: VecSet<NodeId>,
+    active: VecMap<NodeId, Duration>,
+    passive: VecSet<NodeId>,
     /// The target of the pending neighbour request.
-    pub(super) candidate: Option<NodeId>,
+    candidate: Option<NodeId>,
     /// The target of the latest join request.
     contact: Option<NodeId>,
     /// Whether a join request was accepted. Having neighbours is not enough, because they may be
@@ -69,6 +69,10 @@ impl Views {
         self.active.keys().copied()
     }
 
+    pub fn active_count(&self) -> usize {
+        self.active.len()
+    }
+
     pub fn is_active(&self, host: NodeId) -> bool {
         self.active.contains_key(&host)
     }
@@ -78,7 +82,7 @@ impl Views {
     }
 
     /// The passive view has room for at least one host.
-    pub fn passive_capacity(&self) -> usize {
+    fn passive_capacity(&self) -> usize {
         self.params.passive.max(1) as usize
     }
 
@@ -183,6 +187,7 @@ impl Views {
         if self.is_active_view_full()
             && let Some(evicted) = pick_one(ctx, self.active())
         {
+            assert!(!self.passive.contains(&evicted), "the views are disjoint");
             self.active.remove(&evicted);
             self.add_passive(ctx, evicted);
             send(ctx, evicted, ViewMessage::Disconnect);
@@ -195,6 +200,7 @@ impl Views {
     /// A neighbour has evicted this host. It is still alive, so it stays in the passive view.
     fn on_disconnect(&mut self, ctx: &mut PlumtreeCtx<'_>, peer: NodeId) {
         if self.active.remove(&peer).is_some() {
+            assert!(!self.passive.contains(&peer), "the views are disjoint");
             self.add_passive(ctx, peer);
             self.request_neighbour(ctx, Some(peer));
         }
@@ -229,6 +235,7 @@ impl Views {
             self.candidate = just_lost;
         }
         if let Some(candidate) = self.candidate {
+            assert!(!self.is_active(candidate), "a candidate is not a neighbour yet");
             send(ctx, candidate, ViewMessage::Neighbour { is_high_priority: is_isolated });
         }
     }
@@ -324,6 +331,7 @@ impl Views {
             self.passive.remove(&evicted);
         }
         self.passive.insert(host);
+        assert!(self.passive.len() <= self.passive_capacity(), "the passive view is bounded");
     }
 }
 
