@@ -9,7 +9,6 @@ pub use swim::Swim;
 
 use seedbed_common::Protocol;
 use seedbed_common::generate::{Declaration, RandomKind, between, one_of};
-use seedbed_common::parts::monitor::Step;
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, entry};
 use seedbed_services_extra::membership::{MemberStatus, member_digest};
@@ -26,16 +25,6 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
 /// The digest of a list with exactly these live members. It does not depend on their order.
 fn digest_of_live(members: impl Iterator<Item = NodeId>) -> u64 {
     members.fold(0, |digest, member| digest ^ member_digest(member, MemberStatus::Alive))
-}
-
-/// The members about which the invariants check a host's beliefs. In a large group, these are only
-/// the first ones, so that the cost of a step stays constant.
-fn watched_members<'a, N: GroupMember>(
-    step: &Step<'a, N>,
-) -> impl Iterator<Item = NodeId> + use<'a, N> {
-    const WATCHED_MAX: usize = 4;
-    let host = step.host;
-    step.world.members().iter().copied().filter(move |member| *member != host).take(WATCHED_MAX)
 }
 
 /// The milestone at which all lists are equal, and also true.

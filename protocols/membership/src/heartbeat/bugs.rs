@@ -12,7 +12,7 @@ bugs! {
         about: "Dead members are forgotten immediately, so stale gossip brings them back.",
         source: "van Renesse et al. 1998, section 3: the cleanup timeout, left out",
     }
-    StaleCountRenews = "stale-count-renews" breaks "counts-decide" {
+    StaleCountRenews = "stale-count-renews" breaks "no-resurrection" {
         about: "A count that has not grown renews the timeout, so gossip keeps a crashed member \
              alive.",
         source: "van Renesse et al. 1998, section 2: the comparison of counters, left out",

@@ -28,7 +28,6 @@
 //!   phi would reach the threshold.
 
 mod bugs;
-mod invariants;
 mod message;
 mod node;
 mod params;
@@ -42,7 +41,7 @@ use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{FaultClass, OptionsError, Picture, Protocol, Schema, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
 pub use message::{Beat, HeartbeatMessage};
@@ -62,10 +61,6 @@ impl Protocol for Heartbeat {
             Detector::After(timeout) => check_interval("period", params.period, "`after`", timeout),
             Detector::Phi(_) | Detector::ExponentialPhi(_) => Ok(()),
         }
-    }
-
-    fn invariants(_: &HeartbeatParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![invariants::counts_decide()]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -20,24 +20,24 @@ type HeartbeatCtx<'a> = Context<'a, Heartbeat>;
 #[derive(Debug, Serialize)]
 pub struct Heartbeat {
     #[serde(skip)]
-    pub(super) params: HeartbeatParams,
+    params: HeartbeatParams,
     /// This member's heartbeat counter.
-    pub(super) count: u64,
-    pub(super) peers: VecMap<NodeId, Peer>,
+    count: u64,
+    peers: VecMap<NodeId, Peer>,
     /// A digest of the set of live members, including this one.
     #[serde(skip)]
     live_digest: u64,
     has_left: bool,
     /// Until this time, a newly listed peer may be a dead one that this host forgot in a restart.
     #[serde(skip)]
-    pub(super) doubts_until: Duration,
+    doubts_until: Duration,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Peer {
+struct Peer {
     /// The highest count that this host has seen.
     count: u64,
-    pub(super) status: MemberStatus,
+    status: MemberStatus,
     /// When the peer got its present status, on the monotonic clock.
     status_since: Duration,
     /// The times at which `count` has grown.
@@ -215,7 +215,7 @@ impl Heartbeat {
 
 /// Gossip and failure detection.
 impl Heartbeat {
-    pub(super) fn live_peers(&self) -> Vec<NodeId> {
+    fn live_peers(&self) -> Vec<NodeId> {
         let live = self.peers.iter().filter(|(_, peer)| peer.status.is_live());
         live.map(|(member, _)| *member).collect()
     }
@@ -262,6 +262,7 @@ impl Heartbeat {
     /// member was recently alive, even if a third host has relayed it.
     fn on_peer_beat(&mut self, ctx: &mut HeartbeatCtx<'_>, beat: Beat) {
         let Beat { member, count, has_left } = beat;
+        assert_ne!(member, ctx.me(), "a member is not its own peer");
         let status = if has_left { MemberStatus::Left } else { MemberStatus::Alive };
         let now = ctx.monotonic_clock();
         let expected_interval = self.params.period.duration() * 2;
@@ -303,6 +304,7 @@ impl Heartbeat {
     /// gossip its last count. Without the entry, that count would look like a new member.
     fn detect_failures(&mut self, ctx: &mut HeartbeatCtx<'_>) {
         let now = ctx.monotonic_clock();
+        assert!(!self.has_left, "a member that has left judges no peers");
         let cleanup_after = self.params.forget_after.duration();
         planted!(self, ForgetsAtOnce => let cleanup_after = Duration::ZERO);
 
@@ -326,6 +328,8 @@ impl Heartbeat {
     fn change_status(&mut self, ctx: &mut HeartbeatCtx<'_>, member: NodeId, status: MemberStatus) {
         let peer = self.peers.get_mut(&member).expect("only a listed peer changes its status");
         assert_ne!(peer.status, status, "{member} already has this status");
+        let is_live_forgotten = peer.status.is_live() && status == MemberStatus::Forgotten;
+        assert!(!is_live_forgotten, "only a former member is forgotten");
         if peer.status.is_live() != status.is_live() {
             self.live_digest ^= member_digest(member, MemberStatus::Alive);
         }

@@ -37,7 +37,7 @@ bugs! {
         about: "A member is suspected as soon as a ping times out, without indirect probes.",
         source: "daos-stack/daos#10435",
     }
-    SuspicionRestarts = "suspicion-restarts" breaks "suspicion-ends" {
+    SuspicionRestarts = "suspicion-restarts" breaks "node-panicked" {
         about: "Each repeated report of a suspicion restarts the suspicion timer.",
         source: "a common mistake: resetting a running timer",
     }
@@ -49,7 +49,7 @@ bugs! {
         about: "Within one incarnation, alive overrides suspect and dead instead of the reverse.",
         source: "uber-node/ringpop-node#15; habitat-sh/habitat#5571",
     }
-    LeaveRebroadcast = "leave-told-anew" breaks "news-ends" {
+    LeaveRebroadcast = "leave-told-anew" breaks "measure" {
         about: "A member gossips a leave again each time it receives it, so the gossip never ends.",
         source: "hashicorp/serf#606",
     }
@@ -70,12 +70,7 @@ bugs! {
         about: "One failed probe declares a member dead, without a suspicion period.",
         source: "ex-actor/ex-actor#210",
     }
-    AnyAckCounts = "any-ack-counts" breaks "probes-decide" {
-        about: "A late ack of an earlier probe counts for the current one, so a failed member \
-             goes unnoticed.",
-        source: "Das et al. 2002, section 3.1: the sequence number of a period, left out",
-    }
-    GossipsOnce = "gossips-once" breaks "news-spreads" {
+    GossipsOnce = "gossips-once" breaks "dissemination_ns" {
         about: "A member piggybacks each update only once, so the update misses most members.",
         source: "Das et al. 2002, section 4.1: the retransmissions, left out",
     }

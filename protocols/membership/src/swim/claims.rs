@@ -120,9 +120,12 @@ impl Swim {
         let now = ctx.monotonic_clock();
         let bounds = self.suspicion_timeout_bounds();
         let old_deadline = self.suspicions.deadline(member);
+        let since = self.suspicions.since(member);
         planted!(self, SuspicionRestarts =>
             bugs::restart(&mut self.suspicions, member, now, bounds));
         let is_confirmation = self.suspicions.add_accuser(member, accuser, now, bounds);
+        // Gossip repeats each report many times. A suspicion that restarted would not expire.
+        assert_eq!(self.suspicions.since(member), since, "a suspicion keeps its start");
         if is_confirmation && self.params.lifeguard.suspicion.is_some() {
             self.queue_update(member);
         }
@@ -182,6 +185,7 @@ impl Swim {
     }
 
     fn forget(&mut self, ctx: &mut SwimCtx<'_>, member: NodeId) {
+        assert!(!self.members.is_live(member), "only a former member is forgotten");
         let Some(claim) = self.members.remove(member) else { return };
         self.tombstones.remove(member);
         self.updates.remove(member);

@@ -12,7 +12,7 @@ use super::message::{Body, NOT_A_PROBE, Update};
 use super::node::{Swim, SwimCtx, SwimTimer};
 
 /// The limit of the local health multiplier (S in Lifeguard).
-pub(super) const HEALTH_MULTIPLIER_MAX: u32 = 8;
+const HEALTH_MULTIPLIER_MAX: u32 = 8;
 
 /// The attempt to reach one member within one period.
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -51,6 +51,8 @@ impl Swim {
 
     fn start_probe(&mut self, ctx: &mut SwimCtx<'_>, target: NodeId) {
         assert!(self.probe.is_none(), "a member runs one probe at a time");
+        assert!(self.members.is_live(target), "a member probes only live members");
+        assert_ne!(target, ctx.me(), "a member does not probe itself");
         let sequence = self.last_sequence.checked_add(1).unwrap_or(NOT_A_PROBE + 1);
         self.last_sequence = sequence;
         self.probe = Some(Probe { target, sequence, is_acknowledged: false, silent_helpers: 0 });
@@ -60,7 +62,6 @@ impl Swim {
 
     /// The target has answered, directly or through a helper. Both count equally.
     pub(super) fn on_ack(&mut self, ctx: &mut SwimCtx<'_>, sequence: u32) {
-        planted!(self, AnyAckCounts => let sequence = self.last_sequence);
         if let Some(probe) = &mut self.probe
             && probe.sequence == sequence
             && !probe.is_acknowledged
@@ -79,6 +80,7 @@ impl Swim {
         let helpers =
             self.probe_order.sample(self.params.helpers, &self.members, &excluded, ctx.rng());
         for &helper in &helpers {
+            assert_ne!(helper, target, "a helper offers another path to the target");
             self.send(ctx, helper, Body::PingRequest { target, sequence });
         }
         if let Some(probe) = &mut self.probe {
@@ -169,6 +171,7 @@ impl Swim {
     }
 
     fn scaled_by_health(&self, timeout: Duration) -> Duration {
+        assert!(self.health_multiplier <= HEALTH_MULTIPLIER_MAX, "the multiplier is bounded");
         timeout * (1 + self.health_multiplier)
     }
 

@@ -33,9 +33,9 @@ struct Suspicion {
 
 /// The time at which the suspicion of a member expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Deadline {
-    pub at: Duration,
-    pub member: NodeId,
+struct Deadline {
+    at: Duration,
+    member: NodeId,
 }
 
 /// The bounds of the suspicion timeout.
@@ -105,6 +105,11 @@ impl Suspicions {
 
     pub fn latest_accuser(&self, member: NodeId) -> Option<NodeId> {
         self.accusers(member).last().copied()
+    }
+
+    /// When the suspicion of `member` started.
+    pub fn since(&self, member: NodeId) -> Option<Duration> {
+        Some(self.of.get(member)?.since)
     }
 
     pub fn deadline(&self, member: NodeId) -> Option<Duration> {

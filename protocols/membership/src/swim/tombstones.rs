@@ -26,6 +26,7 @@ impl Tombstones {
         self.remove(member);
         self.since.insert(member, now);
         self.by_age.insert(Tombstone { since: now, member });
+        assert_eq!(self.by_age.len(), self.since.len(), "each tombstone is indexed once");
     }
 
     pub fn remove(&mut self, member: NodeId) {

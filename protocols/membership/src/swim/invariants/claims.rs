@@ -1,13 +1,11 @@
-//! The invariants about how claims arise, are kept, and spread.
+//! The invariants about how claims arise, and how hosts keep them.
 
 use seedbed_common::parts::host_map::HostMap;
-use seedbed_common::parts::logarithm;
 use seedbed_services_extra::membership::MemberStatus;
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, Observation, Watch, ensure, invariant,
 };
 
-use super::is_own_leave;
 use crate::swim::{Body, Claim, Swim, SwimMessage, Update};
 
 /// Section 4.2: only a member itself raises its incarnation or announces its leave. Otherwise it
@@ -80,7 +78,7 @@ impl Announcements {
 
 /// Section 4.2: a host keeps the strongest claim that it has received about each member
 /// (al8n/memberlist#197). Claims in a full member list do not count, because a death in such a list
-/// only starts a suspicion.
+/// only starts a suspicion. A host may also ignore claims about a member that it does not list.
 ///
 /// The invariant records each incoming message, and checks the receiver's list after its step.
 pub(super) fn evidence_kept() -> Box<dyn Invariant<Swim>> {
@@ -92,19 +90,26 @@ pub(super) fn evidence_kept() -> Box<dyn Invariant<Swim>> {
             Observation::Booted { host, .. } => {
                 received.strongest.remove(host);
             }
-            Observation::Delivered { host, item } if is_own_leave(host, item) => {
+            // A host that rejoins starts with an empty list.
+            Observation::Delivered { host, item }
+                if item.member == host && item.status == MemberStatus::Left =>
+            {
                 received.strongest.remove(host);
             }
             Observation::Delivered { host, item } if item.status == MemberStatus::Forgotten => {
                 received.at_host(host).remove(item.member);
             }
-            // A host that has left ignores messages.
-            Observation::Received { from, to, message }
-                if world.node(to).is_some_and(|node| !node.has_left) =>
-            {
-                received.record(to, from, Claim::alive(message.incarnation));
+            Observation::Received { from, to, message } => {
+                // A host that has left ignores messages.
+                let Some(node) = world.node(to).filter(|node| !node.has_left) else {
+                    return Ok(());
+                };
+                // The message is a sign of life, which must not override a stronger claim.
+                received.unchecked.push(from);
                 for update in &message.updates {
-                    received.record(to, update.member, update.claim);
+                    if node.members.get(update.member).is_some() {
+                        received.record(to, update.member, update.claim);
+                    }
                 }
             }
             Observation::Handled { host, node } => received.check(host, node)?,
@@ -154,59 +159,4 @@ impl ReceivedClaims {
         }
         Ok(())
     }
-}
-
-/// The latest update that a host has sent about a member.
-struct SentUpdate {
-    update: Update,
-    times: u64,
-}
-
-/// Section 4.1: a host sends each update a limited number of times, so that gossip stops in a
-/// stable group (hashicorp/serf#606).
-pub(super) fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
-    // By sender, and then by member.
-    let mut sent: HostMap<HostMap<SentUpdate>> = HostMap::default();
-    let watches = Watch::SENT | Watch::BOOTED | Watch::DELIVERED;
-    let about = "a host gossips each update a limited number of times";
-    invariant::<Swim>("news-ends", about, watches, move |seen, world| {
-        match *seen {
-            Observation::Sent { from, message, .. } if !message.updates.is_empty() => {
-                let limit = retransmit * logarithm::rounds(world.host_count());
-                let by_member = sent.get_or_insert_with(from, HostMap::default);
-                for &update in &message.updates {
-                    let Update { member, claim, .. } = update;
-                    let latest =
-                        by_member.get_or_insert_with(member, || SentUpdate { update, times: 0 });
-                    if latest.update != update {
-                        *latest = SentUpdate { update, times: 0 };
-                    }
-                    latest.times += 1;
-                    let times = latest.times;
-                    ensure(times <= limit, || {
-                        let text =
-                            format!("{from} has gossiped {times} times that {member} is {claim}");
-                        InvariantError::new(text).hosts(&[from, member])
-                    })?;
-                }
-            }
-            // A member that restarts or rejoins starts with empty state.
-            Observation::Booted { host, .. } => {
-                sent.remove(host);
-            }
-            Observation::Delivered { host, item }
-                if item.member == host && item.status == MemberStatus::Alive =>
-            {
-                sent.remove(host);
-            }
-            // A host that has forgotten a member may hear of it again.
-            Observation::Delivered { host, item } if item.status == MemberStatus::Forgotten => {
-                if let Some(by_member) = sent.get_mut(host) {
-                    by_member.remove(item.member);
-                }
-            }
-            _ => {}
-        }
-        Ok(())
-    })
 }
