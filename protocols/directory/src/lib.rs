@@ -47,6 +47,10 @@ const RETRIES_BEFORE_BACKOFF: u32 = 2;
 /// The wait for a reply doubles at most this many times.
 const DOUBLINGS_MAX: u32 = 4;
 
+/// After this many retries, the wait no longer grows. More copies of bulk data could then fill a
+/// slow link faster than it drains, so a host sends them only after a probe.
+const RETRIES_BEFORE_PROBES: u32 = RETRIES_BEFORE_BACKOFF + DOUBLINGS_MAX;
+
 options! {
     /// The options of the protocol.
     pub struct DirectoryParams {
@@ -84,6 +88,21 @@ pub enum DirectoryMessage {
         /// The result.
         ret: FileRet,
     },
+    /// Replaces a late retry of a read or write. On a slow link, it queues behind the earlier
+    /// copies.
+    Probe {
+        /// The request.
+        id: OpId,
+        /// The number of the retry.
+        retry: u32,
+    },
+    /// The reply to `Probe`. If it arrives before `Told`, the earlier copies were probably lost.
+    Probed {
+        /// The request.
+        id: OpId,
+        /// The number of the retry.
+        retry: u32,
+    },
 }
 
 impl DirectoryMessage {
@@ -92,6 +111,7 @@ impl DirectoryMessage {
         let blank_bytes = match self {
             Self::Ask { op, .. } => op.weight(),
             Self::Told { ret, .. } | Self::Durable { ret, .. } => ret.weight(),
+            Self::Probe { .. } | Self::Probed { .. } => 0,
         };
         codec::size_of(self) + blank_bytes
     }
@@ -103,6 +123,9 @@ impl fmt::Display for DirectoryMessage {
             Self::Ask { id, op } => write!(f, "{op}, request {id}"),
             Self::Told { id, ret } => write!(f, "{ret}, request {id}"),
             Self::Durable { id, .. } => write!(f, "request {id}"),
+            Self::Probe { id, retry } | Self::Probed { id, retry } => {
+                write!(f, "retry {retry} of request {id}")
+            }
         }
     }
 }
@@ -116,6 +139,28 @@ pub struct Retry(OpId);
 struct PendingRequest {
     op: FileOp,
     retries: u32,
+    /// The value of `retries` when the host last sent `op`. Only a later probe says anything about
+    /// that copy.
+    #[serde(skip)]
+    last_sent: u32,
+}
+
+impl PendingRequest {
+    /// The request itself, or a probe in its place.
+    fn next_message(&mut self, id: OpId) -> DirectoryMessage {
+        let moves_data =
+            matches!(self.op, FileOp::Read(..) | FileOp::Write(..) | FileOp::Append(..));
+        if moves_data && self.retries > RETRIES_BEFORE_PROBES {
+            DirectoryMessage::Probe { id, retry: self.retries }
+        } else {
+            self.ask(id)
+        }
+    }
+
+    fn ask(&mut self, id: OpId) -> DirectoryMessage {
+        self.last_sent = self.retries;
+        DirectoryMessage::Ask { id, op: self.op.clone() }
+    }
 }
 
 /// A node that forwards file operations to the server on the first host.
@@ -172,6 +217,16 @@ impl Node for Directory {
                     ctx.reply(id, ret);
                 }
             }
+            DirectoryMessage::Probe { id, retry } => {
+                ctx.send(from, DirectoryMessage::Probed { id, retry });
+            }
+            DirectoryMessage::Probed { id, retry } => {
+                if let Some(request) = self.pending.get_mut(&id)
+                    && retry > request.last_sent
+                {
+                    ctx.send(ctx.members()[0], request.ask(id));
+                }
+            }
         }
     }
 
@@ -187,7 +242,7 @@ impl Node for Directory {
             return ctx.reject(id);
         }
         // A client that repeats its request does not end the backoff.
-        self.pending.entry(id).or_insert(PendingRequest { op, retries: 0 });
+        self.pending.entry(id).or_insert(PendingRequest { op, retries: 0, last_sent: 0 });
         self.send_request(ctx, id);
     }
 
@@ -197,10 +252,10 @@ impl Node for Directory {
 }
 
 impl Directory {
-    fn send_request(&self, ctx: &mut Context<'_, Self>, id: OpId) {
-        let Some(PendingRequest { op, retries }) = self.pending.get(&id) else { return };
-        ctx.send(ctx.members()[0], DirectoryMessage::Ask { id, op: op.clone() });
-        let doublings = retries.saturating_sub(RETRIES_BEFORE_BACKOFF).min(DOUBLINGS_MAX);
+    fn send_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId) {
+        let Some(request) = self.pending.get_mut(&id) else { return };
+        ctx.send(ctx.members()[0], request.next_message(id));
+        let doublings = request.retries.saturating_sub(RETRIES_BEFORE_BACKOFF).min(DOUBLINGS_MAX);
         let wait = self.params.retry.duration().saturating_mul(2_u32.pow(doublings));
         ctx.set_timer(Retry(id), wait);
     }
