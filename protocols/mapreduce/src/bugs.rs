@@ -57,12 +57,12 @@ bugs! {
         about: "A restarted coordinator finishes a job without the counters of some map tasks.",
         source: "the paper, section 4.9; an earlier version of this implementation",
     }
-    NoTimeToConfirm = "no-time-to-confirm" breaks "attempts-justified" {
+    NoTimeToConfirm = "no-time-to-confirm" breaks "map_runs" {
         about: "The coordinator gives up an attempt if the next heartbeat omits it, although that \
                 heartbeat may have crossed the assignment.",
         source: "the paper, section 3.3: only the tasks of a failed worker run again",
     }
-    OutputsLeaked = "outputs-leaked" breaks "orders-obeyed" {
+    OutputsLeaked = "outputs-leaked" breaks "map_outputs_kept" {
         about: "A worker keeps the map outputs of finished jobs for ever.",
         source: "a common leak of shuffle files",
     }

@@ -1,5 +1,8 @@
 //! The computation of map and reduce tasks, as pure functions.
 
+use std::borrow::Cow;
+use std::ops::Range;
+
 use seedbed_common::Content;
 use seedbed_services::jobs::JobSpec;
 use seedbed_sim::codec;
@@ -63,18 +66,18 @@ impl Split {
 pub(crate) enum Partitions {
     /// The encoded key/value pairs of each partition.
     Pairs(Vec<Content>),
-    /// Blank bytes, divided evenly. Storing only the total saves memory with thousands of tasks.
-    Blank { total_len: u64, count: u64 },
+    /// A range of the blank bytes that the whole input file yields. They are dealt to the `count`
+    /// partitions in turn, so the job's output does not depend on how the file is split.
+    Blank { range: Range<u64>, count: u64 },
 }
 
 impl Partitions {
     pub(crate) fn get(&self, reduce: u32) -> Content {
         match self {
             Partitions::Pairs(partitions) => partitions[reduce as usize].clone(),
-            Partitions::Blank { total_len, count } => {
-                let share = total_len / count;
-                let gets_extra_byte = u64::from(reduce) < total_len % count;
-                Content::Blank(if gets_extra_byte { share + 1 } else { share })
+            Partitions::Blank { range, count } => {
+                let share_of_first = |len: u64| len.saturating_sub(reduce.into()).div_ceil(*count);
+                Content::Blank(share_of_first(range.end) - share_of_first(range.start))
             }
         }
     }
@@ -82,7 +85,7 @@ impl Partitions {
     pub(crate) fn total_len(&self) -> u64 {
         match self {
             Partitions::Pairs(partitions) => partitions.iter().map(Content::len).sum(),
-            Partitions::Blank { total_len, .. } => *total_len,
+            Partitions::Blank { range, .. } => range.end - range.start,
         }
     }
 }
@@ -117,8 +120,12 @@ impl<'a> Computation<'a> {
     ) -> Result<(Partitions, SideEffects), UserCrash> {
         let mut effects = SideEffects::with_seed(seed);
         let Some(bytes) = text.bytes() else {
-            let total_len = text.len().saturating_mul(self.job.yields().map) / 1000;
-            return Ok((Partitions::Blank { total_len, count: self.reduce_count.into() }, effects));
+            // The text may reach beyond the split on both sides. Those bytes belong to other tasks.
+            let end = split.end.min(split.read_offset() + text.len());
+            let start = split.start.min(end);
+            let per_thousand = self.job.yields().map;
+            let range = blank_yield(start, per_thousand)..blank_yield(end, per_thousand);
+            return Ok((Partitions::Blank { range, count: self.reduce_count.into() }, effects));
         };
         let mut pairs = PairBuffer::default();
         for (offset, line) in split.lines(bytes) {
@@ -136,7 +143,8 @@ impl<'a> Computation<'a> {
 
     fn map_line(self, split: &Split, offset: u64, line: &[u8], emitter: &mut MapEmitter<'_>) {
         let file = split.file.rsplit('/').next().unwrap_or_default();
-        let text = &*String::from_utf8_lossy(line);
+        // Nearly all lines are valid, and the strict check is several times faster.
+        let text = &*str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), Cow::from);
         self.job.map(&Record { file, offset, text, argument: self.argument }, emitter);
     }
 
@@ -168,13 +176,8 @@ impl<'a> Computation<'a> {
         seed: u64,
     ) -> Result<(Content, SideEffects), UserCrash> {
         let mut effects = SideEffects::with_seed(seed);
-        if let Content::Blank(input_len) = Content::joined(partitions) {
-            let output_len = input_len.saturating_mul(self.job.yields().reduce) / 1000;
-            return Ok((Content::Blank(output_len), effects));
-        }
         let mut pairs = Vec::new();
-        for partition in partitions {
-            let bytes = partition.bytes().unwrap_or_default();
+        for bytes in partitions.iter().filter_map(Content::bytes) {
             let decoded: Vec<Pair<'_>> =
                 codec::decode(bytes).expect("map tasks encode valid pairs");
             pairs.extend(decoded);
@@ -188,7 +191,17 @@ impl<'a> Computation<'a> {
         if effects.has_crashed {
             return Err(UserCrash { line: None });
         }
-        Ok((text.into_bytes().into(), effects))
+        let blank_len = partitions.iter().map(Content::weight).sum();
+        Ok((self.output_file(text, blank_len), effects))
+    }
+
+    /// The output of a reduce task that has also fetched `blank_len` blank bytes. A file cannot be
+    /// partly blank, so only its size remains if these yield anything.
+    fn output_file(self, text: String, blank_len: u64) -> Content {
+        match blank_yield(blank_len, self.job.yields().reduce) {
+            0 => text.into_bytes().into(),
+            yielded => Content::Blank(yielded + text.len() as u64),
+        }
     }
 
     /// The expected output of each reduce task and the counters, computed without splits, combiners
@@ -217,8 +230,21 @@ impl<'a> Computation<'a> {
             let mut emitter = ReduceEmitter { text, effects: &mut effects };
             self.job.reduce(key, values, &mut emitter);
         });
-        (outputs.into_iter().map(|text| text.into_bytes().into()).collect(), effects.counters)
+        let file = |(reduce, text)| self.output_file(text, self.blank_share(inputs, reduce));
+        ((0..).zip(outputs).map(file).collect(), effects.counters)
     }
+
+    /// The blank bytes that one reduce task gets from these whole files.
+    fn blank_share(self, inputs: &[(String, Content)], reduce: u64) -> u64 {
+        let per_thousand = self.job.yields().map;
+        let mapped = inputs.iter().map(|(_, input)| blank_yield(input.weight(), per_thousand));
+        mapped.map(|len| len.saturating_sub(reduce).div_ceil(self.reduce_count.into())).sum()
+    }
+}
+
+/// The bytes that a function produces from `len` blank bytes.
+fn blank_yield(len: u64, per_thousand: u64) -> u64 {
+    len.saturating_mul(per_thousand) / 1000
 }
 
 #[cfg(test)]
@@ -271,6 +297,30 @@ mod tests {
                     let (output, _) = computation.reduce(&fetched, 0).unwrap();
                     prop_assert_eq!(output, expected, "{}, reduce {}", name, reduce);
                 }
+            }
+        }
+
+        #[test]
+        fn blank_splits_beside_text_give_the_sequential_result(
+            len in 1..200_u64,
+            size in 1..50_u64,
+            reduce_count in 1..5_u32,
+        ) {
+            let blank = Content::Blank(len);
+            let text: Content = b"b\na\n".to_vec().into();
+            let job = Standard::find("sort").unwrap();
+            let computation = Computation { job: &*job, argument: "", reduce_count };
+            let mut map_outputs = vec![map_file(computation, "text", &text)];
+            for start in (0..len).step_by(size as usize) {
+                let split = Split { file: "blank".into(), start, end: start + size };
+                let read = blank.part(split.read_offset()..len);
+                map_outputs.push(computation.map(&split, &read, &[], 0).unwrap().0);
+            }
+            let inputs = [("blank".to_owned(), blank), ("text".to_owned(), text)];
+            for (reduce, expected) in (0..).zip(computation.run_sequentially(&inputs).0) {
+                let fetched: Vec<Content> =
+                    map_outputs.iter().map(|output| output.get(reduce)).collect();
+                prop_assert_eq!(computation.reduce(&fetched, 0).unwrap().0, expected);
             }
         }
     }

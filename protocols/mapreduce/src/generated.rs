@@ -44,12 +44,26 @@ pub(crate) fn with_jobs(cluster: &Declaration) -> Declaration {
         few_files(json!({})),
         json!({ "run": one_of(["crash", "long", "reduce-timing"]), "reduces": between(3, 5) }),
     );
-    let blank = with(
-        json!({ "blank": { "files": between(1, 5), "size": between("1B", "4000B") } }),
-        json!({ "run": one_of(["sort", "sort", "grep"]), "reduces": between(1, 5) }),
-    );
+    let blank_files =
+        json!({ "blank": { "files": between(1, 5), "size": between("1B", "4000B") } });
+    let blank_job = json!({
+        "run": one_of(["sort", "sort", "grep"]), "reduces": between(1, 5), "split": any_split,
+    });
+    let blank = with(blank_files.clone(), blank_job.clone());
+    let partly_blank = cluster
+        .clone()
+        .inputs([blank_files, few_files(json!({}))])
+        .workloads([series_of(&blank_job)]);
+    // Jobs without input files prove nothing alone, so one job with input runs beside them.
+    let mut job_without_input = text_job(&any_split);
+    job_without_input["input"] = json!("missing");
+    let without_input = cluster
+        .clone()
+        .inputs([few_files(json!({}))])
+        .workloads([series_of(&job_without_input), json!({ "job": text_job(&any_split) })]);
     let mut kinds = vec![plain; 5];
-    kinds.extend([tiny_splits, many_maps, long_lines, bad_lines, slow_or_crashing, blank]);
+    kinds.extend([tiny_splits, many_maps, long_lines, bad_lines, slow_or_crashing]);
+    kinds.extend([blank, partly_blank, without_input]);
     Declaration::one_of(kinds)
 }
 
@@ -57,8 +71,8 @@ fn text_job(split: &Json) -> Json {
     json!({
         "run": one_of(["wc", "wc", "indexer", "grep", "sort", "links"]),
         "argument": "st",
-        // A few jobs read one file, or none.
-        "input": one_of(["", "", "", "", "", "", "text-00000", "missing"]),
+        // A few jobs read only one file.
+        "input": one_of(["", "", "", "", "", "", "", "text-00000"]),
         "reduces": between(1, 4),
         "split": split,
     })

@@ -1,4 +1,4 @@
-//! The measures that the MIT lab's tests check: task counts and parallelism.
+//! The measures that the MIT lab's tests check: task counts and parallelism. One more shows leaks.
 
 use seedbed_common::{Measure, RunTotals};
 use seedbed_services::files::FileSystem;
@@ -17,7 +17,12 @@ pub(crate) fn all<F: FileSystem, J: JobSet>() -> Vec<Box<dyn Measure<MapReduce<F
         TaskMetric::Workers,
         TaskMetric::MapsDone,
     ];
-    metrics.into_iter().map(|metric| Box::new(TaskMeasure::new(metric)) as Box<_>).collect()
+    let mut measures: Vec<Box<dyn Measure<MapReduce<F, J>>>> = Vec::new();
+    for metric in metrics {
+        measures.push(Box::new(TaskMeasure::new(metric)));
+    }
+    measures.push(Box::new(MapOutputsKept));
+    measures
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,5 +120,30 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
             TaskMetric::Workers => Some(self.workers.len() as f64),
             TaskMetric::MapsDone => self.last_map_end_ns.map(|nanos| nanos as f64),
         }
+    }
+}
+
+/// A map output is useless once its job has finished.
+#[derive(Debug)]
+struct MapOutputsKept;
+
+impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for MapOutputsKept {
+    fn name(&self) -> &'static str {
+        "map_outputs_kept"
+    }
+
+    fn about(&self) -> &'static str {
+        "the number of map outputs that workers still store at the end"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::empty()
+    }
+
+    fn observe(&mut self, _: &Observation<'_, MapReduce<F, J>>, _: &View<'_, MapReduce<F, J>>) {}
+
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, MapReduce<F, J>>) -> Option<f64> {
+        let workers = world.nodes().filter_map(|(_, node)| node.worker());
+        Some(workers.map(|worker| worker.map_outputs.len()).sum::<usize>() as f64)
     }
 }

@@ -25,7 +25,7 @@ pub(crate) const WORKER: &str = "worker";
 #[serde(bound = "")]
 pub struct MapReduce<F: FileSystem, J: JobSet = Standard> {
     #[serde(skip)]
-    pub(crate) params: MapReduceParams<F::Params>,
+    params: MapReduceParams<F::Params>,
     files: Embedded<F>,
     /// The requests that the file system has not answered, by operation number.
     #[serde(skip)]
@@ -208,7 +208,8 @@ impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
             let number = u64::from(ctx.incarnation()) << 32 | self.file_request_count;
             let id = OpId { client: ctx.me(), number };
             let op = request.op.clone();
-            self.pending_file_requests.insert(number, request);
+            let replaced = self.pending_file_requests.insert(number, request);
+            assert!(replaced.is_none(), "each file request has its own id");
             self.run_file_system(ctx, &mut queue, |files, ctx| files.on_request(ctx, id, op));
         }
     }

@@ -83,6 +83,7 @@ impl Coordinator {
     ) {
         let task = completion.task;
         let job = &mut self.jobs[task.job as usize];
+        assert!(job.is_running(), "only a running job records map outputs");
 
         // Section 3.3: the report of an already completed map task is ignored.
         planted!(ctx, LateReportWins => job.maps.reset(task.number));
@@ -167,7 +168,9 @@ impl Coordinator {
     pub(super) fn commit<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, choice: CommitChoice) {
         let Completion { attempt, task, .. } = choice.completion;
         assert_eq!(task.kind, TaskKind::Reduce, "only reduce tasks commit output");
-        self.jobs[task.job as usize].reduces.choose_result(choice.completion, choice.worker);
+        let job = &mut self.jobs[task.job as usize];
+        assert!(job.is_running(), "only a running job commits output");
+        job.reduces.choose_result(choice.completion, choice.worker);
         self.rename_output(ctx, task, attempt);
     }
 
@@ -180,6 +183,7 @@ impl Coordinator {
     ) {
         let Completion { attempt, task, .. } = choice.completion;
         let job = &mut self.jobs[task.job as usize];
+        assert!(job.is_running(), "a commit resumes only after the tasks exist again");
         job.reduces.choose_result(choice.completion, choice.worker);
         let length = FileOp::Length(final_name(&job.spec, task.number));
         ctx.request_file_op(FilePurpose::FindOutput { task, attempt }, length);

@@ -85,7 +85,7 @@ impl JobState {
         matches!(self.stage, JobStage::Running)
     }
 
-    pub(super) fn is_finished(&self) -> bool {
+    pub(crate) fn is_finished(&self) -> bool {
         matches!(self.stage, JobStage::Finished { .. })
     }
 
@@ -123,12 +123,12 @@ impl JobState {
                 start += size.0;
                 assert!(start < len, "a split must start inside its file");
             }
-            assert!(len - start <= size.0, "the last split must not exceed `split`");
         }
         self.add_split(file, start, Split::END_OF_FILE);
     }
 
     fn add_split(&mut self, file: &ListedFile, start: u64, end: u64) {
+        assert!(start < end, "a split is a range of its file");
         let map = self.splits.len() as u32;
         self.splits.push(Split { file: file.name.clone(), start, end });
         // The listing locates only the start of a file. All its splits count as local there.

@@ -14,18 +14,18 @@ mod completion;
 mod job;
 mod journal;
 mod scheduling;
-pub(crate) mod tasks;
+mod tasks;
 mod workers;
 
 use seedbed_common::{Backlog, Picture, planted, words};
 use seedbed_services::files::{FileOp, FileRet, INPUT, ListedFile};
-use seedbed_services::jobs::{AttemptId, JobOp, JobRet, JobSpec, Task, TaskKind};
+use seedbed_services::jobs::{JobOp, JobRet, JobSpec};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
 use serde::Serialize;
 
-use self::job::{JobInput, JobStage, JobState};
+pub(crate) use self::job::JobState;
+use self::job::{JobInput, JobStage};
 use self::journal::JournalEntry;
-use self::tasks::TaskState;
 use self::workers::WorkerState;
 use crate::bugs::Bug;
 use crate::context::{Ctx, FilePurpose, MessageOf, Setup};
@@ -38,12 +38,12 @@ use crate::paths::temporary_folder;
 pub(crate) struct Coordinator {
     incarnation: u32,
     /// The number of attempts started in this incarnation.
-    pub(crate) attempt_count: u32,
+    attempt_count: u32,
     /// The live workers.
     workers: VecMap<NodeId, WorkerState>,
     /// Indexed by job number. Invariant: only the first unfinished job has left the queue.
     pub(crate) jobs: Vec<JobState>,
-    /// The client operations that wait for all jobs to finish.
+    /// The client operations that wait for all jobs to finish. Invariant: it is empty if they have.
     waiting_for_idle: Vec<OpId>,
 }
 
@@ -180,21 +180,6 @@ impl Coordinator {
         self.jobs.iter_mut().find(|job| !job.is_finished())
     }
 
-    /// The attempts that a worker is presumed to run.
-    pub(crate) fn attempts_on(&self, worker: NodeId) -> impl Iterator<Item = (AttemptId, Task)> {
-        let attempts = self.workers.get(&worker).into_iter().flat_map(|state| &state.attempts);
-        attempts.map(|(attempt, assigned)| (*attempt, assigned.task))
-    }
-
-    /// The state of a task, if its job has created its tasks in this incarnation.
-    pub(crate) fn task(&self, task: Task) -> Option<&TaskState> {
-        let job = self.jobs.get(task.job as usize)?;
-        match task.kind {
-            TaskKind::Map => job.maps.get(task.number),
-            TaskKind::Reduce => job.reduces.get(task.number),
-        }
-    }
-
     /// Draws the tasks of the latest job that has started.
     pub(crate) fn draw(&self, picture: &mut Picture) {
         if let Some(job) = self.jobs.iter().rfind(|job| job.has_started()) {
@@ -255,6 +240,7 @@ impl Coordinator {
         files: Vec<ListedFile>,
     ) {
         let job = &mut self.jobs[number as usize];
+        assert!(!job.has_started(), "job {number} lists its input before it starts");
         // A file's length matters only if the file is to be split.
         if job.spec.split.is_some() {
             for (index, file) in files.iter().enumerate() {
@@ -289,6 +275,7 @@ impl Coordinator {
         }
         let inputs = std::mem::take(inputs);
         job.create_tasks(&inputs);
+        assert!(job.is_running(), "job {number} runs once its tasks exist");
 
         // The coordinator may have crashed between choosing an attempt and renaming its output.
         for choice in std::mem::take(&mut job.recovered_choices).into_values() {
@@ -340,6 +327,10 @@ impl Coordinator {
             }
         }
         self.start_next_job(ctx);
+        assert!(
+            self.waiting_for_idle.is_empty() || self.current_job().is_some(),
+            "clients wait only while a job is unfinished"
+        );
         Ok(())
     }
 }

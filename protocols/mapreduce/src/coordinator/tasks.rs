@@ -23,9 +23,10 @@ pub(crate) struct Tasks {
     tasks: Vec<TaskState>,
     /// Invariant: the tasks with neither an attempt nor a result.
     idle: VecSet<u32>,
-    /// The tasks with an attempt. The one whose latest attempt is oldest comes first.
+    /// Invariant: the tasks with an attempt. The one whose latest attempt is oldest comes first.
     #[serde(skip)]
     in_progress: VecSet<StartedTask>,
+    /// Invariant: the number of tasks with `is_completed`.
     pub(crate) completed_count: u32,
 }
 
@@ -36,13 +37,13 @@ struct StartedTask {
 }
 
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct TaskState {
+struct TaskState {
     /// More than one attempt runs if the task has a backup.
-    pub(crate) attempts: Vec<PlacedAttempt>,
+    attempts: Vec<PlacedAttempt>,
     /// When the latest attempt started.
     #[serde(skip)]
     last_start: Duration,
-    pub(crate) result: Option<TaskResult>,
+    result: Option<TaskResult>,
     /// The counters of the latest result. They outlast it, because the job may finish without
     /// running a map task again whose output is lost.
     #[serde(skip)]
@@ -61,9 +62,9 @@ pub(crate) struct PlacedAttempt {
 
 /// The attempt whose output counts.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct TaskResult {
+struct TaskResult {
     attempt: AttemptId,
-    pub(crate) worker: NodeId,
+    worker: NodeId,
 }
 
 /// Queries.
@@ -99,10 +100,6 @@ impl Tasks {
 
     pub(super) fn has_result_from(&self, number: u32, worker: NodeId) -> bool {
         self.tasks[number as usize].result.as_ref().is_some_and(|result| result.worker == worker)
-    }
-
-    pub(super) fn get(&self, number: u32) -> Option<&TaskState> {
-        self.tasks.get(number as usize)
     }
 
     /// The counters of each task that has ever had a result.
@@ -152,11 +149,13 @@ impl Tasks {
 impl Tasks {
     pub(super) fn add_attempt(&mut self, number: u32, attempt: PlacedAttempt, now: Duration) {
         let task = &mut self.tasks[number as usize];
+        assert!(task.last_start <= now, "the attempts of a task start in order");
         self.idle.remove(&number);
         self.in_progress.remove(&StartedTask { last_start: task.last_start, number });
         task.attempts.push(attempt);
         task.last_start = now;
         self.in_progress.insert(StartedTask { last_start: now, number });
+        self.assert_indexed(number);
     }
 
     /// Removes an attempt that has ended for any reason.
@@ -169,6 +168,7 @@ impl Tasks {
                 self.idle.insert(number);
             }
         }
+        self.assert_indexed(number);
     }
 
     pub(crate) fn choose_result(&mut self, completion: Completion, worker: NodeId) {
@@ -178,12 +178,14 @@ impl Tasks {
         state.result = Some(TaskResult { attempt, worker });
         state.counters = Some(counters);
         self.idle.remove(&task.number);
+        self.assert_indexed(task.number);
     }
 
     /// Marks a task as completed, and returns its other attempts for the caller to cancel.
     pub(crate) fn complete(&mut self, number: u32) -> Vec<PlacedAttempt> {
         let task = &mut self.tasks[number as usize];
         self.in_progress.remove(&StartedTask { last_start: task.last_start, number });
+        assert!(task.counters.is_some(), "a task completes only after a report");
         if !task.is_completed {
             task.is_completed = true;
             self.completed_count += 1;
@@ -202,6 +204,7 @@ impl Tasks {
         if task.attempts.is_empty() {
             self.idle.insert(number);
         }
+        self.assert_indexed(number);
         let completed = self.tasks.iter().filter(|task| task.is_completed).count();
         assert_eq!(self.completed_count as usize, completed, "a reset task is not completed");
     }
@@ -217,5 +220,22 @@ impl Tasks {
 
     pub(super) fn record_crash(&mut self, number: u32, line: u64) {
         *self.tasks[number as usize].crashes_by_line.entry(line).or_default() += 1;
+    }
+
+    /// The scheduler finds tasks only through `idle` and `in_progress`. If both miss an unfinished
+    /// task, the job never ends.
+    fn assert_indexed(&self, number: u32) {
+        let task = &self.tasks[number as usize];
+        let has_attempt = !task.attempts.is_empty();
+        assert_eq!(
+            self.is_idle(number),
+            !has_attempt && task.result.is_none(),
+            "a task is idle exactly if it has neither an attempt nor a result"
+        );
+        assert_eq!(
+            self.in_progress.contains(&StartedTask { last_start: task.last_start, number }),
+            has_attempt,
+            "a task is in progress exactly if it has an attempt"
+        );
     }
 }

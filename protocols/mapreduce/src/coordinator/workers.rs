@@ -63,6 +63,8 @@ impl Coordinator {
             attempts: VecMap::new(),
             known_locations: None,
         });
+        assert_eq!(state.incarnation, incarnation, "a restarted worker keeps no earlier state");
+        assert!(state.last_heartbeat <= now, "the time of the last heartbeat never decreases");
         state.last_heartbeat = now;
         if heartbeat.known_locations.is_some() {
             state.known_locations = heartbeat.known_locations;
@@ -151,11 +153,6 @@ impl Coordinator {
             ctx.note(|| format!("declares worker {worker} dead"));
             self.on_worker_failed(ctx, worker);
         }
-        let deadline = now.saturating_sub(ctx.params.worker_timeout.duration());
-        assert!(
-            self.workers.values().all(|state| state.last_heartbeat >= deadline),
-            "a silent worker must not keep its tasks"
-        );
         let interval = ctx.params.heartbeat.duration();
         ctx.set_timer(JobTimer::Heartbeat, interval);
     }

@@ -120,13 +120,6 @@ impl Worker {
         let Some(shuffle) = attempt.shuffle() else { return };
 
         shuffle.on_reply(from, &reply);
-        for map in shuffle.awaited_from(from) {
-            let mut answered = reply.maps.iter().chain(&reply.missing);
-            assert!(
-                answered.all(|other| other != map),
-                "a fetch must not wait for an answered map"
-            );
-        }
         for (map, partition) in reply.maps.into_iter().zip(reply.partitions) {
             shuffle.receive(map, partition);
         }

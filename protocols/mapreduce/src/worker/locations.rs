@@ -40,6 +40,7 @@ impl KnownLocations {
     /// Adds the new entries and returns their workers. Returns `None` if the update would leave a
     /// gap in the list.
     pub(super) fn extend(&mut self, update: OutputLocations) -> Option<Vec<NodeId>> {
+        assert!(self.is_list_of(update.start), "an update extends only its own list");
         // Updates overlap if the coordinator has answered the same cursor twice.
         let already_known = self.end.index.checked_sub(update.start.index)?;
         let new_entries = update.entries.get(already_known as usize..).unwrap_or_default();

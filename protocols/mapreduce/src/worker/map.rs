@@ -27,7 +27,7 @@ pub(crate) struct MapKey {
 #[derive(Debug)]
 pub(crate) struct StoredOutput {
     /// Boxed to keep the table of map outputs compact, because every fetch searches that table.
-    pub(crate) completion: Box<Completion>,
+    completion: Box<Completion>,
     partitions: Partitions,
 }
 

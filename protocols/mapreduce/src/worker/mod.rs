@@ -40,7 +40,7 @@ pub(crate) struct Worker {
     pub(crate) attempts: VecMap<AttemptId, Attempt>,
     /// The completion reports that the coordinator has not acknowledged.
     #[serde(skip)]
-    pub(crate) unacknowledged: VecMap<AttemptId, Completion>,
+    unacknowledged: VecMap<AttemptId, Completion>,
     /// The output of the map tasks that completed here. It is kept until the job has finished.
     #[serde(skip)]
     pub(crate) map_outputs: VecMap<MapKey, StoredOutput>,

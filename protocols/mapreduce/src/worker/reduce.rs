@@ -23,6 +23,7 @@ pub(super) fn write_piece<S: Setup>(
     output: &Content,
     offset: u64,
 ) {
+    assert!(offset < output.len() || offset == 0, "a piece starts inside the output");
     // Section 3.3: each attempt writes to a private temporary file. An attempt that crashes or is
     // cancelled therefore leaves no partial output under the final name.
     let Assignment { attempt, task, .. } = *assignment;
@@ -75,6 +76,7 @@ impl Worker {
         }
 
         // The temporary file is complete. The coordinator decides whether it becomes the output.
+        assert_eq!(*bytes_written, output.len(), "an attempt reports only a whole output");
         let task = *task;
         let counters = std::mem::take(counters);
         planted!(ctx, EveryAttemptCommits => return self.commit_own_output(ctx, id));

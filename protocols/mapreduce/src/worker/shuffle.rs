@@ -183,7 +183,9 @@ impl Shuffle {
             maps.sort_unstable();
             maps.dedup();
             if !maps.is_empty() {
-                self.in_flight.insert(worker, PendingFetch { since: now, maps: maps.clone() });
+                let fetch = PendingFetch { since: now, maps: maps.clone() };
+                let replaced = self.in_flight.insert(worker, fetch);
+                assert!(replaced.is_none(), "at most one fetch per worker is in flight");
                 return Some(WorkerOutputs { worker, maps });
             }
         }
@@ -195,11 +197,6 @@ impl Shuffle {
 impl Shuffle {
     pub(super) fn in_flight_count(&self) -> usize {
         self.in_flight.len()
-    }
-
-    /// The outputs that the fetch from `worker` still waits for.
-    pub(super) fn awaited_from(&self, worker: NodeId) -> &[u32] {
-        self.in_flight.get(&worker).map_or(&[], |fetch| &fetch.maps)
     }
 
     /// Ends the fetch from `worker`, if the reply covers all of it. A late reply to an earlier
@@ -290,6 +287,7 @@ impl WorkerQueue {
 
     fn pop(&mut self) -> Option<NodeId> {
         let worker = self.order.pop_front()?;
+        assert!(self.is_queued[worker.index()], "a worker is queued at most once");
         self.is_queued[worker.index()] = false;
         Some(worker)
     }

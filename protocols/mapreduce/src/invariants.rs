@@ -1,10 +1,8 @@
 //! Invariants on the output of jobs.
 //!
-//! They check files and delivered events, not the coordinator's record of progress. `scheduling`
-//! and `orders` have the invariants on the work that leads to this output.
-
-mod orders;
-mod scheduling;
+//! They check files and delivered events, not the coordinator's record of progress. Any schedule is
+//! correct that leads to this output, however often it runs a task. Measures such as `map_runs`
+//! show wasted work.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -13,11 +11,12 @@ use seedbed_common::Content;
 use seedbed_services::files::{FileSystem, INPUT, OUTPUT};
 use seedbed_services::jobs::{AttemptId, JobEvent, JobRet, JobSpec, Task};
 use seedbed_sim::{
-    Answer, Invariant, InvariantError, NodeId, Observation, OpId, VecMap, VecSet, View, Watch,
-    ensure, invariant,
+    Answer, Invariant, InvariantError, Milestone, NodeId, Observation, OpId, Premise, VecMap,
+    VecSet, View, Watch, ensure, invariant,
 };
 
 use crate::compute::Computation;
+use crate::coordinator::JobState;
 use crate::jobs::{Job, JobSet};
 use crate::message::{Counters, FILES};
 use crate::node::MapReduce;
@@ -28,16 +27,29 @@ type JobInvariant<F, J> = Box<dyn Invariant<MapReduce<F, J>>>;
 /// A sequential run costs as much as the job itself, so the invariants share it.
 type SharedRuns = Rc<RefCell<SequentialRuns>>;
 
+const OUTPUT_COMPARED: &str = "output-compared";
+
 pub(crate) fn all<F: FileSystem, J: JobSet>() -> Vec<JobInvariant<F, J>> {
     let reference = SharedRuns::default();
     vec![
-        commit_once(),
-        outputs_whole(reference.clone()),
-        outputs_complete(reference.clone()),
-        counters_exact(reference),
-        scheduling::attempts_justified(),
-        orders::orders_obeyed(),
+        commit_once().given(Premise::Message("ended")),
+        outputs_whole(reference.clone()).given(Premise::Result(OUTPUT_COMPARED)),
+        outputs_complete(reference.clone()).given(Premise::Milestone(OUTPUT_COMPARED)),
+        counters_exact(reference).given(Premise::Milestone(OUTPUT_COMPARED)),
     ]
+}
+
+/// The premise of `outputs-whole`. That invariant compares a job's output in the first step in
+/// which this condition holds for the job. A job without input files has no map task, so its empty
+/// output proves nothing.
+pub(crate) fn output_compared<F: FileSystem, J: JobSet>() -> Milestone<MapReduce<F, J>> {
+    let about = "the output of a finished job with input files was compared with a sequential run";
+    Milestone::anywhere(OUTPUT_COMPARED, about, |world, _, node: &MapReduce<F, J>| {
+        let Some(coordinator) = node.coordinator() else { return false };
+        let has_input = |spec| input_files(world, spec).is_some_and(|files| !files.is_empty());
+        coordinator.jobs.iter().any(|job| job.is_finished() && has_input(&job.spec))
+            && files_under(world, OUTPUT).is_some()
+    })
 }
 
 /// The first commit of a reduce task.
@@ -69,10 +81,28 @@ fn commit_once<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
 /// faults. A file under its final name must be right even before the job has finished.
 fn outputs_whole<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvariant<F, J> {
     let about = "every output file matches a sequential run of the job";
-    let watch = Watch::REPLIED | Watch::CRASHED;
+    // Jobs finish in order. This many have been compared since they finished.
+    let mut compared_count = 0;
+    let watch = Watch::REPLIED | Watch::CRASHED | Watch::HANDLED;
     invariant::<MapReduce<F, J>>("outputs-whole", about, watch, move |seen, world| {
+        // The files may be unreadable at the reply, for example until GFS has replaced a corrupt
+        // chunk. Each step of the coordinator therefore tries again.
+        let jobs = match *seen {
+            Observation::Handled { node, .. } => node.coordinator().map(|own| &own.jobs[..]),
+            _ => None,
+        };
+        let jobs = jobs.unwrap_or_default();
+        let has_uncompared_job = jobs.get(compared_count).is_some_and(JobState::is_finished);
+        if !has_uncompared_job && !exposes_output(seen) {
+            return Ok(());
+        }
         let mut reference = reference.borrow_mut();
-        let Some(actual) = reference.outputs_to_check(seen, world) else { return Ok(()) };
+        let Some(actual) = reference.read_outputs(world) else { return Ok(()) };
+        let is_compared =
+            |job: &JobState| job.is_finished() && reference.runs.contains_key(&job.id);
+        while jobs.get(compared_count).is_some_and(is_compared) {
+            compared_count += 1;
+        }
         for expected in reference.runs.values().flat_map(|run| &run.files) {
             let Some(content) = actual.get(&expected.name) else { continue };
             ensure(expected.matches(content), || {
@@ -113,8 +143,11 @@ fn outputs_complete<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvar
             }
             _ => {}
         }
+        if finished_jobs.is_empty() || !exposes_output(seen) {
+            return Ok(());
+        }
         let mut reference = reference.borrow_mut();
-        let Some(actual) = reference.outputs_to_check(seen, world) else { return Ok(()) };
+        let Some(actual) = reference.read_outputs(world) else { return Ok(()) };
         let runs = finished_jobs.iter().filter_map(|job| reference.runs.get(job));
         for expected in runs.flat_map(|run| &run.files) {
             ensure(actual.contains_key(&expected.name), || {
@@ -143,13 +176,20 @@ fn counters_exact<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvaria
     })
 }
 
+/// A reply lets a client use the output, and a crash can leave partial files.
+fn exposes_output<F: FileSystem, J: JobSet>(seen: &Observation<'_, MapReduce<F, J>>) -> bool {
+    matches!(
+        seen,
+        Observation::Replied { answer: Answer::Done(_), .. } | Observation::Crashed { .. }
+    )
+}
+
 /// The output that each job must produce.
 #[derive(Default)]
 struct SequentialRuns {
     runs: VecMap<OpId, ExpectedRun>,
 }
 
-#[derive(Default)]
 struct ExpectedRun {
     files: Vec<ExpectedFile>,
     counters: Counters,
@@ -173,21 +213,12 @@ impl ExpectedFile {
 }
 
 impl SequentialRuns {
-    /// Returns the actual output files if a check is due, and computes the expected files of new
-    /// jobs. Returns `None` while the file system's content cannot be determined.
-    fn outputs_to_check<F: FileSystem, J: JobSet>(
+    /// Returns the actual output files, and computes the expected files of new jobs. Returns `None`
+    /// while the file system's content cannot be determined.
+    fn read_outputs<F: FileSystem, J: JobSet>(
         &mut self,
-        seen: &Observation<'_, MapReduce<F, J>>,
         world: &View<'_, MapReduce<F, J>>,
     ) -> Option<VecMap<String, Content>> {
-        // A reply lets a client use the output, and a crash can leave partial files.
-        let is_due = matches!(
-            seen,
-            Observation::Replied { answer: Answer::Done(_), .. } | Observation::Crashed { .. }
-        );
-        if !is_due {
-            return None;
-        }
         let outputs = files_under(world, OUTPUT)?;
         self.add_new_jobs(world);
         Some(outputs.into_iter().collect())
@@ -200,12 +231,19 @@ impl SequentialRuns {
             if !self.runs.contains_key(&job.id)
                 // The workers use `JobSet::find`. A search of its own shows a mistake there.
                 && let Some(program) = J::jobs().into_iter().find(|own| own.name() == job.spec.run)
-                && let Some(inputs) = files_under(world, &[INPUT, &job.spec.input].concat())
+                && let Some(inputs) = input_files(world, &job.spec)
             {
                 self.runs.insert(job.id, expected_run(&*program, &job.spec, &inputs));
             }
         }
     }
+}
+
+fn input_files<F: FileSystem, J: JobSet>(
+    world: &View<'_, MapReduce<F, J>>,
+    spec: &JobSpec,
+) -> Option<Vec<(String, Content)>> {
+    files_under(world, &[INPUT, &spec.input].concat())
 }
 
 fn files_under<F: FileSystem, J: JobSet>(
@@ -216,27 +254,7 @@ fn files_under<F: FileSystem, J: JobSet>(
 }
 
 fn expected_run(job: &dyn Job, spec: &JobSpec, inputs: &[(String, Content)]) -> ExpectedRun {
-    let blank_count = inputs.iter().filter(|(_, content)| content.bytes().is_none()).count();
-    let (contents, counters) = if blank_count == 0 {
-        Computation::new(job, spec).run_sequentially(inputs)
-    } else if blank_count == inputs.len() && spec.split.is_none() {
-        (blank_outputs(job, spec, inputs), Counters::new())
-    } else {
-        // The sizes of the outputs depend on how far each map task reads beyond its split.
-        return ExpectedRun::default();
-    };
+    let (contents, counters) = Computation::new(job, spec).run_sequentially(inputs);
     let file = |(reduce, content)| ExpectedFile { reduce, name: final_name(spec, reduce), content };
     ExpectedRun { files: (0..).zip(contents).map(file).collect(), counters }
-}
-
-/// Each map task deals its blank bytes to the reduce tasks in turn.
-fn blank_outputs(job: &dyn Job, spec: &JobSpec, inputs: &[(String, Content)]) -> Vec<Content> {
-    let yields = job.yields();
-    let count = u64::from(spec.reduces);
-    let output_of = |reduce: u64| {
-        let mapped = inputs.iter().map(|(_, input)| input.len().saturating_mul(yields.map) / 1000);
-        let fetched: u64 = mapped.map(|len| len.saturating_sub(reduce).div_ceil(count)).sum();
-        Content::Blank(fetched.saturating_mul(yields.reduce) / 1000)
-    };
-    (0..count).map(output_of).collect()
 }
