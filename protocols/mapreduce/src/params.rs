@@ -40,7 +40,8 @@ options! {
         /// together. Ignored once all map tasks have finished.
         #[range("1..1000000", usual = "1..1000")]
         pub fetch_batch: u32 = 1,
-        /// How long a reduce task waits before it retries a fetch.
+        /// How long a reduce task waits before it retries a fetch. After six retries, the wait
+        /// doubles each time.
         #[range("1ns..1000h", usual = "100ms..5min")]
         pub fetch_timeout: Nanos = Nanos::from_secs(2),
         /// The throughput of a map task on a host at full speed.

@@ -16,6 +16,11 @@ use crate::message::FetchReply;
 /// The number of consecutive timeouts after which a worker's outputs are reported as lost.
 const TIMEOUTS_BEFORE_LOST: u32 = 3;
 
+/// After this many timeouts of one fetch, each further one doubles its timeout. The reply may still
+/// be in flight on a slow link, and each retry queues another copy behind it.
+const TIMEOUTS_BEFORE_BACKOFF: u32 = 2 * TIMEOUTS_BEFORE_LOST;
+const DOUBLINGS_MAX: u32 = 10;
+
 #[derive(Debug)]
 pub(crate) struct Shuffle {
     received: MapSet,
@@ -35,6 +40,8 @@ pub(crate) struct Shuffle {
     /// The outputs to request again after a timeout.
     retries: VecMap<NodeId, Vec<u32>>,
     consecutive_timeouts: VecMap<NodeId, u32>,
+    /// The timeouts since a fetch from the worker last completed. Duplicate replies do not count.
+    timeouts_since_success: VecMap<NodeId, u32>,
     /// Rotates the order of workers, so that reduce tasks do not all start with the same one.
     rotation: u64,
     bug: Option<Bug>,
@@ -68,6 +75,7 @@ impl Shuffle {
             deferred: VecSet::new(),
             retries: VecMap::new(),
             consecutive_timeouts: VecMap::new(),
+            timeouts_since_success: VecMap::new(),
             rotation: attempt.0,
             bug,
         }
@@ -211,9 +219,16 @@ impl Shuffle {
             }
         }
         self.in_flight.remove(&worker);
+        self.timeouts_since_success.remove(&worker);
         if self.deferred.remove(&worker) {
             self.queue.push(worker);
         }
+    }
+
+    fn timeout_with_backoff(&self, worker: NodeId, timeout: Duration) -> Duration {
+        let timeouts = self.timeouts_since_success.get(&worker).copied().unwrap_or_default();
+        let doublings = timeouts.saturating_sub(TIMEOUTS_BEFORE_BACKOFF).min(DOUBLINGS_MAX);
+        timeout * 2_u32.pow(doublings)
     }
 
     /// Queues the fetches that timed out again. Returns the outputs to report as lost.
@@ -222,12 +237,15 @@ impl Shuffle {
         now: Duration,
         timeout: Duration,
     ) -> Vec<WorkerOutputs> {
-        let expired = self.in_flight.iter().filter(|(_, fetch)| now - fetch.since >= timeout);
+        let expired = self.in_flight.iter().filter(|(worker, fetch)| {
+            now - fetch.since >= self.timeout_with_backoff(**worker, timeout)
+        });
         let workers: Vec<NodeId> = expired.map(|(worker, _)| *worker).collect();
         let mut lost = Vec::new();
         for worker in workers {
             let PendingFetch { maps, .. } = self.in_flight.remove(&worker).expect("found above");
             assert!(!maps.is_empty(), "a fetch must end when replies have covered all of it");
+            *self.timeouts_since_success.entry(worker).or_default() += 1;
             let timeouts = self.consecutive_timeouts.entry(worker).or_default();
             *timeouts += 1;
             if *timeouts >= TIMEOUTS_BEFORE_LOST {
