@@ -5,6 +5,7 @@
 //! embedded in failure files need this fallback.
 
 mod text;
+mod unmatched;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use strum::IntoStaticStr;
 
+pub use self::unmatched::input_warnings;
 use super::document::Document;
 use super::error::Errors;
 use super::extends::Files;

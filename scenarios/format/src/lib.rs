@@ -78,7 +78,7 @@ pub use faults::*;
 pub use files::{FileKind, nearest_path, open_regular, read_regular};
 pub use host_names::NamedHost;
 pub use hosts::*;
-pub use inputs::{Blank, Input, InputPaths, LoadedInputs, Numbers, RandomText};
+pub use inputs::{Blank, Input, InputPaths, LoadedInputs, Numbers, RandomText, input_warnings};
 pub use known::KnownBug;
 pub use latency::*;
 pub use named::Named;

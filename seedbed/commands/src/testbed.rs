@@ -9,7 +9,7 @@ use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::format::{
     Document, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting,
-    load_document, load_from, nearest_path,
+    input_warnings, load_document, load_from, nearest_path,
 };
 use seedbed_scenarios::load::Point;
 use seedbed_scenarios::load::Reachable;
@@ -186,6 +186,7 @@ impl Testbed {
         expect_kind(&path, FileKind::Scenario)?;
         let loaded = self.load(&path, settings)?;
         console.print_stderr(&describe_dropped(&loaded));
+        console.print_stderr(&describe_unmatched_inputs(&loaded));
         let units = units_of(loaded, point_of(settings)?)?;
         self.require_consent(&units)?;
         Ok(units)
@@ -260,6 +261,14 @@ pub fn describe_dropped(loaded: &LoadedScenario) -> String {
     format!(
         "warning: {name} runs `{protocol}` without these parts of its own protocol: {dropped}\n"
     )
+}
+
+/// The warnings about jobs that would read no file. Empty if there are none.
+pub fn describe_unmatched_inputs(loaded: &LoadedScenario) -> String {
+    input_warnings(loaded)
+        .iter()
+        .map(|warning| ["warning: ", &warning.to_string(), "\n"].concat())
+        .collect()
 }
 
 /// The line about a scenario that does not apply to the chosen protocol.

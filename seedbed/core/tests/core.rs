@@ -113,3 +113,15 @@ fn outside_the_clone_that_command_names_the_manifest() {
 fn the_help_lists_only_commands_that_work() {
     assert!(!run(Path::new(ROOT), "--help", 0).contains("doctor"));
 }
+
+#[test]
+fn a_job_whose_input_matches_no_file_gets_a_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let validate = |input: &str| {
+        let setting = format!("workloads[0].job.input={input}");
+        run(folder.path(), &format!("validate mapreduce/quickstart --set {setting}"), 0)
+    };
+    let warning = "no input file has a name that starts with";
+    assert!(validate("typo").contains(warning));
+    assert!(!validate("text-0").contains(warning));
+}

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
-use seedbed_scenarios::format::{unusual_values, zone_warnings};
+use seedbed_scenarios::format::{input_warnings, unusual_values, zone_warnings};
 use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
@@ -46,6 +46,7 @@ impl ValidateArgs {
                     console.print_stderr(&describe_dropped(&loaded));
                     warnings.extend(unusual_values(&loaded, &testbed.bench.catalog));
                     warnings.extend(zone_warnings(&loaded));
+                    warnings.extend(input_warnings(&loaded));
                     if named.contains(file) && loaded.scenario.template.is_none() {
                         warnings.extend(testbed.trial_warnings(&loaded));
                         hosts.push(HostTable::of(&loaded.scenario));
