@@ -71,39 +71,35 @@ bugs! {
                 then deletes those as stale.",
         source: "an earlier version of this implementation",
     }
-    TrashPurgedAtOnce = "trash-purged-at-once" breaks "timeouts-kept" {
-        about: "The master forgets the chunks of a removed file without waiting for `trash`.",
-        source: "the paper, section 4.4.1, omitting the interval",
-    }
-    PlacementNeedsAll = "placement-needs-all" breaks "work-started" {
+    PlacementNeedsAll = "placement-needs-all" breaks "ask" {
         about: "The master places no chunk while fewer chunkservers than `replicas` are alive.",
         source: "a mutant that generated sweeps once missed",
     }
-    ClonesUnlimited = "clones-unlimited" breaks "clones-limited" {
+    ClonesUnlimited = "clones-unlimited" breaks "node-panicked" {
         about: "The master starts all due clones at once, regardless of `clones`.",
         source: "a mutant that generated sweeps once missed",
     }
-    CacheNeverExpires = "cache-never-expires" breaks "master-spared" {
+    CacheNeverExpires = "cache-never-expires" breaks "ask" {
         about: "A client keeps a chunk's location for ever, and may always read a stale replica.",
         source: "the paper, section 2.7.1, omitting the timeout of the cache",
     }
-    CloneNotReported = "clone-not-reported" breaks "replicas-known" {
+    CloneNotReported = "clone-not-reported" breaks "ask" {
         about: "Heartbeats omit a cloned replica, so a restarted master does not find it.",
         source: "a mutant that generated sweeps once missed",
     }
-    SnapshotDoesNotWait = "snapshot-does-not-wait" breaks "lease-rule" {
+    SnapshotDoesNotWait = "snapshot-does-not-wait" breaks "snapshots-frozen" {
         about: "A snapshot does not wait for the end of the leases, so a primary changes the copy.",
         source: "the paper, section 3.4, omitting the wait for the revocation",
     }
-    ShadowsNotAwaited = "shadows-not-awaited" breaks "shadow-rule" {
+    ShadowsNotAwaited = "shadows-not-awaited" breaks "shadows-current" {
         about: "The master acknowledges a change as soon as it is on its own disk.",
         source: "the paper, section 2.6.3, omitting the remote flush",
     }
-    FailedReplicaRetried = "failed-replica-retried" breaks "reads-rerouted" {
+    FailedReplicaRetried = "failed-replica-retried" breaks "ask" {
         about: "A client repeats a failed read at the same replica, because that is the nearest.",
         source: "the paper, section 5.2, omitting the change to another replica",
     }
-    HoleEndsFile = "hole-ends-file" breaks "reads-exact" {
+    HoleEndsFile = "hole-ends-file" breaks "ask" {
         about: "A client takes a short chunk in the middle of a file for the end of the file.",
         source: "a mutant that generated sweeps once missed",
     }

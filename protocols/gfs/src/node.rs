@@ -17,7 +17,7 @@ pub(crate) type Ctx<'a> = Context<'a, Gfs>;
 #[derive(Debug, Serialize)]
 pub struct Gfs {
     master: NodeId,
-    pub(crate) client: Client,
+    client: Client,
     /// The hosts with the `client` role. If there are any, client requests are redirected to them.
     #[serde(skip)]
     client_hosts: Vec<NodeId>,
@@ -150,11 +150,6 @@ impl Role {
 }
 
 impl Gfs {
-    /// The host's own options.
-    pub(crate) fn params(&self) -> &GfsParams {
-        &self.client.params
-    }
-
     /// The master's state. Returns `None` on a shadow too, whose namespace may be stale.
     pub(crate) fn master(&self) -> Option<&Master> {
         self.master_or_shadow().filter(|master| !master.is_shadow)

@@ -54,10 +54,6 @@ options! {
         /// as it arrives (section 3.2). By default, the data is sent in one message.
         #[range("1B..1GiB", usual = "1KiB..64MiB")]
         pub push_piece: Option<Size> = None,
-        /// Whether the protocol `gfs` also checks the rules for timeouts, background work, clones,
-        /// heartbeats, leases, shadows and clients. A bug then fails at its first wrong step, even
-        /// if a retry would hide it. It does not change the hosts' behaviour.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
         /// The role that runs the master when GFS is embedded in another protocol. All other hosts

@@ -17,15 +17,13 @@ use seedbed_services::files::{self, FileSystem, Files, INPUT, StorageCosts, Stor
 use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
-use crate::chunkserver::{CHUNK_PREFIX, chunk_at, path_of};
-use crate::client::invariants::{master_spared, reads_exact, reads_rerouted};
+use crate::chunkserver::{CHUNK_PREFIX, Chunkserver, chunk_at, path_of};
 use crate::invariants;
-use crate::master::invariants::is_garbage_collected;
+use crate::master::Master;
 use crate::master::log::CHECKPOINT_PREFIX;
 use crate::master::placement::{self, Candidate};
-use crate::master::{self, Master};
 use crate::message::GfsMessage;
-use crate::namespace::{ChunkId, LogRecord, Namespace, Version};
+use crate::namespace::{ChunkId, LogRecord, NO_VERSION, Namespace, Version};
 use crate::node::Gfs;
 use crate::params::{self, GfsParams, GfsRole};
 
@@ -42,17 +40,8 @@ impl Protocol for Gfs {
     const OPTIONS: fn() -> Schema = GfsParams::schema;
     const TAKES_INPUTS: bool = true;
 
-    fn invariants(params: &GfsParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all();
-        if params.check_rules {
-            all.extend(master::invariants::all());
-            all.extend([reads_exact(params), reads_rerouted(), master_spared()]);
-        }
-        all
-    }
-
-    fn params_with_all_invariants() -> GfsParams {
-        GfsParams { check_rules: true, ..GfsParams::default() }
+    fn invariants(_: &GfsParams) -> Vec<Box<dyn Invariant<Self>>> {
+        invariants::all()
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -209,7 +198,6 @@ impl Protocol for Gfs {
                 "chunk": one_of([small_chunk.clone(), small_chunk, json!("64MiB")]),
                 // Most records and regions are smaller than the usual pieces.
                 "push_piece": one_of([json!(null), json!(null), between("20B", "200B")]),
-                "check_rules": true,
             }))
             // After a crash of the master, no write succeeds for this long.
             .warm_up(params.lease)
@@ -230,7 +218,7 @@ impl Protocol for Gfs {
         }));
         // Clients cannot see whether lost replicas are replaced, and needless ones deleted.
         let repaired = declaration.checks(["fully-replicated", "garbage-collected"]);
-        // Regions of two sizes leave holes in their file. Only `reads-exact` can judge that file.
+        // Regions of two sizes leave holes in their file. No history check can judge that file.
         let small_regions = json!({ "writes": { "region": between("24B", "64B") } });
         let large_regions = json!({ "writes": { "region": between("256B", "1KiB") } });
         let sparse = repaired.clone().workloads([small_regions, large_regions]);
@@ -240,6 +228,25 @@ impl Protocol for Gfs {
         alternatives.push(Declaration::one_of([repaired.clone(), repaired, sparse, at_limit]));
         Declaration::one_of(alternatives)
     }
+}
+
+/// Whether all hosts are up, the shadows have the whole log, and each stored replica is listed by
+/// the master and the shadows. No orphaned, stale or discarded replica is then left (section 4.4).
+fn is_garbage_collected(world: &View<'_, Gfs>, master: &Master) -> bool {
+    let lists_all = |other: &Master, holder: NodeId, chunkserver: &Chunkserver| {
+        chunkserver.replicas.keys().all(|&chunk| {
+            let is_new = other.namespace.chunk(chunk).is_some_and(|own| own.version == NO_VERSION);
+            is_new || other.replicas_of(chunk).contains(&holder)
+        })
+    };
+    let is_informed = |other: &Master| {
+        other.namespace.position() == master.namespace.position()
+            && world.nodes().all(|(holder, node)| {
+                node.chunkserver().is_none_or(|chunkserver| lists_all(other, holder, chunkserver))
+            })
+    };
+    world.nodes().count() == world.members().len()
+        && world.nodes().filter_map(|(_, node)| node.master_or_shadow()).all(is_informed)
 }
 
 /// The number of good replicas on other hosts than `host` that have the chunk's newest version.
@@ -311,7 +318,7 @@ impl FileSystem for Gfs {
         ("mapreduce-gfs", "MapReduce over the Google File System, on the same hosts");
 
     fn embedded_params(params: &GfsParams, first: &'static str) -> GfsParams {
-        GfsParams { master: Some(first), check_rules: false, ..params.clone() }
+        GfsParams { master: Some(first), ..params.clone() }
     }
 
     fn embedded_exemptions(directory: &str) -> Vec<Exemption> {

@@ -21,17 +21,17 @@ const PIECE_TIMEOUT_FACTOR: u32 = 4;
 
 /// A replica that is being copied to this chunkserver.
 #[derive(Debug, Serialize)]
-pub(crate) struct IncomingClone {
+pub(super) struct IncomingClone {
     version: Version,
     source: NodeId,
     /// The data so far. Invariant: it has [`NO_VERSION`].
-    pub(crate) file: Extents,
+    file: Extents,
     /// When the last piece was requested.
-    pub(crate) requested: Duration,
+    requested: Duration,
     /// The time that the last piece took. `None` while a request is in flight.
-    pub(crate) round_trip: Option<Duration>,
+    round_trip: Option<Duration>,
     /// Whether the option `clone_rate` applies.
-    pub(crate) is_throttled: bool,
+    is_throttled: bool,
 }
 
 impl Chunkserver {

@@ -33,7 +33,7 @@ use crate::params::GfsParams;
 pub(crate) const CHUNK_PREFIX: &str = "chunks/";
 
 /// The number of replicas in a partial report.
-pub(crate) const REPORTS_PER_HEARTBEAT: usize = 20;
+const REPORTS_PER_HEARTBEAT: usize = 20;
 
 /// A chunkserver. Only the replicas' data and versions survive a restart.
 #[derive(Debug, Serialize)]
@@ -55,7 +55,7 @@ pub(crate) struct Chunkserver {
     /// The outcomes of finished mutations, for answering duplicates.
     #[serde(skip)]
     finished_mutations: RecentCalls<Outcome>,
-    pub(crate) clones: VecMap<ChunkId, IncomingClone>,
+    clones: VecMap<ChunkId, IncomingClone>,
     /// Whether the next heartbeat must list all replicas.
     #[serde(skip)]
     owes_full_report: bool,

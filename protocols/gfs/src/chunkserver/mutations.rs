@@ -42,6 +42,7 @@ impl<T> RecentCalls<T> {
         {
             self.values.remove(&oldest);
         }
+        assert_eq!(self.values.len(), self.oldest_first.len(), "each value can be evicted");
     }
 
     fn get(&self, call: CallId) -> Option<&T> {
@@ -250,7 +251,9 @@ impl Chunkserver {
         awaited.insert(ctx.me());
         let call = mutation.call;
         let since = ctx.monotonic_clock();
-        self.pending_mutations.insert(call, PendingMutation { awaited, since, mutation });
+        let pending = PendingMutation { awaited, since, mutation };
+        let replaced = self.pending_mutations.insert(call, pending);
+        assert!(replaced.is_none(), "a primary must not order a pending mutation again");
         ctx.set_timer(GfsTimer::Mutations, self.params.answer_timeout.duration() / SEND_ATTEMPTS);
 
         // The sync comes after the sends above, so that all replicas write in parallel.
@@ -290,11 +293,6 @@ impl Chunkserver {
         if self.pending_mutations.contains_key(&call) {
             self.finish_mutation(ctx, call, Outcome::Failed);
         }
-    }
-
-    /// The mutations that some replica has not confirmed.
-    pub(crate) fn pending_calls(&self) -> impl Iterator<Item = CallId> {
-        self.pending_mutations.keys().copied()
     }
 
     fn finish_mutation(&mut self, ctx: &mut Ctx<'_>, call: CallId, outcome: Outcome) {

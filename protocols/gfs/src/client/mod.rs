@@ -5,7 +5,6 @@
 //! location, then reads (`read.rs`) or writes (`write.rs`). After a failure, the step starts over
 //! at the master, with no limit on retries.
 
-pub(crate) mod invariants;
 mod read;
 mod write;
 
@@ -33,7 +32,7 @@ const MAX_RESENDS: u32 = 2;
 #[derive(Debug, Serialize)]
 pub(crate) struct Client {
     #[serde(skip)]
-    pub(crate) params: GfsParams,
+    params: GfsParams,
     /// The master first, then its shadows.
     masters: Vec<NodeId>,
     /// The operations in progress, by number.
@@ -185,7 +184,8 @@ impl Client {
             unanswered_reads: 0,
         };
         self.last_operation += 1;
-        self.operations.insert(self.last_operation, operation);
+        let replaced = self.operations.insert(self.last_operation, operation);
+        assert!(replaced.is_none(), "each operation has a number of its own");
         self.start_step(ctx, self.last_operation);
     }
 

@@ -134,7 +134,7 @@ impl ChunkState {
 /// These methods keep three views consistent: a chunk's replicas, a chunkserver's chunks, and the
 /// repair queue.
 impl Master {
-    pub(super) fn replicas_of(&self, chunk: ChunkId) -> &[NodeId] {
+    pub(crate) fn replicas_of(&self, chunk: ChunkId) -> &[NodeId] {
         self.chunks.get(&chunk).map_or(&[], |state| &state.replicas)
     }
 
@@ -143,9 +143,9 @@ impl Master {
         if !state.replicas.contains(&host) {
             state.replicas.push(host);
         }
-        if let Some(chunkserver) = self.chunkservers.get_mut(&host) {
-            chunkserver.chunks.insert(chunk);
-        }
+        // Nothing would remove a dead host's entry, so the chunk would never be repaired.
+        let chunkserver = self.chunkservers.get_mut(&host);
+        chunkserver.expect("the master lists only live chunkservers").chunks.insert(chunk);
         self.update_repair_queue(chunk);
     }
 

@@ -32,7 +32,7 @@ const RECORDS_PER_CHECKPOINT: usize = 10_000;
 
 /// The log of a master or of a shadow.
 #[derive(Debug, Serialize)]
-pub(super) struct OperationLog {
+pub(crate) struct OperationLog {
     /// The position of the last checkpoint.
     checkpoint: u64,
     /// The records after the last checkpoint.
@@ -222,6 +222,11 @@ impl OperationLog {
 
 /// Replication to the shadows.
 impl OperationLog {
+    /// The shadows that the master considers alive.
+    pub(crate) fn live_shadows(&self) -> impl Iterator<Item = NodeId> {
+        self.shadows.keys().copied()
+    }
+
     /// Section 2.6.3: sends `message` once all records so far are flushed to disk, both locally and
     /// remotely.
     pub(super) fn send_after_flush(&mut self, ctx: &mut Ctx<'_>, to: NodeId, message: GfsMessage) {
@@ -231,6 +236,10 @@ impl OperationLog {
             return ctx.send(to, message);
         }
         let position = self.end();
+        assert!(
+            self.held_messages.back().is_none_or(|last| last.position <= position),
+            "held messages are ordered by their position in the log"
+        );
         self.held_messages.push_back(HeldMessage { position, to, message });
 
         // Section 2.6.3: records are replicated in batches. While a batch is in flight to a shadow,

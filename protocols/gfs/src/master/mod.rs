@@ -15,7 +15,6 @@
 
 mod chunks;
 mod heartbeats;
-pub(crate) mod invariants;
 mod leases;
 pub(crate) mod log;
 pub(crate) mod placement;
@@ -46,7 +45,7 @@ pub(crate) struct Master {
     pub(crate) is_shadow: bool,
     #[serde(skip)]
     pub(crate) namespace: Namespace,
-    log: OperationLog,
+    pub(crate) log: OperationLog,
     chunks: VecMap<ChunkId, ChunkState>,
     /// An index that saves scanning every chunk. `check_leases` removes the entries that are no
     /// longer needed.
@@ -65,9 +64,6 @@ pub(crate) struct Master {
     repair_queue: VecSet<RepairEntry>,
     /// The number of placements so far. It rotates the choice among equally good chunkservers.
     placements: u64,
-    /// The number of complete runs of the background work. Only invariants read it.
-    #[serde(skip)]
-    rounds: u64,
 }
 
 /// The master's view of a chunkserver.
@@ -120,7 +116,6 @@ impl Master {
             in_trash_since: VecMap::new(),
             repair_queue: VecSet::new(),
             placements: 0,
-            rounds: 0,
         })
     }
 
@@ -197,7 +192,6 @@ impl Master {
             self.purge_trash(ctx)?;
             self.repair(ctx);
         }
-        self.rounds += 1;
         Ok(())
     }
 
@@ -241,9 +235,7 @@ impl Master {
         let entries: Vec<u64> = self.namespace.trash_entries().collect();
         for trash_entry in entries {
             let since = *self.in_trash_since.entry(trash_entry).or_insert(now);
-            let is_young = now - since < self.params.trash.duration();
-            planted!(self, TrashPurgedAtOnce => let is_young = false);
-            if is_young {
+            if now - since < self.params.trash.duration() {
                 continue;
             }
             self.in_trash_since.remove(&trash_entry);

@@ -16,14 +16,14 @@ use crate::node::Ctx;
 const CLONE_RESEND_HEARTBEATS: u32 = 2;
 
 /// After this number of heartbeat intervals, the master cancels a clone.
-pub(super) const CLONE_TIMEOUT_HEARTBEATS: u32 = 200;
+const CLONE_TIMEOUT_HEARTBEATS: u32 = 200;
 
 /// The master rebalances when the replica counts of two chunkservers differ by this amount.
-pub(super) const REBALANCE_THRESHOLD: usize = 3;
+const REBALANCE_THRESHOLD: usize = 3;
 
 /// A clone in progress.
 pub(super) struct ActiveClone {
-    pub(super) chunk: ChunkId,
+    chunk: ChunkId,
     since: Duration,
     target: NodeId,
 }
@@ -64,7 +64,7 @@ impl Master {
     }
 
     /// Starts cloning a chunk to `target`, or else to the best chunkserver. Returns false if that
-    /// is not possible now.
+    /// is not possible now. The caller must have checked the limit on concurrent clones.
     pub(super) fn try_start_clone(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -95,6 +95,10 @@ impl Master {
         if let Some(chunkserver) = self.chunkservers.get_mut(&target) {
             chunkserver.incoming_clones += 1;
         }
+        assert!(
+            self.clones().count() <= self.params.clones as usize,
+            "the number of concurrent clones must not exceed `clones`"
+        );
 
         // Section 4.3: the target copies directly from a replica. The sources take turns.
         let source = replicas[self.placements as usize % replicas.len()];
@@ -196,6 +200,10 @@ impl Master {
             return;
         }
         let Some(state) = self.chunks.get(&chunk) else { return };
+        assert!(
+            state.replicas.len() > self.params.replicas as usize,
+            "chunk {chunk} must keep its replication goal"
+        );
         let version = self.namespace.version_of(chunk);
         ctx.note(|| {
             format!("finds too many replicas of chunk {chunk}: {}", words::list(&state.replicas))

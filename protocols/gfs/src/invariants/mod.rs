@@ -3,31 +3,35 @@
 //! They compare replies to clients with the contents of disks. Lease expiry is checked against each
 //! holder's own clock.
 
+mod log;
+
 use seedbed_common::Content;
-use seedbed_common::parts::journal;
 use seedbed_directory::extents::{Extents, ExtentsInspector, Integrity};
-use seedbed_services::files::{FileOp, FileRet};
+use seedbed_services::files::FileOp;
 use seedbed_sim::{
-    Cursor, DiskView, Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap,
-    VecSet, View, Watch, ensure, invariant,
+    Invariant, InvariantError, InvariantResult, NodeId, Observation, Premise, VecMap, VecSet, View,
+    Watch, ensure, invariant,
 };
 
 use crate::chunkserver::{Replica, path_of};
-use crate::master::log::{CHECKPOINT_PREFIX, LOG_PREFIX, LogFiles, position_in};
+use crate::master::Master;
 use crate::message::{
     CallId, ChunkLocation, ChunkVersion, GfsMessage, Outcome, Piece, Reply, Request,
 };
-use crate::namespace::{ChunkId, NO_VERSION, Namespace, Version};
+use crate::namespace::{ChunkId, NO_VERSION, Version};
 use crate::node::Gfs;
 
 pub(crate) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
+    // No write succeeds without a lease, and the master is never a chunkserver.
     vec![
-        appends_everywhere(),
-        stale_not_named(),
-        one_primary(),
-        names_durable(),
-        checkpoint_durable(),
-        last_replica_kept(),
+        appends_everywhere().given(Premise::Message("grant")),
+        stale_not_named().given(Premise::Message("grant")),
+        one_primary().given(Premise::Message("grant")),
+        snapshots_frozen().given(Premise::Message("grant")),
+        log::names_durable(),
+        log::shadows_current().given(Premise::Message("followed")),
+        log::checkpoint_durable(),
+        last_replica_kept().given(Premise::Message("discard")),
     ]
 }
 
@@ -223,8 +227,7 @@ fn one_primary() -> Box<dyn Invariant<Gfs>> {
         };
         let chunk = granted.chunk;
         for (host, _) in world.nodes().filter(|(host, _)| *host != from) {
-            let lease = replica_on(world, host, chunk).and_then(|replica| replica.lease.as_ref());
-            ensure(lease.is_none_or(|lease| lease.expires <= world.monotonic_clock(host)), || {
+            ensure(!holds_lease(world, host, chunk), || {
                 let message = format!(
                     "{from} accepted a lease on chunk {chunk} while {host} still holds one"
                 );
@@ -235,120 +238,48 @@ fn one_primary() -> Box<dyn Invariant<Gfs>> {
     })
 }
 
-/// Section 2.6.3: an acknowledged namespace change survives a crash of the master.
-fn names_durable() -> Box<dyn Invariant<Gfs>> {
-    let mut requested: VecMap<CallId, FileOp> = VecMap::new();
-    let mut durable = DurableNamespace::default();
-    let about = "an acknowledged namespace change is durable on the master";
-    invariant::<Gfs>("names-durable", about, Watch::SENT | Watch::RECEIVED, move |seen, world| {
-        match *seen {
-            Observation::Received {
-                message: GfsMessage::Ask { call, request: Request::Namespace(op) },
-                ..
-            } => {
-                requested.insert(*call, op.clone());
-                Ok(())
-            }
-            Observation::Sent {
-                from,
-                message: GfsMessage::Told { call, reply: Reply::Done(FileRet::Done) },
-                ..
-            } => {
-                let Some(op) = requested.remove(call) else { return Ok(()) };
-                let Some(master) = world.node(from).and_then(Gfs::master) else { return Ok(()) };
-                let on_disk = durable.refresh(&world.durable(from));
-                ensure(is_durable(&op, &master.namespace, on_disk), || {
-                    let message = format!("`{op}` was acknowledged, but is not durable on {from}");
-                    InvariantError::new(message).hosts(&[from]).item(op.to_string())
-                })
-            }
-            _ => Ok(()),
+/// Section 3.4: a snapshot waits until the leases on its chunks have ended, and the next writer
+/// gets a copy. A primary could otherwise change both files.
+fn snapshots_frozen() -> Box<dyn Invariant<Gfs>> {
+    let mut targets: VecMap<CallId, String> = VecMap::new();
+    let about = "no chunkserver holds a lease on a chunk that a snapshot shares";
+    let watch = Watch::SENT | Watch::RECEIVED;
+    invariant::<Gfs>("snapshots-frozen", about, watch, move |seen, world| match *seen {
+        Observation::Received {
+            message: GfsMessage::Ask { call, request: Request::Namespace(FileOp::Snapshot(_, to)) },
+            ..
+        } => {
+            targets.insert(*call, to.clone());
+            Ok(())
         }
+        Observation::Sent { from, message: GfsMessage::Told { call, .. }, .. } => {
+            let Some(target) = targets.remove(call) else { return Ok(()) };
+            let Some(master) = world.node(from).and_then(Gfs::master) else { return Ok(()) };
+            for &chunk in master.namespace.file(&target).unwrap_or_default() {
+                ensure_frozen_if_shared(world, chunk)?;
+            }
+            Ok(())
+        }
+        Observation::Sent { message: GfsMessage::Granted(lease), .. } => {
+            ensure_frozen_if_shared(world, lease.chunk)
+        }
+        _ => Ok(()),
     })
 }
 
-/// Whether the disk reflects `op`. A later operation may have changed the same name again, so a
-/// name counts only while the master's memory still shows the effect of `op`.
-fn is_durable(op: &FileOp, in_memory: &Namespace, on_disk: &Namespace) -> bool {
-    let creation_is_durable = |name| on_disk.has_file(name) || !in_memory.has_file(name);
-    let removal_is_durable = |name| !on_disk.has_file(name) || in_memory.has_file(name);
-    match op {
-        FileOp::Create(name) | FileOp::Snapshot(_, name) => creation_is_durable(name),
-        FileOp::Rename(from, to) => creation_is_durable(to) && removal_is_durable(from),
-        FileOp::Remove(name) => removal_is_durable(name),
-        _ => true,
+fn ensure_frozen_if_shared(world: &View<'_, Gfs>, chunk: ChunkId) -> InvariantResult {
+    let Some((master_host, master)) = running_master(world) else { return Ok(()) };
+    if master.namespace.chunk(chunk).is_none_or(|metadata| metadata.reference_count <= 1) {
+        return Ok(());
     }
-}
-
-/// The namespace that the master would recover if it crashed now.
-#[derive(Debug, Default)]
-struct DurableNamespace {
-    namespace: Namespace,
-    /// The path of the newest log. `cursor` and `bytes_read` record how much of it is applied.
-    log_path: String,
-    cursor: Cursor,
-    bytes_read: u64,
-}
-
-impl DurableNamespace {
-    fn refresh(&mut self, disk: &DiskView<'_>) -> &Namespace {
-        let newest = disk.list(LOG_PREFIX).max_by_key(|path| position_in(path, LOG_PREFIX));
-        let newest = newest.unwrap_or_default();
-
-        // Usually the same log has only grown by whole records. Without a log, only the checkpoint
-        // tells what has changed.
-        if !newest.is_empty() && self.log_path == newest {
-            let changes = disk.changed_since(newest, &mut self.cursor);
-            let (records, valid_len) = journal::read(&changes.new);
-            if changes.keep == self.bytes_read && valid_len == changes.new.len() {
-                self.bytes_read += valid_len as u64;
-                for record in &records {
-                    self.namespace.apply(record);
-                }
-                return &self.namespace;
-            }
-        }
-
-        self.namespace = inspect_log_files(disk).recover();
-        self.log_path = newest.to_owned();
-        self.cursor = Cursor::default();
-        self.bytes_read = disk.changed_since(newest, &mut self.cursor).new.len() as u64;
-        &self.namespace
+    for (host, _) in world.nodes() {
+        ensure(!holds_lease(world, host, chunk), || {
+            let message =
+                format!("a snapshot shares chunk {chunk}, but {host} can still change it");
+            chunk_error(message, chunk, &[master_host, host])
+        })?;
     }
-}
-
-fn inspect_log_files(disk: &DiskView<'_>) -> LogFiles {
-    let checkpoint =
-        |path| Some((position_in(path, CHECKPOINT_PREFIX)?, journal::inspect(disk, path).pop()?));
-    let log = |path| Some((position_in(path, LOG_PREFIX)?, journal::inspect(disk, path)));
-    LogFiles {
-        checkpoints: disk.list(CHECKPOINT_PREFIX).filter_map(checkpoint).collect(),
-        logs: disk.list(LOG_PREFIX).filter_map(log).collect(),
-    }
-}
-
-/// Section 2.6.3: old checkpoints and logs may be deleted only after a complete newer checkpoint.
-fn checkpoint_durable() -> Box<dyn Invariant<Gfs>> {
-    let about = "a master deletes old log files only when a later checkpoint is durable";
-    invariant::<Gfs>("checkpoint-durable", about, Watch::RECEIVED, |seen, world| {
-        let Observation::Received { from, to, message: GfsMessage::Followed { position }, .. } =
-            *seen
-        else {
-            return Ok(());
-        };
-        // Only a master's message to itself starts the deletion.
-        if from != to || world.disk_has_lost_writes(to) {
-            return Ok(());
-        }
-        let checkpoints = inspect_log_files(&world.durable(to)).checkpoints;
-        ensure(checkpoints.keys().any(|checkpoint| checkpoint >= position), || {
-            let message = format!(
-                "{to} deletes the log before position {position}, but its checkpoint at that \
-                 position is incomplete"
-            );
-            InvariantError::new(message).hosts(&[to])
-        })
-    })
+    Ok(())
 }
 
 /// Sections 4.3 to 4.5: deleting excess, orphaned or stale replicas never loses data.
@@ -393,8 +324,7 @@ fn ensure_replica_remains(
     ChunkVersion { chunk, version }: ChunkVersion,
     leased: Version,
 ) -> InvariantResult {
-    let master = world.nodes().find_map(|(host, node)| Some((host, node.master()?)));
-    let Some((master_host, master)) = master else { return Ok(()) };
+    let Some((master_host, master)) = running_master(world) else { return Ok(()) };
     // The chunk is an orphan, or has never been written.
     let logged = master.namespace.version_of(chunk);
     if logged == NO_VERSION {
@@ -416,6 +346,16 @@ fn ensure_replica_remains(
 pub(crate) fn good_version(world: &View<'_, Gfs>, host: NodeId, chunk: ChunkId) -> Option<Version> {
     let (file, integrity) = Extents::inspect(&world.disk(host), &path_of(chunk))?;
     (integrity != Integrity::Corrupt && file.version() != NO_VERSION).then_some(file.version())
+}
+
+fn running_master<'w>(world: &View<'w, Gfs>) -> Option<(NodeId, &'w Master)> {
+    world.nodes().find_map(|(host, node)| Some((host, node.master()?)))
+}
+
+/// Whether the host has a lease that is still valid on its own clock.
+fn holds_lease(world: &View<'_, Gfs>, host: NodeId, chunk: ChunkId) -> bool {
+    let lease = replica_on(world, host, chunk).and_then(|replica| replica.lease.as_ref());
+    lease.is_some_and(|lease| lease.expires > world.monotonic_clock(host))
 }
 
 fn replica_on<'w>(world: &'w View<'_, Gfs>, host: NodeId, chunk: ChunkId) -> Option<&'w Replica> {
