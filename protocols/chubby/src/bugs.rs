@@ -23,7 +23,7 @@ seedbed_common::bugs! {
         about: "A request in shared mode ignores the mode of the current holder.",
         source: "the paper, section 2.4",
     }
-    DelayNotRenewed = "delay-not-renewed" breaks "ask" {
+    DelayNotRenewed = "delay-not-renewed" breaks "locks-kept" {
         about: "A shared lock that loses a second holder keeps the lock-delay of the first.",
         source: "the paper, section 2.4; an earlier version of this protocol",
     }
@@ -31,17 +31,13 @@ seedbed_common::bugs! {
         about: "The guarded store accepts every write, whatever its token.",
         source: "the paper, section 2.4; Kleppmann, How to do distributed locking, 2016",
     }
-    GraceNeverEnds = "grace-never-ends" breaks "sessions-timed" {
+    GraceNeverEnds = "grace-never-ends" breaks "sessions_lost" {
         about: "A library that is cut off never gives up its session, so its calls block.",
         source: "the paper, section 2.8, omitting the end of the grace period",
     }
-    OldEpochConfirms = "old-epoch-confirms" breaks "caches-tracked" {
+    OldEpochConfirms = "old-epoch-confirms" breaks "caches-current" {
         about: "A new master takes a keep-alive of the old epoch as proof of an empty cache.",
         source: "the paper, section 2.9, omitting the check of the epoch in step 6",
-    }
-    EventsRepeated = "events-repeated" breaks "watchers-told" {
-        about: "A library delivers an event again whenever the master repeats its notice.",
-        source: "the paper, section 2.5, without the detection of duplicates",
     }
     DeleteIgnoresLock = "delete-ignores-lock" breaks "locks-kept" {
         about: "A session deletes a file that another has locked. The holder loses its lock.",

@@ -236,6 +236,7 @@ impl Cell {
         self.last_token += 1;
         file.is_shared = wants_shared;
         file.holders.insert(session, self.last_token);
+        assert!(file.is_shared || file.holders.len() == 1, "an exclusive lock has one holder");
         LocksRet::Token(self.last_token)
     }
 

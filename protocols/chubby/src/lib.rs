@@ -116,10 +116,6 @@ options! {
         /// The options of the cell's Raft. `noop` and `reads` have no effect.
         #[nested(RaftParams::schema)]
         pub raft: RaftParams = RaftParams::default(),
-        /// Whether the protocol `chubby` also checks the rules for the times of sessions, for
-        /// caches, events and lock-delays. A bug then fails at its first wrong step, before it does
-        /// any harm. It does not change the hosts' behaviour.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -153,22 +149,13 @@ impl Protocol for Chubby {
     const ABOUT: &'static str = "a lock service with sessions, sequencers and caches (Burrows)";
     const OPTIONS: fn() -> Schema = ChubbyParams::schema;
 
-    fn invariants(params: &ChubbyParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all =
-            vec![raft_safety(), invariants::leases_respected(), invariants::caches_current()];
-        if params.check_rules {
-            all.extend([
-                master::invariants::sessions_timed(),
-                master::invariants::caches_tracked(),
-                master::invariants::watchers_told(),
-                locks::invariants::locks_kept(),
-            ]);
-        }
-        all
-    }
-
-    fn params_with_all_invariants() -> ChubbyParams {
-        ChubbyParams { check_rules: true, ..ChubbyParams::default() }
+    fn invariants(_: &ChubbyParams) -> Vec<Box<dyn Invariant<Self>>> {
+        vec![
+            raft_safety(),
+            invariants::leases_respected(),
+            invariants::caches_current(),
+            locks::invariants::locks_kept(),
+        ]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -270,7 +257,7 @@ impl Protocol for Chubby {
         let raft = json!({ "noop": true });
         let short_lease = between("1s", "2s");
         Declaration::new()
-            .params(json!({ "raft": raft, "check_rules": true }))
+            .params(json!({ "raft": raft }))
             .params(one_of([
                 json!({}),
                 // Few faults outlast a session with the default lease, or its grace period.

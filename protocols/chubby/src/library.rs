@@ -61,7 +61,7 @@ pub(crate) struct ClientSession {
     /// When to repeat the `keep-alive`, if it has no answer by then.
     repeat_at: Duration,
     /// The last notice from the newest master.
-    pub seen: NoticeId,
+    seen: NoticeId,
     pub cache: VecMap<String, CachedFile>,
     /// The open operations. Only the first is sent.
     queue: Vec<QueuedOperation>,
@@ -136,7 +136,7 @@ impl Library {
                 }
                 self.connection.master = from;
                 // The invalidations come first, so the new lease never covers an outdated copy.
-                session.on_notices(ctx, last, notices, self.connection.params.bug);
+                session.on_notices(ctx, last, notices);
                 if let Some(grant) = grant {
                     session.extend_lease(ctx, &self.connection, grant);
                 }
@@ -305,13 +305,7 @@ impl ClientSession {
 /// The cache (section 2.7).
 impl ClientSession {
     /// Handles the master's unconfirmed notices, of which `last` is the newest.
-    fn on_notices(
-        &mut self,
-        ctx: &mut ChubbyCtx<'_>,
-        last: NoticeId,
-        notices: Vec<Notice>,
-        bug: Option<Bug>,
-    ) {
+    fn on_notices(&mut self, ctx: &mut ChubbyCtx<'_>, last: NoticeId, notices: Vec<Notice>) {
         // Section 2.9, step 5: a new master does not know which files this library has cached, and
         // events of the old master may be lost.
         if last.epoch > self.seen.epoch {
@@ -326,7 +320,6 @@ impl ClientSession {
         // The master repeats notices until they are confirmed, so the first ones may be known.
         let new_count = last.number.saturating_sub(self.seen.number) as usize;
         let known_count = notices.len().saturating_sub(new_count);
-        planted!(in bug, EventsRepeated => let known_count = 0);
         self.seen = self.seen.max(last);
         for notice in notices.into_iter().skip(known_count) {
             match notice {

@@ -30,9 +30,6 @@ pub struct Chubby {
     pub(crate) master: Option<CellMaster>,
     pub(crate) library: Library,
     store: GuardedStore,
-    /// The number of checks of the leases so far. Only invariants read it.
-    #[serde(skip)]
-    pub(crate) ticks: u64,
 }
 
 group_host!(Chubby, Cell, ChubbyMessage, GroupTimer);
@@ -61,7 +58,7 @@ impl Node for Chubby {
             ctx.crash();
             GuardedStore::default()
         });
-        Chubby { params: params.clone(), groups, master: None, library, store, ticks: 0 }
+        Chubby { params: params.clone(), groups, master: None, library, store }
     }
 
     fn on_request(&mut self, ctx: &mut ChubbyCtx<'_>, id: OpId, op: LocksOp) {
@@ -106,7 +103,6 @@ impl Node for Chubby {
             }
             GroupTimer::Retry => {
                 ctx.set_timer(timer, self.params.retry.duration());
-                self.ticks += 1;
                 self.library.on_tick(ctx);
                 self.as_master(ctx, |master, ctx| master.on_tick(ctx));
             }

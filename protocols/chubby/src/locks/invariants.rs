@@ -1,4 +1,4 @@
-//! The rule of locks. The option `check_rules` enables it.
+//! The invariant of locks.
 
 use seedbed_common::words::duration;
 use seedbed_sim::{

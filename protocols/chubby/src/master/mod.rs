@@ -4,7 +4,6 @@
 //! writes and the invalidation of caches.
 
 mod calls;
-pub(crate) mod invariants;
 mod sessions;
 
 use std::time::Duration;

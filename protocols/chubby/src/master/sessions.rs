@@ -17,17 +17,17 @@ use crate::{Bug, ChubbyCtx};
 #[derive(Debug, Default, Serialize)]
 pub(super) struct SessionLease {
     /// The end of the lease. Invariant: the library's own lease does not end later.
-    pub until: Duration,
+    until: Duration,
     /// True once the lease has ended, and the master has proposed `Expire`.
-    pub is_expiring: bool,
+    is_expiring: bool,
     /// The `keep-alive` that the master has not yet answered.
-    pub held: Option<HeldKeepAlive>,
+    held: Option<HeldKeepAlive>,
     /// The files that the library may have cached, and for which it has no invalidation yet.
     pub cached: VecSet<String>,
     /// True until the library has seen this epoch. It may cache any file from the old master.
-    pub has_old_cache: bool,
+    has_old_cache: bool,
     /// The notices that the library has not confirmed, oldest first.
-    pub unconfirmed: Vec<Notice>,
+    unconfirmed: Vec<Notice>,
     /// The number of the newest notice.
     pub last_notice: u64,
 }
@@ -38,7 +38,7 @@ pub(super) struct HeldKeepAlive {
     sent: Duration,
     arrived: Duration,
     /// The time to answer, unless there is a notice before.
-    pub due: Duration,
+    due: Duration,
 }
 
 impl SessionLease {
@@ -123,7 +123,9 @@ impl MasterStep<'_> {
             let now = ctx.monotonic_clock();
             let length = self.params.longest_lease();
             // The master counts a little longer, in case its clock runs faster than the library's.
-            lease.until = now + lease_with_drift(length);
+            let until = now + lease_with_drift(length);
+            assert!(until >= lease.until, "the master may extend a lease, but never shorten it");
+            lease.until = until;
             grant = Some(LeaseGrant { sent: request.sent, held: now - request.arrived, length });
         }
 
@@ -139,6 +141,7 @@ impl MasterStep<'_> {
         let Some(lease) = self.state.leases.get_mut(&session) else { return };
         lease.unconfirmed.push(notice);
         lease.last_notice += 1;
+        assert!(lease.unconfirmed.len() as u64 <= lease.last_notice, "each notice has a number");
         self.answer_keep_alive(ctx, session);
     }
 
