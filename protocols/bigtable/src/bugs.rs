@@ -39,15 +39,15 @@ seedbed_common::bugs! {
                 suspects the server again at every poll, and never gives it another tablet.",
         source: "an earlier version of this implementation",
     }
-    NeverRebalances = "never-rebalances" breaks "master-rule" {
+    NeverRebalances = "never-rebalances" breaks "moved" {
         about: "The master never moves a tablet, so a new server stays empty.",
         source: "a mutant that generated sweeps once missed",
     }
-    RedoPointReplayed = "redo-point-replayed" breaks "tablet-rule" {
+    RedoPointReplayed = "redo-point-replayed" breaks "linearizable" {
         about: "Recovery also replays the entry at the redo point, which an SSTable already has.",
         source: "a mutant that generated sweeps once missed",
     }
-    RefusalIgnored = "refusal-ignored" breaks "router-rule" {
+    RefusalIgnored = "refusal-ignored" breaks "ask" {
         about: "A router keeps a stale location after a refusal, until its request times out.",
         source: "the paper, section 5.1, omitting the move up the hierarchy",
     }

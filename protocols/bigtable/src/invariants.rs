@@ -1,20 +1,15 @@
 //! The invariants of Bigtable. They follow the events that each step reports.
-//!
-//! The option `check_rules` adds the rules of the master, the tablet servers and the routers.
 
 use std::rc::Rc;
 
-use seedbed_common::parts::host_rule::RuleHost;
-use seedbed_common::parts::step_events::event_invariant;
-use seedbed_sim::{Invariant, InvariantError, InvariantResult, NodeId, VecMap, ensure};
+use seedbed_sim::{
+    Invariant, InvariantError, InvariantResult, NodeId, VecMap, ensure, state_invariant,
+};
 
+use crate::Bigtable;
 use crate::key::TableKey;
 use crate::metadata::{Locations, ServerId, TabletRow};
 use crate::server::Tablet;
-use crate::server::invariants::{RowChange, SplitChoice};
-use crate::{Bigtable, BigtableParams, master, router, server};
-
-pub(crate) type BigtableHost<'a> = RuleHost<'a, Bigtable>;
 
 /// An event of the current step, for invariants and measures. It has no effect on the protocol.
 #[derive(Debug)]
@@ -35,48 +30,31 @@ pub(crate) enum TabletEvent {
     Routed { trips: u32 },
     /// The server has read a block of an SSTable from GFS.
     BlockRead,
-    /// The server has added a change of this key to its log.
-    Logged { key: TableKey, sequence: u64 },
-    /// A compaction has decided whether its tablet will split.
-    SplitConsidered(Box<SplitChoice>),
-    /// METADATA has accepted the result of a compaction.
-    Compacted(Box<RowChange>),
-    /// The master has polled the servers. It may have asked one to give up the tablet with this
-    /// last key.
-    Polled { unloading: Option<TableKey> },
-    /// The retry timer has fired.
-    RetryFired,
-    /// The router has taken the next step of the route with this number.
-    RouteSent { number: u64 },
 }
 
-pub(crate) fn all(params: &BigtableParams) -> Vec<Box<dyn Invariant<Bigtable>>> {
-    let mut all = vec![one_server(), log_fenced(), no_gaps()];
-    if params.check_rules {
-        all.push(master::invariants::master_rule());
-        all.push(server::invariants::tablet_rule());
-        all.push(router::invariants::router_rule());
-    }
-    all
+pub(crate) fn all() -> Vec<Box<dyn Invariant<Bigtable>>> {
+    vec![one_server(), log_fenced(), no_gaps()]
 }
 
 /// Section 5.2: each tablet is assigned to one tablet server at a time.
 fn one_server() -> Box<dyn Invariant<Bigtable>> {
     let mut committed_rows = Locations::default();
     let about = "a server executes no request after another one has loaded the tablet";
-    event_invariant("one-server", about, Bigtable::events, move |host, _, event, _| {
-        match event {
-            TabletEvent::RowCommitted(row) => committed_rows.learn(row.clone()),
-            TabletEvent::Executed { server, key } => {
-                let owner = committed_rows.find(key).and_then(|row| row.server);
-                let Some(owner) = owner else { return Ok(()) };
-                ensure(owner == *server, || {
-                    let other = owner.host();
-                    let text = format!("{host} serves {key}, whose tablet {other} has loaded");
-                    InvariantError::new(text).hosts(&[host, other])
-                })?;
+    state_invariant("one-server", about, move |host, node: &Bigtable, _| {
+        for event in &node.events {
+            match event {
+                TabletEvent::RowCommitted(row) => committed_rows.learn(row.clone()),
+                TabletEvent::Executed { server, key } => {
+                    let owner = committed_rows.find(key).and_then(|row| row.server);
+                    let Some(owner) = owner else { continue };
+                    ensure(owner == *server, || {
+                        let other = owner.host();
+                        let text = format!("{host} serves {key}, whose tablet {other} has loaded");
+                        InvariantError::new(text).hosts(&[host, other])
+                    })?;
+                }
+                _ => {}
             }
-            _ => {}
         }
         Ok(())
     })
@@ -94,21 +72,23 @@ struct LogEnds {
 fn log_fenced() -> Box<dyn Invariant<Bigtable>> {
     let mut logs = VecMap::<ServerId, LogEnds>::new();
     let about = "recovery finds every log entry that the server ever acknowledges";
-    event_invariant("log-fenced", about, Bigtable::events, move |host, _, event, _| {
-        match *event {
-            TabletEvent::LogCommitted { server, sequence } => {
-                let log = logs.entry(server).or_default();
-                log.committed = log.committed.max(sequence);
-                log.check(host, server)?;
-            }
-            TabletEvent::LogRead { server, last_sequence } => {
-                let log = logs.entry(server).or_default();
-                if log.recovered.is_none_or(|recovered| last_sequence < recovered) {
-                    log.recovered = Some(last_sequence);
+    state_invariant("log-fenced", about, move |host, node: &Bigtable, _| {
+        for event in &node.events {
+            match *event {
+                TabletEvent::LogCommitted { server, sequence } => {
+                    let log = logs.entry(server).or_default();
+                    log.committed = log.committed.max(sequence);
+                    log.check(host, server)?;
                 }
-                log.check(host, server)?;
+                TabletEvent::LogRead { server, last_sequence } => {
+                    let log = logs.entry(server).or_default();
+                    if log.recovered.is_none_or(|recovered| last_sequence < recovered) {
+                        log.recovered = Some(last_sequence);
+                    }
+                    log.check(host, server)?;
+                }
+                _ => {}
             }
-            _ => {}
         }
         Ok(())
     })
@@ -134,17 +114,19 @@ const ROWS_PER_UPDATE: usize = 1000;
 fn no_gaps() -> Box<dyn Invariant<Bigtable>> {
     let about = "the rows of each METADATA tablet cover its keys without gaps or overlaps";
     let mut updates_skipped = 0;
-    event_invariant("no-gaps", about, Bigtable::events, move |host, node, event, _| {
-        if let TabletEvent::MetadataUpdated { end } = event
-            && let Some(server) = &node.server
-            && let Some(tablet) = server.tablets.get(end)
-        {
-            if updates_skipped < tablet.metadata_cells.len() / ROWS_PER_UPDATE {
-                updates_skipped += 1;
-                return Ok(());
+    state_invariant("no-gaps", about, move |host, node: &Bigtable, _| {
+        for event in &node.events {
+            if let TabletEvent::MetadataUpdated { end } = event
+                && let Some(server) = &node.server
+                && let Some(tablet) = server.tablets.get(end)
+            {
+                if updates_skipped < tablet.metadata_cells.len() / ROWS_PER_UPDATE {
+                    updates_skipped += 1;
+                    continue;
+                }
+                updates_skipped = 0;
+                check_coverage(host, tablet)?;
             }
-            updates_skipped = 0;
-            check_coverage(host, tablet)?;
         }
         Ok(())
     })

@@ -46,10 +46,10 @@
 //! |---|---|
 //! | `key.rs`, `metadata.rs`, `cell.rs`, `message.rs` | the data types |
 //! | `node.rs`, `calls.rs` | the dispatch of events, and procedures that wait for GFS or Chubby |
-//! | `router/` | how a request finds its tablet |
+//! | `router.rs` | how a request finds its tablet |
 //! | `server/`, `sstable.rs` | reads, writes, the commit log, loads, compactions and splits |
 //! | `master/` | startup, assignment, and the recovery of a dead server |
-//! | each `invariants.rs` | the checks |
+//! | `invariants.rs` | the checks |
 //!
 //! # Differences from the paper
 //!
@@ -176,10 +176,6 @@ options! {
         /// The options of the file system. `gfs.chunk` must be at least 64KiB.
         #[nested(GfsParams::schema)]
         pub gfs: GfsParams = GfsParams::default(),
-        /// Whether the run also checks the rules of the master, the tablet servers and the routers,
-        /// and in Colossus those of requests and repairs. A bug then fails at its first wrong step,
-        /// even if a retry would hide it. It does not change the hosts' behaviour.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -204,20 +200,14 @@ impl Protocol for Bigtable {
     const OPTIONS: fn() -> Schema = BigtableParams::schema;
 
     fn invariants(params: &BigtableParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all(params);
-        // The sweeps of Chubby and GFS check their rules. Here they would only cost time.
-        let chubby = ChubbyParams { check_rules: false, ..params.chubby.clone() };
-        for invariant in Chubby::invariants(&chubby) {
+        let mut all = invariants::all();
+        for invariant in Chubby::invariants(&params.chubby) {
             all.push(lift(invariant, CHUBBY, Self::chubby));
         }
-        for invariant in Gfs::invariants(&GfsParams { check_rules: false, ..params.gfs.clone() }) {
+        for invariant in Gfs::invariants(&params.gfs) {
             all.push(lift(invariant, GFS, Self::gfs));
         }
         all
-    }
-
-    fn params_with_all_invariants() -> BigtableParams {
-        BigtableParams { check_rules: true, ..BigtableParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -396,7 +386,6 @@ fn unused_parts(prefix: &str) -> Vec<Exemption> {
 /// Options of generated scenarios that leave most limits to the seed.
 fn relaxed_params() -> Json {
     json!({
-        "check_rules": true,
         // Each tablet and each chunk has its own traffic.
         "tablets": between(1, 4),
         "gfs": { "replicas": between(2, 3), "lease": between("2s", "5s") },

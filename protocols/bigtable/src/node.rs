@@ -142,7 +142,6 @@ impl Node for Bigtable {
             }
             BigtableTimer::Retry => {
                 ctx.set_timer(timer, self.params.retry.duration());
-                self.events.push(TabletEvent::RetryFired);
                 self.retry_routes(ctx);
                 self.assign_tablets(ctx);
             }
@@ -191,10 +190,6 @@ impl Bigtable {
     pub(crate) fn submit(&mut self, ctx: &mut BigtableCtx<'_>, id: OpId, op: KvOp) {
         self.route_operation(ctx, id, op.plain());
         self.run_next_steps(ctx);
-    }
-
-    pub(crate) fn events(&self) -> &[TabletEvent] {
-        &self.events
     }
 
     pub(crate) fn gfs(&self) -> &Gfs {

@@ -15,11 +15,11 @@ seedbed_common::bugs! {
         about: "The decoder takes the surviving fragments for the first ones of the stripe.",
         source: "Reed and Solomon 1960, omitting the positions",
     }
-    ReadsWithoutBackoff = "reads-without-backoff" breaks "requests-paced" {
+    ReadsWithoutBackoff = "reads-without-backoff" breaks "measure" {
         about: "A read repeats its requests at a fixed rate, which keeps a busy disk overloaded.",
         source: "a mutation of this protocol",
     }
-    RepairsTooLate = "repairs-too-late" breaks "repair-rule" {
+    RepairsTooLate = "repairs-too-late" breaks "rebuilt" {
         about: "The custodian repairs a stripe only when one more failure would destroy it.",
         source: "a mutation of this protocol",
     }

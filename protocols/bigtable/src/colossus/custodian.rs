@@ -15,7 +15,6 @@ use seedbed_sim::{NodeId, VecMap};
 use serde::Serialize;
 
 use super::extent::{self, FileExtent, name_of};
-use super::invariants::JobEvent;
 use super::job::FileJob;
 use super::stripe::Stripe;
 use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
@@ -95,7 +94,6 @@ impl Colossus {
         }
         // A file that cannot be repaired must not always come first.
         ctx.rng().shuffle(&mut damaged);
-        self.events.push(JobEvent::Scanned { rows, damaged: damaged.clone() });
         self.custodian.damaged = damaged;
         self.custodian.next_scan = ctx.monotonic_clock() + self.params.dead_after.duration();
         self.repair_next_file(ctx);

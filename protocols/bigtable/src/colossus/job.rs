@@ -18,7 +18,7 @@ use seedbed_sim::{Answer, NodeId, OpId, VecMap};
 use serde::Serialize;
 
 use super::bugs::first_missing_index;
-use super::invariants::JobEvent;
+use super::invariants::PlacedFragment;
 use super::message::{Fragment, FragmentId};
 use super::stripe::Stripe;
 use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
@@ -27,15 +27,15 @@ use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
 const STEP_BITS: u32 = 16;
 
 /// A write gives up on a D server after this many requests, and chooses another.
-pub(super) const ATTEMPTS_PER_HOLDER: u32 = 2;
+const ATTEMPTS_PER_HOLDER: u32 = 2;
 
 /// The time between the retries of a read doubles this many times.
-pub(super) const BACKOFF_DOUBLINGS: u32 = 4;
+const BACKOFF_DOUBLINGS: u32 = 4;
 
 /// A job waits for the fragments of at most this many stripes at a time. Without a limit, a few
 /// reads of a file with many small stripes fill the queues of the D servers. Every reply then comes
 /// after its client has given up.
-pub(super) const FETCH_WINDOW: usize = 8;
+const FETCH_WINDOW: usize = 8;
 
 /// The state that a job carries from one step to the next.
 #[derive(Debug, Serialize)]
@@ -203,13 +203,8 @@ impl Colossus {
 
     /// The first attempt asks for as few fragments as possible, and prefers the data fragments. A
     /// retry does not know which holders are down, so it asks all of them.
-    fn send_fetches(
-        &mut self,
-        ctx: &mut ColossusCtx<'_>,
-        op: OpId,
-        stripe: &mut Stripe,
-        repeats: u32,
-    ) {
+    fn send_fetches(&self, ctx: &mut ColossusCtx<'_>, op: OpId, stripe: &mut Stripe, repeats: u32) {
+        assert!(!stripe.is_decodable(), "a job fetches only stripes that it cannot decode yet");
         stripe.is_requested = true;
         let is_retry = repeats > 0;
         let wanted = if is_retry { stripe.extent.holders.len() } else { stripe.missing_count() };
@@ -219,13 +214,12 @@ impl Colossus {
         let chosen: Vec<_> = candidates.take(wanted).collect();
         for (index, holder) in chosen {
             let id = stripe.fragment_id(index);
-            self.events.push(JobEvent::Requested { client: op.client, id });
             ctx.send(*holder, ColossusMessage::Fetch { op, id });
         }
     }
 
     fn send_stores(
-        &mut self,
+        &self,
         ctx: &mut ColossusCtx<'_>,
         client: NodeId,
         stripe: &mut Stripe,
@@ -240,7 +234,6 @@ impl Colossus {
                 stripe.extent.holders[position] = spare;
             }
             let fragment = stripe.fragment(index);
-            self.events.push(JobEvent::Requested { client, id: fragment.id });
             ctx.send(stripe.extent.holders[position], ColossusMessage::Store { client, fragment });
         }
     }
@@ -356,7 +349,7 @@ impl Colossus {
         match self.jobs.remove(&client) {
             Some(WaitingJob { job, wait: JobWait::Fetch(then), .. }) => then(self, ctx, job),
             Some(WaitingJob { job, wait: JobWait::Store(then), .. }) => {
-                self.record_acknowledged(&job);
+                self.record_placed(&job);
                 then(self, ctx, job);
             }
             _ => unreachable!("only a job that waits for D servers can be ready"),
@@ -370,10 +363,10 @@ impl Colossus {
         stripe.unstored.is_empty()
     }
 
-    fn record_acknowledged(&mut self, job: &FileJob) {
+    fn record_placed(&mut self, job: &FileJob) {
         for stripe in &job.stripes {
             for (index, &holder) in (0..).zip(&stripe.extent.holders) {
-                self.events.push(JobEvent::Acknowledged { holder, id: stripe.fragment_id(index) });
+                self.placed.push(PlacedFragment { holder, id: stripe.fragment_id(index) });
             }
         }
     }

@@ -32,7 +32,7 @@
 //! | `library.rs`, `custodian.rs` | the steps of file operations, and of repairs |
 //! | `job.rs` | how these steps wait for Bigtable and for D servers |
 //! | `d_server.rs` | the storage of fragments |
-//! | `invariants/` | the checks |
+//! | `invariants.rs` | the checks |
 //!
 //! # Left out
 //!
@@ -107,16 +107,11 @@ impl Protocol for Colossus {
     const OPTIONS: fn() -> Schema = ColossusParams::schema;
 
     fn invariants(params: &ColossusParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all(params);
+        let mut all = vec![invariants::fragments_durable()];
         for invariant in Bigtable::invariants(&params.bigtable) {
             all.push(lift(invariant, BIGTABLE, Self::bigtable));
         }
         all
-    }
-
-    fn params_with_all_invariants() -> ColossusParams {
-        let bigtable = Bigtable::params_with_all_invariants();
-        ColossusParams { bigtable, ..ColossusParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::custodian::Custodian;
 use super::d_server::QueuedRead;
-use super::invariants::JobEvent;
+use super::invariants::PlacedFragment;
 use super::job::WaitingJob;
 use super::message::ColossusMessage;
 use super::{BIGTABLE, ColossusCtx, ColossusParams, D_SERVER};
@@ -45,9 +45,9 @@ pub struct Colossus {
     #[serde(skip)]
     pub(super) queued_reads: VecDeque<QueuedRead>,
     last_number: u64,
-    /// The events of the current step. Only invariants read them.
+    /// The fragments whose stores the current step has completed. Only an invariant reads them.
     #[serde(skip)]
-    pub(super) events: Vec<JobEvent>,
+    pub(super) placed: Vec<PlacedFragment>,
 }
 
 embeds!(Colossus, Bigtable, ColossusMessage, ColossusTimer);
@@ -70,7 +70,7 @@ impl Node for Colossus {
             newest_reads: VecMap::new(),
             queued_reads: VecDeque::new(),
             last_number: first_number(ctx),
-            events: Vec::new(),
+            placed: Vec::new(),
         }
     }
 
@@ -111,7 +111,6 @@ impl Node for Colossus {
             }
             ColossusTimer::Retry => {
                 ctx.set_timer(timer, self.params.retry.duration());
-                self.events.push(JobEvent::RetryFired);
                 self.retry_jobs(ctx);
                 self.check_d_servers(ctx);
             }
@@ -140,12 +139,8 @@ impl Node for Colossus {
 impl Colossus {
     /// Forgets the events of the last step, which only invariants and measures read.
     fn begin_step(&mut self) {
-        self.events.clear();
+        self.placed.clear();
         self.bigtable.node_mut().begin_step();
-    }
-
-    pub(super) fn events(&self) -> &[JobEvent] {
-        &self.events
     }
 
     pub(super) fn bigtable(&self) -> &Bigtable {

@@ -16,10 +16,10 @@ use crate::metadata::{ServerId, TabletRow};
 use crate::{Bigtable, BigtableCtx, BigtableMessage, Bug};
 
 /// A `Load` message that its server has not yet confirmed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct PendingLoad {
-    pub server: ServerId,
-    pub last_sent: Duration,
+    server: ServerId,
+    last_sent: Duration,
 }
 
 /// The number of tablets of each responsive server.
@@ -144,25 +144,21 @@ impl TabletMaster {
     }
 
     /// Asks the fullest server to give up a tablet, if it has at least two more than the emptiest.
-    /// The tablet then becomes unassigned, and goes to the emptiest server. Returns its last key.
-    pub(super) fn balance_load(
-        &self,
-        ctx: &mut BigtableCtx<'_>,
-        bug: Option<Bug>,
-    ) -> Option<TableKey> {
-        planted!(in bug, NeverRebalances => return None);
+    /// The tablet then becomes unassigned, and goes to the emptiest server.
+    pub(super) fn balance_load(&self, ctx: &mut BigtableCtx<'_>, bug: Option<Bug>) {
+        planted!(in bug, NeverRebalances => return);
         if !self.loads.is_empty() {
-            return None;
+            return;
         }
         let counts = self.tablet_counts();
-        let (&fullest, &most) = counts.iter().max_by_key(|(_, count)| **count)?;
+        let Some((&fullest, &most)) = counts.iter().max_by_key(|(_, count)| **count) else {
+            return;
+        };
         let is_uneven = counts.values().any(|count| most >= count + 2);
-        if !is_uneven {
-            return None;
+        if is_uneven && let Some(row) = self.tablets.rows().rfind(|row| row.server == Some(fullest))
+        {
+            ctx.send(fullest.host(), BigtableMessage::Unload { end: row.end.clone() });
         }
-        let row = self.tablets.rows().rfind(|row| row.server == Some(fullest))?;
-        ctx.send(fullest.host(), BigtableMessage::Unload { end: row.end.clone() });
-        Some(row.end.clone())
     }
 
     /// The counts include the tablets that a server has been asked to load.

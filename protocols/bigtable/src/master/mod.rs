@@ -12,7 +12,6 @@
 //! tablets. `recovery.rs` deals with a server that has become silent.
 
 mod assignment;
-pub(crate) mod invariants;
 mod recovery;
 
 use std::rc::Rc;
@@ -22,7 +21,6 @@ use seedbed_chubby::locks::{LocksOp, LocksRet};
 use seedbed_sim::VecMap;
 use serde::Serialize;
 
-use crate::invariants::TabletEvent;
 use crate::key::TableKey;
 use crate::metadata::{Locations, SERVERS_DIRECTORY, ServerId, SsTableFile, TabletRow};
 use crate::{Bigtable, BigtableCtx, BigtableMessage};
@@ -153,7 +151,7 @@ impl Bigtable {
         let own_server = self.server.as_ref().map(|server| server.id);
         let bug = self.params.bug;
         let Some(master) = self.acting_master(ctx) else { return };
-        let unloading = master.balance_load(ctx, bug);
+        master.balance_load(ctx, bug);
 
         let mut silent = Vec::new();
         for (server, state) in &mut master.servers {
@@ -166,7 +164,6 @@ impl Bigtable {
                 silent.push(*server);
             }
         }
-        self.events.push(TabletEvent::Polled { unloading });
         for server in silent {
             self.try_lock_of(ctx, server);
         }

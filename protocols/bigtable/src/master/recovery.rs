@@ -114,7 +114,10 @@ impl Bigtable {
 
     pub(crate) fn set_server_state(&mut self, server: ServerId, state: ServerState) {
         let master = self.master.as_mut().expect("all procedures of a master end with the master");
+        let is_dead = matches!(state, ServerState::Dead { .. });
         let previous = master.servers.insert(server, state);
+        let was_dead = matches!(previous, Some(ServerState::Dead { .. }));
+        assert!(is_dead || !was_dead, "a dead server stays dead");
         assert!(previous.is_some(), "the master recovers only servers that it has polled");
     }
 }

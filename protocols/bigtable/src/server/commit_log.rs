@@ -134,6 +134,7 @@ impl Bigtable {
         // This is the commit point: all GFS replicas have the batch, so any recovery will find it.
         let server = self.running_server();
         assert!(server.log.is_appending, "only the append in flight can commit mutations");
+        assert!(last <= server.log.last_sequence, "only a logged mutation can be committed");
         server.log.is_appending = false;
         server.log.committed = last;
         server.log.blocked_replies = 0;

@@ -17,7 +17,6 @@ use seedbed_common::planted;
 use seedbed_services::files::FileOp;
 use seedbed_services::kv::Sessions;
 
-use super::invariants::{RowChange, SplitChoice};
 use super::{Tablet, TabletState};
 use crate::calls::ignore_result;
 use crate::cell::Cells;
@@ -110,6 +109,7 @@ impl Bigtable {
 
         // Section 5.4: the memtable is frozen, and a new one takes the writes from now on. Reads
         // see both, so the tablet goes on serving.
+        assert!(tablet.frozen_memtable.is_empty(), "a tablet has one frozen memtable at a time");
         tablet.frozen_memtable = std::mem::take(&mut tablet.memtable);
         tablet.changes = 0;
         let sessions = tablet.sessions.clone();
@@ -171,11 +171,6 @@ impl Bigtable {
             cells.retain(|_, cell| !cell.is_deletion_entry());
         }
         job.split_key = self.choose_split_key(&job.row, &cells);
-        self.events.push(TabletEvent::SplitConsidered(Box::new(SplitChoice {
-            end: job.row.end.clone(),
-            keys: cells.keys().cloned().collect(),
-            split_key: job.split_key.clone(),
-        })));
         self.write_sstable(ctx, cells, sessions, |node, ctx, written| {
             node.on_sstable_written(ctx, job, written);
         });
@@ -234,10 +229,9 @@ impl Bigtable {
             tablet.sstables.push(Rc::new(sstable));
         }
         tablet.frozen_memtable = Cells::new();
-        let old = std::mem::replace(&mut tablet.row, row.clone());
+        tablet.row = row.clone();
         tablet.is_busy = false;
-        let change = RowChange { started_in, old, new: row.clone() };
-        self.events.push(TabletEvent::Compacted(Box::new(change)));
+        assert_eq!(tablet.sstables.len(), row.sstables.len(), "each listed SSTable is open");
         self.events.push(TabletEvent::RowCommitted(row));
 
         match (started_in, split_key) {

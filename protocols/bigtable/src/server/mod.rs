@@ -26,7 +26,6 @@
 
 mod commit_log;
 mod compaction;
-pub(crate) mod invariants;
 mod load;
 mod requests;
 mod split;

@@ -153,7 +153,6 @@ impl Bigtable {
         for KeyChange { key, change } in &mutation {
             tablet.apply(key, change.clone());
             tablet.last_mutation = Some(sequence);
-            self.events.push(TabletEvent::Logged { key: key.clone(), sequence });
         }
         // The memtable may therefore be ahead of the log. Every reply, even to a read, waits until
         // the tablet's last mutation is durable. No client sees a value that a crash could undo.

@@ -6,8 +6,6 @@
 //! The router serves the clients. The tablet server and the master on its host also read and change
 //! METADATA through it.
 
-pub(crate) mod invariants;
-
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -170,7 +168,8 @@ impl Bigtable {
     }
 
     fn start_route(&mut self, ctx: &mut BigtableCtx<'_>, number: u64, route: Route) {
-        self.router.routes.insert(number, route);
+        let replaced = self.router.routes.insert(number, route);
+        assert!(replaced.is_none(), "each route has a number of its own");
         self.send_route(ctx, number);
     }
 }
@@ -186,7 +185,6 @@ impl Bigtable {
     fn send_route(&mut self, ctx: &mut BigtableCtx<'_>, number: u64) {
         let Some(route) = self.router.routes.get_mut(&number) else { return };
         route.last_sent = ctx.monotonic_clock();
-        self.events.push(TabletEvent::RouteSent { number });
 
         // Section 5.1: if the cache lacks the key's tablet, the router moves up the hierarchy: to
         // the METADATA tablet, then to the root tablet, and finally to Chubby. With an empty cache
