@@ -68,6 +68,7 @@
 //!
 //! The package `seedbed-directory` offers the same service from a single host.
 
+mod backoff;
 mod bugs;
 mod chunkserver;
 mod client;
@@ -83,6 +84,7 @@ mod tests;
 
 use seedbed_common::{AnyProtocol, entry};
 
+pub use backoff::LateReplyBackoff;
 pub use bugs::{BUGS, Bug};
 pub use message::GfsMessage;
 pub use node::{Gfs, GfsTimer};

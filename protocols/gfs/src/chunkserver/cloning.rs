@@ -10,6 +10,7 @@ use seedbed_sim::{DiskResult, NodeId};
 use serde::Serialize;
 
 use super::{Chunkserver, Replica, path_of};
+use crate::backoff::LateReplyBackoff;
 use crate::message::{ChunkData, GfsMessage};
 use crate::namespace::{ChunkId, NO_VERSION, Version};
 use crate::node::{Ctx, GfsTimer};
@@ -32,6 +33,9 @@ pub(super) struct IncomingClone {
     round_trip: Option<Duration>,
     /// Whether the option `clone_rate` applies.
     is_throttled: bool,
+    /// Keeps the copies of the current piece from filling a slow link.
+    #[serde(skip)]
+    backoff: LateReplyBackoff,
 }
 
 impl Chunkserver {
@@ -67,6 +71,7 @@ impl Chunkserver {
             requested,
             round_trip: None,
             is_throttled: true,
+            backoff: LateReplyBackoff::default(),
         };
         self.clones.insert(chunk, clone);
         self.request_next_piece(ctx, chunk);
@@ -94,7 +99,10 @@ impl Chunkserver {
             Some(round_trip) => {
                 (PIECE_TIMEOUT_FACTOR * round_trip).max(self.params.answer_timeout.duration())
             }
-            None => PIECE_TIMEOUT_FACTOR * self.params.retry.duration(),
+            None => {
+                clone.backoff.on_timeout();
+                clone.backoff.timeout(PIECE_TIMEOUT_FACTOR * self.params.retry.duration())
+            }
         };
         ctx.set_timer(GfsTimer::Clone(chunk), timeout);
     }
@@ -126,6 +134,7 @@ impl Chunkserver {
         let Some(clone) = self.clones.get_mut(&chunk) else { return Ok(()) };
         // The piece belongs to an earlier clone or an earlier source, or it is a duplicate.
         if clone.version != version || clone.source != from || clone.file.len() != offset {
+            clone.backoff.on_late_reply();
             return Ok(());
         }
         let Some(ChunkData { content, chunk_len }) = data else {
@@ -139,6 +148,7 @@ impl Chunkserver {
         // Section 4.3: a clone limits its bandwidth by throttling its requests to the source.
         let elapsed = ctx.monotonic_clock() - clone.requested;
         clone.round_trip = Some(elapsed);
+        clone.backoff = LateReplyBackoff::default();
         let pause = minimum_transfer_time(&self.params, content.len()).saturating_sub(elapsed);
         if pause.is_zero() || !clone.is_throttled {
             self.request_next_piece(ctx, chunk);

@@ -16,6 +16,7 @@ use seedbed_sim::rng::mix;
 use seedbed_sim::{Answer, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
+use crate::backoff::LateReplyBackoff;
 use crate::bugs::Bug;
 use crate::message::{CallId, ChunkLocation, GfsMessage, Reply, Request};
 use crate::namespace::{ChunkId, NO_VERSION, Version};
@@ -85,6 +86,9 @@ struct Operation {
     /// The number of reads that a replica has not answered in time.
     #[serde(skip)]
     unanswered_reads: u32,
+    /// Lengthens the timeout of reads and pushes, whose retries transfer all data again.
+    #[serde(skip)]
+    backoff: LateReplyBackoff,
 }
 
 /// The reply that the current step waits for.
@@ -182,6 +186,7 @@ impl Client {
             append_index: None,
             failed_replica: None,
             unanswered_reads: 0,
+            backoff: LateReplyBackoff::default(),
         };
         self.last_operation += 1;
         let replaced = self.operations.insert(self.last_operation, operation);
@@ -271,12 +276,16 @@ impl Client {
         if let Stage::Reading { .. } = operation.stage {
             operation.unanswered_reads += 1;
         }
+        if let Stage::Reading { .. } | Stage::Pushing { .. } = operation.stage {
+            operation.backoff.on_timeout();
+        }
         // Section 3.1, step 7: a write makes a few attempts before it starts over. Starting over
         // costs a new lease, and may append a record twice.
         let is_writing = matches!(operation.stage, Stage::Pushing { .. } | Stage::Writing { .. });
         if is_writing && operation.timeouts <= MAX_RESENDS {
+            let timeout = operation.backoff.timeout(self.params.retry.duration());
             self.resend_write(ctx, number);
-            ctx.set_timer(GfsTimer::Operation(number), self.params.retry.duration());
+            ctx.set_timer(GfsTimer::Operation(number), timeout);
         } else {
             self.start_over(ctx, number);
         }
@@ -298,6 +307,14 @@ impl Client {
             }
         }
         self.start_step(ctx, number);
+    }
+
+    /// A read or a push has ended after its step. More copies of its data are probably queued, and
+    /// they delay every operation of this host.
+    fn on_late_transfer(&mut self) {
+        for operation in self.operations.values_mut() {
+            operation.backoff.on_late_reply();
+        }
     }
 
     fn evict(&mut self, chunk: ChunkId) {

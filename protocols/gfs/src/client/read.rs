@@ -46,8 +46,10 @@ impl Client {
         // Each retry costs a disk read. Without a backoff, many readers would fill a replica's
         // queue faster than it drains, and the overload would outlast its cause.
         let doublings = operation.unanswered_reads.saturating_sub(READS_BEFORE_BACKOFF);
-        if doublings > 0 {
-            let timeout = self.params.retry.duration() * 2_u32.pow(doublings.min(DOUBLINGS_MAX));
+        let retry = self.params.retry.duration();
+        let timeout = retry * 2_u32.pow(doublings.min(DOUBLINGS_MAX));
+        let timeout = timeout.max(operation.backoff.timeout(retry));
+        if timeout > retry {
             ctx.set_timer(GfsTimer::Operation(number), timeout);
         }
     }
@@ -70,6 +72,9 @@ impl Client {
         call: CallId,
         data: Option<ChunkData>,
     ) {
+        if data.is_some() && operation_awaiting(&mut self.operations, call).is_none() {
+            self.on_late_transfer();
+        }
         match data {
             Some(data) => self.on_data(ctx, call, data),
             None => self.on_read_failure(ctx, call),

@@ -7,7 +7,7 @@ use seedbed_sim::NodeId;
 
 use super::{Client, Operation, Stage, nearest, operation_awaiting};
 use crate::message::{CallId, ChunkLocation, GfsMessage, Outcome, Piece};
-use crate::node::Ctx;
+use crate::node::{Ctx, GfsTimer};
 use crate::params::GfsParams;
 
 impl Operation {
@@ -63,11 +63,19 @@ impl Client {
         }
         let awaited = location.replicas.iter().copied().collect();
         operation.stage = Stage::Pushing { location, awaited };
+
+        let retry = self.params.retry.duration();
+        let timeout = operation.backoff.timeout(retry);
+        if timeout > retry {
+            ctx.set_timer(GfsTimer::Operation(number), timeout);
+        }
     }
 
     /// Section 3.1, step 4: once all replicas have the data, the client asks the primary to write.
     pub(crate) fn on_pushed(&mut self, ctx: &mut Ctx<'_>, from: NodeId, call: CallId) {
-        let Some(operation) = operation_awaiting(&mut self.operations, call) else { return };
+        let Some(operation) = operation_awaiting(&mut self.operations, call) else {
+            return self.on_late_transfer();
+        };
         let Stage::Pushing { location, awaited } = &mut operation.stage else { return };
         awaited.remove(&from);
         if awaited.is_empty() {

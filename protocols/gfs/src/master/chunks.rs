@@ -7,6 +7,7 @@ use seedbed_sim::{NodeId, VecSet};
 use serde::Serialize;
 
 use super::Master;
+use crate::backoff::LateReplyBackoff;
 use crate::message::CallId;
 use crate::namespace::{ChunkId, NO_VERSION, Version};
 
@@ -33,8 +34,9 @@ pub(super) struct ChunkState {
     /// The highest version sent to replicas since this master booted. It may not be logged.
     #[serde(skip)]
     pub(super) offered_version: Version,
+    /// Each offer of a version costs its replicas a sync, so retries can overload their disks.
     #[serde(skip)]
-    pub(super) offer_backoff: OfferBackoff,
+    pub(super) offer_backoff: LateReplyBackoff,
 }
 
 /// A client that has asked for a chunk's primary.
@@ -70,32 +72,6 @@ pub(super) enum Activity {
     Revoking { primary: NodeId, expires: Duration },
     /// The chunk is being cloned, and mutations are blocked.
     Cloning { since: Duration, target: NodeId },
-}
-
-/// Lengthens the timeout of a version change while all replies come too late.
-///
-/// Each offer costs its replicas a sync. With a fixed timeout, the offers for many chunks could
-/// fill the disks' queues faster than they drain, and no reply would ever be in time again.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct OfferBackoff {
-    doublings: u32,
-    /// Whether a reply to an earlier offer has arrived since the last doubling.
-    pub(super) has_late_reply: bool,
-}
-
-impl OfferBackoff {
-    const DOUBLINGS_MAX: u32 = 6;
-
-    pub(super) fn timeout(self, answer_timeout: Duration) -> Duration {
-        answer_timeout * (1 << self.doublings)
-    }
-
-    /// Silence alone more likely means a partition, after which the next offer should come soon.
-    pub(super) fn on_unanswered_offer(&mut self) {
-        if std::mem::take(&mut self.has_late_reply) {
-            self.doublings = (self.doublings + 1).min(Self::DOUBLINGS_MAX);
-        }
-    }
 }
 
 /// A replica that has stored the offered version.

@@ -16,8 +16,9 @@ use std::time::Duration;
 use seedbed_common::{planted, words};
 use seedbed_sim::{DiskResult, NodeId};
 
-use super::chunks::{Activity, ChunkState, OfferBackoff, PreparedReplica, WaitingWriter};
+use super::chunks::{Activity, ChunkState, PreparedReplica, WaitingWriter};
 use super::{Master, lease_expiry};
+use crate::backoff::LateReplyBackoff;
 use crate::bugs::Bug;
 use crate::message::{CallId, ChunkVersion, GfsMessage, Origin, Reply};
 use crate::namespace::{ChunkId, LogRecord, NO_VERSION, Version};
@@ -201,7 +202,9 @@ impl Master {
         clock: Duration,
     ) -> DiskResult {
         let Some(state) = self.chunks.get_mut(&chunk) else { return Ok(()) };
-        state.offer_backoff.has_late_reply |= version < state.offered_version;
+        if version < state.offered_version {
+            state.offer_backoff.on_late_reply();
+        }
         let Activity::Preparing { awaited, prepared, .. } = &mut state.activity else {
             return Ok(());
         };
@@ -236,7 +239,7 @@ impl Master {
         let Some(&primary) = prepared.first() else {
             // The background work tries again, and places a new chunk elsewhere.
             state.planned_replicas.clear();
-            state.offer_backoff.on_unanswered_offer();
+            state.offer_backoff.on_timeout();
             return Ok(());
         };
         let hosts: Vec<NodeId> = prepared.iter().map(|replica| replica.host).collect();
@@ -268,7 +271,7 @@ impl Master {
         let now = ctx.monotonic_clock();
         let expires = lease_expiry(&self.params, now);
         state.activity = Activity::Granting { since: now, primary, expires };
-        state.offer_backoff = OfferBackoff::default();
+        state.offer_backoff = LateReplyBackoff::default();
 
         // Section 4.5: from here on, every replica outside `hosts` is stale. The version is durable
         // before any client can write, so a restarted master still knows that.

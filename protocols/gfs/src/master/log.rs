@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use seedbed_common::parts::journal;
 use seedbed_common::planted;
-use seedbed_sim::{DiskResult, NodeId, VecMap};
+use seedbed_sim::{DiskResult, NodeId, VecMap, codec};
 use serde::Serialize;
 
 use crate::bugs::Bug;
@@ -29,6 +29,12 @@ pub(crate) const CHECKPOINT_PREFIX: &str = "image-";
 pub(crate) const LOG_PREFIX: &str = "log-";
 
 const RECORDS_PER_CHECKPOINT: usize = 10_000;
+
+/// A batch for a shadow takes no further record once it has this size.
+const BATCH_BYTES: u64 = 16 << 10;
+
+/// The longest time between two resends of a batch, in heartbeat intervals.
+const RESEND_ROUNDS_MAX: u32 = 64;
 
 /// The log of a master or of a shadow.
 #[derive(Debug, Serialize)]
@@ -53,6 +59,23 @@ struct ShadowProgress {
     acknowledged: u64,
     sent: u64,
     last_heard: Duration,
+    /// The number of heartbeat intervals for which the batch in flight has been unacknowledged.
+    #[serde(skip)]
+    rounds_waited: u32,
+}
+
+impl ShadowProgress {
+    /// Counts one more heartbeat interval, and returns whether to send the missing records now.
+    ///
+    /// The time between resends doubles. At a fixed rate, the copies of a large batch would fill a
+    /// slow link, and every reply to a client would wait for them.
+    fn start_round(&mut self) -> bool {
+        if self.acknowledged == self.sent {
+            return true;
+        }
+        self.rounds_waited += 1;
+        self.rounds_waited.is_power_of_two() || self.rounds_waited.is_multiple_of(RESEND_ROUNDS_MAX)
+    }
 }
 
 /// A message that waits until all shadows have reached `position`.
@@ -273,7 +296,12 @@ impl OperationLog {
             _ => acknowledged,
         };
         let last_heard = ctx.monotonic_clock();
-        self.shadows.insert(shadow, ShadowProgress { acknowledged, sent, last_heard });
+        let rounds_waited = match previous {
+            Some(progress) if !has_moved => progress.rounds_waited,
+            _ => 0,
+        };
+        self.shadows
+            .insert(shadow, ShadowProgress { acknowledged, sent, last_heard, rounds_waited });
         if needs_next_batch {
             self.send_missing_records(ctx, shadow, Some(namespace));
         }
@@ -290,15 +318,20 @@ impl OperationLog {
     ) {
         let now = ctx.monotonic_clock();
         self.shadows.retain(|_, progress| now - progress.last_heard < params.dead_after.duration());
-        let shadows: Vec<NodeId> = self.shadows.keys().copied().collect();
-        for shadow in shadows {
+        let mut due_shadows = Vec::new();
+        for (shadow, progress) in &mut self.shadows {
+            if progress.start_round() {
+                due_shadows.push(*shadow);
+            }
+        }
+        for shadow in due_shadows {
             self.send_missing_records(ctx, shadow, Some(namespace));
         }
         self.release_held_messages(ctx);
     }
 
-    /// Sends a shadow the records that it has not acknowledged. If the log no longer has them,
-    /// sends `fallback` as a checkpoint.
+    /// Sends a shadow a batch of the records that it has not acknowledged. If the log no longer has
+    /// them, sends `fallback` as a checkpoint.
     fn send_missing_records(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -310,13 +343,15 @@ impl OperationLog {
         let position = progress.acknowledged;
         let update = if (self.checkpoint..=end).contains(&position) {
             let first_missing = (position - self.checkpoint) as usize;
-            LogUpdate::Records(self.records[first_missing..].to_vec())
+            let batch = first_batch(&self.records[first_missing..]);
+            progress.sent = position + batch.len() as u64;
+            LogUpdate::Records(batch)
         } else if let Some(namespace) = fallback {
+            progress.sent = end;
             LogUpdate::Checkpoint(namespace.clone())
         } else {
             return;
         };
-        progress.sent = end;
         // A shadow must not get a record that a crash can still take from the master. The restarted
         // master would log another record at that position, and the shadow would skip it.
         if position < end {
@@ -338,4 +373,18 @@ impl OperationLog {
             ctx.send(to, message);
         }
     }
+}
+
+/// The first records, until they have [`BATCH_BYTES`].
+fn first_batch(records: &[LogRecord]) -> Vec<LogRecord> {
+    let mut batch = Vec::new();
+    let mut bytes = 0;
+    for record in records {
+        if bytes >= BATCH_BYTES {
+            break;
+        }
+        bytes += codec::size_of(record);
+        batch.push(record.clone());
+    }
+    batch
 }
