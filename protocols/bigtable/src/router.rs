@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use seedbed_chubby::locks::{LocksOp, LocksRet};
 use seedbed_common::{Content, planted};
+use seedbed_gfs::LateReplyBackoff;
 use seedbed_raft::multi::REQUEST_TIMEOUT;
 use seedbed_services::kv::{Keys, KvOp, KvRet, Text};
 use seedbed_sim::{Answer, OpId, VecMap, codec};
@@ -26,6 +27,10 @@ use crate::{Bigtable, BigtableCtx, BigtableMessage, Bug};
 /// After this many round trips, probably no server has the tablet. A refused route then waits for
 /// the retry timer instead of starting another lookup at once.
 const TRIPS_WITHOUT_PAUSE: u32 = 8;
+
+/// A route backs off if its retries transfer at least this many bytes. At a fixed rate, such copies
+/// could fill a slow link.
+const BULK_BYTES: u64 = 1 << 10;
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Router {
@@ -54,6 +59,9 @@ struct Route {
     trips: u32,
     /// The keys that a scan has found in earlier tablets.
     scanned: Keys,
+    /// Lengthens the timeout of the request itself, but not that of its lookups.
+    #[serde(skip)]
+    backoff: LateReplyBackoff,
 }
 
 impl Route {
@@ -67,7 +75,27 @@ impl Route {
             last_sent: ctx.monotonic_clock(),
             trips: 0,
             scanned: Keys::default(),
+            backoff: LateReplyBackoff::default(),
         }
+    }
+
+    /// Returns whether the message in flight has timed out, and backs off if necessary.
+    fn try_time_out(&mut self, now: Duration, retry: Duration) -> bool {
+        let waited = now - self.last_sent;
+        let is_lookup = self.asked.as_ref() != Some(&self.key);
+        if is_lookup {
+            return waited >= retry;
+        }
+        if waited < self.backoff.timeout(retry) {
+            return false;
+        }
+        // The server may need the same link to commit, so no late reply would reveal the overload.
+        if codec::size_of(&self.request) >= BULK_BYTES {
+            self.backoff.double();
+        } else {
+            self.backoff.on_timeout();
+        }
+        true
     }
 }
 
@@ -256,7 +284,15 @@ impl Bigtable {
         key: TableKey,
         reply: TabletReply,
     ) {
-        let Some(route) = self.router.routes.get_mut(&number) else { return };
+        let Some(route) = self.router.routes.get_mut(&number) else {
+            // More copies of a large result are probably queued ahead of the open routes' replies.
+            if codec::size_of(&reply) >= BULK_BYTES {
+                for route in self.router.routes.values_mut() {
+                    route.backoff.on_late_reply();
+                }
+            }
+            return;
+        };
         // A late result is still valid, but any other late reply must not start a second lookup.
         let is_awaited = route.asked.as_ref() == Some(&key);
         match reply {
@@ -338,7 +374,7 @@ impl Bigtable {
 
         let mut late = Vec::new();
         for (number, route) in routes {
-            if now - route.last_sent < self.params.retry.duration() {
+            if !route.try_time_out(now, self.params.retry.duration()) {
                 continue;
             }
             if let Some(asked) = &route.asked {

@@ -12,6 +12,7 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_common::planted;
+use seedbed_gfs::LateReplyBackoff;
 use seedbed_raft::multi::REQUEST_TIMEOUT;
 use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{Answer, NodeId, OpId, VecMap};
@@ -67,10 +68,13 @@ impl FileJob {
 pub(super) struct WaitingJob {
     pub job: FileJob,
     pub wait: JobWait,
-    /// The start of the wait, or the last retry or reply of a fetch. On the monotonic clock.
+    /// The start of the wait, its last retry, or the last reply of a fetch. On the monotonic clock.
     since: Duration,
     /// How often the job has repeated its requests during this wait.
     repeats: u32,
+    /// Lengthens the timeout of a store, whose retries send whole fragments.
+    #[serde(skip)]
+    backoff: LateReplyBackoff,
 }
 
 type AfterCall = Box<dyn FnOnce(&mut Colossus, &mut ColossusCtx<'_>, FileJob, KvRet)>;
@@ -141,7 +145,13 @@ impl Colossus {
     fn begin_wait(&mut self, ctx: &mut ColossusCtx<'_>, mut job: FileJob, wait: JobWait) {
         job.call.number += 1;
         let client = job.id.client;
-        let mut waiting = WaitingJob { job, wait, since: ctx.monotonic_clock(), repeats: 0 };
+        let mut waiting = WaitingJob {
+            job,
+            wait,
+            since: ctx.monotonic_clock(),
+            repeats: 0,
+            backoff: LateReplyBackoff::default(),
+        };
         self.send_requests(ctx, &mut waiting);
         self.jobs.insert(client, waiting);
         // A job without any stripes has nothing to wait for.
@@ -161,9 +171,8 @@ impl Colossus {
             }
             if now - waiting.since >= self.retry_after(&waiting) {
                 waiting.repeats += 1;
-                if let JobWait::Fetch(_) = waiting.wait {
-                    waiting.since = now;
-                }
+                waiting.since = now;
+                waiting.backoff.on_timeout();
                 self.send_requests(ctx, &mut waiting);
             }
             self.jobs.insert(client, waiting);
@@ -173,12 +182,15 @@ impl Colossus {
     /// A read asks for many fragments at once, and a busy disk answers them late. Retries at a
     /// fixed rate would then add load faster than the disk removes it, so a read backs off.
     fn retry_after(&self, waiting: &WaitingJob) -> Duration {
-        let factor = match waiting.wait {
-            JobWait::Fetch(_) => 1 << waiting.repeats.min(BACKOFF_DOUBLINGS),
-            JobWait::Bigtable(..) | JobWait::Store(_) => 1,
-        };
-        planted!(self, ReadsWithoutBackoff => let factor = 1);
-        self.params.retry.duration() * factor
+        let retry = self.params.retry.duration();
+        match waiting.wait {
+            JobWait::Fetch(_) => {
+                planted!(self, ReadsWithoutBackoff => return retry);
+                retry * (1 << waiting.repeats.min(BACKOFF_DOUBLINGS))
+            }
+            JobWait::Store(_) => waiting.backoff.timeout(retry),
+            JobWait::Bigtable(..) => retry,
+        }
     }
 
     fn send_requests(&mut self, ctx: &mut ColossusCtx<'_>, waiting: &mut WaitingJob) {
@@ -276,11 +288,14 @@ impl Colossus {
         client: NodeId,
         id: FragmentId,
     ) {
-        let Some(stripe) = self.stripe_of(client, id) else { return };
         // A late reply from a replaced holder does not count, because the row will not name it.
-        let is_from_holder = stripe.extent.holders[usize::from(id.index)] == from;
-        if is_from_holder && stripe.unstored.remove(&id.index) {
+        if let Some(stripe) = self.stripe_of(client, id)
+            && stripe.extent.holders[usize::from(id.index)] == from
+            && stripe.unstored.remove(&id.index)
+        {
             self.continue_if_ready(ctx, client);
+        } else if let Some(waiting) = self.jobs.get_mut(&client) {
+            waiting.backoff.on_late_reply();
         }
     }
 
