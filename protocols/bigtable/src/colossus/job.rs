@@ -12,13 +12,14 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_common::planted;
+use seedbed_gfs::LateReplyBackoff;
 use seedbed_raft::multi::REQUEST_TIMEOUT;
 use seedbed_services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{Answer, NodeId, OpId, VecMap};
 use serde::Serialize;
 
 use super::bugs::first_missing_index;
-use super::invariants::JobEvent;
+use super::invariants::PlacedFragment;
 use super::message::{Fragment, FragmentId};
 use super::stripe::Stripe;
 use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
@@ -27,15 +28,15 @@ use super::{Bug, Colossus, ColossusCtx, ColossusMessage};
 const STEP_BITS: u32 = 16;
 
 /// A write gives up on a D server after this many requests, and chooses another.
-pub(super) const ATTEMPTS_PER_HOLDER: u32 = 2;
+const ATTEMPTS_PER_HOLDER: u32 = 2;
 
 /// The time between the retries of a read doubles this many times.
-pub(super) const BACKOFF_DOUBLINGS: u32 = 4;
+const BACKOFF_DOUBLINGS: u32 = 4;
 
 /// A job waits for the fragments of at most this many stripes at a time. Without a limit, a few
 /// reads of a file with many small stripes fill the queues of the D servers. Every reply then comes
 /// after its client has given up.
-pub(super) const FETCH_WINDOW: usize = 8;
+const FETCH_WINDOW: usize = 8;
 
 /// The state that a job carries from one step to the next.
 #[derive(Debug, Serialize)]
@@ -67,10 +68,13 @@ impl FileJob {
 pub(super) struct WaitingJob {
     pub job: FileJob,
     pub wait: JobWait,
-    /// The start of the wait, or the last retry or reply of a fetch. On the monotonic clock.
+    /// The start of the wait, its last retry, or the last reply of a fetch. On the monotonic clock.
     since: Duration,
     /// How often the job has repeated its requests during this wait.
     repeats: u32,
+    /// Lengthens the timeout of a store, whose retries send whole fragments.
+    #[serde(skip)]
+    backoff: LateReplyBackoff,
 }
 
 type AfterCall = Box<dyn FnOnce(&mut Colossus, &mut ColossusCtx<'_>, FileJob, KvRet)>;
@@ -141,7 +145,13 @@ impl Colossus {
     fn begin_wait(&mut self, ctx: &mut ColossusCtx<'_>, mut job: FileJob, wait: JobWait) {
         job.call.number += 1;
         let client = job.id.client;
-        let mut waiting = WaitingJob { job, wait, since: ctx.monotonic_clock(), repeats: 0 };
+        let mut waiting = WaitingJob {
+            job,
+            wait,
+            since: ctx.monotonic_clock(),
+            repeats: 0,
+            backoff: LateReplyBackoff::default(),
+        };
         self.send_requests(ctx, &mut waiting);
         self.jobs.insert(client, waiting);
         // A job without any stripes has nothing to wait for.
@@ -161,9 +171,8 @@ impl Colossus {
             }
             if now - waiting.since >= self.retry_after(&waiting) {
                 waiting.repeats += 1;
-                if let JobWait::Fetch(_) = waiting.wait {
-                    waiting.since = now;
-                }
+                waiting.since = now;
+                waiting.backoff.on_timeout();
                 self.send_requests(ctx, &mut waiting);
             }
             self.jobs.insert(client, waiting);
@@ -173,12 +182,15 @@ impl Colossus {
     /// A read asks for many fragments at once, and a busy disk answers them late. Retries at a
     /// fixed rate would then add load faster than the disk removes it, so a read backs off.
     fn retry_after(&self, waiting: &WaitingJob) -> Duration {
-        let factor = match waiting.wait {
-            JobWait::Fetch(_) => 1 << waiting.repeats.min(BACKOFF_DOUBLINGS),
-            JobWait::Bigtable(..) | JobWait::Store(_) => 1,
-        };
-        planted!(self, ReadsWithoutBackoff => let factor = 1);
-        self.params.retry.duration() * factor
+        let retry = self.params.retry.duration();
+        match waiting.wait {
+            JobWait::Fetch(_) => {
+                planted!(self, ReadsWithoutBackoff => return retry);
+                retry * (1 << waiting.repeats.min(BACKOFF_DOUBLINGS))
+            }
+            JobWait::Store(_) => waiting.backoff.timeout(retry),
+            JobWait::Bigtable(..) => retry,
+        }
     }
 
     fn send_requests(&mut self, ctx: &mut ColossusCtx<'_>, waiting: &mut WaitingJob) {
@@ -203,13 +215,8 @@ impl Colossus {
 
     /// The first attempt asks for as few fragments as possible, and prefers the data fragments. A
     /// retry does not know which holders are down, so it asks all of them.
-    fn send_fetches(
-        &mut self,
-        ctx: &mut ColossusCtx<'_>,
-        op: OpId,
-        stripe: &mut Stripe,
-        repeats: u32,
-    ) {
+    fn send_fetches(&self, ctx: &mut ColossusCtx<'_>, op: OpId, stripe: &mut Stripe, repeats: u32) {
+        assert!(!stripe.is_decodable(), "a job fetches only stripes that it cannot decode yet");
         stripe.is_requested = true;
         let is_retry = repeats > 0;
         let wanted = if is_retry { stripe.extent.holders.len() } else { stripe.missing_count() };
@@ -219,13 +226,12 @@ impl Colossus {
         let chosen: Vec<_> = candidates.take(wanted).collect();
         for (index, holder) in chosen {
             let id = stripe.fragment_id(index);
-            self.events.push(JobEvent::Requested { client: op.client, id });
             ctx.send(*holder, ColossusMessage::Fetch { op, id });
         }
     }
 
     fn send_stores(
-        &mut self,
+        &self,
         ctx: &mut ColossusCtx<'_>,
         client: NodeId,
         stripe: &mut Stripe,
@@ -240,7 +246,6 @@ impl Colossus {
                 stripe.extent.holders[position] = spare;
             }
             let fragment = stripe.fragment(index);
-            self.events.push(JobEvent::Requested { client, id: fragment.id });
             ctx.send(stripe.extent.holders[position], ColossusMessage::Store { client, fragment });
         }
     }
@@ -283,11 +288,14 @@ impl Colossus {
         client: NodeId,
         id: FragmentId,
     ) {
-        let Some(stripe) = self.stripe_of(client, id) else { return };
         // A late reply from a replaced holder does not count, because the row will not name it.
-        let is_from_holder = stripe.extent.holders[usize::from(id.index)] == from;
-        if is_from_holder && stripe.unstored.remove(&id.index) {
+        if let Some(stripe) = self.stripe_of(client, id)
+            && stripe.extent.holders[usize::from(id.index)] == from
+            && stripe.unstored.remove(&id.index)
+        {
             self.continue_if_ready(ctx, client);
+        } else if let Some(waiting) = self.jobs.get_mut(&client) {
+            waiting.backoff.on_late_reply();
         }
     }
 
@@ -356,7 +364,7 @@ impl Colossus {
         match self.jobs.remove(&client) {
             Some(WaitingJob { job, wait: JobWait::Fetch(then), .. }) => then(self, ctx, job),
             Some(WaitingJob { job, wait: JobWait::Store(then), .. }) => {
-                self.record_acknowledged(&job);
+                self.record_placed(&job);
                 then(self, ctx, job);
             }
             _ => unreachable!("only a job that waits for D servers can be ready"),
@@ -370,10 +378,10 @@ impl Colossus {
         stripe.unstored.is_empty()
     }
 
-    fn record_acknowledged(&mut self, job: &FileJob) {
+    fn record_placed(&mut self, job: &FileJob) {
         for stripe in &job.stripes {
             for (index, &holder) in (0..).zip(&stripe.extent.holders) {
-                self.events.push(JobEvent::Acknowledged { holder, id: stripe.fragment_id(index) });
+                self.placed.push(PlacedFragment { holder, id: stripe.fragment_id(index) });
             }
         }
     }
