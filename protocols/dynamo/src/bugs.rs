@@ -57,11 +57,11 @@ bugs! {
         about: "A replica acknowledges a write before it is on disk.",
         source: "Dynamo, section 6.1: the write buffer without its durable write",
     }
-    StaysDown = "stays-down" breaks "failures-detected" {
+    StaysDown = "stays-down" breaks "ask" {
         about: "A host avoids a peer that has once timed out, even after messages from that peer.",
         source: "Dynamo, section 4.8.3, omitting the recovery",
     }
-    PutReadsFirst = "put-reads-first" breaks "coordinator-rule" {
+    PutReadsFirst = "put-reads-first" breaks "ask" {
         about: "A put reads the key although the last write wins, so it also needs a read quorum.",
         source: "a mutant that generated sweeps once missed",
     }

@@ -38,11 +38,11 @@ pub(crate) struct QuorumRequest {
     pub(crate) access: Access,
     /// The hosts that have yet to answer. Each maps to the home host that it represents: a home
     /// host to itself, and a stand-in to the host that it replaces.
-    pub(crate) waiting: VecMap<NodeId, NodeId>,
+    waiting: VecMap<NodeId, NodeId>,
     /// The hosts that may still stand in, in the order of the preference list.
     stand_ins: Vec<NodeId>,
     /// The hosts that have answered. Stand-ins are among them.
-    pub(crate) replies: VecMap<NodeId, ReplicaReply>,
+    replies: VecMap<NodeId, ReplicaReply>,
 }
 
 #[derive(Debug, Serialize)]
@@ -54,11 +54,11 @@ pub(crate) enum Access {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct ReplicaReply {
+struct ReplicaReply {
     /// The home host that the sender represents.
-    pub(crate) home: NodeId,
+    home: NodeId,
     /// The sender's row. It is empty in the acknowledgement of a write.
-    pub(crate) row: Siblings,
+    row: Siblings,
 }
 
 /// Starting a request.
@@ -168,6 +168,7 @@ impl Dynamo {
     }
 
     fn await_replies(&mut self, ctx: &mut DynamoCtx<'_>, number: u64, request: QuorumRequest) {
+        assert!(!request.waiting.is_empty(), "an open request waits for a replica");
         ctx.set_timer(StoreTimer::Request(number), self.params().timeout.duration());
         let earlier = self.requests.insert(number, request);
         assert!(earlier.is_none(), "request number {number} is already in use");
@@ -331,6 +332,7 @@ impl QuorumRequest {
         let mut hint = None;
         if host != home {
             ctx.note(|| format!("asks {host} in place of {home} for {key}"));
+            assert!(!self.replies.contains_key(&host), "a host stands in once for a request");
             hint = Some(home);
         }
         let message = match &self.access {

@@ -128,22 +128,13 @@ impl Protocol for Dynamo {
         Ok(())
     }
 
-    fn invariants(params: &DynamoParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = vec![
+    fn invariants(_: &DynamoParams) -> Vec<Box<dyn Invariant<Self>>> {
+        vec![
             invariants::unique_dots(),
             replica::distinct_homes(),
             replica::acked_rows_kept(),
             invariants::reply_quorum(),
-        ];
-        if params.ring.check_rules {
-            all.extend([replica::failures_detected(), invariants::coordinator_rule()]);
-        }
-        all
-    }
-
-    fn params_with_all_invariants() -> DynamoParams {
-        let ring = replica::RingParams { check_rules: true, ..Default::default() };
-        DynamoParams { ring, ..DynamoParams::default() }
+        ]
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

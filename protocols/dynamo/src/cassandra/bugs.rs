@@ -31,7 +31,7 @@ bugs! {
         about: "A coordinator proposes although the last commit has not reached a quorum.",
         source: "Cassandra's Paxos, omitting the repair of the most recent commit",
     }
-    NoHintAfterTimeout = "no-hint-after-timeout" breaks "hints-stored" {
+    NoHintAfterTimeout = "no-hint-after-timeout" breaks "replicas-converged" {
         about: "A coordinator keeps hints only for replicas that seem down, not for silent ones.",
         source: "Cassandra's hinted handoff, omitting the hints at a timeout",
     }

@@ -1,15 +1,11 @@
-//! The invariants of coordinators: the replies that they count, and the hints that they keep.
+//! The invariant of coordinators: each step has the replies that its level needs.
 
 use std::fmt;
-use std::time::Duration;
 
-use seedbed_common::parts::host_map::HostMap;
 use seedbed_paxos::Ballot;
 use seedbed_services::kv::{Consistency, KvRet, Text};
-use seedbed_sim::Observation::{Crashed, Handled, Received, Replied, Sent};
-use seedbed_sim::{
-    Answer, Invariant, InvariantError, InvariantResult, NodeId, OpId, Watch, invariant, violation,
-};
+use seedbed_sim::Observation::{Replied, Sent};
+use seedbed_sim::{Answer, Invariant, InvariantResult, NodeId, OpId, Watch, invariant};
 
 use super::Cassandra;
 use super::CassandraMessage::{
@@ -19,7 +15,7 @@ use super::node::Quorum;
 use super::proposer::{Origin, Phase, SerialOperation};
 use super::write::WaitingClient;
 use crate::replica::RingMessage::{ReadReply, ReplicaRead, ReplicaWrite, WriteAck};
-use crate::replica::{HintKey, RequiredReplies, SentReplies};
+use crate::replica::{RequiredReplies, SentReplies};
 
 /// A step that needs a quorum.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -148,61 +144,4 @@ fn required(quorum: &Quorum) -> RequiredReplies {
         Consistency::All => replicas,
     };
     RequiredReplies { count, among: Some(quorum.replicas.clone()) }
-}
-
-/// Repair also brings a replica up to date, but much later. Clients cannot see a missing hint.
-pub(super) fn hints_stored() -> Box<dyn Invariant<Cassandra>> {
-    let mut hosts: HostMap<MissingAcks> = HostMap::default();
-    let about = "a coordinator keeps a hint for each replica that has not acknowledged a write";
-    let watches = Watch::RECEIVED | Watch::HANDLED | Watch::CRASHED;
-    invariant::<Cassandra>("hints-stored", about, watches, move |seen, world| {
-        match *seen {
-            Received { from, to, message: &Ring(WriteAck { request }) } => {
-                if let Some(acks) = hosts.get_mut(to) {
-                    acks.awaited.retain(|(number, hint)| (*number, hint.home) != (request, from));
-                }
-            }
-            Handled { host, node } => {
-                let acks = hosts.get_or_insert_with(host, MissingAcks::default);
-                if let Some(HintKey { home, key }) = &acks.without_hint {
-                    let text = format!("{host} has kept no hint of {key} for the silent {home}");
-                    return violation(InvariantError::new(text).hosts(&[host]));
-                }
-                acks.on_step(node, world.monotonic_clock(host));
-            }
-            Crashed { host } => {
-                hosts.remove(host);
-            }
-            _ => {}
-        }
-        Ok(())
-    })
-}
-
-#[derive(Default)]
-struct MissingAcks {
-    /// The number of each open write, with each replica that it awaits.
-    awaited: Vec<(u64, HintKey)>,
-    /// A hint that the last step has not stored. The host may crash because of a disk error, so
-    /// only its next step proves a violation.
-    without_hint: Option<HintKey>,
-}
-
-impl MissingAcks {
-    fn on_step(&mut self, node: &Cassandra, now: Duration) {
-        let storage = &node.storage;
-        for (number, hint) in self.awaited.drain(..) {
-            let outage = storage.down.get(&hint.home).map_or(Duration::ZERO, |since| now - *since);
-            let is_due =
-                !node.writes.contains_key(&number) && outage < node.params().hint_window.duration();
-            if is_due && !storage.hints.entries().contains_key(&hint) {
-                self.without_hint = Some(hint);
-            }
-        }
-        for (&number, write) in &node.writes {
-            for &home in &write.waiting {
-                self.awaited.push((number, HintKey { home, key: write.quorum.key.clone() }));
-            }
-        }
-    }
 }

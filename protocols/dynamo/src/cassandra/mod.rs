@@ -97,15 +97,7 @@ impl Protocol for Cassandra {
         if syncs_each_write && keeps_tombstones {
             all.push(replica::acked_rows_kept());
         }
-        if params.ring.check_rules {
-            all.extend([replica::failures_detected(), invariants::hints_stored()]);
-        }
         all
-    }
-
-    fn params_with_all_invariants() -> CassandraParams {
-        let ring = replica::RingParams { check_rules: true, ..Default::default() };
-        CassandraParams { ring, ..CassandraParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

@@ -20,7 +20,7 @@ pub(super) struct PendingWrite {
     acks: usize,
     columns: Columns,
     /// The replicas that have not acknowledged the write, including those that seem down.
-    pub(super) waiting: VecSet<NodeId>,
+    waiting: VecSet<NodeId>,
 }
 
 /// The operation that ends when a write has its quorum.
@@ -74,7 +74,8 @@ impl Cassandra {
         }
         let waiting = replicas.into_iter().collect();
         let write = PendingWrite { client: Some(client), quorum, acks: 0, columns, waiting };
-        self.writes.insert(request, write);
+        let earlier = self.writes.insert(request, write);
+        assert!(earlier.is_none(), "request number {request} is already in use");
     }
 
     pub(super) fn on_write_ack(&mut self, ctx: &mut CassandraCtx<'_>, from: NodeId, request: u64) {
@@ -85,6 +86,7 @@ impl Cassandra {
         if is_first_ack && write.quorum.hosts.contains(&from) {
             write.acks += 1;
         }
+        assert!(write.acks <= write.quorum.hosts.len(), "each replica counts once");
         if write.acks >= write.quorum.needed {
             match write.client.take() {
                 // Replicas do not recognize a retry. If another coordinator has executed an

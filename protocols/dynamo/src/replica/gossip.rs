@@ -193,6 +193,7 @@ impl<S: RingStore> Storage<S> {
     /// Only `host` raises its counter. A higher counter therefore shows that it was recently
     /// alive, even if a third host has relayed the counter.
     fn on_heartbeat(&mut self, ctx: &Context<'_, S>, host: NodeId, counter: u64) {
+        assert!(host != ctx.me(), "a host does not monitor itself");
         let now = ctx.monotonic_clock();
         let longest_interval = self.longest_heartbeat_interval();
         let peer = self.peer_heartbeat(host, now);

@@ -49,7 +49,7 @@ use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap, codec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub(crate) use invariants::{acked_rows_kept, distinct_homes, failures_detected};
+pub(crate) use invariants::{acked_rows_kept, distinct_homes};
 pub(crate) use measures::measures;
 pub use message::{RingMessage, StoreTimer};
 pub(crate) use milestones::milestones;

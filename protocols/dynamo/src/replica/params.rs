@@ -36,10 +36,6 @@ options! {
         /// for single hosts, in `hosts`.
         #[range("1ns..1000h", usual = "100ms..1h")]
         pub leave_after: Option<Nanos> = None,
-        /// Whether the run also checks the rules of coordinators and of failure detection. A bug
-        /// then fails at its first wrong step, even if repair would hide it. It does not change the
-        /// hosts' behaviour.
-        pub check_rules: bool = false,
     }
 }
 
@@ -83,7 +79,6 @@ impl RingParams {
                 "repair": between("100ms", "2s"),
                 // This option is for single hosts.
                 "leave_after": null,
-                "check_rules": true,
             }}))
             .nodes(one_of([json!(replicas), between(replicas + 1, replicas + 3)]))
             // With one ring over several zones, a zone may have no replica for a local quorum.

@@ -65,7 +65,7 @@ pub struct Storage<S: RingStore> {
     #[serde(skip)]
     pub(super) repair_turn: usize,
     #[serde(skip)]
-    pub(crate) last_request: u64,
+    last_request: u64,
     /// A copy of the ring's part of `params`, whose type this shared code does not know.
     #[serde(skip)]
     pub(super) options: RingParams,
