@@ -44,11 +44,11 @@ seedbed_common::bugs! {
         about: "A delete removes the record of the last lease, so the next miss gets a new one.",
         source: "Nishtala et al. 2013, section 3.2.1, omitting the rate limit",
     }
-    GutterNeverExpires = "gutter-never-expires" breaks "cache-serves" {
+    GutterNeverExpires = "gutter-never-expires" breaks "ask" {
         about: "The entries of a gutter server never expire, although it gets no deletes.",
         source: "Nishtala et al. 2013, section 3.3, omitting the expiry",
     }
-    GutterSkipped = "gutter-skipped" breaks "requests-routed" {
+    GutterSkipped = "gutter-skipped" breaks "database_queries" {
         about: "A reader whose cache server is silent goes straight to the database.",
         source: "Nishtala et al. 2013, section 3.3, omitting the gutter",
     }

@@ -119,7 +119,10 @@ impl Memcache {
         // Section 3.2.1, stale sets: the reader gets its lease before it queries the database. Any
         // write that the query misses deletes the key later, and so voids this lease.
         let token = self.next_number();
-        self.cache.leases.insert(key.clone(), Lease { token: Some(token), granted: now });
+        let lease = Lease { token: Some(token), granted: now };
+        if let Some(earlier) = self.cache.leases.insert(key.clone(), lease) {
+            assert!(earlier.token != Some(token), "each lease has a new token");
+        }
         MemcacheMessage::Miss { tag, key, lease: Some(token), is_marked }
     }
 
@@ -188,6 +191,7 @@ impl Memcache {
         if let Some(key) = oldest.map(|(key, _)| key.clone()) {
             cache.entries.remove(&key);
         }
+        assert!(cache.entries.len() <= self.params.capacity as usize, "one eviction makes room");
     }
 
     /// Stores a value that a reader has copied from the warm cluster, and returns the reply.

@@ -103,9 +103,6 @@ options! {
         /// How often a database sends new and unacknowledged changes to replicas and caches.
         #[range("1ms..1000h", usual = "10ms..10s")]
         pub batch_interval: Nanos = Nanos::from_millis(50),
-        /// Whether the run also checks the rules for hits, leases, expiry, failover and markers. A
-        /// bug then fails even if it only adds load to the database.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -139,10 +136,6 @@ impl Protocol for Memcache {
 
     fn invariants(params: &MemcacheParams) -> Vec<Box<dyn Invariant<Self>>> {
         invariants::all(params)
-    }
-
-    fn params_with_all_invariants() -> MemcacheParams {
-        MemcacheParams { check_rules: true, ..MemcacheParams::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -198,7 +191,6 @@ impl Protocol for Memcache {
         let checks: &[&str] = if params.leases { &["promised"] } else { &[] };
         let one_region = Declaration::new()
             .params(json!({
-                "check_rules": true,
                 // This option is for the hosts of one zone.
                 "cold": false,
                 // Section 3.3: after a rehash, the first server returns with stale values.

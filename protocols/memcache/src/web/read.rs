@@ -46,6 +46,7 @@ impl Memcache {
             _ => &[],
         };
         call.server = server_of(&key, candidates.iter().filter(|host| Some(**host) != silent));
+        assert!(call.server.is_none() || call.server != silent, "a read leaves a silent server");
         self.get_from_cache(ctx, call);
     }
 

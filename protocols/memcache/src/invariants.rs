@@ -1,20 +1,13 @@
 //! The invariants of leases. They read messages, and start again when a cache server crashes.
-//!
-//! A cache that never hits is still correct. The option `check_rules` therefore adds `cache-serves`
-//! in `lookups.rs`, and `requests-routed` in `routes.rs`.
-
-mod lookups;
-mod routes;
 
 use std::time::Duration;
 
-use seedbed_common::parts::monitor::{HostMonitor, monitor_roles};
 use seedbed_common::words::duration;
 use seedbed_services::kv::Text;
 use seedbed_sim::Observation::{Crashed, Received, Sent};
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, OpId, VecMap, VecSet, View, Watch, ensure,
-    invariant,
+    Invariant, InvariantError, InvariantResult, NodeId, OpId, Premise, VecMap, VecSet, View, Watch,
+    ensure, invariant,
 };
 
 use crate::MemcacheParams;
@@ -22,25 +15,13 @@ use crate::message::{Invalidation, MemcacheMessage, Row, Version};
 use crate::node::Memcache;
 
 pub(crate) fn all(params: &MemcacheParams) -> Vec<Box<dyn Invariant<Memcache>>> {
-    let mut all = Vec::new();
-    if params.leases {
-        all.extend([no_stale_set(), one_lease_per_interval(params.lease_interval.duration())]);
+    if !params.leases {
+        return Vec::new();
     }
-    if params.check_rules {
-        all.extend([lookups::cache_serves(), routes::requests_routed()]);
-    }
-    all
-}
-
-/// The master may send to itself, as it does for a `read-all`.
-///
-/// A database's messages wait for its disk, so these monitors expect none of them in a given step.
-fn monitor_rule(
-    name: &'static str,
-    about: &'static str,
-    initial: impl HostMonitor<Memcache>,
-) -> Box<dyn Invariant<Memcache>> {
-    monitor_roles(name, about, initial, |_| true)
+    vec![
+        no_stale_set().given(Premise::Message("hit")),
+        one_lease_per_interval(params.lease_interval.duration()).given(Premise::Message("miss")),
+    ]
 }
 
 /// The deletes and markers that one cache server has received since its start.
