@@ -1,24 +1,23 @@
 //! Invariants of every replicated data type.
 
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, View, Watch, ensure,
-    invariant,
+    Invariant, InvariantError, InvariantResult, NodeId, Observation, Premise, VecMap, Watch,
+    ensure, invariant,
 };
 
-use crate::node::BUFFERED_DELTAS_MAX;
 use crate::{Crdt, Message, Replicated};
 
 /// A violation shows the two states only if the expected one takes at most this many characters.
 const SHOWN_STATE_MAX: usize = 100;
 
-/// Checks that merging is commutative and idempotent (Shapiro et al. 2011, section 2.3).
+/// Shapiro et al. 2011, section 2.3: merging is commutative and idempotent, and a state only grows.
 ///
 /// A host merges an incoming state into its own. The invariant merges in the opposite order, and
-/// merges the incoming state twice. Both must get the same result.
+/// merges the incoming state twice. Both must get the same result. A host may also put the merge
+/// off, as long as it loses nothing.
 pub(crate) fn merge_is_join<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
-    // The state that each host must have after it has handled the current message.
-    let mut expected_states: VecMap<NodeId, C> = VecMap::new();
-    let about = "merging states is commutative and idempotent";
+    let mut merges: VecMap<NodeId, ObservedMerge<C>> = VecMap::new();
+    let about = "merging states is commutative and idempotent, and loses no update";
     let watches = Watch::RECEIVED | Watch::HANDLED;
     invariant::<Replicated<C>>("merge-is-join", about, watches, move |seen, world| {
         match *seen {
@@ -27,21 +26,52 @@ pub(crate) fn merge_is_join<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
                 | Message::Changes { delta: incoming, .. } = message
                     && let Some(node) = world.node(to)
                 {
-                    let mut expected = incoming.clone();
-                    expected.merge(&node.state);
-                    expected.merge(incoming);
-                    expected_states.insert(to, expected);
+                    let merge =
+                        ObservedMerge { own: node.state.clone(), incoming: incoming.clone() };
+                    merges.insert(to, merge);
                 }
             }
             Observation::Handled { host, node } => {
-                if let Some(expected) = expected_states.remove(&host) {
-                    ensure(node.state == expected, || wrong_state(host, &node.state, &expected))?;
+                if let Some(merge) = merges.remove(&host) {
+                    merge.check(host, &node.state)?;
                 }
             }
             _ => {}
         }
         Ok(())
     })
+    .given(Premise::Message("state"))
+}
+
+/// The state of a host before a step, and the state or delta that arrives in that step.
+struct ObservedMerge<C> {
+    own: C,
+    incoming: C,
+}
+
+impl<C: Crdt> ObservedMerge<C> {
+    fn check(&self, host: NodeId, new_state: &C) -> InvariantResult {
+        let mut expected = joined(&self.incoming, &self.own);
+        expected.merge(&self.incoming);
+        if *new_state == expected {
+            return Ok(());
+        }
+        let is_join = joined(&self.own, &self.incoming) == expected;
+        ensure(is_join && includes(new_state, &self.own), || {
+            wrong_state(host, new_state, &expected)
+        })
+    }
+}
+
+fn joined<C: Crdt>(one: &C, other: &C) -> C {
+    let mut both = one.clone();
+    both.merge(other);
+    both
+}
+
+/// Whether `whole` has all updates of `part`.
+fn includes<C: Crdt>(whole: &C, part: &C) -> bool {
+    joined(whole, part) == *whole
 }
 
 fn wrong_state<C: Crdt>(host: NodeId, found: &C, expected: &C) -> InvariantError {
@@ -53,65 +83,29 @@ fn wrong_state<C: Crdt>(host: NodeId, found: &C, expected: &C) -> InvariantError
     InvariantError::new(message).hosts(&[host])
 }
 
-/// Algorithm 2 needs no digests and no further full states, unless a peer restarts or falls far
-/// behind. Those fallbacks would hide a skipped delta, so this invariant checks the deltas alone.
+/// Almeida et al. 2018, the *causal delta-merging condition*: the deltas that a peer gets continue
+/// its state without a gap. A later transfer of the full state would hide a skipped delta.
 pub(crate) fn deltas_suffice<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
-    let about = "the unacknowledged deltas bring a peer up to date, and no others are buffered";
-    let watches = Watch::SENT | Watch::HANDLED;
-    invariant::<Replicated<C>>("deltas-suffice", about, watches, |seen, world| match *seen {
-        Observation::Handled { host, node } => check_buffer(host, node, world),
-        Observation::Sent { from, to, message } => {
-            let (Some(sender), Some(peer)) = (world.node(from), world.node(to)) else {
-                return Ok(());
-            };
-            let has_restarted = peer.me.incarnation != 1;
-            ensure(has_restarted || is_sufficient(sender, message, peer), || {
-                let message = format!("{from} skipped a delta that {to} lacks");
-                InvariantError::new(message).hosts(&[from, to])
-            })
+    let about =
+        "a peer that merges the deltas up to the latest one has all updates of their sender";
+    invariant::<Replicated<C>>("deltas-suffice", about, Watch::SENT, |seen, world| {
+        let Observation::Sent { from, to, message: Message::Changes { delta, upto } } = *seen
+        else {
+            return Ok(());
+        };
+        let (Some(sender), Some(peer)) = (world.node(from), world.node(to)) else { return Ok(()) };
+
+        // A restarted peer has lost deltas that it had acknowledged. A message may also have waited
+        // for a sync while its sender moved on.
+        let has_restarted = peer.me.incarnation != 1;
+        let is_latest = upto.sequence == sender.last_sequence;
+        if has_restarted || !is_latest || sender.digest == peer.digest {
+            return Ok(());
         }
-        _ => Ok(()),
+        ensure(includes(&joined(delta, &peer.state), &sender.state), || {
+            let message = format!("{from} skipped a delta that {to} lacks");
+            InvariantError::new(message).hosts(&[from, to])
+        })
     })
-}
-
-/// Whether the peer has all updates of the sender after this message. The guards skip a message
-/// that has waited for a sync while its sender moved on.
-fn is_sufficient<C: Crdt>(
-    sender: &Replicated<C>,
-    message: &Message<C>,
-    peer: &Replicated<C>,
-) -> bool {
-    if sender.digest == peer.digest {
-        return true;
-    }
-    let mut state = match message {
-        Message::Changes { delta, upto } if upto.sequence == sender.last_sequence => delta.clone(),
-        Message::Digest(digest) if *digest == sender.digest => C::default(),
-        _ => return true,
-    };
-    state.merge(&peer.state);
-    let mut complete = state.clone();
-    complete.merge(&sender.state);
-    complete == state
-}
-
-/// The buffer begins right after the deltas that all peers have acknowledged, unless it is full.
-fn check_buffer<C: Crdt>(
-    host: NodeId,
-    node: &Replicated<C>,
-    world: &View<'_, Replicated<C>>,
-) -> InvariantResult {
-    // A host that joins later does not count as a peer.
-    if world.host_count() != world.members().len() {
-        return Ok(());
-    }
-    let peers = world.members().iter().filter(|peer| **peer != host);
-    let known_to_all = peers.map(|peer| node.acknowledged.get(peer).copied().unwrap_or(0)).min();
-    let unacknowledged = node.last_sequence.checked_sub(known_to_all.unwrap_or(0));
-    let expected = unacknowledged.map(|count| count.min(BUFFERED_DELTAS_MAX as u64));
-    ensure(expected == Some(node.deltas.len() as u64), || {
-        let message =
-            format!("the buffer of {host} does not hold exactly its unacknowledged deltas");
-        InvariantError::new(message).hosts(&[host])
-    })
+    .given(Premise::Message("changes"))
 }

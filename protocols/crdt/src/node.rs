@@ -15,7 +15,7 @@ use crate::{Bug, Crdt, DeltaId, Exchange, Message, Outcome, Params, Replica};
 const JOURNAL: &str = "changes";
 
 /// The maximum number of buffered deltas. A peer that is further behind gets the full state.
-pub(crate) const BUFFERED_DELTAS_MAX: usize = 1000;
+const BUFFERED_DELTAS_MAX: usize = 1000;
 
 /// A node that replicates the data type `C`.
 #[derive(Debug, Serialize)]
@@ -32,14 +32,14 @@ pub struct Replicated<C: Crdt> {
     pub(crate) digest: u64,
     /// The deltas that some peer may still lack. Invariant: their sequence numbers are consecutive,
     /// and end with `last_sequence`.
-    pub(crate) deltas: VecDeque<BufferedDelta<C>>,
+    deltas: VecDeque<BufferedDelta<C>>,
     pub(crate) last_sequence: u64,
     /// The highest sequence number that each peer has acknowledged in this incarnation.
-    pub(crate) acknowledged: VecMap<NodeId, u64>,
+    acknowledged: VecMap<NodeId, u64>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct BufferedDelta<C> {
+struct BufferedDelta<C> {
     sequence: u64,
     /// The peer that sent the delta, or this host if a client made it here.
     from: NodeId,
@@ -188,6 +188,7 @@ impl<C: Crdt> Replicated<C> {
         if self.deltas.len() > BUFFERED_DELTAS_MAX {
             self.deltas.pop_front();
         }
+        assert!(self.deltas.len() <= BUFFERED_DELTAS_MAX, "the buffer of deltas is bounded");
     }
 
     fn latest_delta(&self, ctx: &Context<'_, Self>) -> DeltaId {

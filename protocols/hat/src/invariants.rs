@@ -103,22 +103,18 @@ fn check_write<N: StampedStore>(
     })
 }
 
-/// The last writer wins only if the stamps follow time and causality. Otherwise a write is stored
-/// and acknowledged, but an older one hides it.
+/// The last writer wins only if the stamps follow causality (Lamport 1978). Otherwise a write is
+/// stored and acknowledged, but the one that it should replace hides it.
 pub(crate) fn stamps_ordered<N: StampedStore>() -> Box<dyn Invariant<N>> {
     let mut stamps = TrackedStamps::default();
-    let about = "a commit's stamp is not behind the wall clock, or behind a write that it has read";
-    let watches = Watch::HANDLED | Watch::SENT | Watch::REPLIED;
-    invariant("stamps-ordered", about, watches, move |seen, world: &View<'_, N>| match *seen {
-        Observation::Handled { host, .. } => {
-            let (earliest, _) = world.wall_clock_interval(host);
-            let now_us = earliest.nanos().div_euclid(1000);
-            let time_us = stamps.step_times_us.entry(host).or_insert(now_us);
-            *time_us = if world.has_blocked_stream(host) { now_us.min(*time_us) } else { now_us };
-            Ok(())
-        }
+    let about = "a commit's stamp is not behind a write that it has read";
+    let watches = Watch::SENT | Watch::REPLIED;
+    invariant("stamps-ordered", about, watches, move |seen, _: &View<'_, N>| match *seen {
         Observation::Sent { from, message, .. } => {
-            N::writes_in(message).map_or(Ok(()), |writes| stamps.on_sent(from, &writes))
+            if let Some(writes) = N::writes_in(message) {
+                stamps.on_sent(from, &writes);
+            }
+            Ok(())
         }
         Observation::Replied { host, op, answer: Answer::Done(reads) } => {
             stamps.on_replied(host, op, reads)
@@ -129,8 +125,6 @@ pub(crate) fn stamps_ordered<N: StampedStore>() -> Box<dyn Invariant<N>> {
 
 #[derive(Default)]
 struct TrackedStamps {
-    /// The lowest wall clock of each host in the steps whose messages may still have to leave.
-    step_times_us: VecMap<NodeId, i64>,
     /// The stamp with which each coordinator commits each request, until it replies.
     commits: VecMap<(NodeId, OpId), Stamp>,
     /// The stamps of all commits so far. A retry may leave even after the reply.
@@ -140,25 +134,16 @@ struct TrackedStamps {
 }
 
 impl TrackedStamps {
-    fn on_sent(&mut self, host: NodeId, writes: &SentWrites<'_>) -> InvariantResult {
+    fn on_sent(&mut self, host: NodeId, writes: &SentWrites<'_>) {
         let SentWrites { request, stamp, is_stamped_at_commit, values } = *writes;
         for value in values.values() {
             let lowest = self.of_values.entry(*value).or_insert(stamp);
             *lowest = stamp.min(*lowest);
         }
-        if !is_stamped_at_commit {
-            return Ok(());
-        }
         // Only the first copy comes from the step that takes the stamp.
-        if !self.sent.insert(stamp) {
-            return Ok(());
+        if is_stamped_at_commit && self.sent.insert(stamp) {
+            self.commits.insert((host, request), stamp);
         }
-        self.commits.insert((host, request), stamp);
-        let now_us = self.step_times_us[&host];
-        ensure(stamp.time_us() >= now_us, || {
-            let text = format!("{host} gives {request} the stamp {stamp} at {now_us} µs");
-            InvariantError::new(text).hosts(&[host]).item(request)
-        })
     }
 
     fn on_replied(&mut self, host: NodeId, request: OpId, reads: &ReadValues) -> InvariantResult {

@@ -15,12 +15,6 @@ pub struct Stamp {
     incarnation: u32,
 }
 
-impl Stamp {
-    pub(crate) fn time_us(self) -> i64 {
-        self.time_us
-    }
-}
-
 impl fmt::Display for Stamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.time_us, self.host)
@@ -58,6 +52,7 @@ impl StampClock {
     pub(crate) fn next<N: Node>(&mut self, ctx: &Context<'_, N>) -> Stamp {
         let wall_clock_us = ctx.wall_clock().nanos() / 1000;
         let time_us = wall_clock_us.max(self.last_us + 1);
+        assert!(time_us > self.last_us, "a new stamp is above all stamps that the host has seen");
         self.last_us = time_us;
         Stamp { time_us, host: ctx.me(), incarnation: ctx.incarnation() }
     }
