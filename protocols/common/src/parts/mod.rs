@@ -4,6 +4,7 @@
 //! |---|---|
 //! | storage | [`journal`] (write-ahead log), [`sstable`] (sorted files), [`lsm`] (durable map) |
 //! | order and time | [`causality`] (version vectors), [`lease`], [`numbering`] |
+//! | sending bulk data | [`pacing`] |
 //! | comparing sets | [`key_cursor`] |
 //! | hosts | [`roles`], [`host_map`], [`host_set`] |
 //! | failure detection | [`detector`], [`heartbeat`] |
@@ -27,6 +28,7 @@ pub mod lsm;
 pub mod monitor;
 mod monitor_group;
 pub mod numbering;
+pub mod pacing;
 pub mod repeats;
 pub mod roles;
 #[cfg(test)]
