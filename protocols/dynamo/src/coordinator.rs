@@ -332,7 +332,6 @@ impl QuorumRequest {
         let mut hint = None;
         if host != home {
             ctx.note(|| format!("asks {host} in place of {home} for {key}"));
-            assert!(!self.replies.contains_key(&host), "a host stands in once for a request");
             hint = Some(home);
         }
         let message = match &self.access {

@@ -3,58 +3,46 @@
 //! - A *hint* is a write that this host accepted for an unreachable home host (section 4.6).
 //! - A *moving* row is one whose home hosts have changed with the ring (section 4.9).
 //!
-//! Both take the same steps. The holder sends the row in every gossip period. The home host stores
-//! it, syncs, and confirms. Only then does the holder delete its copy. The confirmation carries a
-//! *digest*, a hash of the row, so that the holder knows which state of the row has arrived.
+//! Both take the same steps. The holder sends a batch of rows, and repeats it after a timeout. The
+//! home host stores the rows, syncs, and confirms. Only then does the holder delete its copies. The
+//! confirmation carries a *digest*, a hash of each row, so that the holder knows which state of the
+//! row has arrived.
 
 use seedbed_common::planted;
 use seedbed_services::kv::Text;
-use seedbed_sim::{Context, DiskResult, NodeId, VecMap};
+use seedbed_sim::{Context, DiskResult, NodeId};
 
 use super::{HintKey, RingMessage, RingStore, Storage, bugs, digest, send};
 use crate::Bug;
 
-/// The most rows in one `handoff`.
-const BATCH_ROWS_MAX: usize = 100;
-
 impl<S: RingStore> Storage<S> {
     /// Section 4.6: a host scans its hints periodically, and sends them to each home host that
     /// seems up again. It keeps them for now, so a lost message only delays the handoff.
-    ///
-    /// Gossip also goes to hosts that seem down, so the holder notices when a home host is back.
-    pub(super) fn hand_off(&mut self, ctx: &mut Context<'_, S>) -> DiskResult {
-        for (home, rows) in self.handoff_batches() {
-            planted!(in self.policy.bug,
-                HandoffTriedOnce if self.bug_state.has_tried_handoff(home) => continue);
-            planted!(in self.policy.bug,
-                HintDeletedWhenSent => bugs::delete_hints(self, ctx, home, &rows)?);
-            send(ctx, home, RingMessage::Handoff(rows));
-        }
+    pub(super) fn hand_off(&mut self, ctx: &mut Context<'_, S>, home: NodeId) -> DiskResult {
+        let Some(rows) = self.next_handoff_batch(home) else { return Ok(()) };
+        planted!(in self.policy.bug,
+            HandoffTriedOnce if self.bug_state.has_tried_handoff(home) => return Ok(()));
+        planted!(in self.policy.bug,
+            HintDeletedWhenSent => bugs::delete_hints(self, ctx, home, &rows)?);
+        send(ctx, home, RingMessage::Handoff(rows));
         Ok(())
     }
 
-    /// The unconfirmed rows for each home host that seems up.
-    fn handoff_batches(&self) -> VecMap<NodeId, Vec<(Text, S::Row)>> {
-        let mut batches: VecMap<NodeId, Vec<(Text, S::Row)>> = VecMap::new();
-        let mut add_to_batch = |home: NodeId, key: &Text, row: &S::Row| {
-            if self.is_up(home) {
-                let batch = batches.entry(home).or_default();
-                if batch.len() < BATCH_ROWS_MAX {
-                    batch.push((key.clone(), row.clone()));
-                }
-            }
-        };
-        for (HintKey { home, key }, row) in self.hints.entries() {
-            add_to_batch(*home, key, row);
+    /// The first rows that `home` has not confirmed, unless the last batch may still be in flight.
+    fn next_handoff_batch(&mut self, home: NodeId) -> Option<Vec<(Text, S::Row)>> {
+        if !self.streams.is_within_rate() {
+            return None;
         }
-        for (key, confirmed_by) in &self.moving {
-            for home in self.ring.homes(key) {
-                if !confirmed_by.contains(&home) {
-                    add_to_batch(home, key, &self.rows.entries()[key]);
-                }
-            }
-        }
-        batches
+        let hints = self.hints.entries().iter().filter(|(hint, _)| hint.home == home);
+        let hints = hints.map(|(hint, row)| (&hint.key, row));
+        let moving = self.moving.iter().filter(|(key, confirmed_by)| {
+            !confirmed_by.contains(&home) && self.ring.homes(key).contains(&home)
+        });
+        let moving = moving.map(|(key, _)| (key, &self.rows.entries()[key]));
+        let rows = hints.chain(moving).map(|(key, row)| (key.clone(), row.clone()));
+        let batch = self.streams.handoffs.next_batch(home, rows, |(key, _)| key.clone())?;
+        self.streams.count_sent(batch.bytes);
+        Some(batch.items)
     }
 
     /// Rows have arrived that belong on this host. It merges them like any write. The sender
@@ -85,11 +73,18 @@ impl<S: RingStore> Storage<S> {
         // Two hosts with different rings could each take the other for the home host of a row.
         // They would hand the row to each other, and both delete it.
         let agrees_on_ring = their_ring == digest(&self.ring);
+        let is_confirmed = |key: &Text| digests.iter().any(|(confirmed, _)| confirmed == key);
+        let has_more = self.streams.handoffs.acknowledge(home, is_confirmed);
         for (key, confirmed_digest) in digests {
             self.confirm_hint(ctx, HintKey { home, key: key.clone() }, confirmed_digest)?;
             if agrees_on_ring {
                 self.confirm_moving_row(ctx, home, key, confirmed_digest)?;
             }
+        }
+
+        // While the rings differ, the next batch would have the same rows. It waits for gossip.
+        if has_more && agrees_on_ring {
+            self.hand_off(ctx, home)?;
         }
         Ok(())
     }

@@ -42,7 +42,7 @@ impl<S: RingStore> Measure<S> for RingMeasure {
             Self::LoadBalance => "the mean share of the ring, divided by the largest",
             Self::KeysMoved(_) => "the share of keys that moved to another host",
             Self::HandoffBytes(_) => "the bytes of `handoff` messages",
-            Self::RepairBytes(_) => "the bytes of `tree` and `repair-rows` messages",
+            Self::RepairBytes(_) => "the bytes of `tree`, `repair-rows` and `repair-ack` messages",
             Self::StoredBytes => "the size of all rows on the fullest host",
         }
     }
@@ -59,7 +59,12 @@ impl<S: RingStore> Measure<S> for RingMeasure {
                 keys.extend(rows.iter().map(|(key, _)| key.clone()));
             }
             (Self::HandoffBytes(bytes), RingMessage::Handoff(_))
-            | (Self::RepairBytes(bytes), RingMessage::Tree(_) | RingMessage::RepairRows { .. }) => {
+            | (
+                Self::RepairBytes(bytes),
+                RingMessage::Tree(_)
+                | RingMessage::RepairRows { .. }
+                | RingMessage::RepairAck { .. },
+            ) => {
                 *bytes += message.size();
             }
             _ => {}

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::Member;
 use super::gossip::Heartbeats;
 use super::merkle::TreeLevel;
+use super::scan::Page;
 
 /// The messages that both stores use. `R` is the store's type of row.
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
@@ -48,17 +49,23 @@ pub enum RingMessage<R: Clone + Debug + Display + Serialize + DeserializeOwned +
         /// The number of the request.
         request: u64,
     },
-    /// The coordinator of a `read-all` asks for all rows.
+    /// The coordinator of a `read-all` asks for the next rows.
     Scan {
         /// The client's operation.
         client: OpId,
+        /// The rows that it asks for.
+        page: Page,
     },
     /// The reply to `Scan`.
     ScanReply {
         /// The client's operation.
         client: OpId,
+        /// The key that the page follows, as in the request.
+        after: Option<Text>,
         /// The sender's rows, without its hints.
         rows: Vec<(Text, R)>,
+        /// Whether another page follows.
+        has_more: bool,
     },
     /// The sender's view of the ring (section 4.8.1).
     RingGossip {
@@ -85,8 +92,13 @@ pub enum RingMessage<R: Clone + Debug + Display + Serialize + DeserializeOwned +
         /// The sender's rows, sorted by key.
         rows: Vec<(Text, R)>,
         /// The leaves of the Merkle tree that differ. The receiver answers with its differing rows
-        /// in them. That answer names no leaves.
+        /// in them. Only the first message of an exchange names leaves.
         leaves: VecSet<u32>,
+    },
+    /// The rows of a `RepairRows` have arrived.
+    RepairAck {
+        /// The highest key among them.
+        last_key: Text,
     },
     /// A host sends this to itself after a sync, to learn when a new SSTable is durable.
     Flushed(ObsoleteFiles),
@@ -108,8 +120,10 @@ where
                 write!(f, "{row}, request {request}")
             }
             Self::WriteAck { request } => write!(f, "request {request}"),
-            Self::Scan { client } => write!(f, "for {client}"),
-            Self::ScanReply { client, rows } => write!(f, "for {client}, {}", describe_rows(rows)),
+            Self::Scan { client, .. } => write!(f, "for {client}"),
+            Self::ScanReply { client, rows, .. } => {
+                write!(f, "for {client}, {}", describe_rows(rows))
+            }
             Self::RingGossip { members, heartbeats, .. } => {
                 let owners = members.iter().filter(|(_, member)| !member.has_left);
                 write!(f, "ring {}", words::bracketed(owners.map(|(host, _)| host)))?;
@@ -125,6 +139,7 @@ where
                 f.write_str(&words::list(digests.iter().map(|(key, _)| format!("key {key}"))))
             }
             Self::Tree(level) => write!(f, "{level}"),
+            Self::RepairAck { last_key } => write!(f, "up to key {last_key}"),
             Self::Flushed(_) => Ok(()),
         }
     }

@@ -6,6 +6,7 @@
 //! | `storage.rs` | a replica merges each write into its row, and syncs it | 4.5 |
 //! | `handoff.rs` | hints and moved rows go to their home hosts | 4.6, 4.9 |
 //! | `repair.rs`, `merkle.rs` | two hosts compare Merkle trees and exchange differing rows | 4.7 |
+//! | `stream.rs` | handoff and repair send their rows in batches, at a limited rate | |
 //! | `gossip.rs` | hosts exchange the ring and their heartbeats | 4.8 |
 //! | `scan.rs` | `read-all` reads each key from one home host | |
 //!
@@ -39,6 +40,7 @@ mod ring;
 mod scan;
 mod sent_replies;
 mod storage;
+mod stream;
 mod view;
 
 use std::fmt::{Debug, Display};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
-use seedbed_common::units::Nanos;
+use seedbed_common::units::{Nanos, Throughput};
 use seedbed_common::{OPERATIONS_RESUME, options};
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +29,10 @@ options! {
         /// How often a host compares its rows with the next peer. `null` turns this off.
         #[range("1ms..1000h", usual = "100ms..1000h")]
         pub repair: Option<Nanos> = Some(Nanos::from_millis(500)),
+        /// The rate at which a host sends the rows of handoffs and repairs, to all peers together.
+        /// By default only the links limit it, and client requests may then time out.
+        #[range("1kB/s..1000GB/s", usual = "100kB/s..1GB/s")]
+        pub stream_rate: Option<Throughput> = None,
         /// The number of changes after which a host writes its memtable to an SSTable.
         #[range("1..1000000", usual = "1..10000")]
         pub memtable: u32 = 100,

@@ -6,6 +6,9 @@
 //! Each host builds a *Merkle tree*, a tree of hashes over its rows: see `merkle.rs`. The two hosts
 //! compare their trees from the root down, and send only the rows in leaves that differ. The
 //! traffic therefore depends on the number of differences rather than the number of rows.
+//!
+//! The rows go in batches: see `stream.rs`. Until a peer has them all, the host takes part in no
+//! further comparison with that peer, which would only find the same rows again.
 
 use seedbed_services::kv::Text;
 use seedbed_sim::{Context, DiskResult, NodeId, VecSet};
@@ -26,6 +29,9 @@ impl<S: RingStore> Storage<S> {
             return;
         }
         let peer = peers[self.repair_turn % peers.len()];
+        if self.unrepaired.contains_key(&peer) {
+            return;
+        }
         let root = self.shared_tree(me, peer).root();
         send(ctx, peer, RingMessage::Tree(root));
     }
@@ -33,6 +39,9 @@ impl<S: RingStore> Storage<S> {
     /// A peer has sent the hashes of one level of its tree. The two hosts descend in turns, and
     /// only into the subtrees that differ.
     pub(super) fn on_tree(&mut self, ctx: &mut Context<'_, S>, peer: NodeId, theirs: &TreeLevel) {
+        if self.unrepaired.contains_key(&peer) {
+            return;
+        }
         let tree = self.shared_tree(ctx.me(), peer);
         let differing_nodes = tree.differences(theirs);
 
@@ -43,7 +52,8 @@ impl<S: RingStore> Storage<S> {
         }
         if theirs.depth == LEAF_DEPTH {
             // A hash does not tell which side is newer, so both sides will send their rows.
-            let rows = self.rows_in_leaves(ctx.me(), peer, &differing_nodes);
+            self.queue_rows(ctx.me(), peer, &differing_nodes);
+            let rows = self.next_repair_batch(peer).unwrap_or_default();
             send(ctx, peer, RingMessage::RepairRows { rows, leaves: differing_nodes });
         } else {
             let children = tree.level(theirs.depth + 1, differing_nodes);
@@ -51,8 +61,8 @@ impl<S: RingStore> Storage<S> {
         }
     }
 
-    /// A peer has sent its rows in the leaves that differ. This host merges them, and returns the
-    /// rows that the peer still lacks.
+    /// A peer has sent rows in the leaves that differ. This host merges them, and returns its own
+    /// rows in those leaves, except those that the peer has just shown to have.
     ///
     /// No sync is needed. The peer keeps its copies, and a later repair would send them again.
     pub(super) fn on_repair_rows(
@@ -63,24 +73,77 @@ impl<S: RingStore> Storage<S> {
         leaves: &VecSet<u32>,
     ) -> DiskResult {
         ctx.reached("tree-repaired");
+        self.queue_rows(ctx.me(), peer, leaves);
         for (key, row) in &theirs {
             self.store_row(ctx, key.clone(), row)?;
+            if self.rows.entries().get(key) == Some(row)
+                && let Some(keys) = self.unrepaired.get_mut(&peer)
+            {
+                keys.remove(key);
+            }
         }
-
-        let peer_has = |key: &Text, row: &S::Row| {
-            let found = theirs.binary_search_by(|(their_key, _)| their_key.cmp(key));
-            found.is_ok_and(|index| {
-                let (_, their_row) = &theirs[index];
-                their_row == row
-            })
-        };
-        let mut rows = self.rows_in_leaves(ctx.me(), peer, leaves);
-        rows.retain(|(key, row)| !peer_has(key, row));
-        if !rows.is_empty() {
-            // This message names no leaves, so the exchange ends with it.
-            send(ctx, peer, RingMessage::RepairRows { rows, leaves: VecSet::new() });
+        self.unrepaired.retain(|_, keys| !keys.is_empty());
+        if let Some((last_key, _)) = theirs.last() {
+            send(ctx, peer, RingMessage::RepairAck { last_key: last_key.clone() });
+        }
+        if !leaves.is_empty() {
+            self.continue_repair(ctx, peer);
         }
         Ok(())
+    }
+
+    /// The peer has the rows up to `last_key`. A late acknowledgement may skip a row, which the
+    /// next comparison finds again.
+    pub(super) fn on_repair_ack(
+        &mut self,
+        ctx: &mut Context<'_, S>,
+        peer: NodeId,
+        last_key: &Text,
+    ) {
+        if let Some(keys) = self.unrepaired.get_mut(&peer) {
+            keys.retain(|key| key > last_key);
+        }
+        self.unrepaired.retain(|_, keys| !keys.is_empty());
+        let has_more = self.streams.repairs.acknowledge(peer, |key| key <= last_key);
+        if has_more {
+            self.continue_repair(ctx, peer);
+        }
+    }
+
+    /// Sends the next rows to `peer`, unless the last batch may still be in flight.
+    pub(super) fn continue_repair(&mut self, ctx: &mut Context<'_, S>, peer: NodeId) {
+        if let Some(rows) = self.next_repair_batch(peer) {
+            send(ctx, peer, RingMessage::RepairRows { rows, leaves: VecSet::new() });
+        }
+    }
+
+    fn next_repair_batch(&mut self, peer: NodeId) -> Option<Vec<(Text, S::Row)>> {
+        if !self.streams.is_within_rate() || !self.streams.repairs.is_ready(peer) {
+            return None;
+        }
+        let keys = self.unrepaired.get(&peer)?;
+        let row_of = |key: &Text| Some((key.clone(), self.rows.entries().get(key)?.clone()));
+        let rows = keys.iter().filter_map(row_of);
+        let Some(batch) = self.streams.repairs.next_batch(peer, rows, |(key, _)| key.clone())
+        else {
+            // The remaining rows have moved away, or were purged.
+            self.unrepaired.remove(&peer);
+            return None;
+        };
+        self.streams.count_sent(batch.bytes);
+        Some(batch.items)
+    }
+
+    /// Notes that `peer` must get this host's rows in these leaves.
+    fn queue_rows(&mut self, me: NodeId, peer: NodeId, leaves: &VecSet<u32>) {
+        if leaves.is_empty() {
+            return;
+        }
+        let keys = self.shared_rows(me, peer).map(|(key, _)| key);
+        let keys: Vec<Text> = keys.filter(|key| leaves.contains(&leaf_of(key))).cloned().collect();
+        if !keys.is_empty() {
+            self.unrepaired.entry(peer).or_default().extend(keys);
+        }
     }
 
     /// The rows of which both this host and `peer` are home hosts. Only these should be equal.
@@ -93,15 +156,5 @@ impl<S: RingStore> Storage<S> {
 
     fn shared_tree(&self, me: NodeId, peer: NodeId) -> MerkleTree {
         MerkleTree::new(self.shared_rows(me, peer).map(|(key, row)| (key.as_str(), digest(row))))
-    }
-
-    fn rows_in_leaves(
-        &self,
-        me: NodeId,
-        peer: NodeId,
-        leaves: &VecSet<u32>,
-    ) -> Vec<(Text, S::Row)> {
-        let rows = self.shared_rows(me, peer).filter(|(key, _)| leaves.contains(&leaf_of(key)));
-        rows.map(|(key, row)| (key.clone(), row.clone())).collect()
     }
 }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::bugs::BugState;
 use super::gossip::PeerHeartbeat;
 use super::scan::OpenScan;
+use super::stream::Streams;
 use super::{Ring, RingMessage, RingParams, RingStore, StoreTimer, crash_on_error, send};
 use crate::Bug;
 
@@ -47,6 +48,11 @@ pub struct Storage<S: RingStore> {
     /// The keys in `rows` of which this host is not a home host, usually because the ring has
     /// changed. Each has the home hosts that have confirmed the current row.
     pub(super) moving: VecMap<Text, VecSet<NodeId>>,
+    /// For each peer, the keys whose rows a repair has yet to deliver. Invariant: no set is empty.
+    #[serde(skip)]
+    pub(super) unrepaired: VecMap<NodeId, VecSet<Text>>,
+    #[serde(skip)]
+    pub(super) streams: Streams,
     /// The `read-all` operations that this host coordinates.
     #[serde(skip)]
     pub(super) scans: VecMap<OpId, OpenScan<S::Row>>,
@@ -94,6 +100,8 @@ impl<S: RingStore> Storage<S> {
             rows: LsmTree::new("rows"),
             hints: LsmTree::new("hints"),
             moving: VecMap::new(),
+            unrepaired: VecMap::new(),
+            streams: Streams::new(options),
             scans: VecMap::new(),
             silent_periods: VecMap::new(),
             heartbeat: counter_start,
@@ -154,8 +162,10 @@ impl<S: RingStore> Storage<S> {
                 }
                 self.acknowledge_write(ctx, from, request);
             }
-            RingMessage::Scan { client } => self.on_scan(ctx, from, client),
-            RingMessage::ScanReply { client, rows } => self.on_scan_reply(ctx, from, client, rows),
+            RingMessage::Scan { client, page } => self.on_scan(ctx, from, client, page),
+            RingMessage::ScanReply { client, after, rows, has_more } => {
+                self.on_scan_reply(ctx, from, client, after, rows, has_more);
+            }
             RingMessage::RingGossip { members, heartbeats, wants_reply } => {
                 self.on_gossip(ctx, members, heartbeats)?;
                 if wants_reply {
@@ -171,6 +181,7 @@ impl<S: RingStore> Storage<S> {
             RingMessage::RepairRows { rows, leaves } => {
                 self.on_repair_rows(ctx, from, rows, &leaves)?;
             }
+            RingMessage::RepairAck { last_key } => self.on_repair_ack(ctx, from, &last_key),
             RingMessage::Flushed(obsolete_files) => obsolete_files.remove(&mut ctx.disk())?,
             RingMessage::ReadReply { .. } | RingMessage::WriteAck { .. } => {}
         }
@@ -184,7 +195,7 @@ impl<S: RingStore> Storage<S> {
                 ctx.set_timer(timer, self.options.gossip.duration());
                 self.gossip(ctx);
                 self.repeat_scans(ctx);
-                self.hand_off(ctx)?;
+                self.stream_rows(ctx)?;
                 self.flush_full_memtables(ctx)?;
             }
             StoreTimer::Repair => {
