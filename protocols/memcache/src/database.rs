@@ -1,6 +1,7 @@
 //! A database: a log of writes, which also feeds the replicas and the deletes.
 
 use seedbed_common::parts::journal;
+use seedbed_common::parts::pacing::Pacer;
 use seedbed_common::{Picture, planted};
 use seedbed_services::kv::{Keys, KvOp, KvRet};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
@@ -13,8 +14,6 @@ use crate::node::{Memcache, MemcacheCtx, MemcacheTimer};
 
 /// The file of the log.
 const LOG: &str = "binlog";
-/// The most writes in one message.
-const BATCH_MAX: usize = 1000;
 
 /// The master database, or a replica. Only the log is on disk.
 #[derive(Debug, Default, Serialize)]
@@ -27,6 +26,9 @@ pub(crate) struct Database {
     #[serde(skip)]
     last_writes: VecMap<NodeId, LastWrite>,
     subscribers: VecMap<NodeId, Subscriber>,
+    /// The batches in flight to the subscribers. Each ends with a version.
+    #[serde(skip)]
+    pacer: Pacer<Version>,
 }
 
 #[derive(Clone, Debug)]
@@ -112,13 +114,6 @@ impl Database {
         Ok(())
     }
 
-    /// Notes how far a replica or a cache server has followed the log.
-    pub fn on_applied(&mut self, from: NodeId, version: Version) {
-        if let Some(subscriber) = self.subscribers.get_mut(&from) {
-            subscriber.acknowledged = subscriber.acknowledged.max(version);
-        }
-    }
-
     /// Logs and applies a write, which creates the next version. The caller must sync before it
     /// replies.
     fn append(&mut self, ctx: &mut MemcacheCtx<'_>, write: LoggedWrite) -> DiskResult {
@@ -181,42 +176,70 @@ impl Memcache {
     /// Sends each subscriber the part of the log that it has not acknowledged.
     pub(crate) fn send_changes(&mut self, ctx: &mut MemcacheCtx<'_>) {
         ctx.set_timer(MemcacheTimer::Batch, self.params.batch_interval.duration());
+        self.database.pacer.tick();
         // Subscribers must learn only of writes that survive a crash.
         ctx.sync();
-        for (&host, subscriber) in &mut self.database.subscribers {
-            let after = subscriber.acknowledged;
-            let unacknowledged = self.database.log.get(after as usize..).unwrap_or_default();
-            let Some(writes) = unacknowledged.chunks(BATCH_MAX).next() else { continue };
-            match &subscriber.kind {
-                SubscriberKind::Replica => {
-                    ctx.send(host, MemcacheMessage::Replicate { after, writes: writes.to_vec() });
-                }
-                // Section 4.1, `mcsqueal`: the deletes come from the log, so the database can
-                // repeat them until the cache server acknowledges them.
-                SubscriberKind::CacheServer { cluster_caches } => {
-                    let until = after + writes.len() as Version;
-                    let changes = deletes_for(host, cluster_caches, after, writes);
-                    ctx.send(host, MemcacheMessage::Invalidate { until, changes });
-                    planted!(self, DeletesNotReplayed => subscriber.acknowledged = until);
-                }
+        let hosts: Vec<NodeId> = self.database.subscribers.keys().copied().collect();
+        for host in hosts {
+            self.send_batch(ctx, host);
+        }
+    }
+
+    /// A replica or a cache server has followed the log up to `version`.
+    pub(crate) fn on_applied(&mut self, ctx: &mut MemcacheCtx<'_>, host: NodeId, version: Version) {
+        let Some(subscriber) = self.database.subscribers.get_mut(&host) else { return };
+        subscriber.acknowledged = subscriber.acknowledged.max(version);
+        let has_more = self.database.pacer.acknowledge(host, |end| *end <= version);
+        if has_more {
+            ctx.sync();
+            self.send_batch(ctx, host);
+        }
+    }
+
+    /// Sends the next changes, unless the last batch may be in flight. The log must be synced.
+    fn send_batch(&mut self, ctx: &mut MemcacheCtx<'_>, host: NodeId) {
+        let Database { log, subscribers, pacer, .. } = &mut self.database;
+        let Some(subscriber) = subscribers.get_mut(&host) else { return };
+        let after = subscriber.acknowledged;
+        let writes = log.get(after as usize..).unwrap_or_default().iter().enumerate();
+        let writes = writes.map(|(index, write)| (after + index as Version + 1, write));
+        match &subscriber.kind {
+            SubscriberKind::Replica => {
+                let Some(batch) = pacer.next_batch(host, writes, |(version, _)| *version) else {
+                    return;
+                };
+                let writes = batch.items.into_iter().map(|(_, write)| write.clone()).collect();
+                ctx.send(host, MemcacheMessage::Replicate { after, writes });
+            }
+            // Section 4.1, `mcsqueal`: the deletes come from the log, so the database can repeat
+            // them until the cache server acknowledges them.
+            SubscriberKind::CacheServer { cluster_caches } => {
+                let deletes = writes.map(|(version, write)| {
+                    (version, deletes_for(host, cluster_caches, version, write))
+                });
+                let Some(batch) = pacer.next_batch(host, deletes, |(version, _)| *version) else {
+                    return;
+                };
+                let until = after + batch.items.len() as Version;
+                let changes = batch.items.into_iter().flat_map(|(_, deletes)| deletes).collect();
+                ctx.send(host, MemcacheMessage::Invalidate { until, changes });
+                planted!(self, DeletesNotReplayed => subscriber.acknowledged = until);
             }
         }
     }
 }
 
-/// The keys of one cache server that the writes have changed. The writes follow version `after`.
+/// The keys of one cache server that a write has changed. The write has created `version`.
 fn deletes_for(
     server: NodeId,
     cluster_caches: &[NodeId],
-    after: Version,
-    writes: &[LoggedWrite],
+    version: Version,
+    write: &LoggedWrite,
 ) -> Vec<Invalidation> {
     let mut deletes = Vec::new();
-    for (version, write) in (after + 1..).zip(writes) {
-        for key in write.op.changes() {
-            if server_of(key, cluster_caches) == Some(server) {
-                deletes.push(Invalidation { key: key.clone(), version, writer: write.id });
-            }
+    for key in write.op.changes() {
+        if server_of(key, cluster_caches) == Some(server) {
+            deletes.push(Invalidation { key: key.clone(), version, writer: write.id });
         }
     }
     deletes

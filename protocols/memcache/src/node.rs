@@ -150,7 +150,7 @@ impl Memcache {
                 self.database.on_write(ctx, from, tag, LoggedWrite { id, op })?;
             }
             Replicate { after, writes } => self.database.on_replicate(ctx, from, after, writes)?,
-            Applied { version } => self.database.on_applied(from, version),
+            Applied { version } => self.on_applied(ctx, from, version),
 
             // Replies to a web host.
             Hit { tag, .. }
