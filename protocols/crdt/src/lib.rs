@@ -24,7 +24,8 @@
 //!
 //! Each host periodically contacts a random peer. With `"exchange": "states"` it sends its full
 //! state. With `"deltas"` it merges and sends the deltas that the peer has not acknowledged. A peer
-//! that is too far behind gets the full state.
+//! that is too far behind gets the full state. Only `"deltas"` waits while an earlier message may
+//! be in flight, so `"states"` floods a slow link.
 //!
 //! # How this differs from the papers
 //!

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_common::parts::journal;
+use seedbed_common::parts::pacing::Pacer;
 use seedbed_common::{planted, words};
 use seedbed_sim::{Context, Node, NodeId, Op, OpId, VecMap, codec};
 use serde::Serialize;
@@ -36,6 +37,9 @@ pub struct Replicated<C: Crdt> {
     pub(crate) last_sequence: u64,
     /// The highest sequence number that each peer has acknowledged in this incarnation.
     acknowledged: VecMap<NodeId, u64>,
+    /// The deltas or the state in flight to each peer, by their last sequence number.
+    #[serde(skip)]
+    pacer: Pacer<u64>,
 }
 
 #[derive(Debug, Serialize)]
@@ -89,6 +93,7 @@ impl<C: Crdt> Node for Replicated<C> {
             deltas: VecDeque::new(),
             last_sequence: 0,
             acknowledged: VecMap::new(),
+            pacer: Pacer::default(),
         }
     }
 
@@ -116,6 +121,7 @@ impl<C: Crdt> Node for Replicated<C> {
 
     /// In each period, a host brings one random peer up to date.
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: Gossip) {
+        self.pacer.tick();
         let peers: Vec<NodeId> = ctx.peers().collect();
         if let Some(&peer) = ctx.rng().pick(&peers) {
             match self.params.exchange {
@@ -195,14 +201,25 @@ impl<C: Crdt> Replicated<C> {
         DeltaId { sequence: self.last_sequence, incarnation: ctx.incarnation() }
     }
 
-    fn send_state(&self, ctx: &mut Context<'_, Self>, to: NodeId, wants_reply: bool) {
+    /// The exchange of full states is the naive baseline, and ignores how slow the link is.
+    fn send_state(&mut self, ctx: &mut Context<'_, Self>, to: NodeId, wants_reply: bool) {
+        if self.params.exchange == Exchange::Deltas {
+            if !self.pacer.is_ready(to) {
+                return;
+            }
+            self.pacer.start_transfer(to, self.last_sequence, &self.state);
+        }
         let upto = self.latest_delta(ctx);
         ctx.send(to, Message::State { state: self.state.clone(), wants_reply, upto });
     }
 
     /// Algorithm 2: a peer gets all deltas after its last acknowledgement, without a gap. If the
     /// buffer does not reach back that far, the peer gets the full state.
-    fn send_deltas(&self, ctx: &mut Context<'_, Self>, peer: NodeId) {
+    fn send_deltas(&mut self, ctx: &mut Context<'_, Self>, peer: NodeId) {
+        // On a slow link, a second copy would only queue behind the first.
+        if !self.pacer.is_ready(peer) {
+            return;
+        }
         let Some(&acknowledged) = self.acknowledged.get(&peer) else {
             return self.send_state(ctx, peer, false);
         };
@@ -225,6 +242,7 @@ impl<C: Crdt> Replicated<C> {
             }
         }
         let upto = self.latest_delta(ctx);
+        self.pacer.start_transfer(peer, upto.sequence, &delta);
         ctx.send(peer, Message::Changes { delta, upto });
     }
 
@@ -233,6 +251,7 @@ impl<C: Crdt> Replicated<C> {
         if upto.incarnation != ctx.incarnation() {
             return;
         }
+        self.pacer.acknowledge(peer, |sequence| *sequence <= upto.sequence);
         let acknowledged = self.acknowledged.entry(peer).or_default();
         *acknowledged = upto.sequence.max(*acknowledged);
 
