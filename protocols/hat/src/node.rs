@@ -96,11 +96,7 @@ impl Hat {
                 self.store_and_sync(ctx, from, sets)?;
                 ctx.send(from, HatMessage::Stored(ids));
             }
-            HatMessage::Stored(ids) => {
-                for id in ids {
-                    self.on_stored_by(ctx, from, id)?;
-                }
-            }
+            HatMessage::Stored(ids) => self.on_stored(ctx, from, &ids)?,
             // To the coordinator.
             HatMessage::Got { step, found } => self.on_reply(ctx, from, step, found),
             HatMessage::PutAck { step } => self.on_reply(ctx, from, step, None),

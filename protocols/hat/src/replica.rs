@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use seedbed_common::parts::journal;
+use seedbed_common::parts::pacing::Pacer;
 use seedbed_common::planted;
 use seedbed_services::kv::Text;
 use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet, View};
@@ -15,9 +16,6 @@ use crate::message::{WriteId, WriteSet};
 use crate::{Bug, Hat, HatCtx, HatMessage, Isolation, Stamp};
 
 const JOURNAL: &str = "writes";
-
-/// The most write sets in one message.
-const BATCH_MAX: usize = 100;
 
 #[derive(Serialize, Deserialize)]
 enum JournalRecord {
@@ -34,6 +32,9 @@ pub(crate) struct HatReplica {
     /// Kept so that a late copy of a write set does not become pending again.
     #[serde(skip)]
     stable: VecSet<WriteId>,
+    /// The batch of anti-entropy that is in flight to each other replica.
+    #[serde(skip)]
+    pacer: Pacer<WriteId>,
 }
 
 #[derive(Debug, Serialize)]
@@ -153,12 +154,7 @@ impl Hat {
     }
 
     /// `holder` has a write set on disk. With the last confirmation, the set becomes stable.
-    pub(crate) fn on_stored_by(
-        &mut self,
-        ctx: &mut HatCtx<'_>,
-        holder: NodeId,
-        id: WriteId,
-    ) -> DiskResult {
+    fn on_stored_by(&mut self, ctx: &mut HatCtx<'_>, holder: NodeId, id: WriteId) -> DiskResult {
         let Some(pending) = self.replica.pending.get_mut(&id) else { return Ok(()) };
         pending.unconfirmed.remove(&holder);
         if pending.unconfirmed.is_empty() {
@@ -186,19 +182,53 @@ impl Hat {
         for &id in &ids {
             self.on_stored_by(ctx, ctx.me(), id)?;
         }
-        self.sync_and_replicate(ctx, &ids);
+        self.replica.pacer.tick();
+        let mut hosts = VecSet::new();
+        for pending in self.replica.pending.values() {
+            hosts.extend(pending.unconfirmed.iter().copied());
+        }
+        ctx.sync();
+        for host in hosts {
+            self.repeat_unconfirmed(ctx, host);
+        }
         Ok(())
     }
 
-    /// Sends the pending ones among `ids` to the replicas that have not confirmed them.
+    /// `holder` has confirmed these write sets.
+    pub(crate) fn on_stored(
+        &mut self,
+        ctx: &mut HatCtx<'_>,
+        holder: NodeId,
+        ids: &[WriteId],
+    ) -> DiskResult {
+        for &id in ids {
+            self.on_stored_by(ctx, holder, id)?;
+        }
+        let has_more = self.replica.pacer.acknowledge(holder, |id| ids.contains(id));
+        if has_more {
+            ctx.sync();
+            self.repeat_unconfirmed(ctx, holder);
+        }
+        Ok(())
+    }
+
+    /// Sends the first write sets that `host` has not confirmed, unless the last batch may still be
+    /// in flight. The journal must be synced.
+    fn repeat_unconfirmed(&mut self, ctx: &mut HatCtx<'_>, host: NodeId) {
+        let HatReplica { pending, pacer, .. } = &mut self.replica;
+        let unconfirmed = pending.values().filter(|write| write.unconfirmed.contains(&host));
+        let sets = unconfirmed.map(|write| write.set.clone());
+        if let Some(batch) = pacer.next_batch(host, sets, |set| set.id) {
+            ctx.send(host, HatMessage::Replicate(batch.items));
+        }
+    }
+
+    /// Passes new write sets on to the replicas that have not confirmed them.
     fn sync_and_replicate(&self, ctx: &mut HatCtx<'_>, ids: &[WriteId]) {
         let mut batches: VecMap<NodeId, Vec<WriteSet>> = VecMap::new();
         for pending in ids.iter().filter_map(|id| self.replica.pending.get(id)) {
             for &host in &pending.unconfirmed {
-                let batch = batches.entry(host).or_default();
-                if batch.len() < BATCH_MAX {
-                    batch.push(pending.set.clone());
-                }
+                batches.entry(host).or_default().push(pending.set.clone());
             }
         }
         // The receiver counts the message as this replica's confirmation.
