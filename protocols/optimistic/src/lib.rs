@@ -4,7 +4,8 @@
 //! - [`shop`] sells on both sides of a partition, and apologizes afterwards.
 //!
 //! Each host appends its own operations to a log, and broadcasts them. To repair losses, it
-//! periodically sends its version vector to a random peer, which returns the missing operations.
+//! periodically sends its version vector to a random peer, which returns a batch of the missing
+//! operations.
 
 mod log;
 pub mod memory;

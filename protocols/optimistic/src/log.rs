@@ -6,6 +6,7 @@
 use std::fmt;
 
 use seedbed_common::parts::causality::VersionVector;
+use seedbed_common::parts::pacing::Pacer;
 use seedbed_common::words::bracketed;
 use seedbed_sim::{Context, Node, NodeId, VecMap};
 use serde::{Deserialize, Serialize};
@@ -38,15 +39,20 @@ pub(crate) fn describe_version(version: &VersionVector<NodeId>) -> String {
     bracketed(version.0.iter().map(|(origin, count)| format!("{origin}:{count}")))
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(crate) struct OpLog<T> {
-    /// Invariant: each log is a prefix of the log at its origin.
-    by_origin: VecMap<NodeId, Vec<T>>,
+    /// All entries, in the order in which this host has appended them.
+    entries: Vec<LogEntry<T>>,
+    /// The indices in `entries` of each origin's log. Invariant: each log is a prefix of the log at
+    /// its origin.
+    by_origin: VecMap<NodeId, Vec<usize>>,
+    /// The batch of anti-entropy that is in flight to each peer.
+    pacer: Pacer<LogPosition>,
 }
 
-impl<T: Clone> OpLog<T> {
+impl<T: Clone + Serialize> OpLog<T> {
     pub(crate) fn new() -> Self {
-        OpLog { by_origin: VecMap::new() }
+        OpLog { entries: Vec::new(), by_origin: VecMap::new(), pacer: Pacer::default() }
     }
 
     pub(crate) fn version(&self) -> VersionVector<NodeId> {
@@ -69,20 +75,44 @@ impl<T: Clone> OpLog<T> {
         let log = self.by_origin.entry(entry.position.origin).or_default();
         let is_next = entry.position.index == log.len() as u64;
         if is_next {
-            log.push(entry.op.clone());
+            log.push(self.entries.len());
+            self.entries.push(entry.clone());
         }
         is_next
     }
 
-    /// The entries that a host with the version vector `theirs` lacks, in the order of each log.
+    /// All entries that a host with the version vector `theirs` lacks.
     pub(crate) fn missing_from(&self, theirs: &VersionVector<NodeId>) -> Vec<LogEntry<T>> {
+        self.missing_indices(theirs).into_iter().map(|index| self.entries[index].clone()).collect()
+    }
+
+    /// A period of anti-entropy has passed.
+    pub(crate) fn tick(&mut self) {
+        self.pacer.tick();
+    }
+
+    /// The first entries that `peer` lacks, unless the last batch may still be in flight. The
+    /// peer's version vector `theirs` acknowledges that batch.
+    pub(crate) fn next_batch(
+        &mut self,
+        peer: NodeId,
+        theirs: &VersionVector<NodeId>,
+    ) -> Option<Vec<LogEntry<T>>> {
+        self.pacer.acknowledge(peer, |last| last.index < theirs.get(last.origin));
+        let missing = self.missing_indices(theirs).into_iter();
+        let missing = missing.map(|index| self.entries[index].clone());
+        let batch = self.pacer.next_batch(peer, missing, |entry| entry.position)?;
+        Some(batch.items)
+    }
+
+    /// The order is the one in which this host has applied the entries. A batch therefore never has
+    /// an entry without its causes, and its receiver can apply all of it.
+    fn missing_indices(&self, theirs: &VersionVector<NodeId>) -> Vec<usize> {
         let mut missing = Vec::new();
         for (&origin, log) in &self.by_origin {
-            for index in theirs.get(origin)..log.len() as u64 {
-                let op = log[index as usize].clone();
-                missing.push(LogEntry { position: LogPosition { origin, index }, op });
-            }
+            missing.extend_from_slice(log.get(theirs.get(origin) as usize..).unwrap_or_default());
         }
+        missing.sort_unstable();
         missing
     }
 }

@@ -154,14 +154,15 @@ impl Node for SharedMemory {
             MemoryMessage::Updates(entries) => self.on_updates(ctx, entries),
             // Anti-entropy repairs the broadcasts that the network has lost.
             MemoryMessage::Version(theirs) => {
-                if theirs != self.log.version() {
-                    ctx.send(from, MemoryMessage::Updates(self.log.missing_from(&theirs)));
+                if let Some(entries) = self.log.next_batch(from, &theirs) {
+                    ctx.send(from, MemoryMessage::Updates(entries));
                 }
             }
         }
     }
 
     fn on_timer(&mut self, ctx: &mut MemoryCtx<'_>, (): ()) {
+        self.log.tick();
         send_to_random_peer(ctx, MemoryMessage::Version(self.log.version()));
         ctx.set_timer((), self.params.exchange.duration());
     }

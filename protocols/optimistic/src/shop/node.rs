@@ -83,8 +83,12 @@ impl Node for Shop {
     fn on_message(&mut self, ctx: &mut ShopCtx<'_>, from: NodeId, message: ShopMessage) {
         match message {
             ShopMessage::Version { version, large_order } => {
-                let entries = self.log.missing_from(&version);
-                if large_order.is_some() || !entries.is_empty() {
+                // A large order needs the whole log. Anti-entropy can take it in batches.
+                let entries = match large_order {
+                    Some(_) => Some(self.log.missing_from(&version)),
+                    None => self.log.next_batch(from, &version),
+                };
+                if let Some(entries) = entries {
                     // After a crash, this host would reuse the position of an unsynced booking.
                     ctx.sync();
                     ctx.send(from, ShopMessage::Bookings { entries, large_order });
@@ -99,6 +103,7 @@ impl Node for Shop {
     }
 
     fn on_timer(&mut self, ctx: &mut ShopCtx<'_>, (): ()) {
+        self.log.tick();
         let version = self.log.version();
         send_to_random_peer(ctx, ShopMessage::Version { version, large_order: None });
         ctx.set_timer((), self.params.exchange.duration());
