@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use seedbed_common::parts::pacing::Pacer;
 use seedbed_services::kv::{Kv, KvOp, KvRet};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
@@ -29,6 +30,9 @@ pub struct PrimaryBackup {
     pub(super) last_contacts: VecMap<NodeId, Contact>,
     /// On the primary: the number of changes that each backup has acknowledged.
     pub(super) acknowledged: VecMap<NodeId, u64>,
+    /// On the primary: the snapshot in flight to each backup, by its number of changes.
+    #[serde(skip)]
+    pub(super) snapshots: Pacer<u64>,
     /// On the primary: the replies that wait for the backups, in the order of their changes.
     pub(super) pending_replies: VecDeque<PendingReply>,
     /// On a backup: read results that wait for the primary's confirmation.
@@ -66,6 +70,7 @@ impl Node for PrimaryBackup {
             store: is_first_boot.then(Store::default),
             last_contacts: ctx.peers().map(presumed).collect(),
             acknowledged: VecMap::new(),
+            snapshots: Pacer::default(),
             pending_replies: VecDeque::new(),
             pending_reads: VecMap::new(),
         };

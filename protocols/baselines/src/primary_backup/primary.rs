@@ -1,5 +1,6 @@
 //! The primary: it orders the writes, and replies once all live backups have them.
 
+use seedbed_common::parts::pacing::Pacer;
 use seedbed_services::kv::{KvOp, KvRet};
 use seedbed_sim::{Answer, NodeId, OpId};
 use serde::Serialize;
@@ -35,6 +36,7 @@ impl PrimaryBackup {
         // If all stores are lost, the service starts again without data.
         self.store.get_or_insert_default();
         self.acknowledged.clear();
+        self.snapshots = Pacer::default();
     }
 
     pub(super) fn on_request_at_primary(&mut self, ctx: &mut Ctx<'_>, id: OpId, op: KvOp) {
@@ -79,10 +81,12 @@ impl PrimaryBackup {
 
     pub(super) fn on_ack(&mut self, ctx: &mut Ctx<'_>, backup: NodeId, applied: u64) {
         self.acknowledged.insert(backup, applied);
+        self.snapshots.acknowledge(backup, |changes| *changes <= applied);
         self.send_replicated_replies(ctx);
     }
 
     pub(super) fn on_heartbeat_at_primary(&mut self, ctx: &mut Ctx<'_>) {
+        self.snapshots.tick();
         // The primary keeps no log, so a snapshot repairs any lost change.
         let applied = self.primary_store().applied;
         let lags = |backup: &NodeId| self.acknowledged.get(backup).is_none_or(|has| *has < applied);
@@ -94,10 +98,13 @@ impl PrimaryBackup {
         self.send_replicated_replies(ctx);
     }
 
-    pub(super) fn send_snapshot(&self, ctx: &mut Ctx<'_>, backup: NodeId) {
+    /// Sends nothing while an earlier snapshot may be in flight, because a slow link would fill up.
+    pub(super) fn send_snapshot(&mut self, ctx: &mut Ctx<'_>, backup: NodeId) {
         if self.is_primary()
+            && self.snapshots.is_ready(backup)
             && let Some(store) = &self.store
         {
+            self.snapshots.start_transfer(backup, store.applied, store);
             let store = Box::new(store.clone());
             ctx.send(backup, BackupMessage::Copy { epoch: self.epoch, store });
         }
