@@ -102,7 +102,6 @@ fn concurrent_decrements_can_make_a_counter_negative() {
   401 o1#1 returns done
   530 n1 -> n2: changes (increments [1 at n1/1], decrements [no counts], up to delta 1)
   540 n2 reports 1
-  546 n1 -> n2: state (increments [1 at n1/1], decrements [no counts], up to delta 1)
   736 n2 -> n1: changes (increments [no counts], decrements [no counts], up to delta 1)
   801 o1#2 asks: add -1
   801 n1 reports 0
@@ -166,7 +165,6 @@ fn an_add_wins_over_a_concurrent_removal() {
   401 o1#1 returns done
   530 n1 -> n2: changes (7 with dot n1/1:1, seen [n1/1:1], up to delta 1)
   540 n2 reports 1
-  546 n1 -> n2: state (7 with dot n1/1:1, seen [n1/1:1], up to delta 1)
   736 n2 -> n1: changes (seen [], up to delta 1)
   801 o1#2 asks: add 7
   801 n2 reports 1
@@ -225,7 +223,6 @@ fn a_map_orders_the_writes_of_each_key_separately() {
   400 o1#1 asks: put x "a"
   401 o1#1 returns done
   530 n1 -> n2: changes (x = "a" at time 1 by n1/1, up to delta 1)
-  546 n1 -> n2: state (x = "a" at time 1 by n1/1, up to delta 1)
   736 n2 -> n1: changes (no keys, up to delta 1)
   801 o1#2 asks: delete x
   802 o1#2 returns done

@@ -200,6 +200,7 @@ fn anti_entropy_sends_only_the_row_that_differs() {
   675 n1 -> n2: tree (depth 3, 1 hash)
   685 n2 -> n1: repair-rows (no rows)
   695 n1 -> n2: repair-rows (key y ["b" with dot n1/1:1, clock [n1/1:1]])
+  705 n2 -> n1: repair-ack (up to key y)
   834 n1 -> n2: tree (depth 0, 1 hash)
 pass
 "#]]);
