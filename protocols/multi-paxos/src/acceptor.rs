@@ -39,7 +39,6 @@ impl<M: StateMachine> MultiPaxos<M> {
         let is_new_rival = ballot > self.promised && ballot.host != ctx.me();
         if is_new_rival && self.leader.is_none() {
             assert!(!self.is_leader(), "a host that knows no leader is a follower or a scout");
-            planted!(self, ScoutIgnoresRival => let ballot = Ballot::ZERO);
             self.leadership.take_if(|own| own.ballot < ballot);
             self.await_leader(ctx);
         }

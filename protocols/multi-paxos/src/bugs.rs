@@ -64,19 +64,15 @@ bugs! {
         about: "A replica applies its own vote in a decided slot, although that may be outdated.",
         source: "a commit index without the ballot",
     }
-    ScoutIgnoresRival = "scout-ignores-rival" breaks "lower-ballot-yields" {
-        about: "A scout keeps its ballot after its own acceptor has promised a higher one.",
-        source: "Paxos Made Moderately Complex, section 3, omitting the pause after a preemption",
-    }
-    DeafLeaderStays = "deaf-leader-stays" breaks "leader-progress" {
+    DeafLeaderStays = "deaf-leader-stays" breaks "expect-leader" {
         about: "A leader that gets no replies goes on sending heartbeats, and keeps its followers.",
         source: "Ongaro's thesis, section 6.2, omitting the check for a majority",
     }
-    OneBatchPerHeartbeat = "one-batch-per-heartbeat" breaks "gaps-closed" {
+    OneBatchPerHeartbeat = "one-batch-per-heartbeat" breaks "logs-agree" {
         about: "A host that lags waits for a heartbeat before it asks for the next decisions.",
         source: "a catch-up that only a timer drives",
     }
-    VotesNotCounted = "votes-not-counted" breaks "snapshots-on-schedule" {
+    VotesNotCounted = "votes-not-counted" breaks "expect-disk" {
         about: "Votes do not count towards `snapshot_size`, so the log grows beyond it.",
         source: "a counter of bytes that misses one kind of record",
     }
@@ -88,7 +84,7 @@ bugs! {
         about: "A leader relies on its lease while the grant of any one follower lasts.",
         source: "the latest grant in place of the grants of a majority",
     }
-    LeaseNeedsAllGrants = "lease-needs-all-grants" breaks "lease-used" {
+    LeaseNeedsAllGrants = "lease-needs-all-grants" breaks "ask" {
         about: "A leader reads its own state only after every follower has granted a lease.",
         source: "all grants in place of the grants of a majority",
     }

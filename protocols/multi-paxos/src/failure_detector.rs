@@ -25,7 +25,7 @@ const TIMEOUT_DOUBLINGS_MAX: u32 = 2;
 
 /// A leader steps down if none of its proposals is chosen during this many quorum checks. Shorter
 /// latency spikes cause no election.
-pub(crate) const STALLED_CHECKS_MAX: u32 = 8;
+const STALLED_CHECKS_MAX: u32 = 8;
 
 impl<M: StateMachine> MultiPaxos<M> {
     pub(crate) fn on_election_timer(&mut self, ctx: &mut Ctx<'_, M>) -> DiskResult {

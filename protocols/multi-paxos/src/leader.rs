@@ -61,7 +61,7 @@ pub(crate) struct Leadership<O> {
 pub(crate) struct Commander<O> {
     command: Command<O>,
     /// The acceptors that have voted for the command in this ballot.
-    pub(crate) voters: VecSet<NodeId>,
+    voters: VecSet<NodeId>,
     /// Whether the heartbeat timer has fired since the proposal. From then on, it repeats `p2a`.
     is_overdue: bool,
 }
@@ -111,7 +111,7 @@ impl<O> Leadership<O> {
     }
 
     /// The commands that are in flight, or wait for a slot.
-    pub(crate) fn pending_commands(&self) -> impl Iterator<Item = &Command<O>> {
+    fn pending_commands(&self) -> impl Iterator<Item = &Command<O>> {
         self.commanders.values().map(|commander| &commander.command).chain(&self.queue)
     }
 
@@ -243,6 +243,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         let leadership = self.leadership.as_mut().expect("only a leader proposes");
         let ballot = leadership.ballot;
         let slot = leadership.next_slot;
+        assert!(leadership.is_elected, "a scout proposes nothing");
+        assert!(slot > self.replica.applied, "a leader does not propose in an applied slot");
         leadership.next_slot += 1;
 
         // The leader's own acceptor gets the message like any other, and syncs in parallel.

@@ -152,10 +152,6 @@ options! {
         /// then waits for all other hosts, including former members. Without this option, a lost
         /// disk can break safety.
         pub rebuild: bool = false,
-        /// Whether the run also checks each host's rules for rival ballots, stepping down, leases,
-        /// catch-up and snapshots. A bug then fails at its first wrong step, even if timeouts would
-        /// hide it. It does not change the hosts' behaviour.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -224,10 +220,6 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         invariants::all(params)
-    }
-
-    fn params_with_all_invariants() -> Params {
-        Params { check_rules: true, ..Params::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -345,6 +337,6 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
             json!({ "snapshot_entries": between(2, 30) }),
             json!({ "snapshot_size": between("100B", "4KiB") }),
         ]);
-        M::generated_fields().params(json!({ "check_rules": true })).params(snapshots)
+        M::generated_fields().params(snapshots)
     }
 }

@@ -38,9 +38,9 @@ pub(crate) enum Record<O> {
 /// The current generation of files.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Files {
-    pub(crate) generation: u64,
+    generation: u64,
     /// The last slot in the newest snapshot.
-    pub(crate) snapshot_slot: Slot,
+    snapshot_slot: Slot,
     /// The size of the records since that snapshot.
     log_bytes: u64,
 }
@@ -133,6 +133,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.decisions.retain(|slot, _| *slot > applied);
         if let Some(leadership) = &mut self.leadership {
             leadership.end_commanders_up_to(applied);
+            let awaits_old_slot = leadership.commanders.range(..=applied).next().is_some();
+            assert!(!awaits_old_slot, "a leader awaits no votes in the slots of a snapshot");
         }
         for item in self.replica.machine.skipped(applied_before, applied) {
             ctx.deliver(item);

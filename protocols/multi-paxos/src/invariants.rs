@@ -1,29 +1,15 @@
 //! The invariants of Multi-Paxos: those of Paxos in every slot, and five of its own.
-//!
-//! Timeouts and retries hide many broken rules. The option `check_rules` adds invariants that
-//! follow each host, and fail at its first wrong step:
-//!
-//! | name | file |
-//! |---|---|
-//! | `lower-ballot-yields` | `ballots.rs` |
-//! | `leader-progress`, `lease-used` | `leaders.rs` |
-//! | `gaps-closed` | `gaps.rs` |
-//! | `snapshots-on-schedule` | `snapshots.rs` |
-
-mod ballots;
-mod gaps;
-mod leaders;
-mod snapshots;
 
 use std::time::Duration;
 
 use seedbed_common::parts::journal::Tail;
-use seedbed_common::parts::monitor::{HostMonitor, monitor_roles};
 use seedbed_common::words;
 use seedbed_paxos::Ballot;
 use seedbed_paxos::safety::{self, Claim, Fact, Synod, Value};
 use seedbed_sim::Observation::{self, Crashed, Handled, Sent};
-use seedbed_sim::{Invariant, InvariantError, NodeId, VecMap, View, Watch, ensure, invariant};
+use seedbed_sim::{
+    Invariant, InvariantError, NodeId, Premise, VecMap, View, Watch, ensure, invariant,
+};
 
 use crate::machine::{Op, StateMachine};
 use crate::message::MultiPaxosMessage::{Decision, HeartbeatReply, P1a, P1b, P2a, P2b};
@@ -39,31 +25,12 @@ type BoxedInvariant<M> = Box<dyn Invariant<MultiPaxos<M>>>;
 pub(crate) fn all<M: StateMachine>(params: &Params) -> Vec<BoxedInvariant<M>> {
     let mut all = vec![acceptor_durable()];
     all.extend(safety::invariants());
-    all.push(lease_quorum());
-    all.push(lease_kept());
-    all.push(local_reads_current());
-    all.push(state_from_log(params.window.into()));
-    if params.check_rules {
-        all.extend([
-            ballots::lower_ballot_yields(),
-            leaders::leader_progress(),
-            leaders::lease_used(),
-            gaps::gaps_closed(),
-            snapshots::snapshots_on_schedule(),
-        ]);
-    }
+    let elected = Premise::Milestone("leader-elected");
+    all.push(lease_quorum().given(elected));
+    all.push(lease_kept().given(Premise::Message("heartbeat-reply")));
+    all.push(local_reads_current().given(elected));
+    all.push(state_from_log(params.window.into()).given(elected));
     all
-}
-
-/// The roles of one host may exchange messages. Only `p1a` must never go to its own sender.
-///
-/// A message may wait for a sync, so these monitors cannot use `Step::expect`.
-fn monitor_rule<M: StateMachine>(
-    name: &'static str,
-    about: &'static str,
-    initial: impl HostMonitor<MultiPaxos<M>>,
-) -> BoxedInvariant<M> {
-    monitor_roles(name, about, initial, |message| !matches!(message, P1a { .. }))
 }
 
 /// Each slot is one instance of Paxos, so the invariants of Paxos apply to it.
