@@ -77,11 +77,11 @@ seedbed_common::bugs! {
         about: "The cleaner removes a whole segment as soon as its oldest record has expired.",
         source: "KIP-33, using the smallest timestamp of a segment instead of the largest",
     }
-    StopsBeforeHandover = "stops-before-handover" breaks "handover" {
+    StopsBeforeHandover = "stops-before-handover" breaks "success_share" {
         about: "A stopping broker closes its logs without waiting for the controller's answer.",
         source: "KIP-631, omitting the wait of a controlled shutdown",
     }
-    TransactionTimerKept = "transaction-timer-kept" breaks "transaction-timeout" {
+    TransactionTimerKept = "transaction-timer-kept" breaks "node-panicked" {
         about: "The timeout of a transaction counts from the start of its producer's first one.",
         source: "KIP-98, omitting the start time of each transaction",
     }

@@ -26,7 +26,6 @@ use crate::wire::{
     BrokerHeartbeat, ErrorCode, FetchRequest, FetchResult, KafkaMessage, Request, Response,
 };
 pub use replica::Replica;
-pub use replication::FollowerState;
 pub use shutdown::{ShutdownPhase, was_shutdown_clean};
 
 /// The origin of a request.

@@ -22,7 +22,7 @@ use crate::wire::{ErrorCode, FetchRequest, FetchResult, KafkaMessage};
 const FETCH_BATCHES_MAX: usize = 100;
 
 /// The leader's knowledge of one follower.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct FollowerState {
     /// The last fetch that matched the leader's epoch and log.
     last_fetch: Option<FetchRequest>,
@@ -40,9 +40,14 @@ impl FollowerState {
         FollowerState { caught_up_time: now, ..FollowerState::default() }
     }
 
-    /// The end of the log that the follower has acknowledged, like Raft's `matchIndex`.
+    /// The end of the log that the follower has acknowledged, like Raft's `matchIndex`. It is
+    /// `None` before the follower's first fetch in this leader epoch.
+    pub fn acknowledged_end(&self) -> Option<Offset> {
+        self.last_fetch.map(|fetch| fetch.offset)
+    }
+
     fn log_end(&self) -> Offset {
-        self.last_fetch.map_or(0, |fetch| fetch.offset)
+        self.acknowledged_end().unwrap_or(0)
     }
 
     fn record_fetch(&mut self, fetch: FetchRequest, leader_end: Offset, now: Duration) {

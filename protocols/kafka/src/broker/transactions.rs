@@ -36,6 +36,7 @@ use crate::wire::{ErrorCode, Marker, Reply, Request};
 #[derive(Debug, Default)]
 pub struct TransactionCoordinator {
     /// The time at which this coordinator first saw each ongoing transaction.
+    /// Invariant: it has only producers whose transaction is `Ongoing`.
     start_times: VecMap<NodeId, Duration>,
     /// The number of markers of each decided transaction that are sent, but not acknowledged.
     missing_markers: VecMap<NodeId, usize>,
@@ -84,6 +85,10 @@ impl Leader<'_> {
         // A marker of the previous transaction would also end the new one.
         if matches!(state.phase, Prepare { .. }) {
             return Err(ErrorCode::ConcurrentTransactions.into());
+        }
+        if state.phase != Ongoing {
+            let has_start_time = self.leadership.transactions.start_times.contains_key(&producer);
+            assert!(!has_start_time, "a new transaction does not inherit a start time");
         }
         state.phase = Ongoing;
         state.partitions.extend(partitions);

@@ -4,17 +4,16 @@
 //! any replica's high watermark has passed it.
 //!
 //! `replication.rs` checks that committed records survive, and `records.rs` checks their content.
-//! `quorum.rs` counts the acknowledgements of each commit, and `timeouts.rs` checks waits.
+//! `quorum.rs` counts the acknowledgements of each commit.
 
 mod quorum;
 mod records;
 mod replication;
-mod timeouts;
 
 use seedbed_raft::multi::raft_safety;
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, VecSet, View, Watch,
-    invariant, violation,
+    Invariant, InvariantError, InvariantResult, NodeId, Observation, Premise, VecMap, VecSet, View,
+    Watch, invariant, violation,
 };
 
 use crate::broker::Replica;
@@ -30,7 +29,7 @@ type BatchCheck = Box<dyn FnMut(Partition, &Batch) -> InvariantResult>;
 
 /// The invariants that hold with these settings.
 pub fn all(params: &KafkaParams) -> Vec<KafkaInvariant> {
-    let mut all = vec![raft_safety(), replication::fencing()];
+    let mut all = vec![raft_safety(), replication::fencing().given(Premise::Message("fetch"))];
     // An unclean election discards committed records, which breaks these invariants.
     if !params.unclean_leader_election_enable {
         all.extend([
@@ -44,7 +43,7 @@ pub fn all(params: &KafkaParams) -> Vec<KafkaInvariant> {
             records::at_least_once(params.auto_offset_reset),
         ]);
     }
-    all.extend([quorum::isr_quorum(), timeouts::handover(), timeouts::transaction_timeout()]);
+    all.push(quorum::isr_quorum());
     all
 }
 

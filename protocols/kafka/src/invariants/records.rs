@@ -99,7 +99,8 @@ pub(super) fn generations() -> KafkaInvariant {
             next_offset = record.offset + 1;
             let number = match &record.payload {
                 Payload::Generation(generation) => {
-                    current += 1;
+                    // The numbers must rise, but may have gaps.
+                    current = generation.number.max(current + 1);
                     generation.number
                 }
                 Payload::ConsumerOffset { generation: Some(number), .. } => *number,

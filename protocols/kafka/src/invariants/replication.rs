@@ -4,7 +4,7 @@ use seedbed_sim::{InvariantError, NodeId, Observation, VecMap, View, Watch, ensu
 
 use super::{KafkaInvariant, newest_metadata, newly_committed, of_replicas};
 use crate::Kafka;
-use crate::broker::{FollowerState, Replica};
+use crate::broker::Replica;
 use crate::messages::Offset;
 use crate::record::{Batch, Epoch, Partition};
 use crate::wire::KafkaMessage;
@@ -149,7 +149,7 @@ struct MismatchedFetch {
 #[derive(PartialEq)]
 struct FollowerProgress {
     leader_epoch: Epoch,
-    state: FollowerState,
+    acknowledged_end: Option<Offset>,
 }
 
 fn progress(
@@ -159,11 +159,12 @@ fn progress(
     follower: NodeId,
 ) -> Option<FollowerProgress> {
     let replica = world.node(leader)?.replicas.get(&partition)?;
-    let state = *replica.leadership.as_ref()?.followers.get(&follower)?;
-    Some(FollowerProgress { leader_epoch: replica.state.leader_epoch, state })
+    let acknowledged_end =
+        replica.leadership.as_ref()?.followers.get(&follower)?.acknowledged_end();
+    Some(FollowerProgress { leader_epoch: replica.state.leader_epoch, acknowledged_end })
 }
 
-/// Compares the leader's knowledge of the follower before and after it handles such a fetch.
+/// KIP-320: such a fetch must not change which records the follower has acknowledged.
 pub(super) fn fencing() -> KafkaInvariant {
     let mut pending: Option<MismatchedFetch> = None;
     let about = "a fetch with another leader epoch does not count as progress";
