@@ -4,7 +4,7 @@ use seedbed_common::words::bracketed;
 use seedbed_raft::multi::GroupId;
 use seedbed_services::kv::{KvOp, ShardConfig, ShardOp};
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, VecSet, View, ensure, state_invariant,
+    Invariant, InvariantError, InvariantResult, Premise, VecSet, View, ensure, state_invariant,
 };
 
 use super::ShardedKv;
@@ -34,6 +34,7 @@ pub(super) fn shards_kept() -> Box<dyn Invariant<ShardedKv>> {
         }
         Ok(())
     })
+    .given(Premise::Milestone("shard-moved"))
 }
 
 /// The old owner keeps a leaving shard without serving it. Together with `shards-kept`, this

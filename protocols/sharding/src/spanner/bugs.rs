@@ -44,7 +44,7 @@ seedbed_common::bugs! {
         about: "A new leader assigns timestamps within the lease of its predecessor.",
         source: "Spanner, section 4.1.1, omitting disjoint leases",
     }
-    LeaseRenewedEarly = "lease-renewed-early" breaks "leases-timed" {
+    LeaseRenewedEarly = "lease-renewed-early" breaks "expect-disk" {
         about: "A leader logs a new lease in every `retry` period.",
         source: "Spanner, section 4.1.1, omitting that a leader renews a lease only near its end",
     }

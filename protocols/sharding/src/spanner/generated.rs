@@ -10,7 +10,7 @@ use crate::generated::{PROMPT, all_succeed, calm, prompt_checks};
 const CONFLICTS_RESOLVED: Nanos = Nanos::from_millis(30);
 
 pub(super) fn declaration(params: &SpannerParams) -> Declaration {
-    let fields = params.groups.generated_fields().params(json!({ "check_rules": true }));
+    let fields = params.groups.generated_fields();
     let usual = fields
         .clone()
         .hosts(clocks(between("100ms", "2s"), between("100us", "30ms")))

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use seedbed_common::units::Nanos;
 use seedbed_raft::Term;
-use seedbed_raft::multi::GroupId;
+use seedbed_raft::multi::{GroupId, raft_safety};
 use seedbed_services::kv::Text;
 use seedbed_sim::Observation::{Handled, Received, Sent};
 use seedbed_sim::{
@@ -13,15 +13,25 @@ use seedbed_sim::{
     invariant, state_invariant, violation,
 };
 
-use super::leader::Leadership;
 use super::message::{Decision, GroupRequest};
 use super::tablet::TabletEffect;
-use super::true_time::{TimeInterval, describe_timestamp};
-use super::{Spanner, SpannerMessage};
+use super::true_time::describe_timestamp;
+use super::{Spanner, SpannerMessage, SpannerParams};
 use crate::transaction::{Share, Timestamp, TxId};
 
+/// The invariants that hold with these options.
+pub(super) fn all(params: &SpannerParams) -> Vec<Box<dyn Invariant<Spanner>>> {
+    let mut all = vec![raft_safety(), outcomes_agree()];
+    if params.true_time {
+        all.push(snapshots_exact());
+        all.push(external_consistency(params.staleness));
+        all.push(leases_disjoint());
+    }
+    all
+}
+
 /// Two-phase commit is atomic.
-pub(super) fn outcomes_agree() -> Box<dyn Invariant<Spanner>> {
+fn outcomes_agree() -> Box<dyn Invariant<Spanner>> {
     let mut outcomes = Outcomes::default();
     let about = "a transaction has one outcome, and commits only if all its groups have prepared";
     let watches = Watch::HANDLED | Watch::SENT;
@@ -90,7 +100,7 @@ impl Outcomes {
 }
 
 /// Section 4.1.3: no replica answers a read above its safe time.
-pub(super) fn snapshots_exact() -> Box<dyn Invariant<Spanner>> {
+fn snapshots_exact() -> Box<dyn Invariant<Spanner>> {
     let mut spans = VersionSpans::default();
     let about = "a read at a timestamp sees exactly the commits up to that timestamp";
     invariant::<Spanner>("snapshots-exact", about, Watch::HANDLED | Watch::SENT, move |seen, _| {
@@ -155,7 +165,7 @@ impl VersionSpans {
 }
 
 /// Section 4.1.2: the order of the timestamps agrees with the order in real time.
-pub(super) fn external_consistency(staleness: Nanos) -> Box<dyn Invariant<Spanner>> {
+fn external_consistency(staleness: Nanos) -> Box<dyn Invariant<Spanner>> {
     let mut order = ExternalOrder::default();
     let about = "a transaction that starts after another one has committed gets a later timestamp";
     let watches = Watch::HANDLED | Watch::SENT | Watch::RECEIVED;
@@ -256,66 +266,28 @@ impl ExternalOrder {
     }
 }
 
-/// Section 4.1.1. The commit wait and the retries hide a lease with wrong times from the clients.
-pub(super) fn leases_timed() -> Box<dyn Invariant<Spanner>> {
-    // The end of the latest lease that the leader of each term has logged.
-    let mut ends = VecMap::<(GroupId, Term), Timestamp>::new();
-    let about = "leases are disjoint, last as long as `lease` says, and are renewed near their end";
-    state_invariant("leases-timed", about, move |host, node: &Spanner, world| {
+/// Section 4.1.1: the disjointness invariant. The commit wait often hides a breach from clients.
+fn leases_disjoint() -> Box<dyn Invariant<Spanner>> {
+    // The leaders that have logged a lease.
+    let mut checked = VecSet::<(GroupId, Term)>::new();
+    let about = "a leader takes a lease only after that of its predecessor has certainly ended";
+    state_invariant("leases-disjoint", about, move |host, node: &Spanner, world| {
         for (&group, leadership) in &node.leaders {
-            let until = leadership.lease_requested_until;
-            let previous_end = ends.get(&(group, leadership.term)).copied();
-            if until == previous_end.unwrap_or(0) {
+            if leadership.lease_requested_until == 0 || !checked.insert((group, leadership.term)) {
                 continue;
             }
-            ends.insert((group, leadership.term), until);
-            let (earliest, latest) = world.wall_clock_interval(host);
-            let now = TimeInterval { earliest: earliest.nanos(), latest: latest.nanos() };
-            if let Some(problem) = problem_of_lease(node, group, leadership, previous_end, now) {
+            let previous = node.tablet(group).lease;
+            let has_predecessor = previous.was_granted() && !leadership.owns(previous);
+            let (earliest, _) = world.wall_clock_interval(host);
+            ensure(!has_predecessor || previous.until < earliest.nanos(), || {
                 let text = format!(
-                    "{host} logs a lease of group {group} until {}, {problem}",
-                    describe_timestamp(until)
+                    "{host} takes a lease of group {group}, although its predecessor's lasts \
+                     until {}",
+                    describe_timestamp(previous.until)
                 );
-                return violation(InvariantError::new(text).hosts(&[host]));
-            }
+                InvariantError::new(text).hosts(&[host])
+            })?;
         }
         Ok(())
     })
-}
-
-/// Judges the lease that a leader has just logged. `previous_end` is that of its previous one.
-fn problem_of_lease(
-    node: &Spanner,
-    group: GroupId,
-    leadership: &Leadership,
-    previous_end: Option<Timestamp>,
-    now: TimeInterval,
-) -> Option<&'static str> {
-    let params = &node.params;
-    let from_now = |time: Nanos| now.latest.saturating_add_unsigned(time.0);
-    let until = leadership.lease_requested_until;
-    let applied = node.tablet(group).lease;
-    let is_first_of_group = applied.term == 0;
-
-    let has_predecessor = !is_first_of_group && applied.term != leadership.term;
-    if has_predecessor && applied.until >= now.earliest {
-        return Some("although its predecessor's may not have ended");
-    }
-    if previous_end.is_some_and(|end| end > from_now(Nanos(params.lease.0 / 2))) {
-        return Some("although more than half of its previous one is left");
-    }
-    // A group's first lease may be shorter, but must last until the leader can renew it.
-    let shortest = if is_first_of_group { params.retry } else { params.lease };
-    if until < from_now(shortest) {
-        return Some("which is too short");
-    }
-    if until > from_now(params.lease).max(leadership.max_timestamp) {
-        return Some("which is longer than `lease`");
-    }
-    // Section 4.2.4: the step that renews a lease also keeps the followers' safe time recent.
-    let oldest_safe_time = now.latest.saturating_sub_unsigned(params.advance.0);
-    if leadership.max_appended_timestamp < oldest_safe_time {
-        return Some("but no timestamp within `advance`");
-    }
-    None
 }

@@ -34,7 +34,7 @@ pub struct Lease {
 
 impl Lease {
     /// False until the first leader of the group has logged a lease.
-    fn was_granted(self) -> bool {
+    pub(super) fn was_granted(self) -> bool {
         self.term > 0
     }
 }
@@ -97,6 +97,7 @@ impl GroupLeader<'_> {
         }
         // The lease must cover all earlier promises, even if the clock has jumped back.
         let until = now.latest.saturating_add_unsigned(length_ns).max(self.state.max_timestamp);
+        assert!(until >= self.state.lease_requested_until, "a renewal never shortens the lease");
 
         // The lease counts only once Raft has committed it, and the tablet has applied it.
         let lease = Lease { term: self.state.term, until };

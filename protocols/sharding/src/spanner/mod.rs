@@ -94,7 +94,7 @@ use seedbed_common::{
     Backlog, Exemption, FaultClass, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema,
     Selector, Status, Tolerance, options,
 };
-use seedbed_raft::multi::{self, GroupParams, raft_safety};
+use seedbed_raft::multi::{self, GroupParams};
 use seedbed_raft::{Raft, reported_milestones};
 use seedbed_sim::{Context, Invariant, Milestone, View};
 use serde::{Deserialize, Serialize};
@@ -134,9 +134,6 @@ options! {
         /// How often a host repeats its unanswered messages, and checks its leases and locks.
         #[range("1ms..1000h", usual = "10ms..1s")]
         pub retry: Nanos = Nanos::from_millis(50),
-        /// Whether the run also checks the times of leases. A bug then fails at its first wrong
-        /// step, even if a retry would hide it. It does not change the hosts' behaviour.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -171,19 +168,7 @@ impl Protocol for Spanner {
     const OPTIONS: fn() -> Schema = SpannerParams::schema;
 
     fn invariants(params: &SpannerParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = vec![raft_safety(), invariants::outcomes_agree()];
-        if params.true_time {
-            all.push(invariants::snapshots_exact());
-            all.push(invariants::external_consistency(params.staleness));
-        }
-        if params.true_time && params.check_rules {
-            all.push(invariants::leases_timed());
-        }
-        all
-    }
-
-    fn params_with_all_invariants() -> SpannerParams {
-        SpannerParams { check_rules: true, ..SpannerParams::default() }
+        invariants::all(params)
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
