@@ -4,7 +4,7 @@ use std::fmt;
 
 use seedbed_services_extra::consensus::{Decided, instance_violation};
 use seedbed_sim::Observation::{Delivered, Sent};
-use seedbed_sim::{Invariant, NodeId, VecMap, VecSet, Watch, ensure, invariant};
+use seedbed_sim::{Invariant, NodeId, Premise, VecMap, VecSet, Watch, ensure, invariant};
 
 use crate::RoundsMessage::{Proposal, Report};
 use crate::{Proposed, Rounds, Rules};
@@ -19,7 +19,7 @@ struct FirstProposal {
 pub(crate) fn one_proposal_per_round<R: Rules>() -> Box<dyn Invariant<Rounds<R>>> {
     let mut first_proposals = VecMap::new();
     let about = "all hosts that propose a value in a round propose the same one";
-    invariant("one-proposal-per-round", about, Watch::SENT, move |seen, _| {
+    invariant::<Rounds<R>>("one-proposal-per-round", about, Watch::SENT, move |seen, _| {
         let Sent { from, message, .. } = *seen else { return Ok(()) };
         let &Proposal { instance, round, proposed: Proposed::Value(value) } = message else {
             return Ok(());
@@ -34,6 +34,7 @@ pub(crate) fn one_proposal_per_round<R: Rules>() -> Box<dyn Invariant<Rounds<R>>
             instance_violation(instance, &[from, first.host], text)
         })
     })
+    .given(Premise::Message("proposal"))
 }
 
 /// The senders of the messages in one round.
