@@ -8,6 +8,7 @@ use seedbed_paxos::{Ballot, Vote};
 use seedbed_sim::DiskResult;
 
 use crate::ReadPath;
+use crate::backoff::RepeatedRequest;
 use crate::bugs::Bug;
 use crate::machine::{Op, StateMachine};
 use crate::message::MultiPaxosMessage::{P1b, P2b, Preempted};
@@ -17,7 +18,12 @@ use crate::storage::Record;
 
 impl<M: StateMachine> MultiPaxos<M> {
     /// Phase 1b: a scout asks for a promise.
-    pub(crate) fn on_p1a(&mut self, ctx: &mut Ctx<'_, M>, ballot: Ballot) -> DiskResult {
+    pub(crate) fn on_p1a(
+        &mut self,
+        ctx: &mut Ctx<'_, M>,
+        ballot: Ballot,
+        scout_applied: Slot,
+    ) -> DiskResult {
         // The acceptor still hears from a leader, so the scout has probably just lost its own
         // connection. It must not depose that leader. Leases rely on this rule too.
         if self.follows_another_leader(ballot) {
@@ -50,13 +56,17 @@ impl<M: StateMachine> MultiPaxos<M> {
 
         // The reply reports all votes, because any of those commands may be chosen. The acceptor
         // has dropped its votes up to `applied`. Those slots are chosen, and the scout must fetch
-        // their decisions instead.
+        // their decisions instead. The scout never proposes in its own applied slots, so the reply
+        // omits those too. An acceptor that lags may have any number of votes there.
         //
         // The scout relies on this reply even if the acceptor then crashes. The sync therefore
         // covers the promise, and the decisions that the scout will ask for.
         ctx.sync();
         let applied = self.replica.applied;
-        ctx.send(ballot.host, P1b { ballot, applied, votes: self.votes.clone() });
+        let mut votes = self.votes.clone();
+        votes.retain(|slot, _| *slot > scout_applied);
+        let reply = P1b { ballot, applied, votes };
+        self.reply_with_backoff(ctx, ballot.host, RepeatedRequest::P1a { ballot }, reply);
         Ok(())
     }
 

@@ -9,8 +9,9 @@
 //! *hole*, in which nothing is chosen. Only a leader does that (see `select_command`).
 
 use seedbed_common::planted;
-use seedbed_sim::{DiskResult, NodeId};
+use seedbed_sim::{DiskResult, NodeId, codec};
 
+use crate::backoff::{BATCH_BYTES_MAX, RepeatedRequest};
 use crate::bugs::Bug;
 use crate::machine::{Op, StateMachine};
 use crate::message::MultiPaxosMessage::{CatchUp, Decisions, Snapshot};
@@ -29,20 +30,34 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// Sends the applied decisions after slot `after`, or a snapshot if they are discarded.
-    pub(crate) fn send_decisions_after(&self, ctx: &mut Ctx<'_, M>, to: NodeId, after: Slot) {
+    pub(crate) fn send_decisions_after(&mut self, ctx: &mut Ctx<'_, M>, to: NodeId, after: Slot) {
         let applied = self.replica.applied;
         let first = after + 1;
         if first > applied {
             return;
         }
-        if !self.decisions.contains_key(&first) {
-            ctx.send(to, Snapshot { applied, image: self.image() });
-            return;
+        let reply = if self.decisions.contains_key(&first) {
+            Decisions { applied, first, commands: self.batch_from(first) }
+        } else {
+            Snapshot { applied, image: self.image() }
+        };
+        self.reply_with_backoff(ctx, to, RepeatedRequest::CatchUp { applied: after }, reply);
+    }
+
+    /// The commands of the applied slots from `first` on, as far as they fit in one message. The
+    /// applied slots have no gaps, so the message needs only the number of the first one.
+    fn batch_from(&self, first: Slot) -> Vec<Command<Op<M>>> {
+        let mut commands = Vec::new();
+        let mut bytes = 0;
+        for (_, command) in self.decisions.range(first..=self.replica.applied).take(DECISIONS_MAX) {
+            bytes += codec::size_of(command);
+            if bytes > BATCH_BYTES_MAX && !commands.is_empty() {
+                break;
+            }
+            commands.push(command.clone());
         }
-        // The applied slots have no gaps, so the message needs only the number of the first one.
-        let decisions = self.decisions.range(first..=applied).take(DECISIONS_MAX);
-        let commands = decisions.map(|(_, command)| command.clone()).collect();
-        ctx.send(to, Decisions { applied, first, commands });
+        assert!(!commands.is_empty(), "each batch lets its receiver advance");
+        commands
     }
 
     pub(crate) fn on_decisions(

@@ -109,7 +109,7 @@ fn acceptor_durable<M: StateMachine>() -> BoxedInvariant<M> {
 
         // The disk may already hold a higher ballot, which the host wrote while the message waited.
         let (kind, is_durable) = match *message {
-            P1a { ballot } => ("p1a", synced.round >= ballot.round),
+            P1a { ballot, .. } => ("p1a", synced.round >= ballot.round),
             P1b { ballot, .. } => ("p1b", synced.promised >= Some(ballot)),
             P2b { ballot, slot } => ("p2b", synced.votes.get(&slot) >= Some(&ballot)),
             _ => return Ok(()),

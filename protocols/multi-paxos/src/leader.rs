@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use seedbed_common::planted;
 use seedbed_paxos::{Ballot, Vote};
-use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
+use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet, codec};
 use serde::Serialize;
 
+use crate::backoff::{BATCH_BYTES_MAX, Backoff};
 use crate::bugs::{self, Bug};
 use crate::machine::{Op, StateMachine};
 use crate::message::MultiPaxosMessage::{Decision, P2a};
@@ -64,6 +65,7 @@ pub(crate) struct Commander<O> {
     voters: VecSet<NodeId>,
     /// Whether the heartbeat timer has fired since the proposal. From then on, it repeats `p2a`.
     is_overdue: bool,
+    backoff: Backoff,
 }
 
 impl<O> Leadership<O> {
@@ -258,7 +260,8 @@ impl<M: StateMachine> MultiPaxos<M> {
             ctx.send(ctx.me(), P2a { ballot, slot, command: command.clone() });
         }
 
-        let commander = Commander { command, voters: VecSet::new(), is_overdue: false };
+        let backoff = Backoff::default();
+        let commander = Commander { command, voters: VecSet::new(), is_overdue: false, backoff };
         let previous = leadership.commanders.insert(slot, commander);
         assert!(previous.is_none(), "a ballot proposes only one command in a slot");
     }
@@ -298,13 +301,20 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// Repeats `p2a` to the acceptors that have not voted. Each proposal first gets at least one
-    /// whole heartbeat interval.
+    /// whole heartbeat interval. The copies form one batch, which starts with the oldest slot.
     pub(crate) fn repeat_p2a(&mut self, ctx: &mut Ctx<'_, M>) {
         let Some(leadership) = &mut self.leadership else { return };
         let ballot = leadership.ballot;
+        let mut bytes = 0;
         for (&slot, commander) in &mut leadership.commanders {
             if !commander.is_overdue {
                 commander.is_overdue = true;
+                continue;
+            }
+            let is_first = bytes == 0;
+            bytes += codec::size_of(&commander.command);
+            let fits = is_first || bytes <= BATCH_BYTES_MAX;
+            if !fits || !commander.backoff.tick(bytes) {
                 continue;
             }
             for &acceptor in self.replica.acceptors(slot) {

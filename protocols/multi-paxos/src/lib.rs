@@ -12,8 +12,8 @@
 //! `prepare`, `promise`, `accept` and `accepted`.
 //!
 //! 1. A host that hears no leader becomes a *scout*. It syncs a new ballot and sends `p1a`.
-//! 2. An acceptor syncs its promise. Its `p1b` reports its votes in all slots that it has not
-//!    applied.
+//! 2. An acceptor syncs its promise. Its `p1b` reports its votes in all slots that neither it nor
+//!    the scout has applied.
 //! 3. With promises from a majority, the scout leads. In each reported slot it proposes the command
 //!    of the highest ballot again. An unreported slot before a reported one is a *hole*, and gets a
 //!    no-op.
@@ -41,6 +41,7 @@
 //! | `clients.rs`, `machine/` | client requests, and the two state machines |
 //! | `failure_detector.rs`, `lease.rs` | heartbeats, timeouts, and reads without a slot |
 //! | `catch_up.rs`, `storage.rs`, `recovery.rs` | missed decisions, snapshots, and lost disks |
+//! | `backoff.rs` | the retransmission of large messages |
 //!
 //! Comments cite the two papers above, and Lamport's "Paxos Made Simple". `tests/conversations.rs`
 //! shows the messages of whole runs.
@@ -78,8 +79,11 @@
 //! - Batching: each slot holds one command, and each decision is a message of its own.
 //! - Epoch numbers (Live, section 5.3). They serve a client library, not the log.
 //! - Detection of bit rot, expiry of sessions, and snapshots in several messages.
+//! - Promises in several messages. A `p1b` can have a `window` of commands, and must arrive within
+//!   an election timeout.
 
 mod acceptor;
+mod backoff;
 mod bugs;
 mod catch_up;
 mod clients;

@@ -87,9 +87,10 @@ impl fmt::Debug for Image {
 #[message(display)]
 pub enum MultiPaxosMessage<O: Operation> {
     /// Phase 1a, like `RequestVote`: a scout asks an acceptor to refuse all lower ballots, in all
-    /// slots. It says nothing about the scout's log, because any host may lead.
-    P1a { ballot: Ballot },
-    /// Phase 1b: the acceptor promises that, and reports its votes in the slots after `applied`.
+    /// slots. Any host may lead, so `applied` only serves to shorten the reply.
+    P1a { ballot: Ballot, applied: Slot },
+    /// Phase 1b: the acceptor promises that. It reports its votes in the slots that neither it nor
+    /// the scout has applied.
     P1b { ballot: Ballot, applied: Slot, votes: Votes<O> },
     /// Phase 2a, like `AppendEntries` with one entry: the leader asks for a vote in one slot. It
     /// names no previous entry, because slots are independent.
@@ -125,7 +126,7 @@ pub enum MultiPaxosMessage<O: Operation> {
 impl<O: Operation> fmt::Display for MultiPaxosMessage<O> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::P1a { ballot } => write!(f, "ballot {ballot}"),
+            Self::P1a { ballot, applied: 0 } => write!(f, "ballot {ballot}"),
             Self::P1b { ballot, applied, votes } => {
                 write!(
                     f,
@@ -141,7 +142,8 @@ impl<O: Operation> fmt::Display for MultiPaxosMessage<O> {
             Self::Preempted { promised } => write!(f, "promised ballot {promised}"),
             Self::Propose { command } => write!(f, "{command}"),
             Self::Decision { slot, command } => write!(f, "slot {slot}, {command}"),
-            Self::Heartbeat { ballot, applied, .. }
+            Self::P1a { ballot, applied }
+            | Self::Heartbeat { ballot, applied, .. }
             | Self::HeartbeatReply { ballot, applied, .. } => {
                 write!(f, "ballot {ballot}, {}", describe_applied(*applied))
             }

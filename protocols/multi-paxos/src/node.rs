@@ -22,6 +22,7 @@ use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 
 use crate::Params;
+use crate::backoff::LargeReply;
 use crate::clients::WaitingClients;
 use crate::leader::Leadership;
 use crate::machine::{Op, StateMachine};
@@ -70,6 +71,9 @@ pub struct MultiPaxos<M: StateMachine> {
     pub(crate) leadership: Option<Leadership<Op<M>>>,
 
     pub(crate) files: Files,
+    /// Invariant: it has at most one reply for each host and kind of request.
+    #[serde(skip)]
+    pub(crate) large_replies: Vec<LargeReply>,
 }
 
 /// The timers of a host.
@@ -101,6 +105,7 @@ impl<M: StateMachine> Node for MultiPaxos<M> {
             attempts: 0,
             leadership: None,
             files: Files::default(),
+            large_replies: Vec::new(),
         };
         let result = node.start(ctx);
         crash_on_error(ctx, result);
@@ -156,7 +161,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     ) -> DiskResult {
         match message {
             // acceptor.rs
-            P1a { ballot } => self.on_p1a(ctx, ballot)?,
+            P1a { ballot, applied } => self.on_p1a(ctx, ballot, applied)?,
             P2a { ballot, slot, command } => self.on_p2a(ctx, ballot, slot, command)?,
 
             // scout.rs

@@ -14,6 +14,7 @@ use seedbed_paxos::Ballot;
 use seedbed_sim::{DiskResult, NodeId, VecMap};
 use serde::Serialize;
 
+use crate::backoff::RepeatedRequest;
 use crate::bugs::Bug;
 use crate::machine::{Op, StateMachine};
 use crate::message::MultiPaxosMessage::{Recover, RecoverReply};
@@ -58,14 +59,15 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// Another host has lost its disk.
-    pub(crate) fn on_recover(&self, ctx: &mut Ctx<'_, M>, from: NodeId, boot: u32) {
+    pub(crate) fn on_recover(&mut self, ctx: &mut Ctx<'_, M>, from: NodeId, boot: u32) {
         // A scout's own acceptor promises last, so `promised` may be below this host's own ballot.
         // The other host may have promised that ballot, in a `p1b` that is still in flight.
         let own_ballot = Ballot { round: self.round, host: ctx.me() };
         let highest = self.promised.max(own_ballot);
         let applied = self.replica.applied;
         ctx.sync();
-        ctx.send(from, RecoverReply { boot, highest, applied, votes: self.votes.clone() });
+        let reply = RecoverReply { boot, highest, applied, votes: self.votes.clone() };
+        self.reply_with_backoff(ctx, from, RepeatedRequest::Recover { boot }, reply);
     }
 
     pub(crate) fn on_recover_reply(

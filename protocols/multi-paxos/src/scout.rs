@@ -40,7 +40,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         ctx.set_timer(Timer::Heartbeat, self.params.heartbeat.duration());
 
         ctx.sync();
-        self.send_to_others(ctx, &P1a { ballot });
+        self.send_to_others(ctx, &P1a { ballot, applied: self.replica.applied });
         // A host that is the only acceptor gets no reply, and needs none.
         self.advance_ballot(ctx)
     }
@@ -108,7 +108,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             // The acceptor replies with a `p1b` after its sync, which leads here again. Until then,
             // each further message repeats the request, which is harmless.
             let ballot = leadership.ballot;
-            return self.on_p1a(ctx, ballot);
+            return self.on_p1a(ctx, ballot, self.replica.applied);
         }
         self.become_leader(ctx);
         Ok(())
@@ -125,7 +125,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         ctx.sync();
         for &host in self.replica.acceptors(leadership.next_slot) {
             if host != ctx.me() && !leadership.promises.contains_key(&host) {
-                ctx.send(host, P1a { ballot: leadership.ballot });
+                ctx.send(host, P1a { ballot: leadership.ballot, applied: self.replica.applied });
             }
         }
     }
