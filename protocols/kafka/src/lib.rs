@@ -61,6 +61,7 @@
 //!   late copy of a refused batch is never appended.
 //! - `auto_offset_reset` is `earliest` by default, and the leader applies it within the fetch. A
 //!   committed offset has no leader epoch, so a consumer detects no truncation below its position.
+//! - The leader adapts the size of a fetch response to the link. Kafka has a fixed limit.
 //! - The end offset of an epoch is part of the fetch response, as since Kafka 2.8.
 //! - The active controller pushes metadata changes. Brokers send their requests to all controllers.
 //! - A broker's epoch is its number of boots, and a producer's id derives from its host.

@@ -123,6 +123,17 @@ pub struct Batch {
 }
 
 impl Batch {
+    /// The bytes that the [`ProducerRecord::size`] of its messages stands for.
+    pub fn value_bytes(&self) -> u64 {
+        let mut bytes = 0;
+        for record in &self.records {
+            if let Payload::Message(message) = record.payload {
+                bytes += u64::from(message.size);
+            }
+        }
+        bytes
+    }
+
     /// Whether the batch ends a transaction.
     pub fn is_marker(&self) -> bool {
         matches!(self.records[..], [Record { payload: Payload::Marker { .. }, .. }])

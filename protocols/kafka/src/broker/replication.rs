@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use std::time::Duration;
 
 use seedbed_common::{planted, words};
-use seedbed_sim::{NodeId, VecMap};
+use seedbed_sim::{NodeId, VecMap, codec};
 
 use super::leader::Leader;
 use super::send_after_flush;
@@ -16,10 +16,16 @@ use crate::controller::IsrChange;
 use crate::log::EpochEnd;
 use crate::messages::Offset;
 use crate::node::Ctx;
+use crate::record::Batch;
 use crate::wire::{ErrorCode, FetchRequest, FetchResult, KafkaMessage};
 
 /// The most batches in a fetch response.
 const FETCH_BATCHES_MAX: usize = 100;
+
+/// The range of the size limit of a fetch response. A response always has room for one batch. The
+/// upper end is Kafka's `replica.fetch.max.bytes`.
+const FETCH_BYTES_MIN: u64 = 16 << 10;
+const FETCH_BYTES_MAX: u64 = 1 << 20;
 
 /// The leader's knowledge of one follower.
 #[derive(Clone, Copy, Debug, Default)]
@@ -32,12 +38,21 @@ pub struct FollowerState {
     is_waiting: bool,
     /// The follower has all records that the leader had at this time.
     caught_up_time: Duration,
+    /// The size limit of the next response. Invariant: it is within `FETCH_BYTES_MIN` and
+    /// `FETCH_BYTES_MAX`.
+    bytes_max: u64,
+    /// Whether that limit has shortened the last response.
+    was_response_full: bool,
 }
 
 impl FollowerState {
     /// A new leader grants each follower the whole `replica_lag_time_max` to catch up.
     pub(super) fn new(now: Duration) -> FollowerState {
-        FollowerState { caught_up_time: now, ..FollowerState::default() }
+        FollowerState {
+            caught_up_time: now,
+            bytes_max: FETCH_BYTES_MIN,
+            ..FollowerState::default()
+        }
     }
 
     /// The end of the log that the follower has acknowledged, like Raft's `matchIndex`. It is
@@ -51,6 +66,7 @@ impl FollowerState {
     }
 
     fn record_fetch(&mut self, fetch: FetchRequest, leader_end: Offset, now: Duration) {
+        self.adapt_size_limit(fetch.offset);
         if fetch.offset >= leader_end {
             self.caught_up_time = now;
         } else if fetch.offset >= self.leader_end_at_last_fetch {
@@ -61,6 +77,35 @@ impl FollowerState {
         self.last_fetch_time = now;
         self.leader_end_at_last_fetch = leader_end;
         self.is_waiting = true;
+    }
+
+    /// A follower discards a response that arrives after its timeout, and repeats the fetch. With a
+    /// fixed limit, that could go on for ever on a slow link. The limit therefore starts low, grows
+    /// while responses arrive, and halves when one does not.
+    fn adapt_size_limit(&mut self, fetch_offset: Offset) {
+        let has_advanced = fetch_offset > self.log_end();
+        let was_behind = self.log_end() < self.leader_end_at_last_fetch;
+        if has_advanced && self.was_response_full {
+            self.bytes_max = (self.bytes_max + self.bytes_max / 4).min(FETCH_BYTES_MAX);
+        } else if !has_advanced && was_behind {
+            self.bytes_max = (self.bytes_max / 2).max(FETCH_BYTES_MIN);
+        }
+    }
+
+    /// The first of these batches, as far as they fit in one response.
+    fn fill_response(&mut self, batches: &[Batch]) -> Vec<Batch> {
+        let mut response = Vec::new();
+        let mut bytes = 0;
+        self.was_response_full = false;
+        for batch in batches.iter().take(FETCH_BATCHES_MAX) {
+            bytes += codec::size_of(batch) + batch.value_bytes();
+            if bytes > self.bytes_max && !response.is_empty() {
+                self.was_response_full = true;
+                break;
+            }
+            response.push(batch.clone());
+        }
+        response
     }
 }
 
@@ -139,7 +184,7 @@ impl Leader<'_> {
             let waited = ctx.monotonic_clock() - follower.last_fetch_time;
             assert!(!batches.is_empty() || waited >= wait_max, "an idle fetch must wait");
             let result = FetchResult::Batches {
-                batches: batches[..batches.len().min(FETCH_BATCHES_MAX)].to_vec(),
+                batches: follower.fill_response(batches),
                 high_watermark: self.log.high_watermark,
                 log_start: self.log.start,
             };

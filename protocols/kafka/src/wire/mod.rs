@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::{CurrentLeader, IsrChange, LogReport, Metadata};
 use crate::messages::{Fetched, Offset, ProducerRecord};
-use crate::record::{Batch, Epoch, Generation, Partition, Payload, ProducerStamp};
+use crate::record::{Batch, Epoch, Generation, Partition, ProducerStamp};
 
 /// The messages of Kafka.
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
@@ -221,11 +221,7 @@ fn size_with_values(message: &KafkaMessage) -> u64 {
             }
         }
         KafkaMessage::FetchResponse { result: FetchResult::Batches { batches, .. }, .. } => {
-            for record in batches.iter().flat_map(|batch| &batch.records) {
-                if let Payload::Message(message) = record.payload {
-                    size += u64::from(message.size);
-                }
-            }
+            size += batches.iter().map(Batch::value_bytes).sum::<u64>();
         }
         _ => {}
     }
