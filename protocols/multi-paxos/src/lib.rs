@@ -12,8 +12,8 @@
 //! `prepare`, `promise`, `accept` and `accepted`.
 //!
 //! 1. A host that hears no leader becomes a *scout*. It syncs a new ballot and sends `p1a`.
-//! 2. An acceptor syncs its promise. Its `p1b` reports its votes in all slots that it has not
-//!    applied.
+//! 2. An acceptor syncs its promise. Its `p1b` reports its votes in all slots that neither it nor
+//!    the scout has applied.
 //! 3. With promises from a majority, the scout leads. In each reported slot it proposes the command
 //!    of the highest ballot again. An unreported slot before a reported one is a *hole*, and gets a
 //!    no-op.
@@ -41,6 +41,7 @@
 //! | `clients.rs`, `machine/` | client requests, and the two state machines |
 //! | `failure_detector.rs`, `lease.rs` | heartbeats, timeouts, and reads without a slot |
 //! | `catch_up.rs`, `storage.rs`, `recovery.rs` | missed decisions, snapshots, and lost disks |
+//! | `backoff.rs` | the retransmission of large messages |
 //!
 //! Comments cite the two papers above, and Lamport's "Paxos Made Simple". `tests/conversations.rs`
 //! shows the messages of whole runs.
@@ -78,8 +79,11 @@
 //! - Batching: each slot holds one command, and each decision is a message of its own.
 //! - Epoch numbers (Live, section 5.3). They serve a client library, not the log.
 //! - Detection of bit rot, expiry of sessions, and snapshots in several messages.
+//! - Promises in several messages. A `p1b` can have a `window` of commands, and must arrive within
+//!   an election timeout.
 
 mod acceptor;
+mod backoff;
 mod bugs;
 mod catch_up;
 mod clients;
@@ -152,10 +156,6 @@ options! {
         /// then waits for all other hosts, including former members. Without this option, a lost
         /// disk can break safety.
         pub rebuild: bool = false,
-        /// Whether the run also checks each host's rules for rival ballots, stepping down, leases,
-        /// catch-up and snapshots. A bug then fails at its first wrong step, even if timeouts would
-        /// hide it. It does not change the hosts' behaviour.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -224,10 +224,6 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         invariants::all(params)
-    }
-
-    fn params_with_all_invariants() -> Params {
-        Params { check_rules: true, ..Params::default() }
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
@@ -345,6 +341,6 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
             json!({ "snapshot_entries": between(2, 30) }),
             json!({ "snapshot_size": between("100B", "4KiB") }),
         ]);
-        M::generated_fields().params(json!({ "check_rules": true })).params(snapshots)
+        M::generated_fields().params(snapshots)
     }
 }
